@@ -66,7 +66,8 @@ struct rdb_codec {
     enum rdb_type (*form_of)(const void *value);
     /* Puts the next element, with as many calls of rdb_put_…() as it takes; true: it was the last.
      * What the file's digest has of the value is gathered on the way, by rdb_put_element() and
-     * rdb_mix(), and must be what the class's digest() says. */
+     * rdb_mix(), and must be what the class's digest() says. DUMP can run in the middle of a
+     * transaction or script, so the value's table may have holes: they put out nothing. */
     bool (*write)(struct rdb_output *output, const void *value, struct rdb_walk *walk);
 
     /* For types whose class has view_blocks: one block of those, which are the first elements; and

@@ -19,6 +19,7 @@ struct rdb_head {
     uint32_t section, step; /* the present section, and how many of its steps are done */
     struct emitter_walk emitter;
     struct waiters_walk waiters;
+    /* The output may borrow it until the next step, so a step fills it at most once. */
     struct buffer scratch;
 };
 
@@ -35,20 +36,22 @@ static void begin_digest(struct rdb_output *output, uint64_t digest) {
 /* --- sections: each call is a step and tells whether it was the last -------------------------- */
 
 /* Behind the fields that are looked for at the beginning of a file. */
-static void put_touches(struct rdb_head *head, struct rdb_output *output) {
+static bool put_touches(struct rdb_head *head, struct rdb_output *output) {
     const struct touches *touches = &head->storages->touches;
-    if (touches->count == 0) return;
+    if (touches->count == 0) return true;
     head->scratch.size = 0;
     touches_save(touches, &head->scratch);
     rdb_put_aux(output, BYTES(RDB_AUX_TOUCHES), buffer_bytes(&head->scratch));
+    return true;
 }
 
-static void put_users(struct rdb_head *head, struct rdb_output *output) {
+static bool put_users(struct rdb_head *head, struct rdb_output *output) {
     const struct users *users = &head->storages->users;
-    if (users->changes == 0) return;
+    if (users->changes == 0) return true;
     head->scratch.size = 0;
     users_save(users, &head->scratch);
     rdb_put_aux(output, BYTES(RDB_AUX_USERS), buffer_bytes(&head->scratch));
+    return true;
 }
 
 static void put_pause(struct rdb_head *head, struct rdb_output *output, const struct pause *pause) {
@@ -62,11 +65,7 @@ static bool put_head(struct rdb_head *head, struct rdb_output *output) {
     const struct rdb_write_options *options = &head->options;
     if (head->step > 0) {
         uint32_t pair = head->step - 1;
-        if (pair == options->pair_count) {
-            put_touches(head, output);
-            put_users(head, output);
-            return true;
-        }
+        if (pair == options->pair_count) return true;
         rdb_put_aux(output, options->pairs[pair].name, options->pairs[pair].value);
         return false;
     }
@@ -131,7 +130,7 @@ static bool put_libraries(struct rdb_head *head, struct rdb_output *output) {
 }
 
 static bool (*const sections[])(struct rdb_head *, struct rdb_output *) = {
-    put_head, put_waiters, put_emitter, put_scripts, put_libraries};
+    put_head, put_touches, put_users, put_waiters, put_emitter, put_scripts, put_libraries};
 
 /* --- the head --------------------------------------------------------------------------------- */
 

@@ -19,18 +19,15 @@ static bool write(struct rdb_output *output, const void *map, struct rdb_walk *w
         rdb_put_zipped(output, names->list, map_packed(map));
         return true;
     }
-    uint32_t span = map_span(map);
+    struct map_pair pair;
     if (walk->at == 0) {
-        rdb_put_length(output, span);
-        rdb_mix(output, span);
-    } else {
-        struct map_pair pair;
-        bool there = map_at(map, (uint32_t)walk->at - 1, &pair);
-        CHECK(there);
+        rdb_put_length(output, map_size(map));
+        rdb_mix(output, map_size(map));
+    } else if (map_at(map, (uint32_t)walk->at - 1, &pair)) {
         rdb_put_element(output, pair.field);
         rdb_put_element(output, pair.value);
     }
-    return walk->at++ == span;
+    return walk->at++ == map_span(map);
 }
 
 /* --- pair by pair ----------------------------------------------------------------------------- */

@@ -13,18 +13,15 @@ static enum rdb_type form_of(const void *set) {
 
 static bool write(struct rdb_output *output, const void *set, struct rdb_walk *walk) {
     if (set_is_integers(set)) return rdb_put_integers(output, set_integers(set), &walk->at);
-    uint32_t span = set_span(set);
+    struct bytes member;
+    char scratch[NUMBER_TEXT_MAX];
     if (walk->at == 0) {
-        rdb_put_length(output, span);
-        rdb_mix(output, span);
-    } else {
-        struct bytes member;
-        char scratch[NUMBER_TEXT_MAX];
-        bool there = set_at(set, (uint32_t)walk->at - 1, &member, scratch);
-        CHECK(there);
+        rdb_put_length(output, set_size(set));
+        rdb_mix(output, set_size(set));
+    } else if (set_at(set, (uint32_t)walk->at - 1, &member, scratch)) {
         rdb_put_element(output, member);
     }
-    return walk->at++ == span;
+    return walk->at++ == set_span(set);
 }
 
 /* --- member by member ------------------------------------------------------------------------- */

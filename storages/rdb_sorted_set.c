@@ -13,18 +13,15 @@ static enum rdb_type form_of(const void *set) {
 
 static bool write(struct rdb_output *output, const void *set, struct rdb_walk *walk) {
     if (sorted_set_is_packed(set)) return rdb_put_packed(output, sorted_set_packed(set), &walk->at);
-    uint32_t span = sorted_set_span(set);
+    struct sorted_set_entry entry;
     if (walk->at == 0) {
-        rdb_put_length(output, span);
-        rdb_mix(output, span);
-    } else {
-        struct sorted_set_entry entry;
-        bool there = sorted_set_at(set, (uint32_t)walk->at - 1, &entry);
-        CHECK(there);
+        rdb_put_length(output, sorted_set_size(set));
+        rdb_mix(output, sorted_set_size(set));
+    } else if (sorted_set_at(set, (uint32_t)walk->at - 1, &entry)) {
         rdb_put_element(output, entry.member);
         rdb_put_double(output, entry.score);
     }
-    return walk->at++ == span;
+    return walk->at++ == sorted_set_span(set);
 }
 
 /* --- member by member ------------------------------------------------------------------------- */

@@ -63,6 +63,34 @@ Test(dump, equal_lists_have_equal_dumps) {
     fixture_destroy(fixture);
 }
 
+/* Deleting inside a transaction or script leaves holes in the value's table until the unit ends. */
+Test(dump, skips_elements_deleted_in_the_same_unit) {
+    static const struct {
+        const char *fill, *remove, *read, *rest;
+    } cases[] = {
+        {"SADD k a b c", "SREM k a", "SMEMBERS copy", "[\"b\", \"c\"]"},
+        {"SADD k a b c", "SREM k c b", "SMEMBERS copy", "[\"a\"]"},
+        {"HSET k a 1 b 2 c 3", "HDEL k b", "HVALS copy", "[\"1\", \"3\"]"},
+        {"HSET k a 1 b 2 c 3", "HDEL k a c", "HVALS copy", "[\"2\"]"},
+        {"ZADD k 1 a 2 b 3 c", "ZREM k a", "ZRANGE copy 0 -1", "[\"b\", \"c\"]"},
+        {"ZADD k 1 a 2 b 3 c", "ZPOPMAX k 2", "ZRANGE copy 0 -1", "[\"a\"]"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct fixture *fixture = fixture_create();
+        fixture_run(fixture, "RAFT SET hash-max-listpack-entries 0 zset-max-listpack-entries 0");
+        fixture_run(fixture, cases[i].fill);
+        fixture_run(fixture, "%group");
+        fixture_run(fixture, cases[i].remove);
+        struct buffer line = {0};
+        buffer_append_format(&line, "RESTORE copy 0 %s%c", fixture_run(fixture, "DUMP k"), 0);
+        fixture_run(fixture, "%end");
+        cr_expect_str_eq(fixture_run(fixture, line.data), "+OK", "%s", cases[i].remove);
+        cr_expect_str_eq(fixture_run(fixture, cases[i].read), cases[i].rest);
+        buffer_clear(&line);
+        fixture_destroy(fixture);
+    }
+}
+
 Test(dump, bad_input_changes_nothing) {
     static const struct fixture_case cases[] = {
         {"RESTORE s x " HELLO, "-ERR value is not an integer or out of range"},

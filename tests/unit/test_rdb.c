@@ -843,6 +843,31 @@ Test(rdb, large_values) {
     buffer_clear(&line);
 }
 
+/* The list of recently changed keys is long enough for the output to borrow it. */
+Test(rdb, users_follow_a_long_list_of_changed_keys) {
+    struct random random;
+    struct buffer file = {0}, line = {0};
+    random_init(&random, 5);
+    struct box box = box_create(1);
+    storages_raise_level(box.storages, LEVEL_NEWEST);
+    for (unsigned i = 0; i < 20000; i++) {
+        line.size = 0;
+        buffer_append_format(&line, "set k%u v%c", i, 0);
+        box_run(&box, 0, 0, 0, line.data);
+    }
+    box_run(&box, 0, 0, 0, "raft user u resetchannels on");
+    cr_assert_gt(box.storages->users.changes, 0);
+    for (unsigned compress = 0; compress < 2; compress++) {
+        save(box.storages, compress == 1, 10000, &file);
+        struct box copy = load_our_file(buffer_bytes(&file), &random);
+        expect_equal(&box, &copy);
+        box_clear(&copy);
+    }
+    box_clear(&box);
+    buffer_clear(&file);
+    buffer_clear(&line);
+}
+
 /* Of 2000 records, 200 bytes each: those whose number leaves less than `noise` on division by 10
  * can't be compressed, the others to a few bytes. */
 static size_t size_with_noise(unsigned noise, bool ordered) {

@@ -31,7 +31,9 @@ enum storages_level {
     LEVEL_OF_USERS = 5,    /* users and their rules; records are judged by them */
     LEVEL_OF_ASKING = 5,   /* RESTORE-ASKING */
     LEVEL_OF_CELLS = 6,    /* the log's files are used again (raft/cells.h) */
-    LEVEL_NEWEST = LEVEL_OF_CELLS,
+    LEVEL_OF_LIMITS = 7,   /* the memory and the work of each entry are limited */
+    LEVEL_OF_SKIPS = 7,    /* a command that crashes the apply can be skipped */
+    LEVEL_NEWEST = LEVEL_OF_LIMITS,
 };
 uint32_t storages_level(const struct storages *storages);
 /* Requires a level above the present one. */

@@ -23,14 +23,14 @@ static char *print_header(char *at, char type, uint64_t count) {
 }
 
 static void append_header(struct reply *reply, char type, uint64_t count) {
-    if (reply->out == NULL) return;
+    if (!reply_admits(reply, HEADER_MAX)) return;
     char *start = buffer_reserve(reply->out, HEADER_MAX);
     reply->out->size += (size_t)(print_header(start, type, count) - start);
 }
 
 /* "<type><text>\r\n" */
 static void append_line(struct reply *reply, char type, struct bytes text) {
-    if (reply->out == NULL) return;
+    if (!reply_admits(reply, text.size + 3)) return;
     char *start = buffer_reserve(reply->out, text.size + 3);
     start[0] = type;
     memcpy(start + 1, text.data, text.size);
@@ -91,6 +91,7 @@ static void append_error(struct reply *reply, struct bytes text) {
         text.size--;
 
     append_line(reply, '-', text);
+    if (reply->out == NULL) return;
     char *written = reply->out->data + reply->out->size - text.size - 2;
     for (size_t i = 0; i < text.size; i++) {
         if (is_line_end(written[i])) written[i] = ' ';
@@ -116,7 +117,7 @@ void reply_error_format(struct reply *reply, const char *format, ...) {
 }
 
 void reply_integer(struct reply *reply, int64_t value) {
-    if (reply->out == NULL) return;
+    if (!reply_admits(reply, HEADER_MAX)) return;
     char *start = buffer_reserve(reply->out, HEADER_MAX);
     if (value >= 0) {
         reply->out->size += (size_t)(print_header(start, ':', (uint64_t)value) - start);
@@ -128,7 +129,7 @@ void reply_integer(struct reply *reply, int64_t value) {
 }
 
 void reply_bulk(struct reply *reply, struct bytes bytes) {
-    if (reply->out == NULL) return;
+    if (!reply_admits(reply, HEADER_MAX + bytes.size + 2)) return;
     char *start = buffer_reserve(reply->out, HEADER_MAX + bytes.size + 2);
     char *at = print_header(start, '$', bytes.size);
     if (bytes.size > 0) memcpy(at, bytes.data, bytes.size);
@@ -248,8 +249,8 @@ size_t reply_deferred_open(const struct reply *reply) {
 }
 
 static void insert_aggregate(struct reply *reply, size_t mark, struct aggregate header) {
+    if (!reply_admits(reply, HEADER_MAX)) return;
     struct buffer *out = reply->out;
-    if (out == NULL) return;
     CHECK(mark <= out->size);
     char text[HEADER_MAX];
     size_t size = (size_t)(print_header(text, header.type, header.count) - text);

@@ -6,6 +6,10 @@
  * bulk strings, booleans integers, the null "$-1" or "*-1", big numbers and verbatim strings bulk
  * strings, attributes nothing, pushes arrays.
  *
+ * A reply with a limit overflows instead of growing its buffer beyond it: `out` becomes NULL, so
+ * everything else is discarded, and `overflowed` is set. The buffer then ends in an incomplete
+ * reply, which its owner must drop. Whether that happens depends only on the bytes written.
+ *
  * Texts and spans are copied. Counts are in elements (pairs for maps and attributes). */
 #pragma once
 
@@ -25,13 +29,34 @@ struct reply_error_counts {
 struct reply {
     struct buffer *out; /* NULL: discard */
     uint8_t protocol;   /* 2 or 3 */
+    bool overflowed;    /* the limit was reached; `out` has been NULL since then */
     uint32_t errors;    /* how many error replies were written, also when discarding */
     struct reply_error_counts *error_counts; /* where they are counted by code; may be NULL */
+    size_t limit_bytes; /* for out->size, including earlier contents; 0: no limit */
 };
+
+/* True if nothing more will be written. A loop that only produces output can stop. */
+static inline bool reply_is_discarded(const struct reply *reply) {
+    return reply->out == NULL;
+}
+
+static inline void reply_overflow(struct reply *reply) {
+    reply->out = NULL;
+    reply->overflowed = true;
+}
+
+/* True if `size` more bytes may be written. If they exceed the limit, the reply overflows. */
+static inline bool reply_admits(struct reply *reply, size_t size) {
+    if (reply->out == NULL) return false;
+    if (LIKELY(reply->out->size + size <= reply->limit_bytes || reply->limit_bytes == 0))
+        return true;
+    reply_overflow(reply);
+    return false;
+}
 
 /* Bytes that are a whole reply, or part of one, already encoded. */
 static inline void reply_raw(struct reply *reply, struct bytes encoded) {
-    if (reply->out != NULL) buffer_append_bytes(reply->out, encoded);
+    if (reply_admits(reply, encoded.size)) buffer_append_bytes(reply->out, encoded);
 }
 
 /* A whole reply that was encoded before; an error counts as if it had been written here. */

@@ -498,6 +498,7 @@ static void run_xautoclaim(struct command_call *call) {
     call->reply = &first;
     claim_idle(call, &wanted);
     call->reply = reply;
+    if (first.overflowed) reply_overflow(reply);
     reply_array(reply, 3);
     stream_reply_id(reply, wanted.next);
     reply_array(reply, wanted.replied);

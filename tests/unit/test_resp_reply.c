@@ -130,3 +130,32 @@ Test(reply, writes_attributes_in_resp3) {
     cr_expect(bytes_equal(buffer_bytes(&out), BYTES("|1\r\n")));
     buffer_clear(&out);
 }
+
+static void write_every_kind(struct reply *reply) {
+    size_t mark = reply_deferred_open(reply);
+    reply_ok(reply);
+    reply_error(reply, "ERR two\r\nlines");
+    reply_integer(reply, -1);
+    reply_bulk_text(reply, "a string that is longer than the longest header");
+    reply_double(reply, 1.5);
+    reply_verbatim(reply, "txt", BYTES("text"));
+    reply_map(reply, 0);
+    reply_deferred_array(reply, mark, 7);
+}
+
+Test(resp_reply, never_exceeds_its_limit) {
+    struct buffer whole = {0};
+    write_every_kind(&(struct reply){.out = &whole, .protocol = 3});
+    for (size_t limit = 1; limit < whole.size + 40; limit++) {
+        struct buffer out = {0};
+        struct reply reply = {.out = &out, .protocol = 3, .limit_bytes = limit};
+        write_every_kind(&reply);
+        cr_expect_leq(out.size, limit);
+        cr_expect_eq(reply.errors, 1);
+        cr_expect_eq(reply_is_discarded(&reply), reply.overflowed);
+        cr_expect_eq(bytes_equal(buffer_bytes(&out), buffer_bytes(&whole)), !reply.overflowed);
+        if (limit >= whole.size + 27) cr_expect_not(reply.overflowed, "limit %zu", limit);
+        buffer_clear(&out);
+    }
+    buffer_clear(&whole);
+}

@@ -100,7 +100,7 @@ bool integers_add(struct integers **integers, int64_t value) {
     uint32_t index;
     if (integers_find(*integers, value, &index)) return false;
 
-    CHECK((*integers)->count < UINT32_MAX / 8);
+    CHECK((*integers)->count < INTEGERS_COUNT_MAX);
     uint32_t width = width_of(value);
     if (width > (*integers)->width) widen(integers, width);
     width = (*integers)->width;

@@ -10,6 +10,8 @@
 
 struct integers; /* Opaque: its layout stands in integers.c. */
 
+enum { INTEGERS_COUNT_MAX = UINT32_MAX / 8 };
+
 struct integers *integers_create(void);
 void integers_destroy(struct integers *integers); /* NULL is allowed. */
 
@@ -22,7 +24,7 @@ int64_t integers_at(const struct integers *integers, uint32_t index);
 /* Where the value stands or would stand (at most count); true if it is there. */
 bool integers_find(const struct integers *integers, int64_t value, uint32_t *index);
 
-/* False if it was there already. */
+/* False if it was there already. Otherwise requires fewer than INTEGERS_COUNT_MAX. */
 bool integers_add(struct integers **integers, int64_t value);
 /* False if it was not there. */
 bool integers_remove(struct integers **integers, int64_t value);

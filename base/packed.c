@@ -376,6 +376,7 @@ static inline bool entry_equals(const uint8_t *entry, const struct encoding *wan
 uint32_t packed_find(const struct packed *packed, uint32_t at, const struct packed_value *value,
                      uint32_t stride) {
     CHECK(stride > 0);
+    if (value->kind == PACKED_BYTES && value->bytes.size > PACKED_SIZE_MAX) return PACKED_END;
     struct encoding wanted;
     encode(&wanted, value);
     if (at == PACKED_END) return PACKED_END;

@@ -525,7 +525,6 @@ void storages_mix_digest(struct storages *storages, uint64_t value) {
 }
 
 uint64_t storages_digest_begin(const struct storages *storages) {
-    CHECK(storages->unit_databases == 0); /* no holes: not inside an atomic unit */
     const struct storages_settings *settings = &storages->settings;
     /* Settings that came later count where they were ever set: older files keep their digest. */
     size_t size = offsetof(struct storages_settings, raft_heartbeat_interval);
@@ -561,8 +560,10 @@ uint64_t storages_digest(const struct storages *storages) {
     for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
         const struct table *table = storages->databases[db].table;
         digest = hash_chain(digest, table_size(table));
-        for (uint32_t i = 0; i < table_size(table); i++)
-            digest = hash_chain(digest, keyspace_item_digest(table_at(table, i)));
+        for (uint32_t i = 0; i < table_span(table); i++) {
+            const struct item *item = table_at(table, i); /* DEBUG DIGEST in MULTI meets holes */
+            if (item != NULL) digest = hash_chain(digest, keyspace_item_digest(item));
+        }
     }
     return storages_digest_end(storages, digest);
 }

@@ -55,18 +55,24 @@ const char *queue_push_event(enum queue_end end) {
     return end == QUEUE_HEAD ? "lpush" : "rpush";
 }
 
+bool queue_accepts(struct command_call *call, struct bytes item) {
+    if (LIKELY(item.size <= QUEUE_ITEM_MAX)) return true;
+    reply_error(call->reply, "ERR Element too large: a list element can have at most 1 GiB");
+    return false;
+}
+
 /* --- pushing ------------------------------------------------------------------------------- */
 
 static void push(struct command_call *call, enum queue_end end, bool only_existing) {
     struct opened_queue opened;
     if (!queue_open(call, call->args[1], &opened)) return;
-    if (opened.item == NULL) {
-        if (only_existing) {
-            reply_integer(call->reply, 0);
-            return;
-        }
-        queue_create_at(call, &opened);
+    if (opened.item == NULL && only_existing) {
+        reply_integer(call->reply, 0);
+        return;
     }
+    for (uint32_t i = 2; i < call->count; i++)
+        if (!queue_accepts(call, call->args[i])) return;
+    if (opened.item == NULL) queue_create_at(call, &opened);
     queue_push_all(opened.queue, end, call->args + 2, call->count - 2, queue_limit_for(call));
     queue_note_change(call, &opened, queue_push_event(end), call->args[call->count - 1]);
     reply_integer(call->reply, (int64_t)queue_size(opened.queue));
@@ -242,6 +248,7 @@ static void run_lset(struct command_call *call) {
         reply_error(call->reply, REPLY_OUT_OF_RANGE);
         return;
     }
+    if (!queue_accepts(call, call->args[3])) return;
     queue_replace(opened.queue, cursor, call->args[3], queue_limit_for(call));
     queue_note_change(call, &opened, "lset", call->args[3]);
     reply_ok(call->reply);
@@ -316,6 +323,7 @@ static void run_linsert(struct command_call *call) {
         reply_integer(call->reply, -1);
         return;
     }
+    if (!queue_accepts(call, call->args[4])) return;
     queue_insert(opened.queue, cursor, side, call->args[4], queue_limit_for(call));
     queue_note_change(call, &opened, "linsert", call->args[4]);
     reply_integer(call->reply, (int64_t)queue_size(opened.queue));

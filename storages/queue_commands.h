@@ -15,6 +15,8 @@ struct opened_queue {
 bool queue_open(struct command_call *call, struct bytes key, struct opened_queue *opened);
 void queue_create_at(struct command_call *call, struct opened_queue *opened);
 int64_t queue_limit_for(const struct command_call *call);
+/* False after an error reply: the item is too large for a list. */
+bool queue_accepts(struct command_call *call, struct bytes item);
 /* `item` came or went last. */
 void queue_note_change(struct command_call *call, const struct opened_queue *opened,
                        const char *event, struct bytes item);

@@ -18,6 +18,7 @@ struct rdb_writer {
     struct rdb_head *head;
     uint8_t db;
     uint32_t position;             /* of the next item in the database */
+    uint32_t keys_written;         /* of the database; less than `position` behind a hole */
     const struct rdb_codec *codec; /* of the value that is being written; NULL between keys */
     const void *value;
     struct rdb_walk walk; /* where in it */
@@ -26,11 +27,12 @@ struct rdb_writer {
 };
 
 static void put_forms(struct rdb_writer *writer, const struct table *table) {
-    uint32_t left = table_size(table) - writer->position;
-    uint32_t count = left < RDB_FORMS_KEYS ? left : RDB_FORMS_KEYS;
+    uint32_t count = 0;
     writer->forms.size = 0;
-    for (uint32_t i = 0; i < count; i++)
-        rdb_add_form(&writer->forms, rdb_form_letter(table_at(table, writer->position + i)), i);
+    for (uint32_t at = writer->position; at < table_span(table) && count < RDB_FORMS_KEYS; at++) {
+        const struct item *item = table_at(table, at);
+        if (item != NULL) rdb_add_form(&writer->forms, rdb_form_letter(item), count++);
+    }
     rdb_put_forms(writer->output, &writer->forms);
 }
 
@@ -39,6 +41,7 @@ static void put_key(struct rdb_writer *writer, const struct item *item) {
     writer->value = rdb_value_of(item);
     writer->walk = (struct rdb_walk){0};
     writer->position++;
+    writer->keys_written++;
     rdb_put_key(writer->output, item);
 }
 
@@ -51,16 +54,17 @@ static bool put_databases(struct rdb_writer *writer) {
     }
     if (writer->db == STORAGES_DATABASES_MAX) return false;
     const struct table *table = writer->storages->databases[writer->db].table;
-    CHECK(table_span(table) == table_size(table));
     if (writer->position == 0)
         rdb_put_database(writer->output, writer->db, table_size(table),
                          storages_db_expires(writer->storages, writer->db));
-    if (writer->position == table_size(table)) {
+    if (writer->keys_written == table_size(table)) {
         writer->db++;
-        writer->position = 0;
+        writer->position = writer->keys_written = 0;
         return true;
     }
-    if (writer->position % RDB_FORMS_KEYS == 0) put_forms(writer, table);
+    while (table_at(table, writer->position) == NULL) /* DEBUG RELOAD in MULTI meets holes */
+        writer->position++;
+    if (writer->keys_written % RDB_FORMS_KEYS == 0) put_forms(writer, table);
     put_key(writer, table_at(table, writer->position));
     return true;
 }

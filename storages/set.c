@@ -18,9 +18,6 @@ struct set_entry {
     char bytes[];
 };
 
-/* Redis's bound on intset entries, whatever the configuration says. */
-static const uint32_t integers_hard_max = 1u << 30;
-
 static struct bytes entry_bytes(const void *entry) {
     const struct set_entry *set_entry = entry;
     return bytes_of(set_entry->bytes, set_entry->size);
@@ -112,15 +109,16 @@ static void convert_to_table(struct set *set) {
 
 static bool add_integer(struct set *set, int64_t integer, int64_t integers_max) {
     if (!integers_add(&set->integers, integer)) return false;
-    uint32_t count = integers_count(set->integers);
-    if (count > integers_max || count > integers_hard_max) convert_to_table(set);
+    if (integers_count(set->integers) > integers_max) convert_to_table(set);
     return true;
 }
 
 bool set_add(struct set *set, struct bytes member, int64_t integers_max) {
     if (set->integers != NULL) {
         int64_t integer;
-        if (number_parse_i64(member, &integer)) return add_integer(set, integer, integers_max);
+        bool has_room = integers_count(set->integers) < INTEGERS_COUNT_MAX || set_has(set, member);
+        if (has_room && number_parse_i64(member, &integer))
+            return add_integer(set, integer, integers_max);
         convert_to_table(set);
     }
     uint64_t hash = table_hash(set->table, member);

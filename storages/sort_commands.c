@@ -278,8 +278,8 @@ static uint32_t count_gets(const struct sorting *sorting) {
 }
 
 /* What the client wants of each element from `first` to `end` of the result: into the queue, or to
- * the client where that is NULL. */
-static void put_results(const struct sorting *sorting, uint32_t first, uint32_t end,
+ * the client where that is NULL. False after an error reply. */
+static bool put_results(const struct sorting *sorting, uint32_t first, uint32_t end,
                         struct queue *queue) {
     struct command_call *call = sorting->call;
     uint32_t results = sorting->gets.size == 0 ? 1 : count_gets(sorting);
@@ -293,6 +293,7 @@ static void put_results(const struct sorting *sorting, uint32_t first, uint32_t 
             uint32_t get = load_u32(sorting->gets.data + i % results * sizeof(uint32_t));
             is_there = follow_pattern(call, call->args[get], element, &result, scratch);
         }
+        if (queue != NULL && is_there && !queue_accepts(call, result)) return false;
         if (queue != NULL)
             queue_push(queue, QUEUE_TAIL, is_there ? result : BYTES(""), queue_limit_for(call));
         else if (is_there)
@@ -300,13 +301,17 @@ static void put_results(const struct sorting *sorting, uint32_t first, uint32_t 
         else
             reply_null(call->reply);
     }
+    return true;
 }
 
 static void store_results(const struct sorting *sorting, uint32_t first, uint32_t end) {
     struct command_call *call = sorting->call;
     struct bytes key = call->args[sorting->store_at];
     struct queue *queue = queue_create();
-    put_results(sorting, first, end, queue);
+    if (!put_results(sorting, first, end, queue)) {
+        queue_destroy(queue);
+        return;
+    }
     uint64_t size = queue_size(queue);
     if (size > 0) {
         uint64_t digest = queue_digest(queue);
@@ -345,7 +350,7 @@ static void sort_item(struct sorting *sorting, const struct item *item) {
     }
     uint64_t results = sorting->gets.size == 0 ? 1 : count_gets(sorting);
     reply_array(sorting->call->reply, (end - first) * results);
-    put_results(sorting, first, end, NULL);
+    (void)put_results(sorting, first, end, NULL);
 }
 
 static void sort(struct command_call *call, bool may_store) {

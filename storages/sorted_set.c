@@ -185,6 +185,14 @@ static bool fits_packed(const struct sorted_set *set, struct bytes member,
            packed_fits(set->packed, member.size + 64);
 }
 
+/* Whether the list has room for another score of the member at `at`: scores differ in size. */
+static bool score_fits_packed(const struct packed *packed, uint32_t at, double score) {
+    struct packed_value old = packed_get(packed, packed_next(packed, at));
+    struct packed_value new = packed_value_of_double(score + 0.0);
+    size_t old_size = packed_value_size(&old), new_size = packed_value_size(&new);
+    return new_size <= old_size || packed_fits(packed, new_size - old_size);
+}
+
 /* --- putting ------------------------------------------------------------------------------- */
 
 bool sorted_set_find(const struct sorted_set *set, struct bytes member, double *score) {
@@ -242,10 +250,13 @@ enum sorted_set_outcome sorted_set_put(struct sorted_set *set, struct bytes memb
     if (at != PACKED_END) {
         enum sorted_set_outcome outcome =
             judge_present(packed_score(set->packed, at), score, rules);
-        if (outcome == SORTED_SET_UPDATED) {
-            packed_delete(&set->packed, at, 2);
-            insert_packed(set, member, *score);
+        if (outcome != SORTED_SET_UPDATED) return outcome;
+        if (UNLIKELY(!score_fits_packed(set->packed, at, *score))) {
+            convert_to_table(set);
+            return put_large(set, member, score, 0);
         }
+        packed_delete(&set->packed, at, 2);
+        insert_packed(set, member, *score);
         return outcome;
     }
     if (rules & SORTED_SET_ONLY_OLD) return SORTED_SET_REFUSED;

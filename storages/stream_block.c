@@ -373,6 +373,10 @@ static struct packed_value load_value(struct loading *loading) {
     if (loading->complaint == NULL &&
         !rdb_packed_next(&loading->list, &value, &loading->complaint) && loading->complaint == NULL)
         loading->complaint = "a stream's listpack ends too early";
+    if (value.kind == PACKED_BYTES && value.bytes.size > PACKED_SIZE_MAX) {
+        loading->complaint = "an element of more than 1 GiB";
+        value = packed_value_of_integer(0);
+    }
     return value;
 }
 

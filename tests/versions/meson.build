@@ -19,3 +19,5 @@ test('versions_passwords', find_program('test-passwords'), suite: ['cluster', 'v
 # By the last release's server, which an upgrade has compiled.
 test('versions_scripts', find_program('test-scripts'), suite: ['cluster', 'versions'], timeout: 900,
   args: [hamok_server, meson.project_build_root() / 'released'], is_parallel: false)
+test('versions_crashed_logs', find_program('test-crashed-logs'), suite: ['cluster', 'versions', 'once'], timeout: 900,
+  args: [hamok_server, meson.project_build_root() / 'released'], is_parallel: false)

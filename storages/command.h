@@ -46,9 +46,10 @@ enum command_flag {
     COMMAND_TURNS_REPLIES = 1u << 28,   /* args[2], if any, says if its client is answered */
     COMMAND_INTERNAL = 1u << 29,        /* for Redis's own use, say its documents */
     COMMAND_NEEDS_KEY = 1u << 30,       /* with blocks_on: a waiter is told when the key goes */
-    COMMAND_LOGS_IN = 1u << 31,    /* goes by the users of now: AUTH, HELLO, and what shows users */
-    COMMAND_SCRIPTED = 1u << 23,   /* calls others: `is_out_of_memory` tells it of them */
-    COMMAND_SUBSTITUTE = 1u << 22, /* a node writes it for its clients, who may not send it */
+    COMMAND_LOGS_IN = 1u << 31,  /* goes by the users of now: AUTH, HELLO, and what shows users */
+    COMMAND_SCRIPTED = 1u << 23, /* calls others: `is_out_of_memory` tells it of them */
+    COMMAND_IGNORES_PAUSE = 1u << 20, /* runs during CLIENT PAUSE ALL: see pause.h */
+    COMMAND_SUBSTITUTE = 1u << 22,    /* a node writes it for its clients, who may not send it */
 };
 
 /* Where a command's function runs.

@@ -1,6 +1,10 @@
 /* pause.h: CLIENT PAUSE: for a while no node runs its clients' commands, or none that writes, and
  * no key expires. Part of the replicated state; its end is a moment of log time.
  *
+ * A pause outlives restarts, so there must be a way to end it. It never stops the admin socket, nor
+ * the rows with COMMAND_IGNORES_PAUSE: UNPAUSE, the commands with which clients set up a
+ * connection, and the changes of settings and password that a node proposes itself.
+ *
  * A node that has applied the pause stops such commands before they come into the log. What was on
  * its way comes too late, and the replica keeps it until the end (src/replica/postponed.c). */
 #pragma once
@@ -18,6 +22,7 @@ struct pause { /* zeroed: there was never one */
 /* Stopped by a pause of this mode. Of MULTI groups: if one of their commands is. */
 static inline bool pause_stops(uint8_t mode, const struct command *command) {
     uint32_t flags = command->flags;
+    if (flags & COMMAND_IGNORES_PAUSE) return false;
     bool publishes = (flags & (COMMAND_PUBSUB | COMMAND_SUBSCRIBES)) == COMMAND_PUBSUB &&
                      command->place == COMMAND_LOG;
     return mode == PAUSE_ALL ||

@@ -17,9 +17,6 @@
 /* A client that has this many bytes of waiting reads and replies is not read from any further. */
 static const size_t waiting_max = 1 << 20;
 
-/* Whatever the directive says: one entry has to hold what a client sends as one. */
-static const size_t query_bytes_max = 1 << 30;
-
 /* Who is not known has no business with more. */
 static const size_t unauthenticated_bytes_max = 1 << 20;
 
@@ -28,7 +25,7 @@ static size_t kept_bytes(const struct session *session) {
 }
 
 static size_t query_limit(const struct replica *replica, const struct session *session) {
-    size_t limit = session->authenticated ? query_bytes_max : unauthenticated_bytes_max;
+    size_t limit = session->authenticated ? QUERY_BYTES_MAX : unauthenticated_bytes_max;
     size_t wanted = replica->config.query_buffer_limit;
     return wanted < limit ? wanted : limit;
 }
@@ -76,7 +73,7 @@ bool session_is_held(struct replica *replica, const struct session *session, boo
 
 bool session_may_read(const struct replica *replica, const struct session *session) {
     if (session->ending != SESSION_STAYS) return false;
-    if (session->holds) return has_room_to_keep(replica, session);
+    if (session->holds || session->is_stopped) return has_room_to_keep(replica, session);
     if (!session->paused) return true;
     return !awaits_room(session, replica_is_full(replica)) && awaits_its_reader(replica, session);
 }

@@ -144,7 +144,10 @@ uint64_t replica_seal_deadline_us(const struct replica *replica) {
 }
 
 bool replica_is_full(const struct replica *replica) {
-    size_t bytes = replica->window_bytes + replica->waiting_bytes;
+    /* Reads behind postponed writes wait for the end of the pause, so they must not keep CLIENT
+     * UNPAUSE out. */
+    size_t bytes = replica->window_bytes;
+    if (LIKELY(replica->postponed == NULL)) bytes += replica->waiting_bytes;
     if (replica->open != NULL) bytes += replica->open->body_size;
     return bytes >= replica->config.inflight_bytes_max ||
            (replica->open != NULL && replica->open->body_size >= OPEN_BATCH_FULL_BYTES) ||

@@ -236,6 +236,7 @@ static void refuse_unresolved(struct replica *replica, struct session *session,
 static const char *why_refused(struct replica *replica, struct session *session,
                                const struct request *request) {
     const struct command *command = request->command;
+    session->is_stopped = false;
     const char *text = session_why_forbidden(replica, session, request);
     if (LIKELY(text == NULL)) text = session_admission(replica, session, command);
     if (text == NULL && (command->flags & COMMAND_SCRIPTED) != 0)
@@ -254,10 +255,11 @@ static const char *why_refused(struct replica *replica, struct session *session,
     if (text == NULL && is_group) text = multi_refusal(replica, session);
     bool may_stop = UNLIKELY(storages_pause(replica->storages)->mode != PAUSE_NONE) && text == NULL;
     struct bytes first = request->count > 1 ? request->args[1] : (struct bytes){0};
-    session->is_stopped = may_stop && (replica_stops(replica, command, first) ||
+    session->is_stopped = may_stop && (replica_stops(replica, session->user, command, first) ||
                                        (is_group && multi_is_stopped(replica, session)));
     if (LIKELY(!session->is_stopped)) return text;
-    return replica_is_cut_off(replica) ? replica_cut_off_text : session_not_yet;
+    session->is_stopped = !replica_is_cut_off(replica);
+    return session->is_stopped ? session_not_yet : replica_cut_off_text;
 }
 
 /* --- routing -----------------------------------------------------------------------------------
@@ -429,8 +431,9 @@ static bool is_held_up(struct replica *replica, struct session *session,
 }
 
 void session_take_in(struct replica *replica, struct session *session) {
+    int64_t bulk_max = storages_settings(replica->storages)->proto_max_bulk_len;
     struct request_limits limits = {
-        .bulk_max = storages_settings(replica->storages)->proto_max_bulk_len,
+        .bulk_max = bulk_max < QUERY_BYTES_MAX ? bulk_max : QUERY_BYTES_MAX,
         .args_max = REQUEST_ARGS_MAX,
         .unauthenticated = !session->authenticated,
     };

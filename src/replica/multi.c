@@ -80,6 +80,7 @@ bool multi_is_stopped(const struct replica *replica, const struct session *sessi
         struct command_record record;
         enum error error = command_record_read(rest, &record);
         CHECK(error == ERROR_NONE);
+        record.user = session->user;
         if (replica_stops_record(replica, &record)) return true;
         rest = bytes_slice(rest, record.size, SIZE_MAX);
     }

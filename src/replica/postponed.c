@@ -6,6 +6,7 @@
  * what the pause stops it keeps until the end, with all that the same clients sent behind it; the
  * rest goes into its next batch. No client hears an error. */
 #include "src/replica/replica_internal.h"
+#include "storages/users.h"
 
 static const struct pause *pause_of(const struct replica *replica) {
     return storages_pause(replica->storages);
@@ -26,17 +27,17 @@ static struct bytes first_argument(const struct command_record *record) {
     return bytes_of(record->bytes, load_u32(record->sizes));
 }
 
-bool replica_stops(const struct replica *replica, const struct command *command,
+bool replica_stops(const struct replica *replica, uint32_t user, const struct command *command,
                    struct bytes first) {
     uint8_t mode = pause_of(replica)->mode;
-    if (!pause_stops(mode, command)) return false;
+    if (user == USER_OPERATOR || !pause_stops(mode, command)) return false;
     return mode == PAUSE_ALL || command->only_reads == NULL ||
            !command->only_reads(replica->storages, first);
 }
 
 bool replica_stops_record(const struct replica *replica, const struct command_record *record) {
     const struct command *command = command_by_id(replica->config.registry, record->id);
-    return command != NULL && replica_stops(replica, command, first_argument(record));
+    return command != NULL && replica_stops(replica, record->user, command, first_argument(record));
 }
 
 /* Whether the record that `body` begins with is stopped, with its group if it opens one; `records`:

@@ -639,7 +639,7 @@ void replica_pump_asking(struct replica *replica, bool at_once);
 /* --- postponed.c -------------------------------------------------------------------------------
  */
 /* Whether the pause that may be on stops a command with this first argument; or a record. */
-bool replica_stops(const struct replica *replica, const struct command *command,
+bool replica_stops(const struct replica *replica, uint32_t user, const struct command *command,
                    struct bytes first);
 bool replica_stops_record(const struct replica *replica, const struct command_record *record);
 /* Of the header of a batch that is sealed now. */
@@ -797,6 +797,8 @@ void subscriptions_forget_early(struct replica *replica, const struct session *s
 void subscriptions_end_early(struct replica *replica);
 
 /* --- bounds.c --------------------------------------------------------------------------------- */
+/* Whatever the directives say: one entry has to hold what a client sends as one. */
+enum { QUERY_BYTES_MAX = 1 << 30 };
 /* Whether the client's next command has to wait. `full`: replica_is_full(). */
 bool session_is_held(struct replica *replica, const struct session *session, bool full);
 /* Puts it on the list of those that replica_resume_paused() looks at. */

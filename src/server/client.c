@@ -157,12 +157,13 @@ void clients_close_all(struct server *server) {
         close_now(server->clients);
 }
 
-/* Nothing is owed to this client any more. One that waits for a key is gone when it sends no more,
- * as in Redis. */
+/* Nothing is owed to this client any more. One that waits for a key, or for the end of CLIENT
+ * PAUSE, is gone when it sends no more, as in Redis. */
 static bool is_answered(const struct client *client) {
     const struct session *session = client->session;
     if (session->is_parked) return true;
-    return session->pending_count == 0 && session->output.size == 0 && !session->paused &&
+    bool has_requests = session->paused && !session->is_stopped;
+    return session->pending_count == 0 && session->output.size == 0 && !has_requests &&
            session->unsealed_writes == 0 && !stream_is_unsent(&client->stream);
 }
 

@@ -85,6 +85,7 @@ test('logins', find_program('test-logins'), suite: ['cluster', 'users'], timeout
 test('user_files', find_program('test-user-files'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
 test('tls', find_program('test-tls'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('workers', find_program('test-workers'), suite: libraries_too, timeout: 200, args: [hamok_server], is_parallel: false)
+test('crashes', find_program('test-crashes'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('migrate', find_program('test-migrate'), suite: 'cluster', timeout: 200, args: [hamok_server],
   is_parallel: false)
 

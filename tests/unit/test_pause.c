@@ -12,7 +12,8 @@ static const struct command rows[] = {
      .name = "client|unpause",
      .run = pause_run_unpause,
      .arity = 2,
-     .place = COMMAND_LOG},
+     .place = COMMAND_LOG,
+     .flags = COMMAND_IGNORES_PAUSE},
 };
 static const struct command_family family = {rows, COUNT_OF(rows)};
 
@@ -213,4 +214,22 @@ Test(pause, scripts_that_only_read_go_on, .init = begin, .fini = end) {
         exchange(1, "CLIENT UNPAUSE\r\n", "+OK\r\n");
         exchange(3, "", answers[i]);
     }
+}
+
+/* The reads wait behind writes that the pause has postponed, and exceed raft-inflight-bytes. */
+Test(pause, waiting_reads_do_not_keep_unpause_out, .init = begin, .fini = end) {
+    struct replica *replica = box.replicas[2];
+    struct box_client *other = replica_box_client(&box, 2);
+    box_client_send(&box, other, "CLIENT PAUSE 100000\r\n");
+    while (replica->window_count == 0)
+        replica_box_run(&box, 1);
+    box_client_send(&box, clients[2], "SET a 1\r\nGET a\r\nGET a\r\nGET a\r\nGET a\r\n");
+    cr_expect(box_client_expect(&box, other, "+OK\r\n"));
+    expect_silence(2, 100 * 1000);
+    cr_assert_not_null(replica->postponed);
+    replica->config.inflight_bytes_max = replica->waiting_bytes;
+    box_client_send(&box, other, "CLIENT UNPAUSE\r\n");
+    cr_expect(box_client_expect(&box, other, "+OK\r\n"));
+    exchange(2, "", "+OK\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n1\r\n");
+    box_client_close(&box, other);
 }

@@ -34,6 +34,8 @@ enum raft_unfit {
                                 to a voter that is fit */
     RAFT_UNFIT_STOPS = 4,    /* it was asked to stop: the same */
     RAFT_UNFIT_DAMAGED = 8,  /* its log can't be read in whole: the same */
+    RAFT_UNFIT_UNLOADED = 16, /* it has no data in memory: it never campaigns, and abandons a
+                                 campaign. Must not be set on a leader */
 };
 
 /* Why a node's role, its leader or the one it hands over to has changed: with `node` and
@@ -60,6 +62,7 @@ enum raft_unfit {
     X(FULL, "its disk is full")                                                                    \
     X(STOPS, "it was asked to stop")                                                               \
     X(DAMAGED, "its log is damaged")                                                               \
+    X(UNLOADED, "it is loading a snapshot")                                                        \
     X(KEPT, "an operator took it back")                                                            \
     X(TIMED_OUT, "the other node did not take over in time")                                       \
     X(UNREACHABLE, "the other node is not heard of any more")                                      \

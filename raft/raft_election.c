@@ -44,6 +44,7 @@ static bool may_vote(const struct raft *raft) {
 /* One that should never lead does where nobody else can: alone, or for as long as it takes to bring
  * to another voter what only this one has. */
 static bool may_campaign(const struct raft *raft) {
+    if ((raft->unfit & RAFT_UNFIT_UNLOADED) != 0) return false;
     bool may_lead =
         (raft->unfit & RAFT_UNFIT_PRIORITY) == 0 || raft_is_only_voter(raft) || raft->is_needed;
     return may_vote(raft) && raft_is_eligible(raft) && may_lead;

@@ -64,8 +64,16 @@ void raft_on_keep(struct raft *raft) {
 }
 
 void raft_on_unfit(struct raft *raft, uint32_t unfit) {
+    uint32_t changed = raft->unfit ^ unfit;
     raft->unfit = unfit;
     raft->give_way_us = 0;
+    if ((changed & RAFT_UNFIT_UNLOADED) == 0) return;
+    CHECK(raft->role != RAFT_LEADER);
+    if (raft->role != RAFT_FOLLOWER) {
+        raft_because(raft, RAFT_CAUSE_UNLOADED, 0, 0);
+        raft_become_follower(raft, raft->term, 0);
+    }
+    raft_reset_election_timer(raft);
 }
 
 static void send_timeout_now(struct raft *raft, uint32_t node) {

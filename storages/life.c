@@ -497,16 +497,29 @@ uint64_t storages_garbage(const struct storages *storages) {
     return count;
 }
 
+/* The databases of `from` become garbage of `storages`, which may be the same. */
+static void detach_databases(struct storages *storages, struct storages *from) {
+    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+        struct database *database = &from->databases[db];
+        struct garbage garbage = {.database = *database, .remaining = table_span(database->table)};
+        buffer_append(&storages->garbage, &garbage, sizeof(garbage));
+        *database = (struct database){.table = storages_create_table(from)};
+    }
+}
+
+void storages_unload(struct storages *storages) {
+    CHECK(!storages_has_view(storages));
+    detach_databases(storages, storages);
+    storages_set_engine(storages, NULL, NULL);
+    scripts_clear(&storages->scripts);
+    libraries_clear(&storages->libraries);
+}
+
 void storages_take_garbage(struct storages *storages, struct storages *old) {
     view_lose(old->view);
     buffer_append_bytes(&storages->garbage, buffer_bytes(&old->garbage));
     old->garbage.size = 0;
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
-        struct database *database = &old->databases[db];
-        struct garbage garbage = {.database = *database, .remaining = table_span(database->table)};
-        buffer_append(&storages->garbage, &garbage, sizeof(garbage));
-        *database = (struct database){.table = storages_create_table(old)};
-    }
+    detach_databases(storages, old);
     buffer_append_bytes(&storages->other_names, buffer_bytes(&old->other_names));
     buffer_append(&storages->other_names, &old->names, sizeof(old->names));
     old->other_names.size = 0;

@@ -89,6 +89,9 @@ uint64_t storages_garbage(const struct storages *storages);
 /* `old` ends; all that it holds is detached, and freed in pieces by the calls above. Without effect
  * on any result. */
 void storages_take_garbage(struct storages *storages, struct storages *old);
+/* Detaches all keys, as garbage, and frees all scripts. Users, settings and the rolling digest
+ * stay. Afterwards no command may run on the keys. Requires that no view is open. */
+void storages_unload(struct storages *storages);
 
 /* The client is gone, or all clients of this origin are: nothing that they listen to or wait for is
  * theirs any more. */

@@ -318,7 +318,8 @@ static void answer_exec(struct replica *replica, struct session *session, struct
 static void take_watch(struct replica *replica, struct session *session,
                        const struct request *request) {
     uint32_t open = session->watches_open++;
-    if (replica->state != REPLICA_RUNNING) { /* Nobody can tell: EXEC will say so. */
+    if (replica->state != REPLICA_RUNNING ||
+        replica->is_unloaded) { /* Nobody can tell: EXEC will say so. */
         struct immediate immediate = immediate_begin(replica, session, request->silent);
         reply_ok(&immediate.reply);
         immediate_end(replica, session, &immediate);

@@ -224,6 +224,16 @@ void session_run_call(struct replica *replica, struct command_call *call, struct
                             &began_ns);
 }
 
+/* The command was accepted before the node freed its data. A local command that waits may have had
+ * its effect already, and needs no keys. */
+static bool refuses_unloaded(const struct replica *replica, const struct command *command,
+                             struct reply *reply) {
+    if (LIKELY(!replica->is_unloaded) || command->waits) return false;
+    const char *text = replica_why_closed(replica, command);
+    if (text != NULL) reply_error(reply, text);
+    return text != NULL;
+}
+
 bool session_run(struct replica *replica, struct session *session, const struct request *request,
                  bool may_need_tick, uint64_t waited_us) {
     const struct command *command = request->command;
@@ -233,7 +243,8 @@ bool session_run(struct replica *replica, struct session *session, const struct 
                           .error_counts = &replica->error_counts};
     struct command_call call = replica_call(replica, session->id, request, &reply);
     bool was_judged = command->place == COMMAND_LOCAL || command->place == COMMAND_SESSION;
-    if (!was_judged && !replica_allows(replica, session->user, session, request, &reply)) {
+    if (refuses_unloaded(replica, command, &reply) ||
+        (!was_judged && !replica_allows(replica, session->user, session, request, &reply))) {
         session->watches_open -= command->id == ID_WATCH;
         replica->statistics.error_replies++;
         session_mark_dirty(replica, session);

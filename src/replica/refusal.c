@@ -64,6 +64,7 @@ static bool is_open_to(const struct replica *replica, const struct command *comm
 const char *replica_why_closed(const struct replica *replica, const struct command *command) {
     if (is_open_to(replica, command)) return NULL;
     if (replica->is_removed) return replica_removed_text;
+    if (replica->state == REPLICA_RUNNING) return "LOADING Hamok is loading a snapshot";
     static const char *const texts[] = {
         [REPLICA_FOUNDING] =
             "LOADING the cluster is being founded: it waits for all nodes of --cluster",

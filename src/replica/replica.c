@@ -178,6 +178,7 @@ static void tell_digest(struct replica *replica, enum packet_kind kind, uint64_t
 }
 
 void replica_compare(struct replica *replica) {
+    if (replica->raft == NULL) return; /* a replay (replay.h) */
     const struct members *members = raft_members(replica->raft);
     uint32_t self = replica->config.raft.id;
     if (members->count == 1 && members->at[0].id == self) return;
@@ -356,7 +357,10 @@ static bool drain_fetched(struct replica *replica) {
         fetched.error != ERROR_NONE && fetched.error != ERROR_NOT_FOUND;
     replica_note_fetch(replica, fetched.error, fetched.reached);
     if (fetched.error != ERROR_NONE) event.unreadable = replica->unreadable_index;
-    replica_raft_step(replica, &event);
+    if (fetched.node == replica->config.raft.id)
+        replica_reload_fetched(replica, &fetched);
+    else
+        replica_raft_step(replica, &event);
     return true;
 }
 
@@ -383,7 +387,8 @@ void replica_hold(struct replica *replica, bool is_held) {
 
 static bool drain_committed(struct replica *replica, size_t *budget) {
     uint64_t commit = raft_commit_index(replica->raft);
-    bool has_to_wait = *budget == 0 || replica->verify_phase == VERIFY_DUE || replica->is_held;
+    bool has_to_wait = *budget == 0 || replica->verify_phase == VERIFY_DUE || replica->is_held ||
+                       replica->is_unloaded;
     if (replica->applied_index >= commit || has_to_wait) return false;
     while (replica->applied_index<commit && * budget> 0 && replica->state == REPLICA_RUNNING &&
            replica->verify_phase != VERIFY_DUE) {
@@ -438,10 +443,10 @@ static bool drain_reads(struct replica *replica) {
     return true;
 }
 
-/* SAFETY 15: the core learns whether this node should lead; what waited for room goes on. */
-static void note_room(struct replica *replica) {
-    bool is_full = journal_is_full(replica->journal);
-    uint32_t unfit = replica->config.raft.unfit | (is_full ? RAFT_UNFIT_FULL : 0) |
+void replica_note_unfit(struct replica *replica) {
+    uint32_t unfit = replica->config.raft.unfit |
+                     (journal_is_full(replica->journal) ? RAFT_UNFIT_FULL : 0) |
+                     (replica->is_unloaded ? RAFT_UNFIT_UNLOADED : 0) |
                      (replica->unreadable_index > 0 ? RAFT_UNFIT_DAMAGED : 0);
     if (unfit != replica->unfit_told) {
         replica->unfit_told = unfit;
@@ -449,6 +454,12 @@ static void note_room(struct replica *replica) {
         replica_raft_step(replica, &event);
         replica_tend_full(replica);
     }
+}
+
+/* SAFETY 15: the core learns whether this node should lead; what waited for room goes on. */
+static void note_room(struct replica *replica) {
+    bool is_full = journal_is_full(replica->journal);
+    replica_note_unfit(replica);
     if (is_full || !replica->waits_for_room) return;
     replica->waits_for_room = false;
     if (replica->leading) replica_resend(replica, 0);
@@ -462,6 +473,7 @@ static void drain(struct replica *replica, size_t budget) {
     while (moved && replica->state == REPLICA_RUNNING) {
         moved = drain_persisted(replica);
         moved |= drain_fetched(replica);
+        moved |= replica_reload_tend(replica);
         moved |= drain_committed(replica, &budget);
         moved |= drain_reads(replica);
     }
@@ -652,6 +664,7 @@ void replica_destroy(struct replica *replica) {
     replica_snapshots_clear(replica);
     replica_sender_clear(replica);
     replica_receiver_clear(replica);
+    replica_reload_clear(replica);
     replica_clear_tracking(replica);
     storages_destroy(replica->storages);
     storages_destroy(replica->early);
@@ -938,6 +951,10 @@ static enum error receive_raft(struct replica *replica, uint32_t from, struct by
     enum error error = raft_message_decode(body, chunk, &message, entries, RAFT_APPEND_ENTRIES_MAX);
     if (error != ERROR_NONE) return error;
     if (message.from != from || message.to != replica->config.raft.id) return ERROR_FOREIGN;
+    /* Unapplied entries stay in memory. The leader resends the ones that are dropped here. */
+    bool is_backlog_full = replica->is_unloaded &&
+                           raft_tail_bytes(replica->raft) > replica->config.raft.tail_bytes_max;
+    if (is_backlog_full && message.entry_count > 0) return ERROR_NONE;
     replica->statistics.busy_heard += message.type == RAFT_BUSY;
     struct raft_event event = {.type = RAFT_EVENT_MESSAGE, .message = &message};
     replica_raft_step(replica, &event);
@@ -1270,7 +1287,7 @@ uint64_t replica_deadline_us(const struct replica *replica) {
         return replica->more_recovered ? 0 : journal_deadline_us(replica->journal);
     }
     if (replica->state != REPLICA_RUNNING) return UINT64_MAX;
-    bool can_apply = !replica->is_held;
+    bool can_apply = !replica->is_held && !replica->is_unloaded;
     if (can_apply && replica->applied_index < raft_commit_index(replica->raft)) return 0;
     uint64_t seal = replica_seal_deadline_us(replica);
     if (seal == 0 || replica->more_to_free || replica->turn_was_long) return 0;
@@ -1388,7 +1405,7 @@ uint32_t replica_origin_count(const struct replica *replica) {
 
 bool replica_serves(const struct replica *replica) {
     return replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
-           replica->origin != 0 && !replica->is_removed;
+           replica->origin != 0 && !replica->is_removed && !replica->is_unloaded;
 }
 
 bool replica_disk_is_full(const struct replica *replica) {
@@ -1453,6 +1470,7 @@ void replica_check(const struct replica *replica) {
     if (replica->state != REPLICA_RUNNING) return;
     raft_check(replica->raft);
     CHECK(replica->applied_index <= raft_commit_index(replica->raft));
+    if (replica->is_unloaded) CHECK(raft_role(replica->raft) == RAFT_FOLLOWER);
     uint32_t count = 0;
     size_t bytes = 0;
     uint64_t number = 0;

@@ -362,14 +362,16 @@ enum replica_snapshot_phase {
 };
 
 /* One that this node needs of another one, since that has no log any more which goes on where this
- * node's ends. What this node has stays until the other one is whole, verified and durable. */
+ * node's ends. This node's files stay until the other one is whole, verified and durable. */
 enum replica_receive_phase {
     REPLICA_RECEIVE_NOTHING,
     REPLICA_RECEIVE_RESUMING, /* what an earlier attempt left is looked at */
     REPLICA_RECEIVE_FETCHING, /* parts come and are written */
     REPLICA_RECEIVE_SYNCING,
-    REPLICA_RECEIVE_LOADING, /* read into memory beside the present state, and verified */
-    REPLICA_RECEIVE_READY,   /* about to take the place of what there is */
+    REPLICA_RECEIVE_CHECKING,  /* the file's checksum */
+    REPLICA_RECEIVE_UNLOADING, /* the present data is freed */
+    REPLICA_RECEIVE_LOADING,   /* the file is read into memory, and its digests are verified */
+    REPLICA_RECEIVE_READY,     /* about to take the place of what there is */
 };
 
 struct replica_snapshot_status {
@@ -390,7 +392,12 @@ struct replica_snapshot_status {
     uint64_t receives_failed;
     const char *receive_problem; /* of the last that failed; "" */
     bool is_sending;             /* the present one, to some node, in these seconds */
+
+    uint64_t reloads_failed;    /* of this node's own files, after a failed install */
+    const char *reload_problem; /* of the last that failed; "" */
 };
+/* The node runs but has freed its data to load a snapshot: commands answer -LOADING. */
+bool replica_is_unloaded(const struct replica *replica);
 struct replica_snapshot_status replica_snapshot_status(const struct replica *replica);
 /* One is wanted however small the log is: with everything that was committed before it was asked
  * for, unless no leader can be asked for an election time-out. */
@@ -555,6 +562,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(snapshot_parts_resumed)                                                                      \
     X(snapshots_received)                                                                          \
     X(snapshots_installed)                                                                         \
+    X(reloads)                                                                                     \
     X(log_cuts)                                                                                    \
     X(input_bytes)                                                                                 \
     X(busy_heard)                                                                                  \

@@ -15,6 +15,7 @@
  *   changes.c    who belongs to the cluster: changes that were asked for, and what follows
  *   snapshots.c  the life of snapshot.rdb: loaded at start, made anew, the log cut behind it
  *   snapshot_send.c, snapshot_receive.c, snapshot_resume.c  from node to node
+ *   reload.c   a running node without its data, while a snapshot is loaded
  *   operations.c  what operators ask of the leader, from any node
  *   repair.c   what the disk has lost
  *   presence.c what a watchdog says meanwhile
@@ -26,6 +27,7 @@
  */
 #pragma once
 
+#include "base/crc64.h"
 #include "raft/journal.h"
 #include "src/replica/batch.h"
 #include "src/replica/broadcasts.h"
@@ -33,6 +35,7 @@
 #include "src/replica/gather.h"
 #include "src/replica/log_clock.h"
 #include "src/replica/origins.h"
+#include "src/replica/replay.h"
 #include "src/replica/replica.h"
 #include "src/replica/snapshot.h"
 #include "src/replica/tracked_keys.h"
@@ -76,6 +79,7 @@ enum own_slot {
     SLOT_CHECK = 0,                          /* READs: the load at start; a file's head and end */
     SLOT_FILE = SLOT_CHECK + SNAPSHOT_READS, /* LIST, RENAME, REMOVE; the SYNC of what came */
     SLOT_RECEIPTS,                           /* WRITEs of their receipts */
+    SLOT_RELOAD,                             /* READs of snapshot.rdb after a failed install */
     SLOT_PARTS,                              /* WRITEs of received parts */
     SLOT_LOAD = SLOT_PARTS + RECEIVE_WINDOW, /* READs of what was received */
     SLOT_SEND = SLOT_LOAD + SNAPSHOT_READS,  /* READs of what others ask for */
@@ -252,17 +256,33 @@ struct snapshot_receiver {
     struct snapshot_receipts receipts;
     struct snapshot_kept kept;
 
-    /* The proof that it is whole: it is read into storages of its own. */
-    struct storages *storages; /* NULL: not begun */
-    struct rdb_reader *reader;
-    struct snapshot_head head;
-    bool has_head;
+    /* The file is read twice: for its checksum, then into a new state. */
+    struct crc64 crc;
+    uint64_t stored_check; /* from the file's last bytes */
+    struct snapshot_load load;
     uint64_t read_asked, read_fed;
     char *rooms[SNAPSHOT_READS];
 
     uint64_t retry_us; /* not before that, after a failure */
     char problem[256]; /* of the last failure */
     uint64_t failed;   /* how many there were */
+};
+
+/* reload.c */
+enum reload_phase {
+    RELOAD_IDLE,
+    RELOAD_SNAPSHOT, /* a read of snapshot.rdb is open */
+    RELOAD_LOG,      /* between two fetches of entries */
+    RELOAD_FETCHING,
+};
+struct reload {
+    enum reload_phase phase;
+    struct snapshot_load load;
+    char *room; /* that SLOT_RELOAD reads into */
+    struct replay *replay;
+    uint64_t retry_us; /* no attempt before that, after a failure */
+    uint64_t failed;
+    char problem[320]; /* of the last failure */
 };
 
 /* Sessions that something comes back to; each is held. */
@@ -292,6 +312,7 @@ struct replica {
     char trouble[768];
     char damage[640]; /* what the journal found at the start; "": none */
     bool stopping;
+    bool is_unloaded;    /* reload.c: `storages` has no keys and no scripts */
     bool more_to_free;   /* detached values wait for turns without entries */
     bool turn_had_input; /* some client's bytes came in this turn */
     bool more_recovered; /* the journal has more for us at once */
@@ -307,6 +328,7 @@ struct replica {
     struct snapshots snapshots;
     struct snapshot_sender sender;
     struct snapshot_receiver receiver;
+    struct reload reload;
     struct compare compare;  /* rolling digests */
     struct compare verified; /* full ones, at entries that ask for them */
     bool is_held;            /* by its driver: nothing is applied */
@@ -432,6 +454,8 @@ struct replica {
 /* Carries its output on; returns why the event was refused, if it was. */
 enum raft_refusal replica_raft_step(struct replica *replica, struct raft_event *event);
 void replica_create_raft(struct replica *replica);
+/* Informs the core if the reasons why this node should not lead have changed. */
+void replica_note_unfit(struct replica *replica);
 void replica_send(struct replica *replica, struct replica_packet *packet, uint64_t wait_for);
 void replica_fail(struct replica *replica, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Scratch for `count` decoded arguments and the name. */
@@ -763,7 +787,8 @@ static inline uint8_t session_memory_flag(const struct session *session,
 const char *replica_why_closed(const struct replica *replica, const struct command *command);
 static inline const char *replica_closed_to(const struct replica *replica,
                                             const struct command *command) {
-    if (LIKELY(replica->state == REPLICA_RUNNING && !replica->is_removed)) return NULL;
+    if (LIKELY(replica->state == REPLICA_RUNNING && !replica->is_removed && !replica->is_unloaded))
+        return NULL;
     return replica_why_closed(replica, command);
 }
 
@@ -984,6 +1009,22 @@ void replica_receiver_read_back(struct replica *replica, uint32_t at, const char
 bool replica_receiver_reads_back(const struct replica *replica);
 /* An entry was recovered or applied. */
 void replica_snapshots_note_entry(struct replica *replica, const char *image);
+
+/* --- reload.c --------------------------------------------------------------------------------- */
+/* False on a leader, while the state is read for a snapshot or digest, and during a reload. */
+bool replica_may_unload(const struct replica *replica);
+/* Detaches the data, which is freed over the next turns. Unless the receiver then loads a snapshot,
+ * the node reloads its own snapshot and log. */
+void replica_unload(struct replica *replica);
+/* Gives an unloaded node this state, and takes ownership of it. Touches neither the log nor the
+ * core, whose applied index must be the state's. */
+void replica_replace_state(struct replica *replica, struct applied_state state);
+/* Returns true if the reload made progress. */
+bool replica_reload_tend(struct replica *replica);
+uint64_t replica_reload_deadline_us(const struct replica *replica);
+void replica_reload_read(struct replica *replica, const struct disk_completion *completion);
+void replica_reload_fetched(struct replica *replica, const struct journal_fetched *fetched);
+void replica_reload_clear(struct replica *replica);
 
 /* --- snapshot_resume.c ------------------------------------------------------------------------ */
 /* At start: what of the files in the directory may be gone on with; and whether this is one. */

@@ -4,9 +4,9 @@
  * The receiver pulls: RECEIVE_WINDOW parts at most are asked for or being written, so memory is
  * bounded and a slow way is not flooded; what does not come is asked for again, and whoever of the
  * others has the very same file can go on with it. The parts go to a temporary file. When it is
- * whole and synced, it is read again into storages of its own, a piece at a time: checksum, syntax
- * and digests are proved before anything that this node has is touched. Then it takes the name
- * (snapshots.c), and only then the core hears of it.
+ * whole and synced, it is read twice. The first pass verifies its checksum. Then the node frees its
+ * data (reload.c), and the second pass loads the file and verifies its digests. Only then does the
+ * file replace snapshot.rdb (snapshots.c), and the core is informed.
  *
  * A crash leaves a temporary file, with which a later attempt goes on (snapshot_resume.c), or a
  * snapshot.rdb that is ahead of the log: the log is restarted behind it at the next start. */
@@ -20,6 +20,7 @@
 enum {
     PATIENCE_ELECTIONS = 4,     /* before a part is asked for again, or after a failure all of it */
     PATIENCE_DOUBLINGS_MAX = 4, /* each time later */
+    CHECK_SIZE = 8,             /* of the checksum at the end of an RDB file */
     FILE_SIZE_MIN = 64,         /* smaller ones are no snapshots */
 };
 static const uint64_t GIVE_UP_AFTER_US = 60ull * 1000 * 1000; /* without any part */
@@ -47,13 +48,12 @@ static bool is_quiet(const struct replica *replica) {
  */
 
 static void drop_load(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
-    rdb_reader_destroy(receiver->reader);
-    receiver->reader = NULL;
-    if (receiver->has_head) snapshot_head_clear(&receiver->head);
-    receiver->has_head = false;
-    if (receiver->storages != NULL) storages_take_garbage(replica->storages, receiver->storages);
-    receiver->storages = NULL;
+    struct storages *loaded = snapshot_load_end(&replica->receiver.load);
+    if (loaded == NULL) return;
+    if (replica->state == REPLICA_RUNNING)
+        storages_take_garbage(replica->storages, loaded);
+    else
+        storages_destroy(loaded); /* A node that is starting does not free garbage. */
 }
 
 void replica_receiver_end(struct replica *replica, bool keep_file) {
@@ -84,9 +84,7 @@ void replica_receiver_fail(struct replica *replica, const char *what) {
 
 void replica_receiver_clear(struct replica *replica) {
     struct snapshot_receiver *receiver = &replica->receiver;
-    rdb_reader_destroy(receiver->reader);
-    if (receiver->has_head) snapshot_head_clear(&receiver->head);
-    storages_destroy(receiver->storages);
+    storages_destroy(snapshot_load_end(&receiver->load));
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++)
         chunk_release(receiver->parts[i].chunk);
     for (uint32_t i = 0; i < SNAPSHOT_READS; i++)
@@ -320,6 +318,14 @@ static void ask_next_piece(struct replica *replica, uint32_t at) {
     replica_receiver_read_back(replica, at, receiver->name, offset, size);
 }
 
+static void begin_pass(struct replica *replica, enum replica_receive_phase phase) {
+    struct snapshot_receiver *receiver = &replica->receiver;
+    receiver->phase = phase;
+    receiver->read_asked = receiver->read_fed = 0;
+    for (uint32_t i = 0; i < SNAPSHOT_READS; i++)
+        ask_next_piece(replica, i);
+}
+
 void replica_receiver_synced(struct replica *replica, enum error error) {
     struct snapshot_receiver *receiver = &replica->receiver;
     if (receiver->phase != REPLICA_RECEIVE_SYNCING) return;
@@ -327,56 +333,30 @@ void replica_receiver_synced(struct replica *replica, enum error error) {
         replica_receiver_fail(replica, error_text(error));
         return;
     }
-    receiver->phase = REPLICA_RECEIVE_LOADING;
-    receiver->storages = storages_create(replica->config.hash_seed);
-    receiver->reader = rdb_reader_create(&(struct rdb_read_options){
-        .storages = receiver->storages, .mode = RDB_LITERAL, .bytes_total = receiver->file.size});
-    for (uint32_t i = 0; i < SNAPSHOT_READS; i++)
-        ask_next_piece(replica, i);
+    crc64_init(&receiver->crc);
+    receiver->stored_check = 0;
+    begin_pass(replica, REPLICA_RECEIVE_CHECKING);
 }
 
-/* Before the keys behind it are taken in: whose file it is. NULL, or what is wrong. */
-static const char *take_head(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
-    enum error error = snapshot_head_read(receiver->reader, &receiver->head);
-    if (error != ERROR_NONE) return error_text(error);
-    receiver->has_head = true;
-    const struct raft_position *is = &receiver->head.position, *told = &receiver->file.position;
-    if (memcmp(receiver->head.cluster, replica->config.cluster, JOURNAL_ID_SIZE) != 0)
-        return "it is of another cluster";
+/* The first pass. NULL, or what is wrong. The stored checksum may be split between pieces. */
+static const char *check_piece(struct snapshot_receiver *receiver, struct bytes piece) {
+    uint64_t at = receiver->read_fed, check_at = receiver->file.size - CHECK_SIZE;
+    struct bytes summed = bytes_slice(piece, 0, at < check_at ? check_at - at : 0);
+    crc64_add(&receiver->crc, summed);
+    for (size_t i = summed.size; i < piece.size; i++)
+        receiver->stored_check |= (uint64_t)(uint8_t)piece.data[i] << 8 * (at + i - check_at);
+    if (at + piece.size < receiver->file.size) return NULL;
+    return receiver->crc.sum == receiver->stored_check ? NULL : "its checksum does not match";
+}
+
+/* The second pass. NULL, or what is wrong. */
+static const char *load_piece(struct snapshot_receiver *receiver, struct bytes piece) {
+    const char *wrong = snapshot_load_feed(&receiver->load, piece);
+    if (wrong != NULL || !receiver->load.has_head) return wrong;
+    const struct raft_position *is = &receiver->load.head.position,
+                               *told = &receiver->file.position;
     bool same = is->index == told->index && is->term == told->term && is->hash == told->hash;
     return same ? NULL : "it is another one than its sender said";
-}
-
-static const char *check_whole(const struct snapshot_receiver *receiver) {
-    if (!receiver->has_head) return "it has no head";
-    uint64_t digest =
-        origins_digest(&receiver->head.origins, storages_rolling_digest(receiver->storages));
-    return digest == receiver->head.digest ? NULL : "its digest differs from that of its contents";
-}
-
-/* NULL, or what is wrong. */
-static const char *take_piece(struct replica *replica, struct bytes piece) {
-    struct snapshot_receiver *receiver = &replica->receiver;
-    enum error error = rdb_reader_feed(receiver->reader, piece);
-    receiver->read_fed += piece.size;
-    bool was_last = receiver->read_fed == receiver->file.size;
-    if (error == ERROR_NONE && was_last) error = rdb_reader_end(receiver->reader);
-    if (error != ERROR_NONE) {
-        const char *what = rdb_reader_error(receiver->reader);
-        return what[0] == '\0' ? error_text(error) : what;
-    }
-    bool head_is_new = !receiver->has_head && rdb_reader_head_is_read(receiver->reader);
-    const char *wrong = head_is_new ? take_head(replica) : NULL;
-    return wrong == NULL && was_last ? check_whole(receiver) : wrong;
-}
-
-static void finish_load(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
-    rdb_reader_destroy(receiver->reader);
-    receiver->reader = NULL;
-    receiver->phase = REPLICA_RECEIVE_READY;
-    replica->statistics.snapshots_received++;
 }
 
 void replica_receiver_read(struct replica *replica, uint32_t slot,
@@ -384,18 +364,26 @@ void replica_receiver_read(struct replica *replica, uint32_t slot,
     struct snapshot_receiver *receiver = &replica->receiver;
     if (receiver->phase == REPLICA_RECEIVE_RESUMING)
         replica_resume_read(replica, slot - SLOT_LOAD, completion);
-    if (receiver->phase != REPLICA_RECEIVE_LOADING) return;
+    bool checks = receiver->phase == REPLICA_RECEIVE_CHECKING;
+    if (!checks && receiver->phase != REPLICA_RECEIVE_LOADING) return;
     const char *wrong = completion->error != ERROR_NONE ? error_text(completion->error) : NULL;
     if (wrong == NULL && completion->size != replica->snapshots.requests[slot].request.size)
         wrong = "its file is shorter than what was written";
     uint32_t at = slot - SLOT_LOAD;
-    if (wrong == NULL) wrong = take_piece(replica, bytes_of(receiver->rooms[at], completion->size));
+    struct bytes piece = bytes_of(receiver->rooms[at], completion->size);
+    if (wrong == NULL) wrong = checks ? check_piece(receiver, piece) : load_piece(receiver, piece);
     if (wrong != NULL) {
         replica_receiver_fail(replica, wrong);
-    } else if (receiver->read_fed == receiver->file.size) {
-        finish_load(replica);
-    } else {
+        return;
+    }
+    receiver->read_fed += piece.size;
+    if (receiver->read_fed < receiver->file.size) {
         ask_next_piece(replica, at);
+    } else if (checks) {
+        receiver->phase = REPLICA_RECEIVE_UNLOADING;
+    } else {
+        receiver->phase = REPLICA_RECEIVE_READY;
+        replica->statistics.snapshots_received++;
     }
 }
 
@@ -425,11 +413,16 @@ static void ask_again(struct replica *replica) {
     }
 }
 
+static bool has_applied(const struct replica *replica, uint64_t index) {
+    return replica->applied_index >= index &&
+           (replica->config.raft.planted & RAFT_PLANTED_INSTALL_GOES_BACK) == 0;
+}
+
 static void tend_fetch(struct replica *replica) {
     struct snapshot_receiver *receiver = &replica->receiver;
     bool is_silent = replica->now.now_us - receiver->progress_us >= GIVE_UP_AFTER_US;
     /* The log has come all the same. */
-    bool has_come = replica->applied_index >= receiver->wanted.index;
+    bool has_come = has_applied(replica, receiver->wanted.index);
     if (is_silent && !has_come) replica_resume_set_aside(replica);
     if (has_come || is_silent) {
         replica_receiver_end(replica, false);
@@ -440,10 +433,28 @@ static void tend_fetch(struct replica *replica) {
         sync_file(replica);
 }
 
+/* The load begins when the old data is freed. A node that waits for its first state has none. */
+static void tend_unloading(struct replica *replica) {
+    struct snapshot_receiver *receiver = &replica->receiver;
+    if (!replica->snapshots.is_awaited) {
+        if (replica->leading || has_applied(replica, receiver->file.position.index)) {
+            replica_receiver_end(replica, false);
+            return;
+        }
+        if (!replica_snapshots_may_adopt(replica) || !replica_may_unload(replica)) return;
+        replica_unload(replica);
+        if (storages_free_some(replica->storages, 0)) return;
+    }
+    snapshot_load_begin(&receiver->load, receiver->file.size, replica->config.hash_seed,
+                        replica->config.cluster);
+    begin_pass(replica, REPLICA_RECEIVE_LOADING);
+}
+
 void replica_receiver_tend(struct replica *replica) {
     struct snapshot_receiver *receiver = &replica->receiver;
     if (replica->stopping) return;
     if (receiver->phase == REPLICA_RECEIVE_FETCHING) tend_fetch(replica);
+    if (receiver->phase == REPLICA_RECEIVE_UNLOADING) tend_unloading(replica);
     replica_resume_tend(replica);
     if (receiver->phase == REPLICA_RECEIVE_READY && replica_snapshots_may_adopt(replica))
         replica_snapshots_adopt(replica);

@@ -114,6 +114,10 @@ void replica_sender_tend(struct replica *replica) {
             if (ask.file.size == 0) note_beginning(replica, &ask);
             begin_read(replica, at, &ask, &file);
         } else {
+            /* A follower that cannot reload its own files needs a newer one (reload.c). */
+            bool is_needed = replica->leading && ask.file.size == 0 &&
+                             ask.file.position.index <= replica->applied_index;
+            if (is_needed) replica_snapshots_want(replica);
             tell_gone(replica, &ask);
         }
     }

@@ -14,7 +14,6 @@
 #include "src/replica/rights.h"
 #include "storages/scripts.h"
 #include "storages/storages.h"
-#include "storages/waiters.h"
 
 enum {
     LOAD_PIECE = 1 << 20,
@@ -413,7 +412,7 @@ void replica_set_snapshot_limits(struct replica *replica, struct replica_snapsho
 }
 
 bool replica_snapshot_may_begin(const struct replica *replica) {
-    bool receives = replica->receiver.phase > REPLICA_RECEIVE_FETCHING;
+    bool receives = replica->receiver.phase > REPLICA_RECEIVE_FETCHING || replica->is_unloaded;
     /* One that was received may be ahead of the state, if this node leads all the same. */
     bool has_come_as_far =
         replica->applied_index > 0 && replica->applied_index >= replica->snapshots.position.index;
@@ -577,12 +576,14 @@ static void tell_core(struct replica *replica) {
 static void tell_installed(struct replica *replica) {
     struct snapshot_receiver *receiver = &replica->receiver;
     if (receiver->phase != REPLICA_RECEIVE_READY || replica->stopping) return;
+    struct members members = receiver->load.head.members;
     struct raft_event event = {.type = RAFT_EVENT_INSTALLED,
-                               .position = receiver->head.position,
+                               .position = receiver->file.position,
                                .term = receiver->term,
-                               .members = &receiver->head.members};
+                               .members = &members};
     replica_raft_step(replica, &event);
     replica_receiver_end(replica, true);
+    replica_note_unfit(replica);
     replica_note_timing(replica); /* Its settings count from now on. */
 }
 
@@ -691,32 +692,8 @@ void replica_snapshots_adopt(struct replica *replica) {
 }
 
 void replica_snapshots_install(struct replica *replica) {
-    struct snapshot_receiver *receiver = &replica->receiver;
-    struct storages *old = replica->storages;
-    CHECK(receiver->storages != NULL && receiver->has_head);
-    replica->storages = receiver->storages;
-    storages_lend_region(replica->storages, replica->config.script_region);
-    replica->present_told_us = 0;
-    receiver->storages = NULL;
-    *storages_statistics(replica->storages) = *storages_statistics(old);
-    storages_take_followers(replica->storages, old);
-    storages_take_garbage(replica->storages, old);
-    watches_lose(&replica->watches, replica->storages);
-    replica_lose_tracked(replica);
-    replica_note_users(replica);
-    waiters_judge_followers(replica->storages, replica->config.registry);
-    replica->applied_index = receiver->head.position.index;
-    replica->applied_term = receiver->head.position.term;
-    replica->applied_hash = receiver->head.position.hash;
-    origins_copy(&replica->origins, &receiver->head.origins);
     replica->statistics.snapshots_installed++;
-    /* The state that was to be digested is gone: this node sits that one out. */
-    if (replica->verify_phase == VERIFY_DUE) replica->verify_phase = VERIFY_NONE;
-    replica_follow_stamp(replica, (uint64_t)storages_now_ms(replica->storages), false);
-    (void)replica_check_level(replica);
-    replica_renew_origin(replica);
-    storages_unit_end(replica->storages); /* Who follows finds what came with it. */
-    replica_deliver(replica);
+    replica_replace_state(replica, applied_state_of_load(&replica->receiver.load));
 }
 
 /* --- the log behind it --------------------------------------------------------------------------
@@ -783,6 +760,8 @@ void replica_snapshots_tend(struct replica *replica) {
 uint64_t replica_snapshots_deadline_us(const struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
     uint64_t receiver_us = replica_receiver_deadline_us(replica);
+    uint64_t reload_us = replica_reload_deadline_us(replica);
+    if (reload_us < receiver_us) receiver_us = reload_us;
     bool waits =
         snapshots->asked_for && snapshots->asked_barrier > 0 && replica_snapshot_may_begin(replica);
     return waits && snapshots->asked_until_us < receiver_us ? snapshots->asked_until_us
@@ -826,6 +805,10 @@ bool replica_snapshots_completed(struct replica *replica,
     }
     if (slot >= SLOT_PARTS) {
         replica_receiver_written(replica, slot, completion);
+        return true;
+    }
+    if (slot == SLOT_RELOAD) {
+        replica_reload_read(replica, completion);
         return true;
     }
     if (slot == SLOT_RECEIPTS) {
@@ -888,5 +871,7 @@ struct replica_snapshot_status replica_snapshot_status(const struct replica *rep
         .receives_failed = receiver->failed,
         .receive_problem = receiver->problem,
         .is_sending = replica_sender_is_busy(replica),
+        .reloads_failed = replica->reload.failed,
+        .reload_problem = replica->reload.problem,
     };
 }

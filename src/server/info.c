@@ -361,7 +361,8 @@ static const struct field memory_fields[] = {
 
 static uint64_t is_loading(const struct facts *facts) {
     enum replica_state state = replica_state(facts->server->replica);
-    return state == REPLICA_RECOVERING || state == REPLICA_FOUNDING;
+    return state == REPLICA_RECOVERING || state == REPLICA_FOUNDING ||
+           replica_is_unloaded(facts->server->replica);
 }
 
 static void print_loading(const struct facts *facts, struct buffer *out) {
@@ -372,10 +373,18 @@ static void print_loading(const struct facts *facts, struct buffer *out) {
     struct import_progress dump = import_progress(server->import);
     uint64_t done = snapshot.loaded + progress.done_bytes + dump.done_bytes;
     uint64_t total = snapshot.load_total + progress.total_bytes + dump.total_bytes;
-    uint64_t took_us = facts->now_us - server->started_us, left = total > done ? total - done : 0;
-    buffer_append_format(out, "loading_start_time:%llu\r\nloading_total_bytes:%llu\r\n",
-                         (unsigned long long)server->started_wall_ms / 1000,
-                         (unsigned long long)total);
+    uint64_t began_us = server->started_us;
+    if (replica_is_unloaded(server->replica)) {
+        done = snapshot.receive_phase >= REPLICA_RECEIVE_LOADING ? snapshot.verified : 0;
+        total = snapshot.receive_total;
+        began_us = server->loaded_us;
+    }
+    uint64_t took_us = facts->now_us - began_us, left = total > done ? total - done : 0;
+    buffer_append_format(
+        out, "loading_start_time:%llu\r\nloading_total_bytes:%llu\r\n",
+        (unsigned long long)(server->started_wall_ms + (began_us - server->started_us) / 1000) /
+            1000,
+        (unsigned long long)total);
     buffer_append_format(out, "loading_loaded_bytes:%llu\r\nloading_loaded_perc:%.2f\r\n",
                          (unsigned long long)done,
                          total == 0 ? 0.0 : 100.0 * (double)done / (double)total);
@@ -801,6 +810,7 @@ static void print_transfer(const struct facts *facts, struct buffer *out) {
     static const char *const names[] = {
         [REPLICA_RECEIVE_NOTHING] = "none",       [REPLICA_RECEIVE_RESUMING] = "resuming",
         [REPLICA_RECEIVE_FETCHING] = "receiving", [REPLICA_RECEIVE_SYNCING] = "syncing",
+        [REPLICA_RECEIVE_CHECKING] = "verifying", [REPLICA_RECEIVE_UNLOADING] = "verifying",
         [REPLICA_RECEIVE_LOADING] = "verifying",  [REPLICA_RECEIVE_READY] = "installing"};
     struct replica_snapshot_status status = replica_snapshot_status(facts->server->replica);
     buffer_append_format(out, "raft_snapshot_transfer:%s\r\nraft_snapshot_sending:%u\r\n",

@@ -283,11 +283,31 @@ static void note_receipt(struct server *server, const struct replica_snapshot_st
                  (unsigned long long)(status->received >> 20),
                  (unsigned long long)megabytes(status->receive_total));
         return;
+    case REPLICA_RECEIVE_UNLOADING:
+        log_line(log, LOG_LEVEL_NOTICE, "Freeing this node's data to load the received snapshot");
+        return;
     default:
-        log_line(log, LOG_LEVEL_NOTICE, "Verifying the received snapshot: %llu of %llu MiB",
+        log_line(log, LOG_LEVEL_NOTICE, "%s the received snapshot: %llu of %llu MiB",
+                 status->receive_phase < REPLICA_RECEIVE_LOADING ? "Verifying" : "Loading",
                  (unsigned long long)(status->verified >> 20),
                  (unsigned long long)megabytes(status->receive_total));
     }
+}
+
+static void note_reloads(struct server *server, const struct replica_snapshot_status *status) {
+    uint64_t reloads = replica_statistics(server->replica)->reloads;
+    if (reloads > server->reloads_logged)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "This node has reloaded its own snapshot and Raft log");
+    server->reloads_logged = reloads;
+    if (status->reloads_failed != server->reloads_failed_logged)
+        log_line(
+            &server->log, LOG_LEVEL_WARNING,
+            "Can't reload this node's data: %s. It answers -LOADING, tries again, and asks the "
+            "leader for a snapshot",
+            status->reload_problem);
+    server->reloads_failed_logged = status->reloads_failed;
+    if (!replica_is_unloaded(server->replica)) server->loaded_us = server->turn_began_us;
 }
 
 static void note_transfers(struct server *server) {
@@ -307,6 +327,7 @@ static void note_transfers(struct server *server) {
                  status.receive_problem);
     server->receives_failed_told = status.receives_failed;
     note_receipt(server, &status);
+    note_reloads(server, &status);
 }
 
 static void note_lapses(struct server *server) {

@@ -58,6 +58,7 @@ const char *commands_state_name(const struct server *server) {
     struct replica_repair repair;
     replica_get_repair(server->replica, &repair);
     if (repair.is_damaged || repair.vote_is_lost) return "repairing";
+    if (replica_is_unloaded(server->replica)) return "loading";
     return names[replica_state(server->replica)];
 }
 

@@ -500,6 +500,19 @@ static bool is_text(const redisReply *reply, const char *expected) {
     return reply->str != NULL && strcmp(reply->str, expected) == 0;
 }
 
+long long node_peak_memory(const struct cluster *cluster, int node) {
+    char path[64], line[256];
+    snprintf(path, sizeof(path), "/proc/%d/status", (int)cluster->nodes[node].pid);
+    FILE *file = fopen(path, "r");
+    cr_assert(file != NULL);
+    long long kilobytes = -1;
+    while (kilobytes < 0 && fgets(line, sizeof(line), file) != NULL)
+        if (sscanf(line, "VmHWM: %lld", &kilobytes) != 1) kilobytes = -1;
+    fclose(file);
+    cr_assert_gt(kilobytes, 0);
+    return kilobytes * 1024;
+}
+
 bool memory_is_exact(redisContext *client) {
     redisReply *memory = ask(client, "INFO memory");
     bool is_exact = strstr(memory->str, "mem_allocator:jemalloc") != NULL;

@@ -78,7 +78,9 @@ void node_expect_refused(struct cluster *cluster, int node, const char *text);
 void node_lose_directory(struct cluster *cluster, int node);
 /* The number behind "field:" in INFO raft; -1 while the node does not answer. */
 long long node_info(struct cluster *cluster, int node, const char *field);
-/* The same as text, "" if there is none. */
+/* The most memory that the process has held so far (VmHWM), in bytes. */
+long long node_peak_memory(const struct cluster *cluster, int node);
+/* node_info() as text, "" if there is none. */
 void node_info_text(struct cluster *cluster, int node, const char *section, const char *field,
                     char *text, size_t size);
 

@@ -282,20 +282,6 @@ static void write_parts(redisContext *client) {
     }
 }
 
-/* The most memory that the process has held so far. */
-static long long peak_bytes(const struct cluster *cluster, int node) {
-    char path[64], line[256];
-    snprintf(path, sizeof(path), "/proc/%d/status", (int)cluster->nodes[node].pid);
-    FILE *file = fopen(path, "r");
-    cr_assert(file != NULL);
-    long long kilobytes = -1;
-    while (kilobytes < 0 && fgets(line, sizeof(line), file) != NULL)
-        if (sscanf(line, "VmHWM: %lld", &kilobytes) != 1) kilobytes = -1;
-    fclose(file);
-    cr_assert_gt(kilobytes, 0);
-    return kilobytes * 1024;
-}
-
 /* A sanitizer's server keeps what was freed; the test itself need not be built with one. */
 static bool memory_counts(void) {
 #ifdef __SANITIZE_ADDRESS__
@@ -318,7 +304,7 @@ Test(three, a_node_that_missed_much_catches_up_from_the_disk) {
     (void)node_signal(cluster, away, SIGKILL);
     write_parts(client);
     long long term = node_info(cluster, leader, "raft_current_term");
-    long long before = peak_bytes(cluster, leader);
+    long long before = node_peak_memory(cluster, leader);
     node_start(cluster, away);
     /* The others go on meanwhile. It gets on, however slow the disk is. */
     for (long long applied = 0; applied < AWAY_PARTS;) {
@@ -330,8 +316,8 @@ Test(three, a_node_that_missed_much_catches_up_from_the_disk) {
     cluster_expect_equal(cluster);
     const long long missed = (long long)AWAY_PARTS * AWAY_PART_BYTES;
     if (memory_counts()) {
-        cr_expect_lt(peak_bytes(cluster, leader) - before, missed / 2);
-        cr_expect_lt(peak_bytes(cluster, away), missed);
+        cr_expect_lt(node_peak_memory(cluster, leader) - before, missed / 2);
+        cr_expect_lt(node_peak_memory(cluster, away), missed);
     }
     cr_expect_eq(node_info(cluster, leader, "raft_current_term"), term);
     redisFree(client);

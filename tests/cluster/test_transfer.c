@@ -227,3 +227,51 @@ Test(transfer, a_new_node_joins_under_load_when_the_log_is_cut, .init = begin_wi
     redisFree(client);
     cluster_expect_equal(cluster);
 }
+
+static long long memory_field(int node, const char *field) {
+    char bytes[32] = "";
+    node_info_text(cluster, node, "memory", field, bytes, sizeof(bytes));
+    return atoll(bytes);
+}
+
+static long long log_start(int node) {
+    return raft_field(node, "raft_current_index") - raft_field(node, "raft_log_entries");
+}
+
+Test(transfer, a_follower_never_holds_two_data_sets, .fini = end) {
+    enum { BUFFERS = 24 << 20 }; /* the program, the log in memory and the disk's buffers */
+    static const char *const options[] = {"--raft-log-retain", "0", "--raft-log-memory", "1mb",
+                                          NULL};
+    cluster = cluster_create_running(3, options);
+    int leader = cluster_leader(cluster), away = (leader + 1) % 3, other = 3 - leader - away;
+    redisContext *client = node_connect(cluster, leader);
+    if (!memory_is_exact(client)) {
+        redisFree(client);
+        cr_skip_test("a sanitizer keeps freed memory");
+    }
+    const char *script =
+        "local v = string.rep('v', 450) "
+        "for i = 1, 10000 do redis.call('set', ARGV[1] .. ':' .. i, v) end return 1";
+    for (int i = 0; i < 20; i++)
+        cr_assert_eq(ask_integer(client, "EVAL %s 0 %d", script, i), 1);
+    cluster_expect_equal(cluster);
+    long long seen = raft_field(away, "raft_current_index");
+    node_signal(cluster, away, SIGTERM);
+    while (log_start(leader) <= seen + 1 || log_start(other) <= seen + 1) {
+        fill(client, 0, 3 * PIECE);
+        const int both[] = {leader, other};
+        for (int i = 0; i < 2; i++) {
+            redisContext *saver = node_connect(cluster, both[i]);
+            freeReplyObject(ask(saver, "RAFT SNAPSHOT"));
+            redisFree(saver);
+        }
+    }
+    redisFree(client);
+    node_start(cluster, away);
+    AWAIT(is_installed(away));
+    node_await_serving(cluster, away);
+    long long data = memory_field(away, "used_memory"), peak = node_peak_memory(cluster, away);
+    cr_expect_gt(data, 90 << 20);
+    cr_expect_leq(peak, data + data / 4 + BUFFERS, "%lld bytes at the peak for %lld", peak, data);
+    cluster_expect_equal(cluster);
+}

@@ -225,6 +225,7 @@ struct replica *world_newest(const struct world *world) {
     for (uint32_t id = 1; id <= NODES_MAX; id++) {
         struct replica *replica = world->nodes[id].replica;
         if (replica == NULL || replica_state(replica) != REPLICA_RUNNING) continue;
+        if (replica_is_unloaded(replica)) continue;
         if (newest == NULL || replica_applied_index(replica) > replica_applied_index(newest))
             newest = replica;
     }

@@ -101,6 +101,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(snapshots_loaded)                                                                            \
     X(snapshots_received)                                                                          \
     X(snapshots_installed)                                                                         \
+    X(reloads)                                                                                     \
     X(snapshot_parts_sent)                                                                         \
     X(snapshot_parts_resumed)                                                                      \
     X(log_cuts)                                                                                    \

@@ -961,3 +961,138 @@ Test(transfer, a_file_that_cannot_be_looked_at_again_is_fetched_once_more, .init
     cr_expect_eq(installed(behind), 1);
     cr_expect_gt(replica_snapshots_file(replica).size, 0);
 }
+
+/* --- one data set in memory at a time --------------------------------------------------------- */
+
+#define LOADING "-LOADING Hamok is loading a snapshot\r\n"
+
+struct cast {
+    uint32_t leader, behind, other;
+    struct replica *replica;  /* of `behind` */
+    uint64_t applied, digest; /* of its old state; the digest is the full one */
+};
+
+/* A follower with a snapshot, a log after it and n = 20, partitioned while the leader compacts its
+ * log. The third node keeps its whole log. */
+static struct cast fall_behind_with_data(void) {
+    struct cast cast = {.leader = replica_box_leader(&box)};
+    cast.behind = other_than(cast.leader, 0);
+    cast.other = other_than(cast.leader, cast.behind);
+    cast.replica = box.replicas[cast.behind];
+    struct box_client *client = replica_box_client(&box, cast.leader);
+    write_much(client, 0, 10);
+    cr_assert(replica_box_snapshot(&box, cast.behind));
+    write_much(client, 10, 10);
+    box.cut[cast.behind] = true;
+    cast.applied = replica_applied_index(cast.replica);
+    cast.digest = replica_full_digest(cast.replica);
+    write_much(client, 20, 60);
+    snapshot_and_cut(cast.leader);
+    box_client_close(&box, client);
+    return cast;
+}
+
+static void run_to_phase(const struct cast *cast, enum replica_receive_phase phase) {
+    box.cut[cast->behind] = false;
+    for (int i = 0; i < 200000 && cast->replica->receiver.phase != phase; i++)
+        replica_box_run(&box, 10);
+    cr_assert_eq(cast->replica->receiver.phase, phase);
+}
+
+static void flip_last_data_byte(uint32_t node, const char *name) {
+    struct bytes bytes;
+    cr_assert(simulated_disk_file(box.disks[node], name, &bytes));
+    simulated_disk_flip(box.disks[node], name, bytes.size - 20, 1);
+}
+
+/* The received file goes bad after its checksum was verified. */
+static void fail_the_load(const struct cast *cast) {
+    run_to_phase(cast, REPLICA_RECEIVE_LOADING);
+    flip_last_data_byte(cast->behind, cast->replica->receiver.name);
+    run_to_phase(cast, REPLICA_RECEIVE_NOTHING);
+    cr_assert_eq(replica_snapshot_status(cast->replica).receives_failed, 1);
+    cr_assert(replica_is_unloaded(cast->replica));
+}
+
+Test(transfer, the_old_data_is_freed_before_the_load, .init = begin, .fini = end) {
+    struct cast cast = fall_behind_with_data();
+    struct box_client *client = replica_box_client(&box, cast.behind);
+    run_to_phase(&cast, REPLICA_RECEIVE_CHECKING);
+    cr_expect_eq(replica_full_digest(cast.replica), cast.digest);
+    run_to_phase(&cast, REPLICA_RECEIVE_LOADING);
+    cr_expect_eq(storages_db_size(replica_storages(cast.replica), 0), 0);
+    cr_expect_eq(storages_garbage(replica_storages(cast.replica)), 0);
+    cr_expect_not(replica_serves(cast.replica));
+    cr_expect_not(replica_snapshot_may_begin(cast.replica));
+    box_client_send(&box, client, "GET n\r\nINCR n\r\nMULTI\r\nINCR n\r\nDISCARD\r\n");
+    cr_expect(box_client_expect(&box, client, LOADING LOADING "+OK\r\n" LOADING "+OK\r\n"));
+    cr_expect(await_equal());
+    box_client_send(&box, client, "GET n\r\n");
+    cr_expect(box_client_expect(&box, client, "$2\r\n80\r\n"));
+    box_client_close(&box, client);
+}
+
+Test(transfer, a_bad_checksum_costs_no_data, .init = begin, .fini = end) {
+    struct cast cast = fall_behind_with_data();
+    flip_last_data_byte(cast.leader, SNAPSHOT_NAME);
+    run_to_phase(&cast, REPLICA_RECEIVE_CHECKING);
+    run_to_phase(&cast, REPLICA_RECEIVE_NOTHING);
+    cr_expect_str_eq(replica_snapshot_status(cast.replica).receive_problem,
+                     "its checksum does not match");
+    cr_expect_not(replica_is_unloaded(cast.replica));
+    cr_expect_eq(replica_full_digest(cast.replica), cast.digest);
+}
+
+/* Its read index is one that the node has applied. */
+Test(transfer, a_waiting_read_never_sees_the_empty_keyspace, .init = begin, .fini = end) {
+    uint32_t node = other_than(replica_box_leader(&box), 0);
+    struct replica *replica = box.replicas[node];
+    struct box_client *client = replica_box_client(&box, node);
+    write_much(client, 0, 3);
+    box_client_send(&box, client, "GET n\r\n");
+    cr_assert_eq(client->session->pending_count, 1);
+    fail_reads(node, true); /* No reload ends. */
+    replica_unload(replica);
+    cr_expect(box_client_expect(&box, client, LOADING));
+    box_client_close(&box, client);
+}
+
+Test(transfer, after_a_failed_load_the_node_reloads_its_own_files, .init = begin, .fini = end) {
+    struct cast cast = fall_behind_with_data();
+    fail_the_load(&cast);
+    box.cut[cast.behind] = true;
+    replica_box_run(&box, 500 * 1000);
+    cr_expect_not(replica_is_unloaded(cast.replica));
+    cr_expect_eq(replica_statistics(cast.replica)->reloads, 1);
+    cr_expect_eq(replica_applied_index(cast.replica), cast.applied);
+    cr_expect_eq(replica_full_digest(cast.replica), cast.digest);
+    box.cut[cast.behind] = false;
+    cr_expect(await_equal());
+    cr_expect_eq(installed(cast.behind), 1);
+}
+
+/* The new leader supplies the log, so the core wants no snapshot, and that leader has none. */
+Test(transfer, a_node_that_cannot_reload_votes_and_asks_for_a_snapshot, .init = begin,
+     .fini = end) {
+    struct cast cast = fall_behind_with_data();
+    flip_last_data_byte(cast.behind, SNAPSHOT_NAME);
+    fail_the_load(&cast);
+    replica_box_kill(&box, cast.leader);
+    struct replica *other = box.replicas[cast.other];
+    for (int i = 0; i < 1000 && !replica_snapshot_is_due(other); i++) {
+        replica_box_run(&box, 10 * 1000);
+        cr_assert_eq(raft_role(replica_raft(cast.replica)), RAFT_FOLLOWER);
+    }
+    cr_assert(replica_snapshot_is_due(other));
+    cr_expect_eq(replica_box_leader(&box), cast.other);
+    cr_expect_gt(replica_snapshot_status(cast.replica).reloads_failed, 0);
+    struct box_client *client = replica_box_client(&box, cast.other);
+    box_client_send(&box, client, "INCR n\r\n");
+    cr_expect(box_client_expect(&box, client, ":81\r\n"), "it counts for the majority");
+    cr_expect_eq(replica_applied_index(cast.replica), cast.applied);
+    box_client_close(&box, client);
+    cr_assert(replica_box_snapshot(&box, cast.other));
+    replica_box_boot(&box, cast.leader);
+    cr_expect(await_equal());
+    cr_expect_eq(installed(cast.behind), 1);
+}

@@ -1,0 +1,33 @@
+/* replay.h: rebuilds a state from a snapshot and log entries, outside any running node.
+ *
+ * A replay has no clients, no Raft core and no disk, so applying an entry changes only its own
+ * state. It serves the reload of a node's data (reload.c) and the offline export.
+ *
+ * Pure. */
+#pragma once
+
+#include "src/replica/replica.h"
+#include "src/replica/snapshot_load.h"
+
+/* A replicated state and the last entry applied to it. */
+struct applied_state {
+    struct storages *storages; /* owned */
+    struct origins origins;    /* owned */
+    struct raft_position position;
+};
+/* Takes the state out of a complete load, which becomes idle. */
+struct applied_state applied_state_of_load(struct snapshot_load *load);
+
+struct replay; /* Opaque. */
+
+/* Continues from a complete `load`, which becomes idle; from the empty state if it is idle already.
+ * Uses only `registry`, `protocol`, `hash_seed`, `script_region` and `raft.base_hash` of `config`.
+ */
+struct replay *replay_create(const struct replica_config *config, struct snapshot_load *load);
+/* Applies the next entry. Returns NULL, or why the replay cannot continue (lent). */
+const char *replay_apply(struct replay *replay, const char *image) MUST_USE;
+struct raft_position replay_position(const struct replay *replay);
+/* As replica_digest(). */
+uint64_t replay_digest(const struct replay *replay);
+/* Destroys the replay and returns its state. */
+struct applied_state replay_end(struct replay *replay);

@@ -61,13 +61,22 @@ uint64_t replay_digest(const struct replay *replay) {
     return replica_digest(replay->replica);
 }
 
+const struct storages *replay_storages(const struct replay *replay) {
+    return replay->replica->storages;
+}
+
+void replay_destroy(struct replay *replay) {
+    if (replay == NULL) return;
+    replica_destroy(replay->replica);
+    memory_release(replay);
+}
+
 struct applied_state replay_end(struct replay *replay) {
     struct replica *replica = replay->replica;
     struct applied_state state = {.storages = replica->storages,
                                   .position = replay_position(replay)};
     origins_copy(&state.origins, &replica->origins);
     replica->storages = NULL;
-    replica_destroy(replica);
-    memory_release(replay);
+    replay_destroy(replay);
     return state;
 }

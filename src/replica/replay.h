@@ -29,5 +29,8 @@ const char *replay_apply(struct replay *replay, const char *image) MUST_USE;
 struct raft_position replay_position(const struct replay *replay);
 /* As replica_digest(). */
 uint64_t replay_digest(const struct replay *replay);
+/* Lent until the replay ends. */
+const struct storages *replay_storages(const struct replay *replay);
+void replay_destroy(struct replay *replay); /* NULL is allowed. */
 /* Destroys the replay and returns its state. */
 struct applied_state replay_end(struct replay *replay);

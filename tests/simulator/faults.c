@@ -1,5 +1,6 @@
 /* faults.c: misfortune. Each seed has its own subset of the kinds and its own pace, so that rare
  * combinations get a chance (Groce et al., "Swarm testing", 2012); in the end all is mended. */
+#include "src/replica/replica_internal.h"
 #include "tests/simulator/world.h"
 
 enum { EVERYONE = 0 };
@@ -514,8 +515,23 @@ void faults_when_power_changes(struct world *world) {
     }
 }
 
+/* Corrupts the unread end of a received snapshot after the node has freed its data for it. */
+static void spoil_load(struct world *world, struct node *node,
+                       const struct replica_snapshot_status *status) {
+    uint64_t read_ahead = 2ull * world->replica_config.snapshot_part_size;
+    bool is_due = status->receive_phase == REPLICA_RECEIVE_LOADING &&
+                  status->verified + read_ahead < status->receive_total &&
+                  status->receive_position.index != node->spoiled_index;
+    if (!is_due || world->healed || world->is_calm) return;
+    node->spoiled_index = status->receive_position.index;
+    if (!world_chance(world, 300)) return;
+    world_trace(world, node->id, "n%u: the received snapshot goes bad", node->id);
+    simulated_disk_flip(node->disk, node->replica->receiver.name, status->receive_total - 1, 1);
+}
+
 void faults_when_fed(struct world *world, struct node *node) {
     struct replica_snapshot_status status = replica_snapshot_status(node->replica);
+    spoil_load(world, node, &status);
     bool is_under_way = status.receive_phase == REPLICA_RECEIVE_FETCHING &&
                         status.received > status.receive_total / 4 &&
                         status.receive_position.index != node->fed_index;

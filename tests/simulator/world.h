@@ -244,11 +244,12 @@ struct node {
     uint64_t handing_over_term;       /* the last in which it has told another one to campaign */
     bool damage_is_due;               /* when it is down next: this kind of it */
     enum fault damage;
-    bool is_damaged;    /* its disk was hit; until it has lost nothing any more */
-    uint64_t fed_index; /* of the snapshot that last came to it */
-    bool vote_goes;     /* both copies of it are about to be hit */
-    bool lost_vote;     /* they were; until it is written again */
-    bool was_damaged;   /* at any time */
+    bool is_damaged;        /* its disk was hit; until it has lost nothing any more */
+    uint64_t fed_index;     /* of the snapshot that last came to it */
+    uint64_t spoiled_index; /* of the last received snapshot that was a candidate for corruption */
+    bool vote_goes;         /* both copies of it are about to be hit */
+    bool lost_vote;         /* they were; until it is written again */
+    bool was_damaged;       /* at any time */
     /* What was hit while its process runs: that file, until it is gone; id 0: none. */
     char decayed_name[DISK_NAME_SIZE];
     uint64_t decayed_id;

@@ -11,12 +11,14 @@
 #include <ucontext.h>
 #include <unistd.h>
 
+#include "src/server/symbols.h"
 #include "src/server/thread.h"
 
 enum { LINE_SIZE = 512, FRAMES_MAX = 64, STACK_SIZE = 64 * 1024, PATH_SIZE = 4096 };
 
 static char log_path[PATH_SIZE]; /* empty: standard output */
 static struct sigaction before[THREAD_FAULTS];
+static struct symbols symbols;
 static _Atomic uint64_t applied_index;
 static _Atomic bool is_enabled, speaks;
 static char stack[STACK_SIZE]; /* the loop's thread may have used up its own */
@@ -97,6 +99,23 @@ static void describe(struct line *line, const siginfo_t *info, const ucontext_t 
     put(line, "\n");
 }
 
+/* A return address can lie just past the end of the calling function, if the callee never returns.
+ * The loader adds the file and the offset in it, and the name of a library's function. */
+static void write_frame(int fd, void *frame, const ucontext_t *context) {
+    uintptr_t address = (uintptr_t)frame, offset;
+    uintptr_t back = address == instruction_of(context) ? 0 : 1;
+    const char *name = symbols_find(&symbols, address - back, &offset);
+    if (name != NULL) {
+        struct line line = {.size = 0};
+        put(&line, name);
+        put(&line, "+");
+        put_number(&line, offset + back, 16);
+        put(&line, " in ");
+        if (write(fd, line.text, line.size) < 0) return;
+    }
+    backtrace_symbols_fd(&frame, 1, fd);
+}
+
 static void speak(const siginfo_t *info, const ucontext_t *context) {
     struct line line = {.size = 0};
     describe(&line, info, context);
@@ -106,7 +125,9 @@ static void speak(const siginfo_t *info, const ucontext_t *context) {
     if (fd < 0 || write(fd, line.text, line.size) < 0) return; /* nowhere left to complain to */
     /* Last: names are asked of the loader, which may be held up itself. */
     void *frames[FRAMES_MAX];
-    backtrace_symbols_fd(frames, backtrace(frames, FRAMES_MAX), fd);
+    int count = backtrace(frames, FRAMES_MAX);
+    for (int i = 0; i < count; i++)
+        write_frame(fd, frames[i], context);
     if (to_file) close(fd);
 }
 
@@ -131,6 +152,7 @@ void crash_begin(const struct log *log) {
     if (strlen(path) < sizeof(log_path)) strcpy(log_path, path);
     void *frame;
     (void)backtrace(&frame, 1); /* The first call loads a library, which a handler must not. */
+    symbols = symbols_open();
     give_stack();
     struct sigaction action = {.sa_sigaction = on_fault, .sa_flags = SA_SIGINFO | SA_ONSTACK};
     sigemptyset(&action.sa_mask);

@@ -2,8 +2,8 @@
  * signal of that kind that somebody sent.
  *
  * A line in the log says what came and where, in Redis's form for words from a signal handler
- * ("pid:signal-handler (seconds since 1970) text"); the way to there follows, a line a call. Then
- * the signal takes its course: the process ends by it, with a core file where the system makes
+ * ("pid:signal-handler (seconds since 1970) text"); the stack trace follows, with function names.
+ * Then the signal takes its course: the process ends by it, with a core file where the system makes
  * them. Only async-signal-safe calls are made before the line is written, and no memory is
  * allocated behind it. Syslog is told nothing: it may not be called there.
  *

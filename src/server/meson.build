@@ -109,6 +109,7 @@ server_sources = files(
   'shard_commands.c',
   'sockets.c',
   'stop.c',
+  'symbols.c',
   'tracking_commands.c',
   'trickle.c',
   'unsynced.c',

@@ -772,6 +772,7 @@ Test(server, tells_where_it_crashed, .fini = end) {
     read_file(path, text, sizeof(text));
     cr_expect_not_null(strstr(text, " crashed by signal 11 (SIGSEGV): address 0x"), "%s", text);
     cr_expect_not_null(strstr(text, ", thread hamok-server, "), "%s", text);
+    cr_expect_not_null(strstr(text, "\nsession_take_in+0x"), "%s", text);
 }
 
 /* Signals are the loop's, but for a thread's own faults. */

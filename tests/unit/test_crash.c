@@ -80,6 +80,13 @@ Test(crash, one_line_and_the_way_to_there, .init = begin, .fini = end) {
     }
 }
 
+Test(crash, the_stack_trace_names_static_functions, .init = begin, .fini = end) {
+    char text[16384];
+    (void)status_of(fail_check, true);
+    read_log(text, sizeof(text));
+    cr_expect_not_null(strstr(text, "\nfail_check"), "%s", text);
+}
+
 Test(crash, not_a_word_where_none_is_wanted, .init = begin, .fini = end) {
     char text[64];
     int status = status_of(trap, false);

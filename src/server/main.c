@@ -15,6 +15,8 @@
 #include "src/server/control.h"
 #include "src/server/crash.h"
 #include "src/server/daemon.h"
+#include "src/server/export.h"
+#include "src/server/export_options.h"
 #include "src/server/memory_usage.h"
 #include "src/server/server.h"
 #include "src/server/version.h"
@@ -29,6 +31,7 @@ static int print_help(void) {
     printf("hamok-server: a Redis-compatible server whose writes survive in a Raft cluster\n\n"
            "Usage: hamok-server [/path/to/redis.conf] [--directive value ...] [-]\n"
            "       hamok-server - (directives from standard input)\n"
+           "       hamok-server --dir DIR --export FILE [--until UNIX-TIME | --until-index N]\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
            "Examples:\n"
@@ -38,7 +41,8 @@ static int print_help(void) {
            "  hamok-server --port 7001 --dir n1 --cluster h1:7001,h2:7001,h3:7001\n"
            "                                           the same list on each node\n"
            "  hamok-server --port 7004 --dir n4 --join h1:7001\n"
-           "                                           enters a cluster that runs\n");
+           "                                           enters a cluster that runs\n"
+           "  hamok-server --dir n1 --export dump.rdb  an RDB file from a stopped node\n");
     return 0;
 }
 
@@ -194,6 +198,7 @@ int main(int count, char **arguments) {
         if (strcmp(option, "-v") == 0 || strcmp(option, "--version") == 0) return print_version();
         if (strcmp(option, "-h") == 0 || strcmp(option, "--help") == 0) return print_help();
     }
+    if (export_is_requested(count - 1, arguments + 1)) return export_main(count - 1, arguments + 1);
     for (int i = 1; i < count; i++) {
         const char *refused = refused_option(arguments[i]);
         if (refused == NULL) continue;

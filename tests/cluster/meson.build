@@ -83,6 +83,7 @@ test('doors', find_program('test-doors'), suite: ['cluster', 'users'], timeout: 
 test('secrets', find_program('test-secrets'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
 test('logins', find_program('test-logins'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
 test('user_files', find_program('test-user-files'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
+test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('tls', find_program('test-tls'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('workers', find_program('test-workers'), suite: libraries_too, timeout: 200, args: [hamok_server], is_parallel: false)
 test('crashes', find_program('test-crashes'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)

@@ -1,0 +1,22 @@
+/* export_file.h: the RDB file that an export writes. It appears under its name only when it is
+ * complete and synced, and only its owner can read it, because it contains password hashes. */
+#pragma once
+
+#include <limits.h>
+
+#include "base/buffer.h"
+
+struct storages;
+
+struct export_file {
+    char directory[PATH_MAX]; /* absolute */
+    char path[PATH_MAX];      /* absolute */
+};
+
+/* Resolves `name` and checks, before the slow part begins, that it can be written and lies outside
+ * `data_directory`. False, with the reason in `error`, otherwise. */
+bool export_file_prepare(struct export_file *file, const char *name, const char *data_directory,
+                         struct buffer *error) MUST_USE;
+/* Replaces an existing file. False, with the reason in `error`, on failure. */
+bool export_file_write(const struct export_file *file, const struct storages *storages,
+                       struct buffer *error) MUST_USE;

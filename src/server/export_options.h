@@ -1,0 +1,16 @@
+/* export_options.h: the command line of hamok-server --export. */
+#pragma once
+
+#include "base/buffer.h"
+
+struct export_options {
+    const char *directory, *file; /* lent from the arguments */
+    uint64_t until_index;         /* the last entry to apply; UINT64_MAX: no limit */
+    int64_t until_ms;             /* the latest wall time to apply; INT64_MAX: no limit */
+};
+
+/* Whether the arguments, without the program's name, contain --export. */
+bool export_is_requested(int count, char **arguments);
+/* False, with the reason in `error`, if the arguments are invalid. */
+bool export_options_parse(int count, char **arguments, struct export_options *options,
+                          struct buffer *error) MUST_USE;

@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/replica/replay.h"
 #include "src/replica/replica_internal.h"
 #include "src/replica/rights.h"
 #include "storages/scripts.h"

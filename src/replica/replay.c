@@ -12,14 +12,6 @@ struct replay {
     struct replica *replica;
 };
 
-struct applied_state applied_state_of_load(struct snapshot_load *load) {
-    CHECK(snapshot_load_is_complete(load));
-    struct applied_state state = {.position = load->head.position};
-    origins_copy(&state.origins, &load->head.origins);
-    state.storages = snapshot_load_end(load);
-    return state;
-}
-
 static void start_from(struct replica *replica, struct snapshot_load *load) {
     struct applied_state state = applied_state_of_load(load);
     storages_destroy(replica->storages);

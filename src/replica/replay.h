@@ -9,15 +9,6 @@
 #include "src/replica/replica.h"
 #include "src/replica/snapshot_load.h"
 
-/* A replicated state and the last entry applied to it. */
-struct applied_state {
-    struct storages *storages; /* owned */
-    struct origins origins;    /* owned */
-    struct raft_position position;
-};
-/* Takes the state out of a complete load, which becomes idle. */
-struct applied_state applied_state_of_load(struct snapshot_load *load);
-
 struct replay; /* Opaque. */
 
 /* Continues from a complete `load`, which becomes idle; from the empty state if it is idle already.

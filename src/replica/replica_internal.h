@@ -35,14 +35,15 @@
 #include "src/replica/gather.h"
 #include "src/replica/log_clock.h"
 #include "src/replica/origins.h"
-#include "src/replica/replay.h"
 #include "src/replica/replica.h"
 #include "src/replica/snapshot.h"
+#include "src/replica/snapshot_load.h"
 #include "src/replica/tracked_keys.h"
 #include "src/replica/watches.h"
 
 struct table;
 struct rdb_reader;
+struct replay;
 
 enum { ARGS_ON_ROW = 64 };
 

@@ -54,3 +54,11 @@ struct storages *snapshot_load_end(struct snapshot_load *load) {
     *load = (struct snapshot_load){0};
     return storages;
 }
+
+struct applied_state applied_state_of_load(struct snapshot_load *load) {
+    CHECK(snapshot_load_is_complete(load));
+    struct applied_state state = {.position = load->head.position};
+    origins_copy(&state.origins, &load->head.origins);
+    state.storages = snapshot_load_end(load);
+    return state;
+}

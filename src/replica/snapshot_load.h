@@ -23,3 +23,12 @@ const char *snapshot_load_feed(struct snapshot_load *load, struct bytes piece) M
 bool snapshot_load_is_complete(const struct snapshot_load *load);
 /* Makes the load idle. The caller owns the returned storages, complete or not; NULL if idle. */
 struct storages *snapshot_load_end(struct snapshot_load *load) MUST_USE;
+
+/* A replicated state and the last entry applied to it. */
+struct applied_state {
+    struct storages *storages; /* owned */
+    struct origins origins;    /* owned */
+    struct raft_position position;
+};
+/* Takes the state out of a complete load, which becomes idle. */
+struct applied_state applied_state_of_load(struct snapshot_load *load);

@@ -160,7 +160,7 @@ static struct wait_key *open_key(struct waiters *waiters, uint8_t db, struct byt
         waiters->keys[db] = table_create(key_name, waiters->storages->hash_seed);
     struct wait_key *key = table_get(waiters->keys[db], name);
     if (key != NULL) return key;
-    key = memory_allocate_zeroed(offsetof(struct wait_key, name) + name.size);
+    key = memory_allocate_zeroed(sizeof(*key) + name.size);
     key->db = db;
     key->size = (uint32_t)name.size;
     if (name.size > 0) memcpy(key->name, name.data, name.size);

@@ -34,6 +34,16 @@ Test(waiters, a_push_serves_whoever_waits_at_the_end_of_its_unit) {
     RUN_CASES(cases);
 }
 
+/* Under ASan this checks the size of the allocation for a key without a name. */
+Test(waiters, the_empty_key_can_be_waited_for) {
+    static const struct fixture_case cases[] = {
+        {"BLPOP '' 0", "(waits)"},
+        {"%client 12", "+"},
+        {"LPUSH '' a", ":1 11<[\"\", \"a\"]"},
+    };
+    RUN_CASES(cases);
+}
+
 Test(waiters, first_come_first_served_and_keys_in_the_order_in_which_they_came_to_be) {
     static const struct fixture_case cases[] = {
         {"BLPOP a b 0", "(waits)"},

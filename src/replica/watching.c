@@ -67,7 +67,8 @@ void session_run_own(struct replica *replica, struct session *session, struct re
     struct command_call call = replica_call(replica, session->id, &request, reply);
     call.session = session;
     call.in_group = request.in_group = call.is_alone = true;
-    if (replica_allows(replica, session->user, session, &request, reply)) command->run(&call);
+    if (replica_allows(replica, session->user, session, &request, reply))
+        session_run_call(replica, &call, NULL);
     if (call.instead != NULL)
         reply_error(reply, "ERR a setting of the whole cluster can't be changed in a transaction "
                            "that watches keys");

@@ -188,6 +188,17 @@ Test(scripted, shows_what_it_calls) {
     replica_box_clear(&box);
 }
 
+Test(scripted, local_commands_of_a_watched_transaction_are_observed) {
+    struct replica_box box;
+    replica_box_init(&box, 1);
+    box.configure = look_on;
+    replica_box_start(&box);
+    expect(&box, 1, "WATCH k\r\nMULTI\r\nCOMMAND GETKEYS GET k\r\nEXEC\r\n",
+           "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n*1\r\n$1\r\nk\r\n");
+    cr_expect_str_eq(seen, "watch multi command|getkeys exec ");
+    replica_box_clear(&box);
+}
+
 #define OOM "-OOM command not allowed when used memory > 'maxmemory'."
 #define SHA(name) " script: " name ", on @user_script:1.\r\n"
 

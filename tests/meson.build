@@ -185,6 +185,7 @@ if get_option('tests') and not get_option('fuzzing')
 
   subdir('cluster')
   subdir('simulator')
+  subdir('generator')
   subdir('torture')
   subdir('package')
   subdir('purity')

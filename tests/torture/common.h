@@ -2,13 +2,20 @@
 #pragma once
 
 #include <stdint.h>
+#include <time.h>
 
 #include "base/check.h"
 
 enum { TORTURE_NODES_MAX = 5, TORTURE_PATH_MAX = 256 };
 
-/* Microseconds of CLOCK_MONOTONIC. */
-uint64_t clock_us(void);
+/* Microseconds of CLOCK_MONOTONIC. Inline, because the linked server has a function of this name.
+ */
+static inline uint64_t clock_us(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
 void sleep_ms(uint32_t milliseconds);
 
 /* The harness itself can't go on: one line, and status 2. */

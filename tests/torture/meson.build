@@ -8,6 +8,8 @@ if get_option('b_sanitize') == 'none'
       'faults.c',
       'lab.c',
       'ledger.c',
+      'mix.c',
+      'mix_clients.c',
       'news.c',
       'nodes.c',
       'scenarios.c',
@@ -21,7 +23,7 @@ if get_option('b_sanitize') == 'none'
     include_directories: root,
     c_args: ['-DHAMOK_SERVER_BUILT="@0@"'.format(hamok_server.full_path()),
       '-DHAMOK_SHIM="@0@"'.format(shim.full_path())],
-    dependencies: [base, raft, resp, hiredis, dependency('threads')])
+    dependencies: [base, raft, resp, generator, hiredis, dependency('threads')])
 
   test('torture', torture, args: ['--minutes', '1'], suite: 'torture', timeout: 300,
     is_parallel: false, depends: [hamok_server, shim])

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "tests/torture/faults.h"
+#include "tests/torture/mix.h"
 #include "tests/torture/scenarios.h"
 #include "tests/torture/workload.h"
 
@@ -20,6 +21,7 @@ enum {
     ROUND_MS = 45000,       /* of faults */
     ROUND_LEAST_MS = 10000, /* a shorter one shows little */
     ROUND_REST_MS = 10000,  /* founding, healing and judging of a round */
+    MIX_SHARE = 10,         /* the command mix gets a tenth of the time of the rounds */
     GAPS_SHOWN = 3,
     SOUND_MS = 5000, /* in which a sound majority has to take a write */
     STATUS_SKIPPED = 77,
@@ -30,7 +32,7 @@ struct options {
     double minutes;
     uint64_t seed;
     int nodes; /* 0: the seed chooses */
-    bool verbose, rounds_only, scenarios_only;
+    bool verbose, rounds_only, scenarios_only, mix_only;
 };
 
 struct round {
@@ -266,18 +268,16 @@ static void run_rounds(struct lab *lab, const struct options *options, uint64_t 
 
 _Noreturn static void usage(void) {
     fprintf(stderr, "usage: torture [--minutes N] [--seed S] [--nodes 3|5] [--verbose]\n"
-                    "               [--scenarios | --rounds]\n");
+                    "               [--scenarios | --mix | --rounds]\n");
     exit(2);
 }
 
 static struct options read_options(int argc, char **argv) {
-    static const struct option known[] = {{"minutes", required_argument, NULL, 'm'},
-                                          {"seed", required_argument, NULL, 's'},
-                                          {"nodes", required_argument, NULL, 'n'},
-                                          {"verbose", no_argument, NULL, 'v'},
-                                          {"rounds", no_argument, NULL, 'r'},
-                                          {"scenarios", no_argument, NULL, 'o'},
-                                          {0}};
+    static const struct option known[] = {
+        {"minutes", required_argument, NULL, 'm'}, {"seed", required_argument, NULL, 's'},
+        {"nodes", required_argument, NULL, 'n'},   {"verbose", no_argument, NULL, 'v'},
+        {"rounds", no_argument, NULL, 'r'},        {"scenarios", no_argument, NULL, 'o'},
+        {"mix", no_argument, NULL, 'x'},           {0}};
     struct options options = {.minutes = 1, .seed = random_mix(clock_us()) % 1000000000};
     int letter;
     while ((letter = getopt_long(argc, argv, "", known, NULL)) != -1) {
@@ -287,6 +287,7 @@ static struct options read_options(int argc, char **argv) {
         options.verbose |= letter == 'v';
         options.rounds_only |= letter == 'r';
         options.scenarios_only |= letter == 'o';
+        options.mix_only |= letter == 'x';
         if (letter == '?') usage();
     }
     bool sound =
@@ -312,9 +313,12 @@ int main(int argc, char **argv) {
     struct lab *lab = lab_create(TORTURE_NODES_MAX, &lacks);
     if (lab == NULL) return lacking(lacks);
     struct tally tally = {0};
-    if (!options.rounds_only) run_scenarios(lab, &tally);
-    uint64_t until_us = clock_us() + (uint64_t)(options.minutes * 60e6);
-    if (!options.scenarios_only) run_rounds(lab, &options, until_us, &tally);
+    bool runs_all = !options.scenarios_only && !options.mix_only && !options.rounds_only;
+    uint64_t length_us = (uint64_t)(options.minutes * 60e6);
+    if (runs_all || options.scenarios_only) run_scenarios(lab, &tally);
+    if (runs_all || options.mix_only)
+        count(&tally, mix_run(lab, options.seed, runs_all ? length_us / MIX_SHARE : length_us));
+    if (runs_all || options.rounds_only) run_rounds(lab, &options, clock_us() + length_us, &tally);
     lab_destroy(lab);
     printf("%u passed, %u failed\n", tally.passed, tally.failed);
     return tally.failed == 0 ? 0 : 1;

@@ -1,0 +1,14 @@
+# Generates commands from the command rows; torture uses it too.
+generator_lib = static_library('generator',
+  ['calls.c', 'generator.c', 'history.c', 'programs.c', 'samples.c', 'templates.c', 'units.c', 'values.c', 'words.c'],
+  include_directories: root, dependencies: [base], override_options: quickly)
+generator = declare_dependency(link_with: generator_lib, dependencies: [server])
+
+counted = []
+foreach function : ['allocate', 'allocate_zeroed', 'resize', 'release']
+  counted += '-Wl,--wrap=memory_' + function
+endforeach
+generate = executable('generate', ['coverage.c', 'generate.c', 'limits.c', 'run.c', 'twins.c'],
+  link_with: [helpers['unit/replica_box.c'], helpers['simulator/disk.c']], link_args: counted,
+  include_directories: root, dependencies: [generator], override_options: quickly)
+test('generate', generate, suite: 'generator', timeout: 300)

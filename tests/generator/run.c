@@ -1,0 +1,364 @@
+/* run.c: see run.h. A step sends a few units to one node, where they form one batch, and waits for
+ * the replies. Snapshots, restarts and the passing of time come between steps. */
+#include "tests/generator/run.h"
+
+#include "base/memory.h"
+#include "resp/parse_reply.h"
+#include "src/server/registry.h"
+#include "storages/users.h"
+#include "storages/waiters.h"
+#include "tests/generator/coverage.h"
+#include "tests/generator/samples.h"
+#include "tests/generator/twins.h"
+
+enum { STEP_UNITS_MAX = 6, UNPAUSES_MAX = 100, KEY_SIZE = 16 };
+
+/* For all four replicas together. Strings are limited to 1 MiB here. */
+static const struct usage step_limits = {.bytes = 256 << 20, .cpu_us = 60 * 1000 * 1000};
+
+/* Restores what generated commands may have changed. The user u0 has rules that are checked but
+ * allow nearly everything. */
+static const char setup_commands[] =
+    "raft set proto-max-bulk-len 1048576 lua-budget 20000000 hash-max-listpack-entries 512 "
+    "hash-max-listpack-value 64 set-max-intset-entries 512 zset-max-listpack-entries 128 "
+    "zset-max-listpack-value 64 hll-sparse-max-bytes 3000 maxmemory-policy {d} "
+    "notify-keyspace-events {n}{d};"
+    "raft user default allchannels reset on nopass ~* &* +@all;"
+    "raft user u0 allchannels reset on nopass ~* &* +@all -debug;"
+    "raft user u1 resetchannels reset on nopass ~k? %R~k1* &c0 +@all -@{category}";
+
+/* A unit that has been sent in this step, and whose call under test has not run yet. */
+struct sent {
+    struct unit_plan plan;
+    struct unit unit;
+    const struct session *session; /* in the first cluster; NULL once the call has run */
+    uint8_t db;
+    bool sample_is_intact; /* after the last command that ran */
+};
+
+struct run {
+    const struct run_options *options;
+    struct run_report *report;
+    struct command *rows; /* of the registry */
+    struct command_family family;
+    struct command_registry *registry;
+    struct generator *generator;
+    struct coverage *coverage;
+    struct twins twins;
+    uint64_t random_units;
+    bool needs_setup;
+    /* Of this step: */
+    uint32_t node;
+    struct sent sent[STEP_UNITS_MAX];
+    uint32_t sent_count;
+};
+
+/* The observer and the row filter have no context. */
+static struct run *current;
+
+/* --- the rows --------------------------------------------------------------------------------- */
+
+/* The server's rows. Those that a node writes on behalf of its clients (RAFT USER for ACL SETUSER)
+ * are opened to clients, because the commands that produce them need a server. */
+static void create_registry(struct run *run) {
+    struct command_registry *original = command_registry_create();
+    registry_fill(original);
+    uint32_t count = command_registry_count(original);
+    run->rows = memory_allocate(count * sizeof(struct command));
+    for (uint32_t i = 0; i < count; i++) {
+        run->rows[i] = *command_registry_at(original, i);
+        run->rows[i].flags &= ~(uint32_t)COMMAND_SUBSTITUTE;
+    }
+    command_registry_destroy(original);
+    run->family = (struct command_family){run->rows, count};
+    run->registry = command_registry_create();
+    command_registry_add(run->registry, &run->family);
+}
+
+/* All rows that use the replicated state, and the others as far as a replica has them. */
+static bool runs_without_server(const struct command *command) {
+    return command->place == COMMAND_LOG || command->place == COMMAND_READ ||
+           command_by_id(current->twins.boxes[0].registry, command->id) != NULL;
+}
+
+/* --- coverage --------------------------------------------------------------------------------- */
+
+/* Whether the read-only command replies with this text; a null counts as the empty text. */
+static bool replies_with(struct run *run, uint8_t db, const struct bytes *args, uint32_t count,
+                         const char *text) {
+    struct buffer out = {0};
+    struct reply reply = {.out = &out, .protocol = 2};
+    struct storages *storages = twins_storages(&run->twins, run->node);
+    struct command_call call = {.command = command_lookup(run->registry, args, count),
+                                .storages = storages,
+                                .args = args,
+                                .count = count,
+                                .db = db,
+                                .reply = &reply,
+                                .now_ms = storages_now_ms(storages)};
+    call.command->run(&call);
+    outbox_take_back(storages_outbox(storages), call.letters);
+    struct reply_value *value;
+    size_t size;
+    CHECK(parse_reply(buffer_bytes(&out), &value, &size) == REPLY_DONE);
+    bool is_equal = bytes_equal(value->text, bytes_of_text(text));
+    reply_value_destroy(value);
+    buffer_clear(&out);
+    return is_equal;
+}
+
+static bool is_intact(struct run *run, uint8_t db, uint32_t sample) {
+    char name[KEY_SIZE];
+    snprintf(name, sizeof(name), "k%u", sample);
+    const struct bytes type[] = {BYTES("type"), bytes_of_text(name)};
+    const struct bytes encoding[] = {BYTES("object"), BYTES("encoding"), bytes_of_text(name)};
+    return replies_with(run, db, type, COUNT_OF(type), samples[sample].type) &&
+           replies_with(run, db, encoding, COUNT_OF(encoding), samples[sample].encoding);
+}
+
+static uint32_t present_conditions(struct run *run, const struct session *session) {
+    struct storages *storages = twins_storages(&run->twins, run->node);
+    uint32_t conditions = 0;
+    if (storages_has_view(storages)) conditions |= 1u << CONDITION_SNAPSHOT;
+    if (waiters_count(storages_waiters(storages)) > 0) conditions |= 1u << CONDITION_BLOCKED;
+    if (session->user != USER_DEFAULT) conditions |= 1u << CONDITION_USER;
+    return conditions;
+}
+
+static bool is_call_under_test(const struct sent *sent, const struct replica_observed *observed) {
+    return observed->command == sent->plan.command &&
+           observed->in_script == (sent->plan.mode == UNIT_SCRIPT) &&
+           words_hash_of(observed->args, observed->count) == sent->unit.call_hash;
+}
+
+/* A goal is met when the replica reports that the call ran, not when it is sent. The report comes
+ * after the call, so the sample is inspected after each earlier command of the unit. */
+static void on_ran(struct session *session, const struct replica_observed *observed) {
+    struct run *run = current;
+    run->report->commands++;
+    for (uint32_t i = 0; i < run->sent_count; i++) {
+        struct sent *sent = &run->sent[i];
+        if (sent->session != session) continue;
+        if (!is_call_under_test(sent, observed)) {
+            sent->sample_is_intact = is_intact(run, sent->db, sent->plan.sample);
+            return;
+        }
+        struct occasion occasion = {.plan = &sent->plan,
+                                    .conditions = present_conditions(run, session),
+                                    .on_sample = sent->unit.names_sample && sent->sample_is_intact,
+                                    .succeeded = observed->errors == 0};
+        coverage_note(run->coverage, &occasion);
+        sent->session = NULL;
+    }
+}
+
+static uint64_t no_clock(void) {
+    return 1;
+}
+
+static void on_error(struct session *session, const struct command *command) {
+    (void)session;
+    (void)command;
+}
+
+static const struct replica_observer observer = {no_clock, on_ran, on_error, on_error, NULL};
+
+/* --- sending ---------------------------------------------------------------------------------- */
+
+static void record(struct run *run, const char *label, struct bytes requests) {
+    history_add(&run->report->history, label, requests);
+    if (run->options->traces) history_print(&run->report->history, 1, stdout);
+}
+
+static bool is_in_step(const struct run *run, const struct twin_client *client) {
+    for (uint32_t i = 0; i < run->sent_count; i++)
+        if (client->sides[0] != NULL && run->sent[i].session == client->sides[0]->session)
+            return true;
+    return false;
+}
+
+/* An idle client of this node. Blocked and subscribed clients stay until their slot is drawn and
+ * closed, which also tests disconnects in those states. */
+static struct twin_client *find_client(struct run *run, uint32_t node) {
+    for (;;) {
+        struct twin_client *client =
+            &run->twins.clients[generator_below(run->generator, TWIN_CLIENTS)];
+        if (is_in_step(run, client)) continue;
+        bool is_open = client->sides[0] != NULL, is_idle = is_open && twins_is_idle(client);
+        if (is_idle && client->sides[0]->node == node) return client;
+        if (is_open && !is_idle && !generator_one_in(run->generator, 12)) continue;
+        twins_close(&run->twins, client);
+        twins_open(&run->twins, client, node);
+        return client;
+    }
+}
+
+/* Releases the unit's requests. */
+static void send_unit(struct run *run, struct twin_client *client, struct twin_session session,
+                      struct unit *unit) {
+    char label[HISTORY_LABEL_SIZE];
+    snprintf(label, sizeof(label), "client %d on node %u, RESP%u, database %u, user %d:",
+             (int)(client - run->twins.clients), client->sides[0]->node, session.protocol,
+             session.db, (int)session.user);
+    record(run, label, buffer_bytes(&unit->requests));
+    client->is_of_node |= unit->is_of_node;
+    twins_send(&run->twins, client, session, buffer_bytes(&unit->requests));
+    buffer_clear(&unit->requests);
+}
+
+static uint32_t any_node(struct run *run) {
+    return 1 + generator_below(run->generator, TWIN_NODES);
+}
+
+static struct twin_session choose_session(struct run *run, bool needs_user) {
+    struct generator *generator = run->generator;
+    struct twin_session session = {.protocol = (uint8_t)(2 + generator_below(generator, 2))};
+    session.db = generator_one_in(generator, 12);
+    if (!needs_user && !generator_one_in(generator, 3)) return session;
+    const struct account *account =
+        users_find(storages_users(twins_storages(&run->twins, run->node)),
+                   bytes_of_text(generator_one_in(generator, 5) ? "u1" : "u0"));
+    if (account != NULL) session.user = account->number;
+    return session;
+}
+
+static void send_as_operator(struct run *run, struct unit *unit) {
+    send_unit(run, find_client(run, any_node(run)), (struct twin_session){2, 0, USER_OPERATOR},
+              unit);
+}
+
+static void finish_requests(struct run *run) {
+    for (int attempts = 0; !twins_finish_requests(&run->twins); attempts++) {
+        if (attempts == UNPAUSES_MAX) fail("CLIENT UNPAUSE does not end the pause");
+        struct unit unit = unit_of_template(run->generator, "client unpause");
+        send_as_operator(run, &unit);
+    }
+}
+
+static void set_up(struct run *run) {
+    struct unit unit = unit_setup(run->generator, setup_commands);
+    send_as_operator(run, &unit);
+    finish_requests(run);
+    run->needs_setup = false;
+}
+
+static void block_client(struct run *run, uint32_t sample) {
+    struct unit unit = unit_blocking(run->generator, sample);
+    struct twin_session session = choose_session(run, false);
+    send_unit(run, find_client(run, any_node(run)), session, &unit);
+    finish_requests(run);
+}
+
+/* --- steps ------------------------------------------------------------------------------------ */
+
+static bool next_plan(struct run *run, struct unit_plan *plan, uint32_t *conditions) {
+    if (coverage_next(run->coverage, plan, conditions)) return true;
+    if (run->random_units == run->options->random_units) return false;
+    run->random_units++;
+    *plan = unit_plan_random(run->generator, NULL);
+    plan->rebuilds = !is_intact(run, 0, plan->sample) && generator_one_in(run->generator, 2);
+    *conditions = 0;
+    return true;
+}
+
+static void prepare(struct run *run, const struct unit_plan *plan, uint32_t conditions) {
+    struct storages *storages = twins_storages(&run->twins, run->node);
+    bool lacks_blocked =
+        (conditions & 1u << CONDITION_BLOCKED) && waiters_count(storages_waiters(storages)) == 0;
+    if (lacks_blocked || generator_one_in(run->generator, 12)) block_client(run, plan->sample);
+    if ((conditions & 1u << CONDITION_SNAPSHOT) || generator_one_in(run->generator, 40))
+        twins_begin_snapshot(&run->twins, run->node);
+}
+
+static void send_plan(struct run *run, const struct unit_plan *plan, uint32_t conditions) {
+    struct twin_client *client = find_client(run, run->node);
+    const struct session *session = client->sides[0]->session;
+    struct twin_session selected = choose_session(run, conditions & 1u << CONDITION_USER);
+    struct sent *sent = &run->sent[run->sent_count++];
+    *sent = (struct sent){*plan, unit_generate(run->generator, plan), session, selected.db};
+    run->needs_setup |= sent->unit.changes_setup;
+    run->report->units++;
+    send_unit(run, client, selected, &sent->unit);
+    if (coverage_can_run(plan->command, plan->mode)) return;
+    struct occasion refusal = {.plan = plan, .conditions = present_conditions(run, session)};
+    coverage_note(run->coverage, &refusal);
+}
+
+/* False if there was nothing left to send. */
+static bool step(struct run *run) {
+    struct unit_plan plans[STEP_UNITS_MAX];
+    uint32_t conditions[STEP_UNITS_MAX], count = 0;
+    uint32_t wanted = 1 + generator_below(run->generator, STEP_UNITS_MAX);
+    run->node = run->twins.snapshot.node != 0 && !generator_one_in(run->generator, 4)
+                    ? run->twins.snapshot.node
+                    : any_node(run);
+    run->generator->wall_ms = (int64_t)replica_box_moment(&run->twins.boxes[0], run->node).wall_ms;
+    for (; count < wanted && next_plan(run, &plans[count], &conditions[count]); count++)
+        prepare(run, &plans[count], conditions[count]);
+    for (uint32_t i = 0; i < count; i++)
+        send_plan(run, &plans[i], conditions[i]);
+    finish_requests(run);
+    run->sent_count = 0;
+    return count > 0;
+}
+
+static void finish_snapshot(struct run *run) {
+    if (run->twins.snapshot.node == 0) return;
+    while (!twins_continue_snapshot(&run->twins, 1 << 20))
+        continue;
+    run->report->snapshots++;
+}
+
+static void between_steps(struct run *run) {
+    struct generator *generator = run->generator;
+    if (run->needs_setup && generator_one_in(generator, 6)) set_up(run);
+    if (generator_one_in(generator, 40)) twins_run(&run->twins, generator_below(generator, 500000));
+    if (generator_one_in(generator, 16)) twins_compare_states(&run->twins);
+    size_t bytes = (size_t)1 << generator_below(generator, 13);
+    run->report->snapshots += twins_continue_snapshot(&run->twins, bytes);
+    if (generator_one_in(generator, 30)) finish_snapshot(run);
+    if (run->twins.snapshot.node == 0 && generator_one_in(generator, 50)) {
+        uint32_t node = any_node(run);
+        record(run, node == 1 ? "node 1 restarts" : "node 2 restarts", (struct bytes){0});
+        twins_restart(&run->twins, node);
+        run->report->restarts++;
+    }
+}
+
+static bool limited_step(struct run *run) {
+    limits_begin(step_limits);
+    bool has_sent = step(run);
+    struct usage used = limits_end(), *largest = &run->report->largest;
+    if (used.bytes > largest->bytes) largest->bytes = used.bytes;
+    if (used.cpu_us > largest->cpu_us) largest->cpu_us = used.cpu_us;
+    if (run->options->traces)
+        printf("step: %llu bytes, %llu us\n", (unsigned long long)used.bytes,
+               (unsigned long long)used.cpu_us);
+    return has_sent;
+}
+
+void run_seed(const struct run_options *options, struct run_report *report) {
+    struct run *run = current = memory_allocate_zeroed(sizeof(*run));
+    run->options = options;
+    run->report = report;
+    create_registry(run);
+    run->twins.prints_replies = options->traces;
+    twins_start(&run->twins, run->registry, &observer, options->seed);
+    run->generator = generator_create(run->registry, options->seed, runs_without_server);
+    run->coverage = coverage_create(run->generator);
+    report->goals = coverage_goal_count(run->coverage);
+    set_up(run);
+    while (limited_step(run))
+        between_steps(run);
+    finish_snapshot(run);
+    twins_compare_states(&run->twins);
+    uint32_t missing = coverage_print_missing(run->coverage, stderr);
+    if (missing > 0) fail("%u coverage goals were not met", missing);
+
+    twins_stop(&run->twins);
+    coverage_destroy(run->coverage);
+    generator_destroy(run->generator);
+    command_registry_destroy(run->registry);
+    memory_release(run->rows);
+    memory_release(run);
+}

@@ -1,0 +1,155 @@
+/* samples.c: see samples.h. */
+#include "tests/generator/samples.h"
+
+enum { ELEMENTS_MIN = 4 };
+
+/* A string has no elements to delete: it is deleted and comes back within the unit. */
+#define STRING(text, format, command_groups, command)                                              \
+    {                                                                                              \
+        .name = (text), .type = "string", .encoding = (format), .groups = (command_groups),        \
+        .create = (command), .deletion = "del {anykey} {key};" command, .overwrite = (command)     \
+    }
+#define SET_CHANGES                                                                                \
+    .deletion = "srem {key} 0|srem {key} 1 {d} {n}|spop {key};srem {key} 0|smove {key} k0 1",      \
+    .overwrite = "srem {key} 0;sadd {key} 0|sunionstore {key} {key}"
+#define SORTED_SET_CHANGES                                                                         \
+    .deletion = "zrem {key} 0|zrem {key} 1 {d} {n}|zpopmin {key}|zremrangebyrank {key} 0 1",       \
+    .overwrite = "zadd {key} {n} 0 -1 1|zincrby {key} 2.5 {d}|zunionstore {key} 1 {key}"
+#define HASH_CHANGES                                                                               \
+    .deletion = "hdel {key} 0|hdel {key} 1 {d} {n}",                                               \
+    .overwrite = "hset {key} 0 {binary} 1 {n}|hdel {key} 0;hset {key} 0 1"
+
+const struct sample samples[] = {
+    {.name = "missing key",
+     .type = "none",
+     .encoding = "",
+     .groups = "",
+     .deletion = "sadd {key} a b;del {key}|set {key} 1;unlink {key}|rpush {key} a;lpop {key}",
+     .overwrite = "set {key} 1;set {key} 2 pxat 1"},
+    STRING("integer", "int", "string", "set {key} {n}"),
+    STRING("short string", "embstr", "string bitmap", "set {key} {d}.5"),
+    STRING("long string", "raw", "string bitmap", "set {key} {long}{huge}"),
+    STRING("sparse HyperLogLog", "raw", "hyperloglog", "del {key};pfadd {key} {n} {n} {n}"),
+    STRING("dense HyperLogLog", "raw", "hyperloglog",
+           "del {key};pfadd {key} {n} {n};pfdebug todense {key}"),
+    {.name = "list",
+     .type = "list",
+     .encoding = "quicklist",
+     .groups = "list",
+     .create = "rpush {key}",
+     .element = "{i}",
+     .finish = "|||rpush {key} {huge} 0 {long}|lset {key} 2 {huge}",
+     .deletion = "lpop {key}|rpop {key} 2|lrem {key} 0 1|ltrim {key} 1 -2",
+     .overwrite = "lset {key} 1 {huge}|lset {key} -1 0|sort {key} alpha store {key}",
+     .elements_max = 3000},
+    {.name = "set of integers",
+     .type = "set",
+     .encoding = "intset",
+     .groups = "set",
+     .create = "sadd {key}",
+     .element = "{i}",
+     .finish = "||sadd {key} -70000|sadd {key} {max}",
+     SET_CHANGES,
+     .elements_max = 500},
+    {.name = "set",
+     .type = "set",
+     .encoding = "hashtable",
+     .groups = "set",
+     .create = "sadd {key} 1.5 2.5|sadd {key} a {long}",
+     .element = "{i}",
+     SET_CHANGES,
+     .elements_max = 1100},
+    {.name = "small sorted set",
+     .type = "zset",
+     .encoding = "listpack",
+     .groups = "sorted-set",
+     .create = "zadd {key}",
+     .element = "{d} {i}",
+     .finish = "||zadd {key} inf a -inf b",
+     SORTED_SET_CHANGES,
+     .elements_max = 120},
+    {.name = "large sorted set",
+     .type = "zset",
+     .encoding = "skiplist",
+     .groups = "sorted-set",
+     .create = "zadd {key} 5 {long}",
+     .element = "{d} {i}",
+     SORTED_SET_CHANGES,
+     .elements_max = 1100},
+    {.name = "geo index",
+     .type = "zset",
+     .encoding = "listpack",
+     .groups = "geo",
+     .create = "geoadd {key}",
+     .element = "13.{n} 38.{n} {i}",
+     SORTED_SET_CHANGES,
+     .elements_max = 120},
+    {.name = "small hash",
+     .type = "hash",
+     .encoding = "listpack",
+     .groups = "hash",
+     .create = "hset {key}",
+     .element = "{i} {d}",
+     HASH_CHANGES,
+     .elements_max = 120},
+    {.name = "large hash",
+     .type = "hash",
+     .encoding = "hashtable",
+     .groups = "hash",
+     .create = "hset {key} a {long}",
+     .element = "{i} {d}",
+     HASH_CHANGES,
+     .elements_max = 1100},
+    {.name = "stream",
+     .type = "stream",
+     .encoding = "stream",
+     .groups = "stream",
+     .element = "xadd {key} {i}-1 f {d}|xadd {key} {i}-1 f {d}|xadd {key} {i}-1 {d} {long} f 1",
+     .finish = "xgroup create {key} g0 0;xreadgroup group g0 c0 count 3 streams {key} >|"
+               "xgroup create {key} g0 $;xgroup create {key} g1 0;"
+               "xreadgroup group g1 c1 streams {key} >",
+     .deletion = "xdel {key} 0-1|xdel {key} {d}-1 1-1|xtrim {key} maxlen 2|xtrim {key} maxlen 0|"
+                 "xack {key} g0 1-1;xgroup delconsumer {key} g0 c0|xgroup destroy {key} g0",
+     .overwrite = "xgroup setid {key} g0 0|xclaim {key} g0 c1 0 0-1 1-1 force",
+     .elements_max = 250},
+};
+const uint32_t sample_count = COUNT_OF(samples);
+
+/* Mostly few, because small samples keep the test fast. */
+static uint32_t choose_size(struct generator *generator, uint32_t elements_max) {
+    uint32_t bound = 6;
+    if (generator_one_in(generator, 8)) bound = 80;
+    if (generator_one_in(generator, 40)) bound = elements_max - ELEMENTS_MIN;
+    return ELEMENTS_MIN + generator_below(generator, bound);
+}
+
+void sample_build(struct generator *generator, struct commands *commands) {
+    const struct sample *sample = &samples[generator->sample];
+    template_commands(generator, "del {key}|unlink {key}", commands);
+    if (sample->create != NULL) template_commands(generator, sample->create, commands);
+    uint32_t size = sample->element == NULL ? 0 : choose_size(generator, sample->elements_max);
+    for (generator->element = 0; generator->element < size; generator->element++) {
+        if (sample->create == NULL) commands_add(commands);
+        template_words(generator, sample->element, &commands->at[commands->count - 1]);
+    }
+    if (sample->finish != NULL) template_commands(generator, sample->finish, commands);
+    if (generator_one_in(generator, 6))
+        template_commands(generator, "pexpire {key} 1{n}|expire {key} 1000", commands);
+}
+
+static bool serves_group(const struct sample *sample, const char *group) {
+    size_t size = strlen(group);
+    for (const char *at = sample->groups; *at != 0; at += strspn(at, " ")) {
+        size_t length = strcspn(at, " ");
+        if (length == size && memcmp(at, group, size) == 0) return true;
+        at += length;
+    }
+    return false;
+}
+
+uint32_t sample_for_group(struct generator *generator, const char *group) {
+    uint32_t chosen = generator_below(generator, sample_count), found = 0;
+    for (uint32_t i = 0; i < sample_count; i++)
+        if (serves_group(&samples[i], group) && generator_one_in(generator, ++found)) chosen = i;
+    return chosen;
+}

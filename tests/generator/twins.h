@@ -1,0 +1,69 @@
+/* twins.h: two clusters of two replicas each that get the same input at the same virtual times.
+ * All four replicas have different hash seeds. Any difference between them fails the process.
+ *
+ * The two clusters show that replies are deterministic. The two nodes of a cluster show that a
+ * command has the same effect with and without a client that waits for its reply, and after a
+ * restart from a snapshot. */
+#pragma once
+
+#include "tests/unit/replica_box.h"
+
+enum { TWINS = 2, TWIN_NODES = 2, TWIN_CLIENTS = 16 };
+
+/* One connection to each cluster. */
+struct twin_client {
+    struct box_client *sides[TWINS]; /* NULL: closed */
+    bool is_of_node;                 /* its replies may differ between the clusters */
+};
+
+/* A snapshot that one node of each cluster is writing. */
+struct twin_snapshot {
+    uint32_t node; /* 0: none */
+    uint64_t digest;
+    struct snapshot_writer *writers[TWINS];
+    struct buffer files[TWINS];
+    char names[TWINS][DISK_NAME_SIZE];
+};
+
+struct twins {
+    struct replica_box boxes[TWINS];
+    struct twin_client clients[TWIN_CLIENTS];
+    struct twin_snapshot snapshot;
+    bool prints_replies;
+};
+
+/* The registry outlives the twins. `observer` is told what runs in either cluster. */
+void twins_start(struct twins *twins, const struct command_registry *registry,
+                 const struct replica_observer *observer, uint64_t seed);
+void twins_stop(struct twins *twins);
+/* The state of a node of the first cluster. */
+struct storages *twins_storages(struct twins *twins, uint32_t node);
+
+/* What a client has selected before it sends. */
+struct twin_session {
+    uint8_t protocol, db;
+    uint32_t user;
+};
+void twins_open(struct twins *twins, struct twin_client *client, uint32_t node);
+void twins_close(struct twins *twins, struct twin_client *client);
+/* Whether an open client can send any command: it is not blocked, subscribed or inside MULTI. */
+bool twins_is_idle(const struct twin_client *client);
+/* Requires an idle client. All that is sent before twins_run() forms one batch. */
+void twins_send(struct twins *twins, struct twin_client *client, struct twin_session session,
+                struct bytes requests);
+
+/* Lets virtual time pass, then compares the replies and the rolling digests. */
+void twins_run(struct twins *twins, uint64_t us);
+/* Runs until only blocked clients are waiting for replies. False if it stopped earlier, because
+ * clients wait and CLIENT PAUSE is in force. */
+bool twins_finish_requests(struct twins *twins);
+/* Waits until all nodes have applied the same entries; compares full digests, checks invariants. */
+void twins_compare_states(struct twins *twins);
+
+/* Does nothing if the node cannot begin one now. */
+void twins_begin_snapshot(struct twins *twins, uint32_t node);
+/* Writes about this many more bytes. A complete file must load to the digest that the state had
+ * when the snapshot began; then the node adopts it. Returns whether it was completed. */
+bool twins_continue_snapshot(struct twins *twins, size_t bytes);
+/* Kills the node and starts it from its snapshot and log. Requires that no snapshot is open. */
+void twins_restart(struct twins *twins, uint32_t node);

@@ -1,0 +1,165 @@
+/* units.c: see units.h. */
+#include "tests/generator/units.h"
+
+#include "tests/generator/programs.h"
+#include "tests/generator/samples.h"
+
+static const struct command *any_row(struct generator *generator) {
+    return generator->rows[generator_below(generator, generator->row_count)];
+}
+
+struct unit_plan unit_plan_random(struct generator *generator, const struct command *command) {
+    struct unit_plan plan = {.command = command != NULL ? command : any_row(generator)};
+    plan.sample = generator_one_in(generator, 5) ? generator_below(generator, sample_count)
+                                                 : sample_for_group(generator, plan.command->group);
+    plan.style = call_choose_style(generator);
+    plan.mode = generator_below(generator, UNIT_MODES);
+    plan.prelude = generator_below(generator, UNIT_PRELUDES);
+    plan.rebuilds = generator_one_in(generator, 4);
+    return plan;
+}
+
+/* --- the commands ----------------------------------------------------------------------------- */
+
+static bool add_call(struct generator *generator, const struct command *command,
+                     enum call_style style, struct commands *commands, struct unit *unit) {
+    bool is_keyless = !call_takes_keys(command) && (command->flags & COMMAND_PUBSUB) == 0;
+    unit->is_of_node |= command->is_of_node;
+    unit->changes_setup |= is_keyless && command->place != COMMAND_READ;
+    return call_generate(generator, command, style, commands_add(commands));
+}
+
+/* Mostly a command that suits the sample. It never blocks, so that those after it run too. */
+static const struct command *choose_neighbor(struct generator *generator) {
+    const char *groups = samples[generator->sample].groups;
+    for (;;) {
+        const struct command *command = any_row(generator);
+        if (!call_takes_keys(command) || (command->flags & (COMMAND_BLOCKING | COMMAND_NO_MULTI)))
+            continue;
+        bool suits = strncmp(groups, command->group, strlen(command->group)) == 0;
+        if (suits || generator_one_in(generator, strcmp(command->group, "generic") == 0 ? 3 : 20))
+            return command;
+    }
+}
+
+static void add_neighbors(struct generator *generator, struct commands *commands,
+                          struct unit *unit) {
+    while (generator_one_in(generator, 3)) {
+        const struct command *command = choose_neighbor(generator);
+        enum call_style style = generator_one_in(generator, 3) ? CALL_EXTREME : CALL_PLAUSIBLE;
+        add_call(generator, command, style, commands, unit);
+    }
+}
+
+static void add_prelude(struct generator *generator, enum unit_prelude prelude,
+                        struct commands *commands) {
+    const struct sample *sample = &samples[generator->sample];
+    if (prelude == PRELUDE_DELETION) {
+        template_commands(generator, "||||del {anykey}", commands);
+        template_commands(generator, sample->deletion, commands);
+    } else if (prelude == PRELUDE_OVERWRITE) {
+        const char *whole = "copy {anykey} {key} replace|rename {anykey} {key}|"
+                            "restore {key} 0 {payload} replace|rename {key} k0;rename k0 {key}";
+        template_commands(generator, generator_one_in(generator, 3) ? whole : sample->overwrite,
+                          commands);
+    }
+}
+
+/* --- the requests ----------------------------------------------------------------------------- */
+
+/* Moves the commands into the unit. */
+static void flush(struct commands *commands, struct unit *unit) {
+    for (uint32_t i = 0; i < commands->count; i++)
+        words_write(&commands->at[i], &unit->requests);
+    unit->request_count += commands->count;
+    commands_clear(commands);
+}
+
+static void write_template(struct generator *generator, const char *template, struct unit *unit) {
+    struct commands commands = {0};
+    template_commands(generator, template, &commands);
+    flush(&commands, unit);
+}
+
+static void flush_as_transaction(struct generator *generator, struct commands *commands,
+                                 struct unit *unit) {
+    write_template(generator, "multi|multi|multi|watch {key} {anykey};multi", unit);
+    flush(commands, unit);
+    write_template(generator, "exec", unit);
+}
+
+/* Replaces the commands with one call of a script or function that runs them. */
+static void wrap_in_script(struct generator *generator, struct commands *commands) {
+    struct words call = {0};
+    if (generator_one_in(generator, 4)) {
+        template_words(generator, "fcall run 0", &call);
+    } else {
+        template_words(generator, "eval|eval|eval|eval|eval|eval|eval|eval_ro", &call);
+        words_add_text(&call, program_runners[generator_below(generator, program_runner_count)]);
+        words_add_text(&call, "0");
+    }
+    for (uint32_t i = 0; i < commands->count; i++) {
+        words_add_integer(&call, words_count(&commands->at[i]));
+        for (uint32_t k = 0; k < words_count(&commands->at[i]); k++)
+            words_add(&call, words_at(&commands->at[i], k));
+    }
+    commands_clear(commands);
+    *commands_add(commands) = call;
+}
+
+struct unit unit_generate(struct generator *generator, const struct unit_plan *plan) {
+    struct unit unit = {0};
+    struct commands commands = {0};
+    generator->sample = plan->sample;
+    if (plan->rebuilds) sample_build(generator, &commands);
+    if (!generator_one_in(generator, 4)) flush(&commands, &unit);
+    if (!plan->rebuilds) add_neighbors(generator, &commands, &unit);
+    add_prelude(generator, plan->prelude, &commands);
+    unit.names_sample = add_call(generator, plan->command, plan->style, &commands, &unit);
+    unit.call_hash = words_hash(&commands.at[commands.count - 1]);
+    add_neighbors(generator, &commands, &unit);
+    if (plan->mode == UNIT_SCRIPT) wrap_in_script(generator, &commands);
+    if (plan->mode == UNIT_MULTI || (plan->mode == UNIT_SCRIPT && generator_one_in(generator, 6)))
+        flush_as_transaction(generator, &commands, &unit);
+    else
+        flush(&commands, &unit);
+    return unit;
+}
+
+struct unit unit_blocking(struct generator *generator, uint32_t sample) {
+    const struct command *command;
+    do {
+        command = any_row(generator);
+    } while ((command->flags & COMMAND_BLOCKING) == 0);
+    struct unit unit = {0};
+    struct commands commands = {0};
+    generator->sample =
+        generator_one_in(generator, 2) ? sample : sample_for_group(generator, command->group);
+    /* Most commands block only on a missing key; XREADGROUP blocks only on an existing one. */
+    if (command->flags & COMMAND_NEEDS_KEY)
+        template_commands(generator, "xgroup create {key} g0 $ mkstream", &commands);
+    else
+        template_commands(generator, "del {key}", &commands);
+    add_call(generator, command, CALL_PLAUSIBLE, &commands, &unit);
+    flush(&commands, &unit);
+    return unit;
+}
+
+struct unit unit_of_template(struct generator *generator, const char *template) {
+    struct unit unit = {0};
+    write_template(generator, template, &unit);
+    return unit;
+}
+
+struct unit unit_setup(struct generator *generator, const char *template) {
+    struct unit unit = unit_of_template(generator, template);
+    struct commands commands = {0};
+    template_commands(generator, "function load replace {library}", &commands);
+    for (uint32_t i = 0; i < program_script_count; i++) {
+        struct words *words = commands_add(&commands);
+        template_words(generator, "script load", words);
+        words_add_text(words, program_scripts[i]);
+    }
+    flush(&commands, &unit);
+    return unit;
+}

@@ -1,0 +1,142 @@
+/* values.c: see values.h. The values are templates (templates.h). */
+#include "tests/generator/values.h"
+
+#include "tests/generator/templates.h"
+
+#define INTEGERS "{d}|{d}|{d}|1|2|-1|-{d}|{n}"
+#define EXTREME_INTEGERS                                                                           \
+    "0|-1|-0|+1|01|1.5|{empty}|x|127|128|255|256|32767|65535|65536|-65536|8388607|2147483647|"     \
+    "2147483648|-2147483648|-2147483649|4294967295|4294967296|-4294967296|9007199254740993|"       \
+    "4611686018427387903|4611686018427387904|-4611686018427387903|-4611686018427387905|"           \
+    "9223372036854775|9223372036854775806|{max}|{max}|-{max}|-9223372036854775808|"                \
+    "9223372036854775808|{umax}"
+#define DOUBLES "{d}|{d}|{d}.5|-{d}|{n}|1e2"
+#define EXTREME_DOUBLES                                                                            \
+    "0|-0|inf|-inf|+inf|nan|1e308|-1e308|1.7976931348623157e308|1e309|4.9e-324|1e-400|1e4932|"     \
+    "0x1p3|{max}|-{max}|9007199254740993|9223372036854775.807|{empty}|{space}1|(|(1|0.{long}"
+#define STRINGS "{d}|{d}|{d}|{d}|{n}|a|b|{d}.5"
+#define EXTREME_STRINGS                                                                            \
+    "{empty}|{binary}|{long}|{huge}|{huge}|{max}|-9223372036854775808|-0|007|1e308|-70000|nan|"    \
+    "\r\n|HYLL{binary}"
+#define PATTERNS "*|k*|k?|{d}*|[0-5]|c*|*[^1]"
+#define EXTREME_PATTERNS                                                                           \
+    "{empty}|[|[^|[a-|\\|*\\|[]|[z-a]|{binary}|*{huge}|*a*a*a*a*a*a*a*a*a*a*b|*?*?*?*?*?*?*?*?y"
+#define STREAM_IDS "{d}-1|{d}-1|{d}|{n}-{d}"
+#define EXTREME_STREAM_IDS                                                                         \
+    "0|0-0|0-1|-|+|$|>|*|{d}-*|{umax}|{umax}-{umax}|{umax}-*|0-{umax}|{max}-1|({umax}-{umax}|"     \
+    "(0-0|(-|1-|-1|{empty}|18446744073709551616|{milliseconds}"
+#define LEX_RANGES "-|+|[{d}|({d}|[a"
+#define SCORE_RANGES "-inf|+inf|{d}|({d}|{n}"
+
+/* The first row that matches applies. NULL matches everything. */
+static const struct values {
+    const char *scope; /* a command's name or group */
+    const char *names; /* of arguments, each between spaces */
+    const char *usual, *extreme;
+} by_name[] = {
+    {"bitop", " operation ", "and|or|xor|not", EXTREME_STRINGS},
+    {"bitmap", " encoding ", "u8|i8|u1|i5|u63|i64", "u64|i65|u0|i0|i|x8|i-1|u{max}"},
+    {"setbit", " value ", "0|1", EXTREME_INTEGERS},
+    {"bitmap", " bit ", "0|1", EXTREME_INTEGERS},
+    {"bitmap", " offset ", "{d}|{n}|{n}{d}", EXTREME_INTEGERS "|#{d}|#{max}|#131071|8388544"},
+    {"setrange", " offset ", "{d}|{n}|409{d}", EXTREME_INTEGERS "|1048575"},
+    {"pfdebug", " subcommand ", "getreg|decode|encoding|todense", EXTREME_STRINGS},
+    {"geo", " longitude ", "13.{n}", EXTREME_DOUBLES "|180|-180|179.999999|180.1"},
+    {"geo", " latitude ", "38.{n}", EXTREME_DOUBLES "|85.05112878|-85.05112878|90"},
+    {"geo", " radius width height ", "{n}|{n}000", EXTREME_DOUBLES "|20037726|40075017"},
+    {"zrange", " start stop ", INTEGERS "|" LEX_RANGES "|" SCORE_RANGES, EXTREME_INTEGERS},
+    {"zrangestore", " min max ", INTEGERS "|" LEX_RANGES "|" SCORE_RANGES, EXTREME_INTEGERS},
+    {"xadd", " id ", "{n}-*|{n}-{d}|{milliseconds}", EXTREME_STREAM_IDS},
+    {"xread", " id ", STREAM_IDS "|$|$", EXTREME_STREAM_IDS},
+    {"xreadgroup", " id ", ">|>|0|{d}-1", EXTREME_STREAM_IDS},
+    {"stream", " id max_deleted_entry_id ", STREAM_IDS, EXTREME_STREAM_IDS},
+    {"stream", " last-id ", "{n}-1|{milliseconds}", EXTREME_STREAM_IDS},
+    {"stream", " start ", STREAM_IDS "|-|-|({d}-1", EXTREME_STREAM_IDS},
+    {"stream", " end ", STREAM_IDS "|+|+|({d}-1", EXTREME_STREAM_IDS},
+    {"stream", " threshold ", "{d}|{n}", EXTREME_STREAM_IDS "|{max}"},
+    {"stream", " min-idle-time ", "0|0|{d}|{n}", EXTREME_INTEGERS},
+    {"stream", " group groupname ", "g0|g0|g0|g1|g{d}", EXTREME_STRINGS},
+    {"stream", " consumer consumername ", "c0|c1|c{d}", EXTREME_STRINGS},
+    {"sort", " pattern ", "k*|k*->{d}|#|nosort", EXTREME_PATTERNS "|k*->|->*|*->*"},
+    {"sort_ro", " pattern ", "k*|k*->{d}|#|nosort", EXTREME_PATTERNS "|k*->|->*|*->*"},
+    {"function|restore", " serialized-value ", "{functions}", "{functions}{corrupt}|{payload}"},
+    {"config|set", " parameter ", "{setting}", EXTREME_STRINGS},
+    {"config|set", " value ", INTEGERS "|KEA|allkeys-lru|volatile-ttl", EXTREME_INTEGERS},
+    {"config|get", " parameter ", "{setting}|*", EXTREME_PATTERNS},
+    {NULL, " serialized-value ", "{payload}|{payload}{corrupt}", "{payload}{corrupt}|{binary}"},
+    {NULL, " script ", "{script}", EXTREME_STRINGS "|#!lua|#!lua{space}flags={binary}"},
+    {NULL, " sha1 ", "{sha1}", EXTREME_STRINGS},
+    {NULL, " function ", "read|write|run", EXTREME_STRINGS},
+    {NULL, " function-code ", "{library}", EXTREME_STRINGS "|{script}|{library}{binary}"},
+    {NULL, " library-name library-name-pattern ", "lib", EXTREME_PATTERNS},
+    {NULL, " channel shardchannel ", "c0|c1|__keyspace@0__:{key}", EXTREME_STRINGS},
+    {NULL, " cursor ", "0|0|{d}|{n}", EXTREME_INTEGERS},
+    {NULL, " db destination-db index1 index2 ", "0|0|1|15", EXTREME_INTEGERS "|16"},
+    {NULL, " seconds ttl ", "{d}|{n}", EXTREME_INTEGERS "|{milliseconds}"},
+    {NULL, " milliseconds ms ", "{d}|{n}|{n}000", EXTREME_INTEGERS},
+    {NULL, " unix-time-seconds ", "{seconds}", EXTREME_INTEGERS},
+    {NULL, " unix-time-milliseconds ", "{milliseconds}", EXTREME_INTEGERS},
+    {NULL, " type ", "string|list|set|zset|hash|stream", EXTREME_STRINGS},
+    {NULL, " command command-name ", "{command}", EXTREME_STRINGS},
+    {NULL, " category categoryname ", "{category}", EXTREME_STRINGS},
+    {NULL, " username ", "u0|u1|u1|u2|default", EXTREME_STRINGS},
+    {NULL, " rule ",
+     "on|on|off|nopass|>secret|reset|allkeys|~k*|~k{d}|%R~k1*|%W~*|resetkeys|&c0|allchannels|"
+     "resetchannels|+@all|+@all|+@{category}|-@{category}|+{command}|-{command}|(~k1{space}+get)|"
+     "clearselectors",
+     EXTREME_STRINGS "|(|)|()|%|%R|~{huge}|#{long}|+|-@|<other|(+get"},
+    {NULL, " user-line ", "user{space}u{d}{space}on{space}nopass{space}~k*{space}+@{category}",
+     EXTREME_STRINGS "|user|user{space}default{space}("},
+    {NULL, " setting ", "{setting}", EXTREME_STRINGS},
+    {NULL, " victims ", "{victim}|{victim}{victim}", EXTREME_STRINGS},
+};
+
+/* Where the type decides between several meanings of a name. */
+static const struct values lex_ranges = {.usual = LEX_RANGES, .extreme = EXTREME_STRINGS "|[|("};
+static const struct values score_ranges = {.usual = SCORE_RANGES, .extreme = EXTREME_DOUBLES};
+static const struct values timeouts = {.usual = "0|0.01|0.{n}|{d}", .extreme = EXTREME_DOUBLES};
+
+static const struct values integers = {.usual = INTEGERS, .extreme = EXTREME_INTEGERS};
+static const struct values doubles = {.usual = DOUBLES, .extreme = EXTREME_DOUBLES};
+static const struct values strings = {.usual = STRINGS, .extreme = EXTREME_STRINGS};
+static const struct values patterns = {.usual = PATTERNS, .extreme = EXTREME_PATTERNS};
+
+static bool lists(const char *names, struct bytes name) {
+    for (const char *at = names; (at = memmem(at, strlen(at), name.data, name.size)) != NULL; at++)
+        if (at[-1] == ' ' && at[name.size] == ' ') return true;
+    return false;
+}
+
+static const struct values *find_values(const struct argument_name *argument) {
+    const struct command *command = argument->command;
+    for (size_t i = 0; i < COUNT_OF(by_name); i++) {
+        const char *scope = by_name[i].scope;
+        bool in_scope = scope == NULL || strcmp(scope, command->name) == 0 ||
+                        strcmp(scope, command->group) == 0;
+        if (in_scope && lists(by_name[i].names, argument->name)) return &by_name[i];
+    }
+    bool is_range = lists(" min max ", argument->name);
+    switch (argument->type) {
+    case 'i':
+    case 'u':
+        return &integers;
+    case 'd':
+        if (lists(" timeout ", argument->name)) return &timeouts;
+        return is_range ? &score_ranges : &doubles;
+    case 'p':
+        return &patterns;
+    default:
+        return is_range ? &lex_ranges : &strings;
+    }
+}
+
+void value_add(struct generator *generator, const struct argument_name *argument, bool is_extreme,
+               struct words *words) {
+    const struct values *values = find_values(argument);
+    template_words(generator, is_extreme ? values->extreme : values->usual, words);
+}
+
+void value_add_any(struct generator *generator, struct words *words) {
+    static const struct values *const all[] = {&integers, &doubles, &strings, &patterns};
+    template_words(generator, all[generator_below(generator, COUNT_OF(all))]->extreme, words);
+}

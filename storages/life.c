@@ -587,6 +587,12 @@ uint64_t storages_db_size(const struct storages *storages, uint8_t db) {
     return table_size(storages->databases[db].table);
 }
 
+size_t storages_string_size(const struct storages *storages, uint8_t db, struct bytes key) {
+    const struct item *item = keyspace_physical(storages, db, key);
+    char scratch[RECORD_SCRATCH_SIZE];
+    return item == NULL || item_type_of(item) != ITEM_RECORD ? 0 : record_bytes(item, scratch).size;
+}
+
 uint64_t storages_db_expires(const struct storages *storages, uint8_t db) {
     const struct database *database = &storages->databases[db];
     return (uint64_t)database->spans.count + database->dates.count;

@@ -275,7 +275,7 @@ static void pick_one(const struct map *map, struct random *random, struct map_pa
 static void reply_repeated_picks(const struct picks *picks, const struct map *map,
                                  struct random *random, uint64_t count) {
     reply_picks_header(picks, count);
-    for (uint64_t i = 0; i < count; i++) {
+    for (uint64_t i = 0; i < count && !reply_is_discarded(picks->reply); i++) {
         struct map_pair pair;
         pick_one(map, random, &pair);
         reply_pick(picks, &pair);

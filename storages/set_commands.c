@@ -224,7 +224,7 @@ static void run_spop(struct command_call *call) {
 static void reply_repeated_picks(struct reply *reply, const struct set *set, struct random *random,
                                  uint64_t count) {
     reply_array(reply, count);
-    for (uint64_t i = 0; i < count; i++) {
+    for (uint64_t i = 0; i < count && !reply_is_discarded(reply); i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
         pick_one(set, random, &member, scratch);

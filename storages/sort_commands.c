@@ -283,7 +283,10 @@ static bool put_results(const struct sorting *sorting, uint32_t first, uint32_t 
                         struct queue *queue) {
     struct command_call *call = sorting->call;
     uint32_t results = sorting->gets.size == 0 ? 1 : count_gets(sorting);
+    /* In the log, looking up keys publishes events: that must not depend on the reply. */
+    bool is_read = call->only_reads || call->command->place == COMMAND_READ;
     for (uint64_t i = (uint64_t)first * results; i < (uint64_t)end * results; i++) {
+        if (is_read && reply_is_discarded(call->reply)) break;
         uint32_t at = (uint32_t)(i / results);
         if (sorting->descends) at = sorting->count - 1 - at;
         struct bytes element = sorting->elements[at].text, result = element;

@@ -286,7 +286,7 @@ static void reply_random(struct command_call *call, const struct sorted_set *set
     struct random random = command_random(call);
     sorted_set_reply_header(call, wanted, with_scores);
     if (count < 0) {
-        for (; wanted > 0; wanted--)
+        for (; wanted > 0 && !reply_is_discarded(call->reply); wanted--)
             reply_member_at(call, set, (uint32_t)random_below(&random, size), with_scores);
         return;
     }

@@ -121,6 +121,8 @@ uint64_t storages_digest(const struct storages *storages);
 /* --- looking at it ------------------------------------------------------------------------- */
 
 uint64_t storages_db_size(const struct storages *storages, uint8_t db);
+/* The size of the string at this key, even if expired; 0 for anything else. Counts as no access. */
+size_t storages_string_size(const struct storages *storages, uint8_t db, struct bytes key);
 uint64_t storages_db_expires(const struct storages *storages, uint8_t db);
 /* The mean time to live in ms of keys with a deadline, 0 if none, at this moment of log time: INFO
  * keyspace's avg_ttl. */

@@ -171,7 +171,8 @@ static uint64_t reply_after(struct command_call *call, const struct reading *rea
     do {
         stream_reply_entry(call->reply, &source->walk.entry);
         replied += 1;
-    } while (replied != (uint64_t)reading->count && stream_walk_next(&source->walk));
+    } while (replied != (uint64_t)reading->count && !reply_is_discarded(call->reply) &&
+             stream_walk_next(&source->walk));
     return replied;
 }
 

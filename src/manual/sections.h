@@ -189,7 +189,8 @@
     DIRECTIVE(CLIENT_OUTPUT_BUFFER_LIMIT,                                                          \
         "Per class of clients (normal, replica, pubsub) a hard limit, a soft limit and seconds: a "\
         "client is disconnected when its unsent replies exceed the first, or the second for so "   \
-        "long; 0: no limit.")                                                                      \
+        "long. A hard limit of 0 means a quarter of the process's memory, or maxmemory (at least " \
+        "128 MB) if that is less; a soft limit of 0 means none.")                                                                      \
     DIRECTIVE(CLIENT_QUERY_BUFFER_LIMIT,                                                           \
         "How much of a client's requests may wait before it is disconnected.")                     \
     DIRECTIVE(TRACKING_TABLE_MAX_KEYS,                                                             \

@@ -3,6 +3,7 @@
  * One path on every node: a command that nobody waits for writes its reply to nowhere. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 #include "src/replica/rights.h"
 #include "src/replica/tracking.h"
@@ -203,7 +204,7 @@ static void apply_in_group(struct apply *apply, const struct command_record *rec
         if (reply->out != NULL) {
             struct bytes literal;
             command_record_arguments(record, &literal);
-            buffer_append_bytes(reply->out, literal);
+            reply_raw(reply, literal);
         }
     } else {
         const struct command *command = command_by_id(replica->config.registry, record->id);
@@ -223,6 +224,7 @@ static void apply_in_group(struct apply *apply, const struct command_record *rec
     if (apply->outbox->count > 0) replica_deliver(replica);
     if (apply->group_session != NULL) {
         replica->statistics.error_replies += reply->errors;
+        session_end_reply(replica, apply->group_session, reply);
         observe_exec(apply);
         session_drop_own(apply->group_session);
         if (apply->group_is_guarded) apply->group_session->tracking &= (uint8_t)~TRACKING_CHOSEN;
@@ -278,8 +280,9 @@ static void apply_record(struct apply *apply, const struct command_record *recor
     }
     struct session *session = slot_session(apply);
     struct reply reply = {.protocol = record->flags & RECORD_PROTOCOL};
-    if (session != NULL) reply.error_counts = &replica->error_counts;
-    if (session != NULL && !(record->flags & RECORD_SILENT)) reply.out = &session->output;
+    if (session != NULL)
+        reply =
+            session_begin_reply(replica, session, reply.protocol, record->flags & RECORD_SILENT);
 
     if (record->flags & RECORD_GROUP) {
         if (record->id == RECORD_CANCELLED) return;
@@ -303,6 +306,7 @@ static void apply_record(struct apply *apply, const struct command_record *recor
     }
     if (session != NULL) {
         replica->statistics.error_replies += reply.errors;
+        session_end_reply(replica, session, &reply);
         session_mark_dirty(replica, session);
         if (session->pending_count > 0) apply->began_ns = 0; /* what waits may run now */
         session_pump(replica, session);

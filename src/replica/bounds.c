@@ -10,8 +10,10 @@
  *                                         room than the replies; then they are done all the same.
  *                                         So neither grows much beyond the smaller one of what
  *                                         all requests and all replies would take
+ *     its read window is full (output.h)  it is not read from. That too hangs on the log alone
  *     it is blocked (WAIT, BLPOP)         its requests are kept; no turn looks at it */
 #include "base/memory.h"
+#include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 
 /* A client that has this many bytes of waiting reads and replies is not read from any further. */
@@ -50,8 +52,9 @@ static bool awaits_its_reader(const struct replica *replica, const struct sessio
 
 /* What hangs on the log alone. The node's own bound stops a client that waits for something, or
  * that is known to want what there is no room for. */
-static bool awaits_room(const struct session *session, bool full) {
+static bool awaits_room(const struct replica *replica, const struct session *session, bool full) {
     if (full && (session->pending_count > 0 || session->wants_room)) return true;
+    if (UNLIKELY(read_window_is_full(session)) && has_room_to_keep(replica, session)) return true;
     return session->waiting.size - session->waiting_consumed > waiting_max;
 }
 
@@ -67,7 +70,7 @@ bool session_is_held(struct replica *replica, const struct session *session, boo
     if (session->is_stopped && storages_pause(replica->storages)->mode != PAUSE_NONE &&
         !replica_is_cut_off(replica))
         return true;
-    return awaits_room(session, full) || awaits_its_reader(replica, session) ||
+    return awaits_room(replica, session, full) || awaits_its_reader(replica, session) ||
            awaits_next_turn(replica, session);
 }
 
@@ -75,7 +78,8 @@ bool session_may_read(const struct replica *replica, const struct session *sessi
     if (session->ending != SESSION_STAYS) return false;
     if (session->holds || session->is_stopped) return has_room_to_keep(replica, session);
     if (!session->paused) return true;
-    return !awaits_room(session, replica_is_full(replica)) && awaits_its_reader(replica, session);
+    return !awaits_room(replica, session, replica_is_full(replica)) &&
+           awaits_its_reader(replica, session);
 }
 
 /* --- those that are held ------------------------------------------------------------------------

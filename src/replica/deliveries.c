@@ -2,6 +2,7 @@
  * unit that brought it has ended: in the log's order, and behind the reply of that unit, or the
  * whole reply of its EXEC. Every node tells its own clients. */
 #include "base/table.h"
+#include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 #include "src/replica/rights.h"
 
@@ -20,8 +21,9 @@ static void deliver(struct replica *replica, const struct letter *letter) {
     if (session == NULL) return;
     bool is_slow = session->output.size > 0;
     if (is_slow && (replica->config.planted & REPLICA_PLANTED_DROP_NEWS)) return;
-    struct reply reply = {.out = &session->output, .protocol = session->protocol};
+    struct reply reply = session_begin_reply(replica, session, session->protocol, false);
     letter_reply(&reply, letter);
+    session_end_reply(replica, session, &reply);
     session_mark_dirty(replica, session);
 }
 

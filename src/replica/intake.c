@@ -4,6 +4,7 @@
  * index, or to the session, at once or in its turn. Parsing does not stop at a read; it stops at
  * the bounds of bounds.c, and goes on when they are met again. */
 #include "src/replica/arrival.h"
+#include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 #include "src/replica/rights.h"
 
@@ -143,6 +144,7 @@ void session_read(struct replica *replica, struct session *session, const struct
     struct pending *pending = session_push(replica, session, PENDING_READ, request->silent);
     pending->is_tracked = request->is_tracked;
     session_wait_with(replica, session, pending, request);
+    read_window_enter(replica, session, pending, request);
     if (command_may_follow(request->command, request->args, request->count))
         session_wait_for_last(session);
     if (session->unsealed_writes > 0) {
@@ -446,6 +448,7 @@ void session_take_in(struct replica *replica, struct session *session) {
         }
         bool full = replica_is_full(replica);
         if (session_is_held(replica, session, full)) {
+            session->was_held_by_window |= read_window_is_full(session);
             session_pause(replica, session);
             break;
         }

@@ -15,6 +15,7 @@ replica_sources = files(
   'multi.c',
   'operations.c',
   'origins.c',
+  'output.c',
   'parked.c',
   'pending.c',
   'postponed.c',

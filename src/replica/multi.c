@@ -2,6 +2,7 @@
  * one group of it in the open batch, applied together and answered as one (apply.c). */
 #include "base/memory.h"
 #include "base/number.h"
+#include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 #include "src/replica/rights.h"
 #include "src/replica/tracking.h"
@@ -145,10 +146,12 @@ static struct command_call call_in_group(const struct replica *replica, struct s
 
 /* A command of the group that touches only this node runs now; its reply travels as a literal. */
 static void append_literal(struct replica *replica, struct session *session,
-                           const struct request *request) {
+                           const struct request *request, size_t *literal_bytes) {
     struct buffer text = {0};
-    struct reply reply = {
-        .out = &text, .protocol = session->protocol, .error_counts = &replica->error_counts};
+    struct reply reply = {.out = &text,
+                          .protocol = session->protocol,
+                          .error_counts = &replica->error_counts,
+                          .limit_bytes = session_output_limit(replica, session)};
     struct command_call call = call_in_group(replica, session, request, &reply);
     if (replica_allows(replica, session->user, session, request, &reply))
         session_run_call(replica, &call, NULL);
@@ -166,6 +169,11 @@ static void append_literal(struct replica *replica, struct session *session,
         .id = RECORD_LITERAL, .flags = RECORD_IN_GROUP, .client = session->id, .count = 1};
     static const struct bytes too_large =
         BYTES("-ERR the replies of this transaction are too large\r\n");
+    /* All of a group's literals end up in the output. */
+    *literal_bytes += text.size;
+    if (reply.overflowed || (reply.limit_bytes != 0 && *literal_bytes > reply.limit_bytes))
+        session_overflow(replica, session);
+    if (session->has_overflowed) text.size = 0;
     bool fits = text.size <= too_large.size || replica->open->body_size < LITERALS_UNTIL_BYTES;
     struct bytes literal = fits ? buffer_bytes(&text) : too_large;
     batch_append(replica->open, &fields, &literal, NULL);
@@ -249,9 +257,10 @@ static void append_group(struct replica *replica, struct session *session,
     }
     struct bytes rest = buffer_bytes(&session->multi);
     struct queued queued;
+    size_t literal_bytes = 0;
     while (multi_next(replica, session, &rest, &queued)) {
         if (queued.is_local) {
-            append_literal(replica, session, &queued.request);
+            append_literal(replica, session, &queued.request, &literal_bytes);
         } else {
             session_plan(replica, session, &queued.request);
             append_record(replica, session, &queued.request);

@@ -6,6 +6,7 @@
  * served before that is applied is given back, by a record of this node's own. */
 #include "base/memory.h"
 #include "base/table.h"
+#include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 #include "storages/waiters.h"
 
@@ -40,9 +41,9 @@ void replica_answer_parked(struct replica *replica, const struct letter *letter)
         table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
     if (session == NULL || !session->is_parked) return;
     const struct pending *pending = &session->pending[session->pending_first];
-    struct reply reply = {.out = pending->silent ? NULL : &session->output,
-                          .error_counts = &replica->error_counts};
+    struct reply reply = session_begin_reply(replica, session, session->protocol, pending->silent);
     reply_encoded(&reply, letter->text);
+    session_end_reply(replica, session, &reply);
     note_answer(replica, session, reply.errors);
     session_pop_parked(replica, session);
     session_mark_dirty(replica, session);

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/arrival.h"
+#include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 #include "src/replica/rights.h"
 
@@ -131,8 +132,10 @@ void session_wait_with(struct replica *replica, struct session *session, struct 
     replica->waiting_bytes += size;
 }
 
-static void session_pop(struct replica *replica, struct session *session) {
+/* `reply_bytes`: what it has added to the output, if it is a read. */
+static void session_pop(struct replica *replica, struct session *session, size_t reply_bytes) {
     struct pending *pending = session_pending_at(session, 0);
+    if (pending->is_in_window) read_window_leave(replica, session, reply_bytes);
     session->waiting_consumed += pending->size;
     replica->waiting_bytes -= pending->size;
     if (pending->kind == PENDING_READ && !pending->attached) session->indexed_reads--;
@@ -157,13 +160,13 @@ static void session_pop(struct replica *replica, struct session *session) {
 void session_pop_write(struct replica *replica, struct session *session) {
     CHECK(session->pending_count > 0);
     CHECK(session_pending_at(session, 0)->kind == PENDING_WRITE);
-    session_pop(replica, session);
+    session_pop(replica, session, 0);
 }
 
 void session_pop_parked(struct replica *replica, struct session *session) {
     CHECK(session->is_parked && session_pending_at(session, 0)->kind == PENDING_PARKED);
     session->is_parked = session->follows = false;
-    session_pop(replica, session);
+    session_pop(replica, session, 0);
 }
 
 void session_refuse_write(struct replica *replica, struct session *session,
@@ -182,7 +185,7 @@ void session_end_subscriber(struct replica *replica, struct session *session) {
 
 void session_clear_pending(struct replica *replica, struct session *session) {
     while (session->pending_count > 0)
-        session_pop(replica, session);
+        session_pop(replica, session, 0);
     session->is_parked = session->follows = session->waits_locally = false;
     session->unsealed_writes = 0;
 }
@@ -193,14 +196,17 @@ struct immediate immediate_begin(struct replica *replica, struct session *sessio
     struct immediate immediate = {.out = session->pending_count == 0 ? &session->output
                                                                      : &session->waiting};
     immediate.before = immediate.out->size;
-    immediate.reply = (struct reply){.out = silent ? NULL : immediate.out,
-                                     .protocol = session->protocol,
-                                     .error_counts = &replica->error_counts};
+    immediate.reply = session_begin_reply(replica, session, session->protocol, silent);
+    if (immediate.out == &session->waiting && immediate.reply.out != NULL) {
+        immediate.reply.out = immediate.out;
+        if (immediate.reply.limit_bytes != 0) immediate.reply.limit_bytes += immediate.before;
+    }
     return immediate;
 }
 
 void immediate_end(struct replica *replica, struct session *session, struct immediate *immediate) {
     replica->statistics.error_replies += immediate->reply.errors;
+    session_end_reply(replica, session, &immediate->reply);
     size_t size = immediate->out->size - immediate->before;
     if (immediate->out == &session->output) {
         session_mark_dirty(replica, session);
@@ -238,15 +244,14 @@ bool session_run(struct replica *replica, struct session *session, const struct 
                  bool may_need_tick, uint64_t waited_us) {
     const struct command *command = request->command;
     size_t before = session->output.size;
-    struct reply reply = {.out = request->silent ? NULL : &session->output,
-                          .protocol = request->protocol,
-                          .error_counts = &replica->error_counts};
+    struct reply reply = session_begin_reply(replica, session, request->protocol, request->silent);
     struct command_call call = replica_call(replica, session->id, request, &reply);
     bool was_judged = command->place == COMMAND_LOCAL || command->place == COMMAND_SESSION;
     if (refuses_unloaded(replica, command, &reply) ||
         (!was_judged && !replica_allows(replica, session->user, session, request, &reply))) {
         session->watches_open -= command->id == ID_WATCH;
         replica->statistics.error_replies++;
+        session_end_reply(replica, session, &reply);
         session_mark_dirty(replica, session);
         return true;
     }
@@ -285,6 +290,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
             return false;
         }
     }
+    session_end_reply(replica, session, &reply);
     if (UNLIKELY(call.notes_reads)) storages_note_reads(&call, command);
     if (UNLIKELY(call.letters > 0)) replica_deliver(replica);
     if (UNLIKELY(command->id == ID_WATCH)) session_begin_watching(replica, session, request);
@@ -383,6 +389,7 @@ static bool is_for_the_log(const struct pending *pending) {
 static bool session_pump_one(struct replica *replica, struct session *session, bool force) {
     if (session->pending_count == 0 || is_for_the_log(session_pending_at(session, 0))) return false;
     struct pending pending = *session_pending_at(session, 0);
+    size_t before = session->output.size;
     switch ((enum pending_kind)pending.kind) {
     case PENDING_WRITE:
     case PENDING_PARKED:
@@ -412,7 +419,7 @@ static bool session_pump_one(struct replica *replica, struct session *session, b
         session_emit_first(replica, session, &pending);
         break;
     }
-    if (session->pending_count > 0) session_pop(replica, session);
+    if (session->pending_count > 0) session_pop(replica, session, session->output.size - before);
     if (UNLIKELY(session->follows)) session_park(replica, session, pending.silent);
     return true;
 }

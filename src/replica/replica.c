@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/mend.h"
+#include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 #include "storages/scripts.h"
 #include "storages/users.h"
@@ -828,6 +829,7 @@ struct session *replica_client_open(struct replica *replica, void *owner,
     session->user =
         owner == NULL ? RECORD_OF_NOBODY : USER_DEFAULT; /* the driver's own: no rights */
     session->references = 1;
+    session->read_window = READ_WINDOW_FIRST;
     session->opened_us = session->last_active_us = replica->now.now_us;
     (void)table_add(replica->sessions, session);
     return session;
@@ -868,7 +870,9 @@ void replica_client_close(struct replica *replica, struct session *session) {
 }
 
 void replica_client_push(struct replica *replica, struct session *session, struct bytes message) {
-    buffer_append_bytes(&session->output, message);
+    struct reply reply = session_begin_reply(replica, session, session->protocol, false);
+    reply_raw(&reply, message);
+    session_end_reply(replica, session, &reply);
     session_mark_dirty(replica, session);
 }
 
@@ -909,6 +913,10 @@ void replica_lend_witness(const struct replica *replica, struct session *session
         .command = call->command, .args = call->args, .count = call->count, .db = call->db};
     if (replica->config.observer->begins != NULL)
         replica->config.observer->begins(session, &observed);
+}
+
+void replica_set_output_limits(struct replica *replica, struct replica_output_limits limits) {
+    replica->config.output_limits = limits;
 }
 
 void replica_set_query_limit(struct replica *replica, size_t query_buffer_limit) {
@@ -1486,7 +1494,7 @@ void replica_check(const struct replica *replica) {
     for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
         const struct session *session = table_at(replica->sessions, i);
         CHECK(!session->closed && session->references > 0);
-        uint32_t indexed = 0, unsealed = 0, waiting_locals = 0;
+        uint32_t indexed = 0, unsealed = 0, waiting_locals = 0, reads = 0;
         size_t waiting = 0;
         for (uint32_t k = 0; k < session->pending_count; k++) {
             const struct pending *pending =
@@ -1494,9 +1502,11 @@ void replica_check(const struct replica *replica) {
             indexed += pending->kind == PENDING_READ && !pending->attached;
             unsealed += pending->kind == PENDING_WRITE && pending->unsealed;
             waiting_locals += pending->waits;
+            reads += pending->is_in_window;
             waiting += pending->size;
         }
         CHECK(indexed == session->indexed_reads);
+        CHECK(reads == session->queued_reads);
         CHECK(unsealed == session->unsealed_writes);
         CHECK(waiting_locals == session->waiting_locals);
         CHECK(waiting == session->waiting.size - session->waiting_consumed);

@@ -110,6 +110,11 @@ struct replica_forbidden {
     struct bytes object; /* the command, key or channel; lent for the call */
 };
 
+/* Unsent output of one client, by its class, beyond which its session ends; 0: no limit. */
+struct replica_output_limits {
+    size_t normal_bytes, pubsub_bytes;
+};
+
 struct replica_config {
     struct raft_config raft; /* its members: the founding's configuration */
     uint64_t node_uuid[2];
@@ -143,6 +148,7 @@ struct replica_config {
     uint64_t sealed_wait_us;     /* before -UNKNOWN (60 s) */
     uint64_t silence_us;         /* of a node, before its waiting clients are given up (10 s) */
     uint64_t output_bytes_soft;  /* a client's parsing stops above this much unsent output */
+    struct replica_output_limits output_limits;
     size_t query_buffer_limit;
     uint64_t tracked_keys_max; /* tracking.h; 0: no limit */
     uint32_t planted;
@@ -197,6 +203,7 @@ void replica_client_close(struct replica *replica, struct session *session);
 void replica_client_push(struct replica *replica, struct session *session, struct bytes message);
 /* CONFIG SET of what replica_config began with; for what is parsed from now on. */
 void replica_set_query_limit(struct replica *replica, size_t query_buffer_limit);
+void replica_set_output_limits(struct replica *replica, struct replica_output_limits limits);
 /* For tests: while this node leads, a key that is due stays until something is applied or a read
  * meets it. */
 void replica_expire_lazily(struct replica *replica, bool lazily);

@@ -46,13 +46,14 @@ enum pending_kind {
 
 struct pending {
     uint8_t kind;
-    bool silent;      /* CLIENT REPLY OFF or SKIP */
-    bool attached;    /* READ: belongs right behind the write before it (SAFETY 1) */
-    bool unsealed;    /* WRITE: its batch is still open */
-    bool waits;       /* nothing behind it is parsed before it is answered */
-    bool is_tracked;  /* what it reads is noted (tracking.h), if it reads */
-    uint32_t size;    /* bytes in `waiting` */
-    uint64_t context; /* READ: the read-index request it may run at, or a later one */
+    bool silent;       /* CLIENT REPLY OFF or SKIP */
+    bool attached;     /* READ: belongs right behind the write before it (SAFETY 1) */
+    bool unsealed;     /* WRITE: its batch is still open */
+    bool waits;        /* nothing behind it is parsed before it is answered */
+    bool is_tracked;   /* what it reads is noted (tracking.h), if it reads */
+    bool is_in_window; /* was queued as a read: counts in `queued_reads` */
+    uint32_t size;     /* bytes in `waiting` */
+    uint64_t context;  /* READ: the read-index request it may run at, or a later one */
     uint64_t since_us;
 };
 
@@ -78,6 +79,9 @@ struct session {
     size_t input_consumed;        /* (replica) bytes of it that are parsed */
     struct chunk *arrival;        /* (replica) what the query buffer lies in: arrival.h; or NULL */
     struct buffer output;         /* replies that may leave */
+    size_t output_sent;           /* bytes at its front that the driver has sent but not removed */
+    bool has_overflowed; /* (replica) it ends in an incomplete reply: send nothing more of it */
+    bool monitors;       /* MONITOR */
 
     /* MULTI: (replica) */
     bool in_multi, multi_failed;
@@ -102,7 +106,9 @@ struct session {
     uint32_t pending_first, pending_count, pending_capacity;
     struct buffer waiting; /* encoded reads and ready replies that wait in the FIFO */
     size_t waiting_consumed;
-    uint32_t unsealed_writes; /* writes in the batch that is still open */
+    uint32_t unsealed_writes;           /* writes in the batch that is still open */
+    uint32_t queued_reads, read_window; /* output.h */
+    bool was_held_by_window;            /* since it last had no queued reads */
 
     /* Facts for CLIENT LIST and INFO. */
     const struct command *last_command;

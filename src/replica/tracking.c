@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/table.h"
+#include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 
 enum {
@@ -46,7 +47,8 @@ static void invalidate_in_turn(struct replica *replica, struct session *session,
     }
     struct immediate behind = immediate_begin(replica, target, false);
     struct reply reply = behind.reply;
-    if (!waits_for_read || !has_one_read(target)) reply.out = &target->output;
+    if (!waits_for_read || !has_one_read(target))
+        reply = session_begin_reply(replica, target, target->protocol, false);
     if (target->protocol > 2) {
         reply_push(&reply, 2);
         reply_bulk_text(&reply, "invalidate");
@@ -61,7 +63,8 @@ static void invalidate_in_turn(struct replica *replica, struct session *session,
     if (keys.size == 0)
         reply_null(&reply);
     else
-        buffer_append_bytes(reply.out, keys);
+        reply_raw(&reply, keys);
+    session_end_reply(replica, target, &reply);
     immediate_end(replica, target, &behind);
     session_mark_dirty(replica, target);
 }

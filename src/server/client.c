@@ -20,6 +20,7 @@
 #include "src/server/joint_settings.h"
 #include "src/server/logins.h"
 #include "src/server/migration.h"
+#include "src/server/output_limits.h"
 #include "src/server/own_files.h"
 #include "src/server/watchdog.h"
 #include "storages/users.h"
@@ -175,7 +176,7 @@ enum config_client_class client_class(const struct client *client) {
 }
 
 static size_t unsent_bytes(const struct client *client) {
-    return client->session->output.size - client->written;
+    return client->session->output.size - client->session->output_sent;
 }
 
 static bool has_unsent(const struct client *client) {
@@ -184,20 +185,21 @@ static bool has_unsent(const struct client *client) {
 
 static struct config_output_limit limit_of(const struct client *client) {
     /* Who is fed without asking is bounded as a subscriber is; a class of its own Redis has not. */
-    return config_output_limit(&client->server->config,
-                               client->monitors ? CONFIG_CLASS_PUBSUB : client_class(client));
+    return config_output_limit(&client->server->config, client->session->monitors
+                                                            ? CONFIG_CLASS_PUBSUB
+                                                            : client_class(client));
 }
 
 /* Looked at before anything is sent, as in Redis: of a reply that is too large nothing is. */
 static bool over_hard_limit(const struct client *client) {
-    if (unsent_bytes(client) <= KEPT_OUTPUT_BYTES) return false; /* no sensible limit is lower */
+    if (unsent_bytes(client) <= OUTPUT_LIMIT_MIN_BYTES) return false;
     struct config_output_limit limit = limit_of(client);
     return limit.hard_bytes != 0 && unsent_bytes(client) >= limit.hard_bytes;
 }
 
 /* Hard at once, soft when it lasts. True if the client has to go. */
 static bool over_output_limit(struct client *client, uint64_t now_us) {
-    if (unsent_bytes(client) <= KEPT_OUTPUT_BYTES) {
+    if (unsent_bytes(client) <= OUTPUT_LIMIT_MIN_BYTES) {
         client->soft_limit_since_us = 0;
         return false;
     }
@@ -234,13 +236,15 @@ static void on_writable(struct ev_loop *loop, struct ev_io *watcher, int events)
 
 /* Sent bytes leave the buffer when they are all of it, or much of it. */
 static void forget_sent(struct client *client) {
-    struct buffer *output = &client->session->output;
-    if (client->written == output->size) {
-        output->size = client->written = 0;
+    struct session *session = client->session;
+    struct buffer *output = &session->output;
+    if (session->output_sent == output->size) {
+        output->size = session->output_sent = 0;
         if (output->capacity > KEPT_OUTPUT_BYTES) buffer_clear(output);
-    } else if (client->written > KEPT_OUTPUT_BYTES && client->written > output->size / 2) {
-        buffer_consume(output, client->written);
-        client->written = 0;
+    } else if (session->output_sent > KEPT_OUTPUT_BYTES &&
+               session->output_sent > output->size / 2) {
+        buffer_consume(output, session->output_sent);
+        session->output_sent = 0;
     }
 }
 
@@ -249,14 +253,15 @@ static bool write_once(struct client *client) {
     struct buffer *output = &client->session->output;
     ssize_t count;
     do {
-        count = stream_write(&client->stream, output->data + client->written, unsent_bytes(client));
+        count = stream_write(&client->stream, output->data + client->session->output_sent,
+                             unsent_bytes(client));
     } while (count < 0 && errno == EINTR);
     server->statistics.writes++;
     if (count < 0) {
         if (errno != EAGAIN && errno != EWOULDBLOCK) return false;
         count = 0;
     }
-    client->written += (size_t)count;
+    client->session->output_sent += (size_t)count;
     server->statistics.output_bytes += (uint64_t)count;
     client->session->output_bytes += (uint64_t)count;
     return true;
@@ -275,14 +280,14 @@ static void note_query_limit(struct client *client) {
 void client_flush(struct client *client, struct replica_moment moment) {
     struct session *session = client->session;
     if (client->closing) return;
-    if (session->ending == SESSION_ENDS_NOW) {
+    if (session->ending == SESSION_ENDS_NOW && !session->has_overflowed) {
         note_query_limit(client);
         client_close_later(client);
         return;
     }
     if (unsent_bytes(client) > client->server->max_output_bytes)
         client->server->max_output_bytes = unsent_bytes(client);
-    if (over_hard_limit(client)) {
+    if (session->has_overflowed || over_hard_limit(client)) {
         close_over_limit(client);
         return;
     }
@@ -507,8 +512,8 @@ void client_accept(struct server *server, struct stream stream, enum client_door
 }
 
 void client_set_monitor(struct client *client, bool monitors) {
-    if (client->monitors == monitors) return;
-    client->monitors = monitors;
+    if (client->session->monitors == monitors) return;
+    client->session->monitors = monitors;
     if (monitors)
         client->server->monitor_count++;
     else
@@ -532,7 +537,7 @@ static bool is_timed_out(const struct client *client, uint64_t now_us) {
     uint64_t idle_s = (now_us - client->active_us) / 1000000;
     uint64_t timeout_s = (uint64_t)CONFIG_NUMBER(config, TIMEOUT);
     uint64_t unauthenticated_s = (uint64_t)CONFIG_NUMBER(config, UNAUTHENTICATED_TIMEOUT);
-    bool waits = client->monitors || client_class(client) == CONFIG_CLASS_PUBSUB ||
+    bool waits = client->session->monitors || client_class(client) == CONFIG_CLASS_PUBSUB ||
                  client->session->pending_count > 0;
     if (timeout_s != 0 && !waits && idle_s > timeout_s) return true;
     return client->unauthenticated && unauthenticated_s != 0 &&
@@ -588,7 +593,7 @@ uint64_t clients_commands_processed(const struct server *server) {
 static void append_flags(const struct client *client, struct buffer *out) {
     const struct session *session = client->session;
     size_t before = out->size;
-    if (client->monitors) buffer_append_byte(out, 'O');
+    if (client->session->monitors) buffer_append_byte(out, 'O');
     if (client_class(client) == CONFIG_CLASS_PUBSUB) buffer_append_byte(out, 'P');
     if (session->in_multi) buffer_append_byte(out, 'x');
     if (session->is_parked || session->waits_locally || session->is_stopped)

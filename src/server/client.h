@@ -17,7 +17,6 @@ struct client {
     struct client *next, *previous; /* by age */
     struct client *closing_next, *paused_next, *readable_next;
     struct stream stream;
-    size_t written; /* bytes at the front of the session's output that are sent */
     uint64_t opened_us, active_us;
     uint64_t soft_limit_since_us; /* 0: below the soft output limit */
     uint64_t taken_bytes;         /* of its replies, when it was last looked at while stopping; */
@@ -30,7 +29,6 @@ struct client {
     bool input_ended;     /* the client has sent all it will: closed when it is answered */
     bool closing;
     bool no_evict;
-    bool monitors; /* MONITOR: counted in the server's monitor_count */
 };
 
 /* Takes over a fresh non-blocking socket; with TLS its handshake is done. */

@@ -10,6 +10,7 @@
 #include "src/server/listener.h"
 #include "src/server/memory_usage.h"
 #include "src/server/observer.h"
+#include "src/server/output_limits.h"
 
 uint32_t server_unfit(const struct server *server) {
     uint32_t unfit = server->is_leaving ? RAFT_UNFIT_STOPS : 0;
@@ -115,6 +116,13 @@ static bool apply_query_limit(struct server *server, const struct config *wanted
     return true;
 }
 
+static bool apply_output_limits(struct server *server, const struct config *wanted,
+                                struct buffer *error) {
+    (void)error;
+    replica_set_output_limits(server->replica, output_limits_of(wanted, memory_of_process()));
+    return true;
+}
+
 static bool apply_tracking_limit(struct server *server, const struct config *wanted,
                                  struct buffer *error) {
     (void)error;
@@ -157,6 +165,8 @@ static const struct {
     {CONFIG_CRASH_LOG_ENABLED_ROW, apply_crash_log},
     {CONFIG_JEMALLOC_BG_THREAD_ROW, apply_background_thread},
     {CONFIG_CLIENT_QUERY_BUFFER_LIMIT_ROW, apply_query_limit},
+    {CONFIG_CLIENT_OUTPUT_BUFFER_LIMIT_ROW, apply_output_limits},
+    {CONFIG_MAXMEMORY_ROW, apply_output_limits},
     {CONFIG_TRACKING_TABLE_MAX_KEYS_ROW, apply_tracking_limit},
     {CONFIG_RAFT_SNAPSHOT_LOG_MIN_ROW, apply_snapshot_limits},
     {CONFIG_RAFT_SNAPSHOT_LOG_RATIO_ROW, apply_snapshot_limits},

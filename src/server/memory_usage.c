@@ -1,7 +1,10 @@
 /* memory_usage.c: see memory_usage.h. jemalloc is linked by the build unless a sanitizer is. */
 #include "src/server/memory_usage.h"
 
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 static uint64_t read_resident_set(void) {
@@ -102,4 +105,52 @@ void memory_usage_read(struct memory_usage *usage) {
 
 uint64_t memory_of_system(void) {
     return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+static uint64_t least(uint64_t one, uint64_t other) {
+    return one < other ? one : other;
+}
+
+/* UINT64_MAX if the file is missing or has no number ("max"). */
+static uint64_t read_limit(const char *root, const char *group, const char *name) {
+    char path[PATH_MAX], text[32] = "";
+    if (snprintf(path, sizeof(path), "%s%s/%s", root, group, name) >= PATH_MAX) return UINT64_MAX;
+    FILE *file = fopen(path, "re");
+    if (file == NULL) return UINT64_MAX;
+    bool is_number = fgets(text, sizeof(text), file) != NULL && text[0] >= '0' && text[0] <= '9';
+    (void)fclose(file);
+    return is_number ? strtoull(text, NULL, 10) : UINT64_MAX;
+}
+
+/* Of the group and its ancestors: a container may see only the last of them. Shortens `group`. */
+static uint64_t limit_of_group(const char *root, char *group, const char *name) {
+    uint64_t limit = read_limit(root, group, name);
+    for (char *slash; (slash = strrchr(group, '/')) != NULL;) {
+        *slash = '\0';
+        limit = least(limit, read_limit(root, group, name));
+    }
+    return limit;
+}
+
+static uint64_t limit_of_groups(void) {
+    FILE *file = fopen("/proc/self/cgroup", "re");
+    if (file == NULL) return UINT64_MAX;
+    uint64_t limit = UINT64_MAX;
+    for (char line[PATH_MAX]; fgets(line, sizeof(line), file) != NULL;) {
+        line[strcspn(line, "\n")] = '\0';
+        char *version_1 = strstr(line, ":memory:");
+        if (strncmp(line, "0::", 3) == 0)
+            limit = least(limit, limit_of_group("/sys/fs/cgroup", line + 3, "memory.max"));
+        else if (version_1 != NULL)
+            limit = least(limit, limit_of_group("/sys/fs/cgroup/memory", version_1 + 8,
+                                                "memory.limit_in_bytes"));
+    }
+    (void)fclose(file);
+    return limit;
+}
+
+uint64_t memory_of_process(void) {
+    struct rlimit data;
+    uint64_t limit = least(memory_of_system(), limit_of_groups());
+    return getrlimit(RLIMIT_DATA, &data) == 0 ? least(limit, data.rlim_cur) : limit;
 }

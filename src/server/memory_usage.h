@@ -14,6 +14,8 @@ struct memory_usage {
 uint64_t memory_used(void); /* allocated, as cheaply as it can be had */
 void memory_usage_read(struct memory_usage *usage);
 uint64_t memory_of_system(void);
+/* The least of that, the limits of this process's control groups, and RLIMIT_DATA. */
+uint64_t memory_of_process(void);
 /* jemalloc-bg-thread: the system gets back, within ten seconds, what was freed and is not used
  * again; by a thread of the allocator's, so that neither an idle process keeps it nor the loop
  * spends its time on it. Not before the last fork that goes on without an exec: a child has no such

@@ -50,6 +50,7 @@ server_sources = files(
   'client.c',
   'clock_log.c',
   'client_commands.c',
+  'output_limits.c',
   'cluster.c',
   'cluster_settings.c',
   'config_commands.c',

@@ -236,7 +236,7 @@ static void print_monitored(const struct session *session, const struct replica_
 
 static void feed_monitors(struct server *server, struct buffer *lines) {
     for (struct client *client = server->clients; client != NULL; client = client->next)
-        if (client->monitors && !client->closing)
+        if (client->session->monitors && !client->closing)
             replica_client_push(server->replica, client->session, buffer_bytes(lines));
     buffer_clear(lines);
 }

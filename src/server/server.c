@@ -34,6 +34,7 @@
 #include "src/server/memory_usage.h"
 #include "src/server/migration.h"
 #include "src/server/observer.h"
+#include "src/server/output_limits.h"
 #include "src/server/peers.h"
 #include "src/server/redis_log.h"
 #include "src/server/registry.h"
@@ -810,6 +811,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.give_up_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_GIVE_UP_TIMEOUT) * 1000;
     wanted.sealed_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_SEALED_TIMEOUT) * 1000;
     wanted.output_bytes_soft = (uint64_t)CONFIG_NUMBER(config, RAFT_OUTPUT_PAUSE);
+    wanted.output_limits = output_limits_of(config, memory_of_process());
     wanted.snapshot = server_snapshot_limits(config);
     wanted.query_buffer_limit = (size_t)CONFIG_NUMBER(config, CLIENT_QUERY_BUFFER_LIMIT);
     wanted.tracked_keys_max = (uint64_t)CONFIG_NUMBER(config, TRACKING_TABLE_MAX_KEYS);

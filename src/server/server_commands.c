@@ -108,7 +108,8 @@ const char *commands_admit(struct session *session, const struct command *comman
         return "ERR nodes write this into the log for their clients: use ACL SETUSER, ACL LOAD or "
                "CONFIG SET requirepass";
     bool on_keys = command->place == COMMAND_LOG || command->place == COMMAND_READ;
-    if (UNLIKELY(server->monitor_count > 0) && on_keys && client != NULL && client->monitors)
+    if (UNLIKELY(server->monitor_count > 0) && on_keys && client != NULL &&
+        client->session->monitors)
         return "ERR Replica can't interact with the keyspace"; /* Redis's words for a monitor */
     if (UNLIKELY(server->over_memory) && (command->flags & COMMAND_DENYOOM) != 0)
         return "OOM command not allowed when used memory > 'maxmemory'.";

@@ -45,11 +45,11 @@ static bool has_handed_over(const struct server *server, uint64_t now_us) {
  */
 static bool is_owed(const struct client *client) {
     const struct session *session = client->session;
-    if (session->waits_locally || session->is_parked || client->monitors) return false;
+    if (session->waits_locally || session->is_parked || session->monitors) return false;
     bool listens = client_class(client) == CONFIG_CLASS_PUBSUB;
     return session->pending_count > 0 || session->paused || session->unsealed_writes > 0 ||
            (!listens &&
-            (session->output.size > client->written || stream_is_unsent(&client->stream)));
+            (session->output.size > session->output_sent || stream_is_unsent(&client->stream)));
 }
 
 static void begin_draining(struct server *server) {

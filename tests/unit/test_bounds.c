@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "src/replica/replica_internal.h"
+#include "src/replica/output.h"
 #include "tests/unit/replica_box.h"
 
 static struct replica_box box;
@@ -120,4 +120,45 @@ Test(bounds, who_is_not_known_gets_no_further_than_the_pause, .init = begin, .fi
     cr_expect_eq(client->session->ending, SESSION_STAYS);
     send_many(2, pings);
     cr_expect_eq(client->session->ending, SESSION_ENDS_NOW);
+}
+
+/* --- queued reads and the hard limit ---------------------------------------------------------- */
+
+static void send_repeated(const char *first, int times, const char *repeated, const char *last) {
+    struct buffer text = {0};
+    buffer_append_format(&text, "%s", first);
+    for (int i = 0; i < times; i++)
+        buffer_append_format(&text, "%s", repeated);
+    buffer_append_format(&text, "%s%c", last, 0);
+    box_client_send(&box, client, text.data);
+    buffer_clear(&text);
+}
+
+Test(bounds, reads_behind_a_write_are_queued_a_window_at_a_time, .init = begin, .fini = end) {
+    send_repeated("SET other 1\r\n", 100, "GET k\r\n", "DEL k\r\n");
+    cr_expect_leq(client->session->queued_reads * REPLY, READ_WINDOW_MIN * SOFT);
+    replica_box_run(&box, 1000 * 1000);
+    cr_expect_eq(client->replies.size, strlen("+OK\r\n:1\r\n") + 100 * reply_size(),
+                 "all of them run before the DEL");
+}
+
+Test(bounds, small_replies_widen_the_window, .init = begin, .fini = end) {
+    uint64_t batches = replica->statistics.batches_applied;
+    send_repeated("", 120, "SET a 1\r\nEXISTS a\r\n", "");
+    replica_box_run(&box, 1000 * 1000);
+    cr_expect_eq(client->replies.size, 120 * strlen("+OK\r\n:1\r\n"));
+    cr_expect_eq(replica->statistics.batches_applied - batches, 2, "16 reads, then the rest");
+}
+
+Test(bounds, a_transaction_runs_to_its_end_when_its_reply_overflows, .init = begin, .fini = end) {
+    enum { LIMIT = 2000 };
+    replica_set_output_limits(replica, (struct replica_output_limits){.normal_bytes = LIMIT});
+    send_repeated("MULTI\r\n", 20, "GET k\r\nINCR n\r\n", "EXEC\r\n");
+    replica_box_run(&box, 1000 * 1000);
+    cr_expect(client->session->has_overflowed);
+    cr_expect_leq(client->session->output.capacity, 2 * LIMIT);
+    struct box_client *other = replica_box_client(&box, 1);
+    box_client_send(&box, other, "GET n\r\n");
+    cr_expect(box_client_expect(&box, other, "$2\r\n20\r\n"));
+    box_client_close(&box, other);
 }

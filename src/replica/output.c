@@ -17,6 +17,13 @@ void session_overflow(struct replica *replica, struct session *session) {
     session_mark_dirty(replica, session);
 }
 
+void replica_client_push(struct replica *replica, struct session *session, struct bytes message) {
+    struct reply reply = session_begin_reply(replica, session, session->protocol, false);
+    reply_raw(&reply, message);
+    session_end_reply(replica, session, &reply);
+    session_mark_dirty(replica, session);
+}
+
 /* A full window of replies of this size should stay within a few times the soft limit. */
 static void shrink_for(const struct replica *replica, struct session *session, size_t reply_bytes) {
     uint64_t budget = READ_WINDOW_MIN * replica->config.output_bytes_soft;

@@ -8,9 +8,6 @@
 
 #include "src/replica/replica_internal.h"
 
-/* Queued reads. A new client's window is large enough for the usual pipelines. */
-enum { READ_WINDOW_MIN = 4, READ_WINDOW_FIRST = 16, READ_WINDOW_MAX = 1 << 16 };
-
 /* The size that session->output may reach; 0: any. The driver's own sessions have no limit. */
 static inline size_t session_output_limit(const struct replica *replica,
                                           const struct session *session) {

@@ -11,7 +11,6 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/mend.h"
-#include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 #include "storages/scripts.h"
 #include "storages/users.h"
@@ -867,13 +866,6 @@ void replica_client_close(struct replica *replica, struct session *session) {
     CHECK(position != TABLE_NONE);
     (void)table_remove(replica->sessions, position);
     session_let_go(session);
-}
-
-void replica_client_push(struct replica *replica, struct session *session, struct bytes message) {
-    struct reply reply = session_begin_reply(replica, session, session->protocol, false);
-    reply_raw(&reply, message);
-    session_end_reply(replica, session, &reply);
-    session_mark_dirty(replica, session);
 }
 
 void replica_observe(const struct replica *replica, struct session *session,

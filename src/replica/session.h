@@ -30,6 +30,9 @@ enum session_ending {
 /* A client's id begins with its node's number, less one: so no two in a cluster are equal. */
 enum { SESSION_ID_NODE_SHIFT = 48 };
 
+/* Queued reads (output.h). A new client's window is large enough for the usual pipelines. */
+enum { READ_WINDOW_MIN = 4, READ_WINDOW_FIRST = 16, READ_WINDOW_MAX = 1 << 16 };
+
 enum session_reply_mode { SESSION_REPLY_ON, SESSION_REPLY_OFF, SESSION_REPLY_SKIP };
 
 /* What waits for its turn among a client's replies. */

@@ -311,6 +311,14 @@ static void note_reloads(struct server *server, const struct replica_snapshot_st
     if (!replica_is_unloaded(server->replica)) server->loaded_us = server->turn_began_us;
 }
 
+/* The allocator keeps freed pages for seconds, and a load cannot reuse all of them. */
+static void purge_unloaded_data(struct server *server) {
+    bool is_freed = replica_is_unloaded(server->replica) &&
+                    !storages_free_some(replica_storages(server->replica), 0);
+    if (is_freed && !server->unloaded_data_is_purged) memory_give_back();
+    server->unloaded_data_is_purged = is_freed;
+}
+
 static void note_transfers(struct server *server) {
     struct replica_snapshot_status status = replica_snapshot_status(server->replica);
     uint64_t installed = replica_statistics(server->replica)->snapshots_installed;
@@ -329,6 +337,7 @@ static void note_transfers(struct server *server) {
     server->receives_failed_told = status.receives_failed;
     note_receipt(server, &status);
     note_reloads(server, &status);
+    purge_unloaded_data(server);
 }
 
 static void note_lapses(struct server *server) {

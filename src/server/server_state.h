@@ -162,6 +162,7 @@ struct server {
     struct import *import;       /* the dump.rdb that this start takes over; else NULL */
     uint32_t receive_phase_told; /* of another node's snapshot */
     uint64_t installed_told, receives_failed_told;
+    bool unloaded_data_is_purged;
     uint64_t reloads_logged, reloads_failed_logged;
     uint64_t loaded_us; /* the last turn in which the node had its data: replica_is_unloaded() */
     int exit_status;

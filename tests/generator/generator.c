@@ -46,7 +46,7 @@ static void make_payloads(struct generator *generator) {
     for (uint32_t i = 0; i < PAYLOADS_PER_SAMPLE * sample_count; i++) {
         struct buffer payload = {0};
         generator->sample = i % sample_count;
-        sample_build(generator, &commands);
+        sample_build(generator, false, &commands);
         template_commands(generator, "dump {key}", &commands);
         dump(generator, storages, &commands, &payload);
         if (payload.size > 0) words_add(&generator->payloads, buffer_bytes(&payload));

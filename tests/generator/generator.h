@@ -16,6 +16,7 @@ struct generator {
     struct words payloads;          /* DUMP replies, for RESTORE */
     struct buffer function_payload; /* a FUNCTION DUMP reply */
     int64_t wall_ms;                /* set by the caller: expiry times lie around it */
+    uint64_t client_id;             /* set by the caller: of a client that may be blocked */
 
     /* Of the command being generated: */
     uint32_t sample;  /* the sample key that it works on (samples.h) */

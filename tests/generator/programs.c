@@ -8,6 +8,8 @@ const char *const program_scripts[] = {
     "return redis.call('type', KEYS[1] or 'k0')",
     "return redis.call('set', KEYS[1] or 'k0', ARGV[1] or math.random(100))",
     "return redis.pcall('restore', 'k0', 0, redis.call('dump', KEYS[1] or 'k1') or '', 'replace')",
+    "return {redis.pcall('select', ARGV[1] or 1), redis.call('time'), redis.pcall('ping', 'a')}",
+    "return {redis.call('echo', ARGV[1] or ''), (pcall(redis.acl_check_cmd, unpack(ARGV)))}",
     "redis.setresp(3) return redis.pcall(unpack(ARGV))",
     "return {cjson.encode(ARGV), cmsgpack.unpack(cmsgpack.pack(KEYS)), tostring({})}",
     "return {pcall(cjson.decode, ARGV[1]), (pcall(cmsgpack.unpack, ARGV[1]))}",

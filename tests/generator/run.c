@@ -5,27 +5,34 @@
 #include "base/memory.h"
 #include "resp/parse_reply.h"
 #include "src/server/registry.h"
+#include "storages/eviction.h"
 #include "storages/users.h"
 #include "storages/waiters.h"
 #include "tests/generator/coverage.h"
 #include "tests/generator/samples.h"
 #include "tests/generator/twins.h"
 
-enum { STEP_UNITS_MAX = 6, UNPAUSES_MAX = 100, KEY_SIZE = 16 };
+enum { STEP_UNITS_MAX = 6, EPISODE_UNITS = 50, UNPAUSES_MAX = 100, KEY_SIZE = 16 };
 
-/* For all four replicas together. Strings are limited to 1 MiB here. */
+/* For all four replicas together. Strings are limited to 1.2 MB here. */
 static const struct usage step_limits = {.bytes = 256 << 20, .cpu_us = 60 * 1000 * 1000};
 
 /* Restores what generated commands may have changed. The user u0 has rules that are checked but
  * allow nearly everything. */
 static const char setup_commands[] =
-    "raft set proto-max-bulk-len 1048576 lua-budget 20000000 hash-max-listpack-entries 512 "
+    "raft set proto-max-bulk-len 1200000 lua-budget 20000000 hash-max-listpack-entries 512 "
     "hash-max-listpack-value 64 set-max-intset-entries 512 zset-max-listpack-entries 128 "
     "zset-max-listpack-value 64 hll-sparse-max-bytes 3000 maxmemory-policy {d} "
     "notify-keyspace-events {n}{d};"
     "raft user default allchannels reset on nopass ~* &* +@all;"
     "raft user u0 allchannels reset on nopass ~* &* +@all -debug;"
     "raft user u1 resetchannels reset on nopass ~k? %R~k1* &c0 +@all -@{category}";
+
+/* Small blocks make even short lists and streams span many of them. */
+static const char block_sizes[] =
+    "raft set list-max-listpack-size -2 stream-node-max-entries 100|"
+    "raft set list-max-listpack-size {d} stream-node-max-entries 1{d}|"
+    "raft set list-max-listpack-size -1 stream-node-max-entries {d}";
 
 /* A unit that has been sent in this step, and whose call under test has not run yet. */
 struct sent {
@@ -46,6 +53,7 @@ struct run {
     struct coverage *coverage;
     struct twins twins;
     uint64_t random_units;
+    uint32_t episode_sample;
     bool needs_setup;
     /* Of this step: */
     uint32_t node;
@@ -238,26 +246,63 @@ static void finish_requests(struct run *run) {
 static void set_up(struct run *run) {
     struct unit unit = unit_setup(run->generator, setup_commands);
     send_as_operator(run, &unit);
+    unit = unit_of_template(run->generator, block_sizes);
+    send_as_operator(run, &unit);
     finish_requests(run);
     run->needs_setup = false;
+}
+
+/* Victims are named by position, so only the real chooser produces names that hit. */
+static void evict(struct run *run) {
+    struct eviction eviction = {0};
+    struct buffer names = {0};
+    eviction_choose(&eviction, twins_storages(&run->twins, any_node(run)),
+                    generator_below(run->generator, 2000), &names);
+    struct words words = {0};
+    template_words(run->generator, "raft evict", &words);
+    words_add(&words, buffer_bytes(&names));
+    struct unit unit = {0};
+    words_write(&words, &unit.requests);
+    send_as_operator(run, &unit);
+    finish_requests(run);
+    words_clear(&words);
+    buffer_clear(&names);
+    eviction_clear(&eviction);
 }
 
 static void block_client(struct run *run, uint32_t sample) {
     struct unit unit = unit_blocking(run->generator, sample);
     struct twin_session session = choose_session(run, false);
-    send_unit(run, find_client(run, any_node(run)), session, &unit);
+    struct twin_client *client = find_client(run, any_node(run));
+    run->generator->client_id = client->sides[0]->session->id;
+    send_unit(run, client, session, &unit);
     finish_requests(run);
 }
 
 /* --- steps ------------------------------------------------------------------------------------ */
 
+/* An episode stays with one sample, so that changes to it accumulate. Many begin with a large
+ * sample and a snapshot. */
+static struct unit_plan next_random_plan(struct run *run, uint32_t *conditions) {
+    struct generator *generator = run->generator;
+    uint64_t position = run->random_units++ % EPISODE_UNITS;
+    if (position == 0) run->episode_sample = generator_below(generator, sample_count);
+    if (position == STEP_UNITS_MAX) *conditions |= 1u << CONDITION_SNAPSHOT;
+    struct unit_plan plan = position > 0 && generator_one_in(generator, 4)
+                                ? unit_plan_random(generator, NULL)
+                                : unit_plan_for_sample(generator, run->episode_sample);
+    plan.rebuilds = position == 0 || (!is_intact(run, 0, plan.sample) && plan.rebuilds);
+    plan.is_large = generator_one_in(generator, position == 0 ? 2 : 10);
+    if (plan.prelude == PRELUDE_OVERWRITE && generator_one_in(generator, 2))
+        plan.prelude = PRELUDE_NONE;
+    return plan;
+}
+
 static bool next_plan(struct run *run, struct unit_plan *plan, uint32_t *conditions) {
     if (coverage_next(run->coverage, plan, conditions)) return true;
     if (run->random_units == run->options->random_units) return false;
-    run->random_units++;
-    *plan = unit_plan_random(run->generator, NULL);
-    plan->rebuilds = !is_intact(run, 0, plan->sample) && generator_one_in(run->generator, 2);
     *conditions = 0;
+    *plan = next_random_plan(run, conditions);
     return true;
 }
 
@@ -313,8 +358,9 @@ static void between_steps(struct run *run) {
     struct generator *generator = run->generator;
     if (run->needs_setup && generator_one_in(generator, 6)) set_up(run);
     if (generator_one_in(generator, 40)) twins_run(&run->twins, generator_below(generator, 500000));
+    if (generator_one_in(generator, 40)) evict(run);
     if (generator_one_in(generator, 16)) twins_compare_states(&run->twins);
-    size_t bytes = (size_t)1 << generator_below(generator, 13);
+    size_t bytes = (size_t)1 << generator_below(generator, 12);
     run->report->snapshots += twins_continue_snapshot(&run->twins, bytes);
     if (generator_one_in(generator, 30)) finish_snapshot(run);
     if (run->twins.snapshot.node == 0 && generator_one_in(generator, 50)) {

@@ -28,10 +28,19 @@ const struct sample samples[] = {
      .overwrite = "set {key} 1;set {key} 2 pxat 1"},
     STRING("integer", "int", "string", "set {key} {n}"),
     STRING("short string", "embstr", "string bitmap", "set {key} {d}.5"),
-    STRING("long string", "raw", "string bitmap", "set {key} {long}{huge}"),
+    {.name = "long string",
+     .type = "string",
+     .encoding = "raw",
+     .groups = "string bitmap",
+     .create = "set {key} {long}{huge}",
+     .deletion = "del {anykey} {key};set {key} {long}",
+     .overwrite = "set {key} {long}{huge}|setrange {key} {n} {binary}",
+     .enlargement = "setrange {key} 1048576 {huge}"},
     STRING("sparse HyperLogLog", "raw", "hyperloglog", "del {key};pfadd {key} {n} {n} {n}"),
     STRING("dense HyperLogLog", "raw", "hyperloglog",
            "del {key};pfadd {key} {n} {n};pfdebug todense {key}"),
+    STRING("corrupt HyperLogLog", "raw", "hyperloglog",
+           "del {key};pfadd {key} {n} {n} {n};setrange {key} 1{d} {binary}"),
     {.name = "list",
      .type = "list",
      .encoding = "quicklist",
@@ -75,7 +84,7 @@ const struct sample samples[] = {
      .create = "zadd {key} 5 {long}",
      .element = "{d} {i}",
      SORTED_SET_CHANGES,
-     .elements_max = 1100},
+     .elements_max = 3000},
     {.name = "geo index",
      .type = "zset",
      .encoding = "listpack",
@@ -116,28 +125,29 @@ const struct sample samples[] = {
 const uint32_t sample_count = COUNT_OF(samples);
 
 /* Mostly few, because small samples keep the test fast. */
-static uint32_t choose_size(struct generator *generator, uint32_t elements_max) {
-    uint32_t bound = 6;
-    if (generator_one_in(generator, 8)) bound = 80;
-    if (generator_one_in(generator, 40)) bound = elements_max - ELEMENTS_MIN;
-    return ELEMENTS_MIN + generator_below(generator, bound);
+static uint32_t choose_size(struct generator *generator, bool is_large, uint32_t elements_max) {
+    if (is_large) return elements_max - generator_below(generator, elements_max - ELEMENTS_MIN);
+    return ELEMENTS_MIN + generator_below(generator, generator_one_in(generator, 8) ? 80 : 6);
 }
 
-void sample_build(struct generator *generator, struct commands *commands) {
+void sample_build(struct generator *generator, bool is_large, struct commands *commands) {
     const struct sample *sample = &samples[generator->sample];
     template_commands(generator, "del {key}|unlink {key}", commands);
     if (sample->create != NULL) template_commands(generator, sample->create, commands);
-    uint32_t size = sample->element == NULL ? 0 : choose_size(generator, sample->elements_max);
+    uint32_t size =
+        sample->element == NULL ? 0 : choose_size(generator, is_large, sample->elements_max);
     for (generator->element = 0; generator->element < size; generator->element++) {
         if (sample->create == NULL) commands_add(commands);
         template_words(generator, sample->element, &commands->at[commands->count - 1]);
     }
     if (sample->finish != NULL) template_commands(generator, sample->finish, commands);
+    if (is_large && sample->enlargement != NULL)
+        template_commands(generator, sample->enlargement, commands);
     if (generator_one_in(generator, 6))
         template_commands(generator, "pexpire {key} 1{n}|expire {key} 1000", commands);
 }
 
-static bool serves_group(const struct sample *sample, const char *group) {
+bool sample_suits_group(const struct sample *sample, const char *group) {
     size_t size = strlen(group);
     for (const char *at = sample->groups; *at != 0; at += strspn(at, " ")) {
         size_t length = strcspn(at, " ");
@@ -150,6 +160,7 @@ static bool serves_group(const struct sample *sample, const char *group) {
 uint32_t sample_for_group(struct generator *generator, const char *group) {
     uint32_t chosen = generator_below(generator, sample_count), found = 0;
     for (uint32_t i = 0; i < sample_count; i++)
-        if (serves_group(&samples[i], group) && generator_one_in(generator, ++found)) chosen = i;
+        if (sample_suits_group(&samples[i], group) && generator_one_in(generator, ++found))
+            chosen = i;
     return chosen;
 }

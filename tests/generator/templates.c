@@ -58,6 +58,10 @@ static void put_milliseconds(struct generator *generator, struct buffer *out) {
     buffer_append_format(out, "%lld", (long long)at);
 }
 
+static void put_client(struct generator *generator, struct buffer *out) {
+    buffer_append_format(out, "%llu", (unsigned long long)generator->client_id);
+}
+
 static void put_random_bytes(struct generator *generator, struct buffer *out, size_t size) {
     for (size_t i = 0; i < size; i += sizeof(uint64_t))
         buffer_append_u64(out, random_next(&generator->random));
@@ -178,6 +182,7 @@ static const struct placeholder {
     {"{n}", put_number},
     {"{seconds}", put_seconds},
     {"{milliseconds}", put_milliseconds},
+    {"{client}", put_client},
     {"{binary}", put_binary},
     {"{long}", put_long},
     {"{huge}", put_huge},

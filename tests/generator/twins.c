@@ -7,7 +7,7 @@
 #include "tests/generator/limits.h"
 
 enum { SEGMENT_SIZE = 256 << 10, TAIL_SIZE = 1 << 20, ROUND_US = 1000, ROUNDS_MAX = 5000 };
-enum { PAUSED_ROUNDS = 5, PRINTED_REPLY_MAX = 600 };
+enum { OUTPUT_MAX = 8 << 20, PAUSED_ROUNDS = 5, PRINTED_REPLY_MAX = 600 };
 
 /* replica_box's hook has no context. */
 static struct {
@@ -21,6 +21,7 @@ static void configure(struct replica_config *config) {
     config->observer = setup.observer;
     config->seed ^= setup.seed;
     config->hash_seed = random_mix(setup.seed + ++setup.boots);
+    config->output_limits = (struct replica_output_limits){OUTPUT_MAX, OUTPUT_MAX};
     config->raft.tail_bytes_max = TAIL_SIZE;
 }
 
@@ -133,7 +134,8 @@ static void compare_replies(struct twins *twins, int index) {
         print_bytes("second:", bytes_slice(second, at, SIZE_MAX), stderr);
         fail("client %d has received different replies from the two clusters", index);
     }
-    check_syntax(first, index);
+    /* The server sends nothing of an output that has exceeded its limit. */
+    if (!client->sides[0]->session->has_overflowed) check_syntax(first, index);
     client->is_of_node &= has_requests(client->sides[0]->session);
     for (int side = 0; side < TWINS; side++)
         buffer_clear(&client->sides[side]->replies);

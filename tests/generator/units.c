@@ -16,6 +16,24 @@ struct unit_plan unit_plan_random(struct generator *generator, const struct comm
     plan.mode = generator_below(generator, UNIT_MODES);
     plan.prelude = generator_below(generator, UNIT_PRELUDES);
     plan.rebuilds = generator_one_in(generator, 4);
+    plan.is_large = generator_one_in(generator, 100);
+    return plan;
+}
+
+/* A data command, mostly one for the sample's type. */
+static const struct command *choose_data_command(struct generator *generator, uint32_t sample) {
+    for (;;) {
+        const struct command *command = any_row(generator);
+        if ((command->flags & (COMMAND_WRITE | COMMAND_READONLY)) == 0) continue;
+        if (sample_suits_group(&samples[sample], command->group)) return command;
+        bool is_generic = strcmp(command->group, "generic") == 0;
+        if (generator_one_in(generator, is_generic ? 5 : 40)) return command;
+    }
+}
+
+struct unit_plan unit_plan_for_sample(struct generator *generator, uint32_t sample) {
+    struct unit_plan plan = unit_plan_random(generator, choose_data_command(generator, sample));
+    plan.sample = sample;
     return plan;
 }
 
@@ -23,29 +41,18 @@ struct unit_plan unit_plan_random(struct generator *generator, const struct comm
 
 static bool add_call(struct generator *generator, const struct command *command,
                      enum call_style style, struct commands *commands, struct unit *unit) {
-    bool is_keyless = !call_takes_keys(command) && (command->flags & COMMAND_PUBSUB) == 0;
+    bool is_keyless =
+        !call_takes_keys(command) && (command->flags & (COMMAND_PUBSUB | COMMAND_WRITE)) == 0;
     unit->is_of_node |= command->is_of_node;
     unit->changes_setup |= is_keyless && command->place != COMMAND_READ;
     return call_generate(generator, command, style, commands_add(commands));
 }
 
-/* Mostly a command that suits the sample. It never blocks, so that those after it run too. */
-static const struct command *choose_neighbor(struct generator *generator) {
-    const char *groups = samples[generator->sample].groups;
-    for (;;) {
-        const struct command *command = any_row(generator);
-        if (!call_takes_keys(command) || (command->flags & (COMMAND_BLOCKING | COMMAND_NO_MULTI)))
-            continue;
-        bool suits = strncmp(groups, command->group, strlen(command->group)) == 0;
-        if (suits || generator_one_in(generator, strcmp(command->group, "generic") == 0 ? 3 : 20))
-            return command;
-    }
-}
-
 static void add_neighbors(struct generator *generator, struct commands *commands,
                           struct unit *unit) {
     while (generator_one_in(generator, 3)) {
-        const struct command *command = choose_neighbor(generator);
+        const struct command *command = choose_data_command(generator, generator->sample);
+        if (command->flags & COMMAND_BLOCKING) continue; /* It would hold up the rest. */
         enum call_style style = generator_one_in(generator, 3) ? CALL_EXTREME : CALL_PLAUSIBLE;
         add_call(generator, command, style, commands, unit);
     }
@@ -111,13 +118,15 @@ struct unit unit_generate(struct generator *generator, const struct unit_plan *p
     struct unit unit = {0};
     struct commands commands = {0};
     generator->sample = plan->sample;
-    if (plan->rebuilds) sample_build(generator, &commands);
+    if (plan->rebuilds) sample_build(generator, plan->is_large, &commands);
     if (!generator_one_in(generator, 4)) flush(&commands, &unit);
     if (!plan->rebuilds) add_neighbors(generator, &commands, &unit);
     add_prelude(generator, plan->prelude, &commands);
     unit.names_sample = add_call(generator, plan->command, plan->style, &commands, &unit);
     unit.call_hash = words_hash(&commands.at[commands.count - 1]);
     add_neighbors(generator, &commands, &unit);
+    if (generator_one_in(generator, 30))
+        template_commands(generator, "swapdb 0 1|swapdb 0 1|flushdb|move {key} 1", &commands);
     if (plan->mode == UNIT_SCRIPT) wrap_in_script(generator, &commands);
     if (plan->mode == UNIT_MULTI || (plan->mode == UNIT_SCRIPT && generator_one_in(generator, 6)))
         flush_as_transaction(generator, &commands, &unit);

@@ -15,6 +15,7 @@ struct unit_plan {
     enum unit_mode mode;
     enum unit_prelude prelude;
     bool rebuilds; /* the sample is created anew first */
+    bool is_large; /* and in a large size */
 };
 
 struct unit {
@@ -28,6 +29,8 @@ struct unit {
 
 /* A random plan for this command; NULL: for a random one. */
 struct unit_plan unit_plan_random(struct generator *generator, const struct command *command);
+/* A random plan for this sample, mostly with a command that suits its type. */
+struct unit_plan unit_plan_for_sample(struct generator *generator, uint32_t sample);
 struct unit unit_generate(struct generator *generator, const struct unit_plan *plan);
 /* A blocking command that waits for this sample, or for another key. */
 struct unit unit_blocking(struct generator *generator, uint32_t sample);

@@ -7,7 +7,7 @@
 #define EXTREME_INTEGERS                                                                           \
     "0|-1|-0|+1|01|1.5|{empty}|x|127|128|255|256|32767|65535|65536|-65536|8388607|2147483647|"     \
     "2147483648|-2147483648|-2147483649|4294967295|4294967296|-4294967296|9007199254740993|"       \
-    "4611686018427387903|4611686018427387904|-4611686018427387903|-4611686018427387905|"           \
+    "-16777216|4611686018427387903|4611686018427387904|-4611686018427387903|-4611686018427387905|" \
     "9223372036854775|9223372036854775806|{max}|{max}|-{max}|-9223372036854775808|"                \
     "9223372036854775808|{umax}"
 #define DOUBLES "{d}|{d}|{d}.5|-{d}|{n}|1e2"
@@ -38,7 +38,8 @@ static const struct values {
     {"bitmap", " encoding ", "u8|i8|u1|i5|u63|i64", "u64|i65|u0|i0|i|x8|i-1|u{max}"},
     {"setbit", " value ", "0|1", EXTREME_INTEGERS},
     {"bitmap", " bit ", "0|1", EXTREME_INTEGERS},
-    {"bitmap", " offset ", "{d}|{n}|{n}{d}", EXTREME_INTEGERS "|#{d}|#{max}|#131071|8388544"},
+    {"bitmap", " offset ", "{d}|{n}|{n}{d}|#{d}", EXTREME_INTEGERS "|#{d}|#{max}|#131071|8388544"},
+    {"bitfield", " value increment ", INTEGERS "|200|-200|{max}|-{max}", EXTREME_INTEGERS},
     {"setrange", " offset ", "{d}|{n}|409{d}", EXTREME_INTEGERS "|1048575"},
     {"pfdebug", " subcommand ", "getreg|decode|encoding|todense", EXTREME_STRINGS},
     {"geo", " longitude ", "13.{n}", EXTREME_DOUBLES "|180|-180|179.999999|180.1"},
@@ -53,6 +54,7 @@ static const struct values {
     {"stream", " last-id ", "{n}-1|{milliseconds}", EXTREME_STREAM_IDS},
     {"stream", " start ", STREAM_IDS "|-|-|({d}-1", EXTREME_STREAM_IDS},
     {"stream", " end ", STREAM_IDS "|+|+|({d}-1", EXTREME_STREAM_IDS},
+    {"stream", " count ", "1|{d}|{n}", EXTREME_INTEGERS},
     {"stream", " threshold ", "{d}|{n}", EXTREME_STREAM_IDS "|{max}"},
     {"stream", " min-idle-time ", "0|0|{d}|{n}", EXTREME_INTEGERS},
     {"stream", " group groupname ", "g0|g0|g0|g1|g{d}", EXTREME_STRINGS},
@@ -70,6 +72,7 @@ static const struct values {
     {NULL, " function-code ", "{library}", EXTREME_STRINGS "|{script}|{library}{binary}"},
     {NULL, " library-name library-name-pattern ", "lib", EXTREME_PATTERNS},
     {NULL, " channel shardchannel ", "c0|c1|__keyspace@0__:{key}", EXTREME_STRINGS},
+    {NULL, " client-id ", "{client}|{n}", EXTREME_INTEGERS},
     {NULL, " cursor ", "0|0|{d}|{n}", EXTREME_INTEGERS},
     {NULL, " db destination-db index1 index2 ", "0|0|1|15", EXTREME_INTEGERS "|16"},
     {NULL, " seconds ttl ", "{d}|{n}", EXTREME_INTEGERS "|{milliseconds}"},

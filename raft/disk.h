@@ -48,7 +48,7 @@ enum disk_call {
     DISK_RENAME,  /* name -> target, in whose place it comes; the directory synced */
     DISK_REMOVE,  /* unlink and sync the directory */
     DISK_READ,    /* size bytes at offset into `into`; fewer at the end of the file */
-    DISK_LIST,    /* names and sizes of the directory's plain files */
+    DISK_LIST,    /* names and sizes of the directory's plain files, and the free space */
 };
 
 enum { DISK_APPEND_BLOCK = 4096 };
@@ -83,4 +83,6 @@ struct disk_completion {
     uint64_t size;                 /* READ: how many bytes were read */
     const struct disk_file *files; /* LIST: lent for the time of the call; longer names left out */
     uint32_t file_count;
+    bool has_free_bytes; /* LIST: the file system reports its free space */
+    uint64_t free_bytes;
 };

@@ -176,6 +176,9 @@ void journal_commit(struct journal *journal, uint64_t commit_index);
  * at once what is left; fetches before it give NOT_FOUND. */
 void journal_compact(struct journal *journal, uint64_t index);
 
+/* Whether journal_compact() with this index would release a segment. */
+bool journal_can_compact(const struct journal *journal, uint64_t index);
+
 /* For journal_compact(): as far as the log may be cut if its newest segments, `bytes` of them at
  * least, are to stay. */
 uint64_t journal_index_before(const struct journal *journal, uint64_t bytes);
@@ -191,8 +194,20 @@ uint64_t journal_queued_bytes(const struct journal *journal);
 bool journal_is_full(const struct journal *journal);
 /* And of the reserve nothing is left but the rest of the segment in use, or not even that. */
 bool journal_is_exhausted(const struct journal *journal);
+/* A spare is missing and is being made: it is not known yet whether the disk has space for it. */
+bool journal_is_refilling(const struct journal *journal);
 /* An APPEND found no room in a file that has its size, and waits; or it waits no longer. */
 void journal_note_room(struct journal *journal, bool append_waits);
+
+/* Limits that follow the free disk space, in bytes. Initially there are none. */
+struct journal_limits {
+    uint64_t segment_size; /* of new segments; between the configured minimum and maximum */
+    uint64_t spares_up_to; /* spares beyond the reserve are made while all files fit into this */
+    uint64_t files_max;    /* if all files exceed this, spares are replaced by smaller ones */
+};
+void journal_set_limits(struct journal *journal, const struct journal_limits *limits);
+/* Log files are being removed or shrunk, so there will be more free space soon. */
+bool journal_is_releasing_space(const struct journal *journal);
 
 /* All who may ever open this directory know cells (cells.h): from now on the files of segments that
  * the log needs no more are used again. */
@@ -228,7 +243,7 @@ bool journal_fetched(struct journal *journal, struct journal_fetched *fetched);
 /* Figures for INFO and tests. */
 struct journal_figures {
     uint64_t segments, spare_segments, appends, append_bytes, marks, cuts, fragments;
-    uint64_t removed, reused, set_aside; /* segments */
+    uint64_t removed, reused, set_aside, shrunk; /* segments */
 };
 struct journal_figures journal_figures(const struct journal *journal);
 

@@ -62,6 +62,7 @@ uint64_t journal_log_bytes(const struct journal *journal) {
 
 /* The last segment that the log may begin with, so that no entry above the index is lost. */
 static uint32_t last_start(const struct journal *journal, uint64_t index) {
+    if (index > journal->commit_index) index = journal->commit_index;
     uint32_t start = journal->first;
     for (uint32_t i = start + 1; i <= journal->writer.segment; i++) {
         const struct journal_segment *segment = &journal->segments[i];
@@ -74,11 +75,13 @@ static uint32_t last_start(const struct journal *journal, uint64_t index) {
     return start;
 }
 
+bool journal_can_compact(const struct journal *journal, uint64_t index) {
+    return journal->state == JOURNAL_READY && last_start(journal, index) != journal->first;
+}
+
 void journal_compact(struct journal *journal, uint64_t index) {
-    if (journal->state != JOURNAL_READY) return;
-    uint32_t start =
-        last_start(journal, index < journal->commit_index ? index : journal->commit_index);
-    if (start == journal->first) return;
+    if (!journal_can_compact(journal, index)) return;
+    uint32_t start = last_start(journal, index);
     journal->clearing.freed = 0;
     for (uint32_t i = journal->first; i < start; i++) {
         if (journal->segments[i].is_void) continue;
@@ -90,8 +93,10 @@ void journal_compact(struct journal *journal, uint64_t index) {
     log_shape_forget(
         &journal->shape,
         (struct log_place){.segment = start, .number = journal->segments[start].first_number});
-    /* A cut that is not synced yet may name the new start. */
-    journal->clearing.number = journal->writer.number - 1;
+    /* A cut that is not synced yet may name the new start. Other records are not waited for: on a
+     * full disk they may need the space that these segments release. */
+    if (journal->clearing.number < journal->writer.cut_number)
+        journal->clearing.number = journal->writer.cut_number;
     fetches_compacted(journal);
 }
 
@@ -119,7 +124,7 @@ static bool may_go_early(const struct journal *journal, const struct journal_seg
 static bool choose_segment(const struct journal *journal, uint32_t *chosen) {
     if (journal->clearing.pending == 0) return false;
     bool may_all = journal->writer.synced_number >= journal->clearing.number;
-    for (uint32_t i = 0; i < journal->segment_count; i++) {
+    for (uint32_t i = journal->clearing.oldest; i < journal->segment_count; i++) {
         const struct journal_segment *segment = &journal->segments[i];
         if (!is_waiting(segment) || !(may_all || may_go_early(journal, segment))) continue;
         *chosen = i;
@@ -155,6 +160,8 @@ static void note_gone(struct journal *journal, uint32_t segment) {
     journal->segments[segment].exists = false;
     journal->segments[segment].is_gone = true;
     journal->clearing.pending--;
+    while (journal->segments[journal->clearing.oldest].is_gone)
+        journal->clearing.oldest++;
 }
 
 void clearing_reused(struct journal *journal, uint32_t segment) {
@@ -172,6 +179,7 @@ void clearing_completed(struct journal *journal, const struct disk_completion *c
     }
     clearing->retry = (struct journal_retry){0};
     note_gone(journal, clearing->segment);
+    if (clearing->request.call.call == DISK_REMOVE) creation_retry_now(journal);
     if (clearing->request.call.call == DISK_RENAME) {
         journal->figures.set_aside++;
     } else {

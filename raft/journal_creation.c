@@ -31,7 +31,7 @@ void journal_use_cells(struct journal *journal) {
 
 /* Twice the one before, up to the limit; a log that begins anew after damage begins small. */
 static uint64_t next_segment_size(const struct journal *journal) {
-    uint64_t least = journal->config.segment_size_min, most = journal->config.segment_size_max;
+    uint64_t least = journal->config.segment_size_min, most = journal->limits.segment_size;
     if (journal->segment_count == 0) return least;
     const struct journal_segment *before = &journal->segments[journal->segment_count - 1];
     uint64_t size = before->is_void ? least : 2 * before->file_size;
@@ -67,6 +67,11 @@ static uint32_t count_spares(const struct journal *journal) {
     return made > journal->writer.segment ? made - journal->writer.segment - 1 : 0;
 }
 
+static bool has_space_for_extra_spare(const struct journal *journal) {
+    return journal_file_bytes(journal) + journal->limits.segment_size <=
+           journal->limits.spares_up_to;
+}
+
 /* --- used again ----------------------------------------------------------------------------- */
 
 /* As many as the last compaction has freed will be needed until the next one. So the files of a
@@ -81,6 +86,8 @@ static uint32_t spares_kept(const struct journal *journal) {
 /* The void segment whose file the next one can have; false: there is none. */
 static bool find_reusable(const struct journal *journal, uint32_t *old) {
     if (!clearing_offers(journal, old) || count_spares(journal) >= spares_kept(journal))
+        return false;
+    if (count_spares(journal) >= JOURNAL_SPARES && !has_space_for_extra_spare(journal))
         return false;
     const struct journal_segment *segment = &journal->segments[*old];
     uint32_t next = first_to_make(journal);
@@ -98,22 +105,28 @@ bool journal_awaits_reuse(const struct journal *journal) {
 
 /* --- making --------------------------------------------------------------------------------- */
 
-static void want_creation(struct journal *journal, uint32_t at) {
-    struct journal_creation *creation = &journal->creation;
-    const struct journal_segment *segment = &journal->segments[at];
-    segment_header_write(creation->header, &journal->owner,
+struct disk_request journal_create_call(const struct journal *journal,
+                                        const struct journal_segment *segment, char *header,
+                                        const struct bytes *span) {
+    segment_header_write(header, &journal->owner,
                          &(struct segment_header){.sequence = segment->sequence,
                                                   .salt = segment->salt,
                                                   .size = segment->file_size,
                                                   .has_cells = segment->has_cells});
+    return (struct disk_request){.call = DISK_CREATE,
+                                 .sync = true,
+                                 .size = segment->file_size,
+                                 .spans = span,
+                                 .span_count = 1};
+}
+
+static void want_creation(struct journal *journal, uint32_t at) {
+    struct journal_creation *creation = &journal->creation;
+    const struct journal_segment *segment = &journal->segments[at];
     creation->segment = at;
     creation->span = bytes_of(creation->header, SEGMENT_HEADER_SIZE);
     struct disk_request *call = &creation->request.call;
-    *call = (struct disk_request){.call = DISK_CREATE,
-                                  .sync = true,
-                                  .size = segment->file_size,
-                                  .spans = &creation->span,
-                                  .span_count = 1};
+    *call = journal_create_call(journal, segment, creation->header, &creation->span);
     if (creation->reuses) segment_name(call->old, journal->segments[creation->old].sequence);
     char name[DISK_NAME_SIZE];
     segment_name(name, segment->sequence);
@@ -141,6 +154,8 @@ const struct disk_request *creation_next_request(struct journal *journal) {
     uint32_t at = first_to_make(journal);
     creation->reuses = find_reusable(journal, &creation->old);
     if (at >= wanted && !creation->reuses) return NULL;
+    bool is_extra = at > journal->writer.segment + JOURNAL_SPARES;
+    if (is_extra && !creation->reuses && !has_space_for_extra_spare(journal)) return NULL;
     if (at == journal->segment_count) journal_plan_segment(journal);
     want_creation(journal, at);
     return journal_take(&creation->request);
@@ -148,7 +163,7 @@ const struct disk_request *creation_next_request(struct journal *journal) {
 
 void creation_completed(struct journal *journal, const struct disk_completion *completion) {
     struct journal_creation *creation = &journal->creation;
-    creation->request.is_open = false;
+    creation->request.is_open = creation->has_new_chance = false;
     if (completion->error == ERROR_NONE) {
         journal->finished++;
         journal->segments[creation->segment].exists = true;
@@ -169,8 +184,22 @@ void creation_completed(struct journal *journal, const struct disk_completion *c
 
 /* --- the reserve ---------------------------------------------------------------------------- */
 
+void creation_retry_now(struct journal *journal) {
+    struct journal_creation *creation = &journal->creation;
+    creation->retry.is_due_later = false;
+    creation->has_new_chance = creation->retry.was_refused;
+}
+
+bool creation_has_new_chance(const struct journal *journal) {
+    return journal->creation.has_new_chance && count_spares(journal) < JOURNAL_SPARES;
+}
+
 void journal_note_room(struct journal *journal, bool append_waits) {
     journal->append_waits = append_waits;
+}
+
+bool journal_is_refilling(const struct journal *journal) {
+    return !journal->creation.retry.was_refused && count_spares(journal) < JOURNAL_SPARES;
 }
 
 bool journal_is_exhausted(const struct journal *journal) {

@@ -2,6 +2,7 @@
  *
  *   journal_requests.c  life, requests and completions, vote file
  *   journal_creation.c  segments made ahead of the log, and the reserve
+ *   journal_shrinking.c limits on the log's files; oversized spares are replaced
  *   journal_writer.c    persist requests to records, records to APPENDs, marks
  *   journal_reader.c    records out of segments, through a window that READs fill
  *   journal_recovery.c  the start: replay, torn tail or damage
@@ -35,6 +36,7 @@ enum journal_request_kind {
     JOURNAL_REQUEST_WRITE,
     JOURNAL_REQUEST_FETCH,
     JOURNAL_REQUEST_CLEAR,
+    JOURNAL_REQUEST_SHRINK,
     JOURNAL_REQUEST_KINDS = 8,
 };
 
@@ -146,6 +148,7 @@ struct journal_writer {
     uint32_t segment; /* where the next record goes */
     uint64_t offset, number;
     uint64_t content_number;  /* of the last record that is no mark */
+    uint64_t cut_number;      /* of the last CUT since the start */
     bool is_within_entry;     /* between its pieces */
     uint32_t segments_filled; /* since the start */
 
@@ -294,6 +297,7 @@ void fetches_compacted(struct journal *journal);
 struct journal_clearing {
     uint64_t number;
     uint32_t segment, pending; /* the one being cleared; how many are void and still there */
+    uint32_t oldest;           /* all segments before this one are gone */
     uint32_t freed;            /* by the last compaction: so many will be needed until the next */
     struct journal_retry retry;
     struct journal_request request;
@@ -330,7 +334,19 @@ struct journal_creation {
     struct bytes span;
     uint32_t segment;
     bool reuses;
-    uint32_t old; /* the void segment whose file it takes, if it does */
+    uint32_t old;        /* the void segment whose file it takes, if it does */
+    bool has_new_chance; /* it was refused, and since then space was released or less is needed */
+    struct journal_retry retry;
+    struct journal_request request;
+};
+
+struct journal_shrinking {
+    bool is_wanted;
+    uint32_t segment;
+    uint64_t old_size; /* of its file */
+    uint32_t refusals; /* in a row */
+    char header[SEGMENT_HEADER_SIZE];
+    struct bytes span;
     struct journal_retry retry;
     struct journal_request request;
 };
@@ -357,7 +373,9 @@ struct journal {
     struct log_shape shape;
 
     struct journal_vote vote;
+    struct journal_limits limits;
     struct journal_creation creation;
+    struct journal_shrinking shrinking;
     struct journal_writer writer;
     struct journal_recovery recovery;
     struct journal_fetches fetches;
@@ -368,6 +386,20 @@ struct journal {
 
 const struct disk_request *creation_next_request(struct journal *journal);
 void creation_completed(struct journal *journal, const struct disk_completion *completion);
+
+/* Space was released, or less is needed: a refused segment is tried again at once. */
+void creation_retry_now(struct journal *journal);
+/* Such an attempt is pending. */
+bool creation_has_new_chance(const struct journal *journal);
+/* The CREATE of a segment's file. Writes `header`, which `span` must cover. */
+struct disk_request journal_create_call(const struct journal *journal,
+                                        const struct journal_segment *segment, char *header,
+                                        const struct bytes *span);
+
+const struct disk_request *shrinking_next_request(struct journal *journal);
+void shrinking_completed(struct journal *journal, const struct disk_completion *completion);
+/* The size of the log's files, spares included. */
+uint64_t journal_file_bytes(const struct journal *journal);
 
 /* Fills number and name and marks the request as wanted. */
 void journal_want(struct journal *journal, struct journal_request *request,

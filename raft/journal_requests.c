@@ -24,6 +24,8 @@ struct journal *journal_create(const struct journal_config *config) {
     CHECK(own->segment_size_min >= sizeof(journal->recovery.head));
     CHECK(own->segment_size_max >= own->segment_size_min);
     CHECK(own->fragment_size >= JOURNAL_PIECE_MIN);
+    journal->limits = (struct journal_limits){
+        .segment_size = own->segment_size_max, .spares_up_to = UINT64_MAX, .files_max = UINT64_MAX};
     memcpy(journal->owner.cluster, config->cluster, SEGMENT_ID_SIZE);
     memcpy(journal->owner.node, config->node, SEGMENT_ID_SIZE);
     random_init(&journal->salts, config->seed);
@@ -96,6 +98,7 @@ const struct disk_request *journal_next_request(struct journal *journal) {
     if (request == NULL) request = writer_next_request(journal);
     if (request == NULL) request = recovery_next_request(journal);
     if (request == NULL) request = fetches_next_request(journal);
+    if (request == NULL) request = shrinking_next_request(journal);
     if (request == NULL) request = creation_next_request(journal);
     if (request == NULL) request = clearing_next_request(journal);
     return request;
@@ -122,6 +125,9 @@ void journal_completed(struct journal *journal, const struct disk_completion *co
         return;
     case JOURNAL_REQUEST_CLEAR:
         clearing_completed(journal, completion);
+        return;
+    case JOURNAL_REQUEST_SHRINK:
+        shrinking_completed(journal, completion);
         return;
     case JOURNAL_REQUEST_KINDS:
         break;
@@ -213,6 +219,7 @@ void journal_tick(struct journal *journal, uint64_t now_us) {
     }
     journal_retry_tick(journal, &journal->creation.retry); /* The next request tries again. */
     journal_retry_tick(journal, &journal->clearing.retry);
+    journal_retry_tick(journal, &journal->shrinking.retry);
     writer_tick(journal);
 }
 
@@ -225,7 +232,7 @@ uint64_t journal_deadline_us(const struct journal *journal) {
     if (journal->state != JOURNAL_READY && !is_recovering) return UINT64_MAX;
     uint64_t deadlines[] = {
         is_recovering ? UINT64_MAX : writer_deadline_us(journal),
-        retry_deadline_us(&journal->vote.retry),
+        retry_deadline_us(&journal->vote.retry), retry_deadline_us(&journal->shrinking.retry),
         is_recovering ? UINT64_MAX : retry_deadline_us(&journal->clearing.retry),
         retry_deadline_us(is_recovering ? &journal->recovery.retry : &journal->creation.retry)};
     uint64_t first = UINT64_MAX;

@@ -193,6 +193,7 @@ static void put_cut(struct journal *journal, uint64_t after) {
                                   .after = after, .term = position.term, .hash = position.hash});
     struct journal_write *write = write_with_room(journal, RECORD_HEADER_SIZE + sizeof(payload));
     log_shape_cut(&journal->shape, after, journal->writer.number);
+    journal->writer.cut_number = journal->writer.number;
     journal_note_cut(journal, &(struct raft_position){
                                   .index = after, .term = position.term, .hash = position.hash});
     put_record(journal, write, RECORD_CUT, bytes_of(payload, sizeof(payload)), NULL);
@@ -446,6 +447,8 @@ static bool may_start(const struct journal *journal, const struct journal_write 
     if (writer->in_flight == journal->config.writes_max) return false;
     if (write->vote_version > journal->vote.version_durable) return false;
     if (write->begins_segment && writer->in_flight > 0) return false;
+    const struct journal_shrinking *shrinking = &journal->shrinking;
+    if (shrinking->request.is_open && shrinking->segment == write->place.segment) return false;
     return journal->segments[write->place.segment].exists;
 }
 

@@ -7,6 +7,7 @@ raft_sources = files(
   'journal_reader.c',
   'journal_recovery.c',
   'journal_requests.c',
+  'journal_shrinking.c',
   'journal_writer.c',
   'log_shape.c',
   'members.c',

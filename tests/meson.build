@@ -19,6 +19,7 @@ if get_option('tests') and not get_option('fuzzing')
     'crc64': [base],
     'deliveries': [replica],
     'disk': [raft, disk],
+    'disk_budget': [replica],
     'engine': [engine],
     'founding': [founding],
     'gather': [replica],

@@ -75,6 +75,7 @@ bool replica_is_handing_over(const struct replica *replica) {
 
 enum replica_obstacle replica_obstacle(const struct replica *replica) {
     if (replica->origin == 0 || replica->known_leader == 0) return OBSTACLE_NO_LEADER;
+    if (UNLIKELY(disk_space_refuses_batch(replica))) return OBSTACLE_NO_ROOM;
     if (replica->leading)
         return journal_is_full(replica->journal) ? OBSTACLE_NO_ROOM : OBSTACLE_NONE;
     if (!replica->link_up[replica->known_leader]) return OBSTACLE_NO_LEADER;
@@ -105,7 +106,8 @@ const char *replica_write_refusal(const struct replica *replica) {
         return NULL;
     bool refuses = replica->leading
                        ? replica->nobody_has_room
-                       : replica->leader_refuses || journal_is_exhausted(replica->journal);
+                       : replica->leader_refuses || (journal_is_exhausted(replica->journal) &&
+                                                     !disk_space_is_expected(replica));
     return refuses ? replica_no_room_text(replica) : NULL;
 }
 
@@ -121,7 +123,8 @@ static bool open_batch_may_go(const struct replica *replica) {
 }
 
 bool replica_wants_to_seal(const struct replica *replica) {
-    if (!open_batch_may_go(replica)) return false;
+    if (!open_batch_may_go(replica) || replica->now.now_us < disk_space_seal_us(replica))
+        return false;
     const struct batch *open = replica->open;
     if (open->body_size >= SEAL_LARGE_BYTES) return true;
     switch (gather_judge(&replica->gather, open->count, replica->now.now_us)) {
@@ -137,6 +140,8 @@ bool replica_wants_to_seal(const struct replica *replica) {
 
 uint64_t replica_seal_deadline_us(const struct replica *replica) {
     if (!open_batch_may_go(replica)) return UINT64_MAX;
+    uint64_t throttled_us = disk_space_seal_us(replica);
+    if (replica->now.now_us < throttled_us) return throttled_us;
     bool waits =
         gather_judge(&replica->gather, replica->open->count, replica->now.now_us) == GATHER_WAITS &&
         replica->open->body_size < SEAL_LARGE_BYTES;
@@ -150,6 +155,7 @@ bool replica_is_full(const struct replica *replica) {
     if (LIKELY(replica->postponed == NULL)) bytes += replica->waiting_bytes;
     if (replica->open != NULL) bytes += replica->open->body_size;
     return bytes >= replica->config.inflight_bytes_max ||
+           bytes - replica->waiting_bytes >= replica->disk_space.budget.batch_bytes ||
            (replica->open != NULL && replica->open->body_size >= OPEN_BATCH_FULL_BYTES) ||
            (replica->window_count >= replica->config.inflight_batches_max &&
             replica->open != NULL && replica->open->body_size >= CHUNK_SIZE / 4);
@@ -256,6 +262,7 @@ void replica_seal(struct replica *replica) {
     replica->window_count++;
     replica->window_bytes += batch->body_size;
     replica->statistics.batches_sealed++;
+    disk_space_sealed(replica, ENTRY_HEADER_SIZE + batch->body_size);
     send_batch(replica, batch);
 }
 
@@ -349,8 +356,8 @@ static void keep_farewells(struct replica *replica, const struct batch *batch) {
 void replica_fail_unsealed(struct replica *replica) {
     struct batch *batch = replica->open;
     if (batch == NULL) return;
-    replica->open = NULL;
     bool no_room = replica_obstacle(replica) == OBSTACLE_NO_ROOM;
+    replica->open = NULL;
     for (uint32_t i = 0; i < batch->count; i++) {
         struct session *session = batch->slots[i].session;
         if (session == NULL) continue;
@@ -697,7 +704,8 @@ static bool has_successor(const struct replica *replica) {
 void replica_tend_full(struct replica *replica) {
     const struct members *members = raft_members(replica->raft);
     bool is_full = replica->leading && journal_is_full(replica->journal);
-    replica->nobody_has_room = is_full && !has_successor(replica);
+    replica->nobody_has_room =
+        is_full && !disk_space_is_expected(replica) && !has_successor(replica);
     uint64_t since_us = replica->now.now_us - replica->full_told_us;
     if (!is_full || since_us < replica->config.raft.heartbeat_us) return;
     replica->full_told_us = replica->now.now_us;

@@ -7,6 +7,8 @@ replica_sources = files(
   'changes.c',
   'compare.c',
   'deliveries.c',
+  'disk_budget.c',
+  'disk_space.c',
   'forward.c',
   'gather.c',
   'intake.c',

@@ -444,8 +444,8 @@ static bool drain_reads(struct replica *replica) {
 }
 
 void replica_note_unfit(struct replica *replica) {
-    uint32_t unfit = replica->config.raft.unfit |
-                     (journal_is_full(replica->journal) ? RAFT_UNFIT_FULL : 0) |
+    bool lacks_space = journal_is_full(replica->journal) || replica->disk_space.budget.is_cramped;
+    uint32_t unfit = replica->config.raft.unfit | (lacks_space ? RAFT_UNFIT_FULL : 0) |
                      (replica->is_unloaded ? RAFT_UNFIT_UNLOADED : 0) |
                      (replica->unreadable_index > 0 ? RAFT_UNFIT_DAMAGED : 0);
     if (unfit != replica->unfit_told) {
@@ -596,6 +596,7 @@ struct replica *replica_create(const struct replica_config *config, struct repli
     replica->next_context = 1 + (random_next(&replica->random) >> 2);
     replica->next_ticket = random_next(&replica->random) >> 2;
     create_journal(replica);
+    disk_space_init(replica);
     if (config->is_unfounded)
         replica->state = REPLICA_FOUNDING;
     else
@@ -955,6 +956,7 @@ static enum error receive_raft(struct replica *replica, uint32_t from, struct by
     bool is_backlog_full = replica->is_unloaded &&
                            raft_tail_bytes(replica->raft) > replica->config.raft.tail_bytes_max;
     if (is_backlog_full && message.entry_count > 0) return ERROR_NONE;
+    if (UNLIKELY(replica->disk_space.drops_entries) && message.entry_count > 0) return ERROR_NONE;
     replica->statistics.busy_heard += message.type == RAFT_BUSY;
     struct raft_event event = {.type = RAFT_EVENT_MESSAGE, .message = &message};
     replica_raft_step(replica, &event);
@@ -989,6 +991,8 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return receive_digest(replica, from, body);
     case PACKET_FULL:
         return replica_receive_full(replica, from, body);
+    case PACKET_THROTTLE:
+        return disk_space_receive_rate(replica, from, body);
     case PACKET_CHANGE:
         return replica_accept_change(replica, from, body);
     case PACKET_CHANGED:
@@ -1299,6 +1303,8 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (changes < deadline) deadline = changes;
     uint64_t snapshots = replica_snapshots_deadline_us(replica);
     if (snapshots < deadline) deadline = snapshots;
+    uint64_t space = disk_space_deadline_us(replica);
+    if (space < deadline) deadline = space;
     uint64_t tracking = replica_tracking_deadline_us(replica);
     if (tracking < deadline) deadline = tracking;
     uint64_t followers = replica_followers_deadline_us(replica);

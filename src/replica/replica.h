@@ -545,6 +545,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(batches_resent)                                                                              \
     X(batches_duplicate)                                                                           \
     X(batches_given_up)                                                                            \
+    X(batches_throttled)                                                                           \
     X(batches_revoked)                                                                             \
     X(given_back)                                                                                  \
     X(commands_applied)                                                                            \

@@ -16,6 +16,7 @@
  *   snapshots.c  the life of snapshot.rdb: loaded at start, made anew, the log cut behind it
  *   snapshot_send.c, snapshot_receive.c, snapshot_resume.c  from node to node
  *   reload.c   a running node without its data, while a snapshot is loaded
+ *   disk_space.c  keeps log and snapshots within the free disk space; throttles writes
  *   operations.c  what operators ask of the leader, from any node
  *   repair.c   what the disk has lost
  *   presence.c what a watchdog says meanwhile
@@ -32,6 +33,7 @@
 #include "src/replica/batch.h"
 #include "src/replica/broadcasts.h"
 #include "src/replica/compare.h"
+#include "src/replica/disk_space.h"
 #include "src/replica/gather.h"
 #include "src/replica/log_clock.h"
 #include "src/replica/origins.h"
@@ -81,6 +83,7 @@ enum own_slot {
     SLOT_FILE = SLOT_CHECK + SNAPSHOT_READS, /* LIST, RENAME, REMOVE; the SYNC of what came */
     SLOT_RECEIPTS,                           /* WRITEs of their receipts */
     SLOT_RELOAD,                             /* READs of snapshot.rdb after a failed install */
+    SLOT_SPACE,                              /* LISTs that measure the free space */
     SLOT_PARTS,                              /* WRITEs of received parts */
     SLOT_LOAD = SLOT_PARTS + RECEIVE_WINDOW, /* READs of what was received */
     SLOT_SEND = SLOT_LOAD + SNAPSHOT_READS,  /* READs of what others ask for */
@@ -327,6 +330,7 @@ struct replica {
     uint64_t applied_term, applied_hash; /* of that entry */
     uint64_t memory_index; /* the index applied when memory was looked at for a refusal */
     struct snapshots snapshots;
+    struct disk_space disk_space;
     struct snapshot_sender sender;
     struct snapshot_receiver receiver;
     struct reload reload;
@@ -1074,6 +1078,7 @@ enum packet_kind {
     PACKET_CLOCK = 30,     /* log time (0: it knows none), wall time: the sender's */
     PACKET_USES_ASK = 40,  /* how are these keys used on your node? (uses.c) */
     PACKET_USES,           /* like this */
+    PACKET_THROTTLE = 60,  /* the write rate that the sender's disk can take (disk_space.c) */
 };
 enum { PACKET_FORWARD_HEAD = 8 };
 struct replica_packet *packet_create(uint32_t to, bool bulk, enum packet_kind kind);

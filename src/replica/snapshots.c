@@ -239,6 +239,7 @@ static void on_listed(struct replica *replica, const struct disk_completion *com
         return;
     }
     bool found = false;
+    disk_space_listed(replica, completion);
     replica_resume_find(replica, completion);
     for (uint32_t i = 0; i < completion->file_count; i++) {
         const struct disk_file *file = &completion->files[i];
@@ -393,17 +394,23 @@ static bool log_exceeds(const struct replica *replica, double share) {
     uint64_t grown = snapshots->log_bytes - snapshots->snapshot_bytes;
     uint64_t limit = snapshots->size / 100 * limits->log_ratio;
     if (limit < limits->log_min) limit = limits->log_min;
+    uint64_t affordable = replica->disk_space.budget.snapshot_after;
+    if (limit > affordable) limit = affordable;
     return (double)grown > (double)limit * share;
 }
 
 static bool log_has_grown(const struct replica *replica) {
+    const struct disk_space *space = &replica->disk_space;
+    /* The snapshot may need the space that is about to be released. */
+    if (space->needs_compaction && journal_is_releasing_space(replica->journal)) return false;
+    if (space->wants_snapshot) return true;
     /* A transfer that had to begin anew with each new snapshot might never end. */
     if (replica_sender_is_busy(replica) && !journal_is_full(replica->journal)) return false;
     return log_exceeds(replica, part_of_limit(replica));
 }
 
 bool replica_snapshot_is_late(const struct replica *replica) {
-    return log_exceeds(replica, 1.5);
+    return log_exceeds(replica, 1.5) || replica->disk_space.needs_compaction;
 }
 
 void replica_set_snapshot_limits(struct replica *replica, struct replica_snapshot_limits limits) {
@@ -421,9 +428,13 @@ bool replica_snapshot_may_begin(const struct replica *replica) {
            replica->snapshots.phase == REPLICA_SNAPSHOT_IDLE && !receives && !has_to_stay(replica);
 }
 
+static bool may_become_due(const struct replica *replica) {
+    return replica_snapshot_may_begin(replica) && !disk_space_is_reserved_for_transfer(replica);
+}
+
 bool replica_snapshot_is_due(const struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
-    if (!replica_snapshot_may_begin(replica)) return false;
+    if (!may_become_due(replica)) return false;
     if (snapshots->asked_for)
         return snapshots->asked_barrier > 0 &&
                (replica_barrier_is_passed(replica, snapshots->asked_barrier) ||
@@ -508,6 +519,7 @@ static void give_up(struct replica *replica, enum error error) {
     add_leftover(snapshots, snapshots->next_name);
     snapshots->last_error = error;
     snapshots->failed++;
+    disk_space_snapshot_failed(replica);
 }
 
 void replica_snapshot_put_off(struct replica *replica) {
@@ -709,7 +721,7 @@ static uint64_t index_to_cut(const struct replica *replica) {
     uint64_t covered = early ? snapshots->next.index : is_there ? snapshots->position.index : 0;
     bool cuts_out = replica->unreadable_index > 0 && covered >= replica->unreadable_index;
     if (cuts_out) return covered; /* What can't be read is of no use to anybody. */
-    uint64_t spare = journal_index_before(replica->journal, replica->config.snapshot.log_retain);
+    uint64_t spare = disk_space_compaction_limit(replica);
     return covered < spare ? covered : spare;
 }
 
@@ -729,6 +741,7 @@ static void cut_log(struct replica *replica) {
     uint64_t start = journal_start(replica->journal).index;
     if (start <= raft_base_index(replica->raft)) return;
     replica->statistics.log_cuts++;
+    replica->disk_space.is_outdated = true;
     if (!snapshots->is_known || start > snapshots->position.index) return; /* only if planted */
     struct raft_event event = {.type = RAFT_EVENT_COMPACTED, .index = start};
     replica_raft_step(replica, &event);
@@ -754,6 +767,7 @@ void replica_snapshots_tend(struct replica *replica) {
     replica_receiver_tend(replica);
     replica_sender_tend(replica);
     tell_core(replica);
+    disk_space_tend(replica);
     cut_log(replica);
 }
 
@@ -762,8 +776,7 @@ uint64_t replica_snapshots_deadline_us(const struct replica *replica) {
     uint64_t receiver_us = replica_receiver_deadline_us(replica);
     uint64_t reload_us = replica_reload_deadline_us(replica);
     if (reload_us < receiver_us) receiver_us = reload_us;
-    bool waits =
-        snapshots->asked_for && snapshots->asked_barrier > 0 && replica_snapshot_may_begin(replica);
+    bool waits = snapshots->asked_for && snapshots->asked_barrier > 0 && may_become_due(replica);
     return waits && snapshots->asked_until_us < receiver_us ? snapshots->asked_until_us
                                                             : receiver_us;
 }
@@ -809,6 +822,10 @@ bool replica_snapshots_completed(struct replica *replica,
     }
     if (slot == SLOT_RELOAD) {
         replica_reload_read(replica, completion);
+        return true;
+    }
+    if (slot == SLOT_SPACE) {
+        disk_space_listed(replica, completion);
         return true;
     }
     if (slot == SLOT_RECEIPTS) {

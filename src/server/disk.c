@@ -18,6 +18,7 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -446,6 +447,15 @@ static enum error remove_file(struct disk *disk, const struct disk_request *requ
     return ERROR_NONE;
 }
 
+/* Some file systems report no size (ramfs, some FUSE drivers). Root may use reserved blocks. */
+static void measure_free_space(const struct disk *disk, struct disk_completion *completion) {
+    struct statvfs volume;
+    if (fstatvfs(disk->directory, &volume) != 0 || volume.f_blocks == 0) return;
+    uint64_t blocks = geteuid() == 0 ? volume.f_bfree : volume.f_bavail;
+    completion->has_free_bytes = true;
+    completion->free_bytes = blocks * volume.f_frsize + shrink_pending_bytes();
+}
+
 static void list_directory(struct disk *disk, struct disk_completion *completion) {
     int fd = open_file(disk->directory, ".", O_RDONLY | O_DIRECTORY);
     DIR *directory = fd < 0 ? NULL : fdopendir(fd);
@@ -472,6 +482,7 @@ static void list_directory(struct disk *disk, struct disk_completion *completion
     closedir(directory);
     completion->files = disk->list;
     completion->file_count = count;
+    measure_free_space(disk, completion);
 }
 
 static uint32_t run_files(struct lane *lane, uint32_t waiting) {

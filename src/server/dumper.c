@@ -56,7 +56,15 @@ static bool has_room(uint64_t size) {
     return false;
 }
 
+/* The space of the snapshot that was just replaced is released in steps. */
+static void await_released_space(const struct dumper *dumper, uint64_t size) {
+    struct timespec nap = {.tv_nsec = NAP_NS};
+    while (shrink_pending_bytes() > 0 && !has_room(size) && !atomic_load(&dumper->gives_up))
+        nanosleep(&nap, NULL);
+}
+
 static bool copy_bytes(struct dumper *dumper, int from, int to, uint64_t size) {
+    await_released_space(dumper, size);
     if (!has_room(size)) return false;
     struct trickle copy;
     trickle_begin(&copy, to, dumper->server->disk);

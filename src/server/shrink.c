@@ -2,7 +2,7 @@
 #include "src/server/shrink.h"
 
 #include <fcntl.h>
-#include <stdint.h>
+#include <stdatomic.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -14,6 +14,12 @@
 enum { STEP = 8 << 20, LARGE = 96 << 20 };
 enum { NICE = 10 };
 static const struct timespec log_turn = {.tv_nsec = 5 * 1000 * 1000};
+
+static _Atomic uint64_t pending_bytes;
+
+uint64_t shrink_pending_bytes(void) {
+    return atomic_load(&pending_bytes);
+}
 
 int shrink_open(int directory, const char *name) {
     struct stat status;
@@ -30,20 +36,33 @@ bool shrink_is_alone(int fd, unsigned names) {
     return fcntl(fd, F_SETLEASE, F_WRLCK) == 0 && fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
 }
 
-void shrink_steps(int fd) {
+static off_t size_of(int fd) {
     struct stat status;
-    if (fstat(fd, &status) != 0) return;
-    for (off_t size = status.st_size; size > 0;) {
-        size = size > STEP ? size - STEP : 0;
-        if (ftruncate(fd, size) != 0) return;
+    return fstat(fd, &status) == 0 ? status.st_size : 0;
+}
+
+/* The file's size must have been added to pending_bytes. */
+static void release_in_steps(int fd) {
+    off_t size = size_of(fd);
+    while (size > 0) {
+        off_t step = size > STEP ? STEP : size;
+        if (ftruncate(fd, size - step) != 0) break;
+        size -= step;
+        atomic_fetch_sub(&pending_bytes, (uint64_t)step);
         nanosleep(&log_turn, NULL);
     }
+    atomic_fetch_sub(&pending_bytes, (uint64_t)size);
+}
+
+void shrink_steps(int fd) {
+    atomic_fetch_add(&pending_bytes, (uint64_t)size_of(fd));
+    release_in_steps(fd);
 }
 
 static void *run(void *argument) {
     int fd = (int)(intptr_t)argument;
     priority_lower(NICE);
-    shrink_steps(fd);
+    release_in_steps(fd);
     close(fd);
     return NULL;
 }
@@ -51,8 +70,14 @@ static void *run(void *argument) {
 void shrink_begin(int fd) {
     if (fd < 0) return;
     pthread_t thread;
-    if (shrink_is_alone(fd, 0) && thread_start(&thread, "hamok-shrink", run, (void *)(intptr_t)fd))
-        pthread_detach(thread);
-    else
-        close(fd);
+    if (shrink_is_alone(fd, 0)) {
+        uint64_t size = (uint64_t)size_of(fd);
+        atomic_fetch_add(&pending_bytes, size);
+        if (thread_start(&thread, "hamok-shrink", run, (void *)(intptr_t)fd)) {
+            pthread_detach(thread);
+            return;
+        }
+        atomic_fetch_sub(&pending_bytes, size);
+    }
+    close(fd);
 }

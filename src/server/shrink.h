@@ -7,6 +7,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/check.h"
 
@@ -14,6 +15,9 @@
 int shrink_open(int directory, const char *name);
 /* After that: takes the descriptor, and does the rest in its own time. -1 is allowed. */
 void shrink_begin(int fd);
+
+/* The space that is still to be released, in bytes. Any thread may ask. */
+uint64_t shrink_pending_bytes(void);
 
 /* Whether nobody else has the file, which has this many names, open; the kernel knows. */
 bool shrink_is_alone(int fd, unsigned names) MUST_USE;

@@ -64,6 +64,11 @@ if get_option('b_sanitize') == 'none'
     is_parallel: false, depends: hamok_server)
 endif
 
+# On small volumes. They write gigabytes, so only the release build runs them.
+program = executable('test_cluster_volume', 'test_volume.c', dependencies: harness, override_options: quickly)
+test('cluster_volume', run_criterion, args: [program, '--jobs', '2'], suite: ['cluster', 'once'], timeout: 200,
+  is_parallel: false, depends: hamok_server)
+
 # What people use, while the leader is killed and comes back. Skipped, loudly, without npm. Its own suite, too: it
 # reaches no other threads of the server than the tests above.
 libraries_too = ['cluster', 'libraries']

@@ -401,6 +401,14 @@ static uint64_t used_bytes(const struct simulated_disk *disk) {
     return bytes;
 }
 
+static uint64_t free_bytes(const struct simulated_disk *disk) {
+    const struct simulated_disk_config *config = &disk->config;
+    uint64_t size = config->capacity_bytes > 0 ? config->capacity_bytes : config->volume_bytes;
+    if (size == 0) return UINT64_MAX;
+    uint64_t used = used_bytes(disk);
+    return size > used ? size - used : 0;
+}
+
 static enum error run_write(struct simulated_disk *disk, const struct disk_request *call,
                             bool sync) {
     struct file *file = file_of(disk, call->name);
@@ -409,8 +417,7 @@ static enum error run_write(struct simulated_disk *disk, const struct disk_reque
     disk->figures.writes++;
     bool fails = happens(disk, disk->config.file_errors_per_mille);
     if (fails && random_below(&disk->random, 2) == 0) return ERROR_IO;
-    if (end > present && disk->config.capacity_bytes > 0 &&
-        used_bytes(disk) + end - present > disk->config.capacity_bytes) {
+    if (end > present && end - present > free_bytes(disk)) {
         disk->figures.full++;
         return ERROR_DISK_FULL;
     }
@@ -431,7 +438,7 @@ static bool has_room(struct simulated_disk *disk, const struct disk_request *cal
     if (call->call == DISK_CREATE) {
         const struct file *old = file_of(disk, call->old);
         uint64_t more = old == NULL ? call->size : call->size - old->kernel.size;
-        is_full = config->capacity_bytes > 0 && used_bytes(disk) + more > config->capacity_bytes;
+        is_full = more > free_bytes(disk) || free_bytes(disk) == 0;
     }
     disk->figures.full += is_full;
     return !is_full;
@@ -569,6 +576,8 @@ static void run_list(struct simulated_disk *disk, struct disk_completion *comple
     }
     completion->files = disk->list;
     completion->file_count = disk->file_count;
+    completion->has_free_bytes = disk->config.volume_bytes > 0;
+    completion->free_bytes = completion->has_free_bytes ? free_bytes(disk) : 0;
 }
 
 static void run(struct simulated_disk *disk, const struct disk_request *call,

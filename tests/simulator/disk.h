@@ -22,7 +22,10 @@ struct simulated_disk_config {
     uint32_t append_errors_per_mille, read_errors_per_mille; /* ERROR_IO */
     uint32_t file_errors_per_mille;                          /* likewise, of all other calls */
     uint64_t
-        capacity_bytes;   /* of all files; beyond it CREATE and WRITE say DISK_FULL; 0: endless */
+        capacity_bytes; /* of all files; beyond it CREATE and WRITE say DISK_FULL; 0: endless */
+    /* The size of the volume, which limits files like capacity_bytes. 0: none, and LIST reports no
+     * free space. */
+    uint64_t volume_bytes;
     bool replace_is_full; /* REPLACE says DISK_FULL: it needs room for a second file */
     bool rename_is_full;  /* RENAME does: the directory needs another block */
 };

@@ -260,6 +260,14 @@ struct reply_value *world_look(const struct world *world, const char *words, str
     return value;
 }
 
+/* In a quarter of the seeds disks have sizes, from too small for the data to never full. A leader
+ * that is short of space transfers its leadership, which a calm seed does not allow. */
+static uint64_t choose_volume_bytes(const struct world *world, uint32_t id) {
+    uint64_t dice = random_mix(world->options->seed ^ 0xd15c);
+    if (world->healed || world->is_calm || dice % 4 != 0) return 0;
+    return 16ull * world->replica_config.journal_segment_size << random_mix(dice + id) % 5;
+}
+
 void world_make_node(struct world *world, uint32_t id, uint64_t uuid, struct raft_position joined) {
     struct node *node = &world->nodes[id];
     CHECK(!node->exists && node->replica == NULL);
@@ -291,6 +299,7 @@ void world_make_node(struct world *world, uint32_t id, uint64_t uuid, struct raf
         .delay_min_us = 50,
         .delay_max_us = world_between(world, 100, 3000),
     };
+    node->disk_config.volume_bytes = choose_volume_bytes(world, id);
     node->disk = simulated_disk_create(&node->disk_config);
 }
 

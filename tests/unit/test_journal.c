@@ -539,8 +539,18 @@ static void crash_fetch(struct node *node, struct random *random) {
     node->fetches += fetched.entry_count;
 }
 
+/* The free space changes. */
+static void crash_limit(struct node *node, struct random *random) {
+    journal_set_limits(
+        node->journal,
+        &(struct journal_limits){.segment_size = (uint64_t)SEGMENT_MIN << random_below(random, 3),
+                                 .spares_up_to = random_below(random, 4) == 0 ? 0 : UINT64_MAX,
+                                 .files_max = random_below(random, 2) == 0 ? 0 : UINT64_MAX});
+}
+
 struct crash_totals {
-    uint64_t lives, acknowledged, committed, torn, recovered_more, lost, begun_later, reused;
+    uint64_t lives, acknowledged, committed, torn, recovered_more, lost, begun_later, reused,
+        shrunk;
 };
 
 /* The state that was acknowledged last. */
@@ -567,6 +577,7 @@ static void crash_life(struct node *node, struct random *random, struct crash_to
         if (random_below(random, 12) == 0) crash_compact(node, random);
         if (random_below(random, 4) == 0) crash_fetch(node, random);
         if (random_below(random, 60) == 0) crash_restart(node, random);
+        if (random_below(random, 40) == 0) crash_limit(node, random);
         if (random_below(random, 3) != 0) node_step(node);
         if (random_below(random, 10) == 0) {
             node->now_us += random_below(random, 12000);
@@ -576,6 +587,7 @@ static void crash_life(struct node *node, struct random *random, struct crash_to
     node_submit(node);
     uint32_t first = acknowledged_state(node);
     totals->acknowledged += journal_persisted(node->journal);
+    totals->shrunk += journal_figures(node->journal).shrunk;
     totals->reused += journal_figures(node->journal).reused;
 
     if (random_below(random, 4) == 0) {
@@ -638,6 +650,7 @@ Test(journal, loses_nothing_that_was_acknowledged_in_any_crash, .timeout = 120) 
     cr_expect_gt(totals.torn, 20, "the disk tore %llu", (unsigned long long)totals.torn);
     cr_expect_gt(totals.recovered_more, 100);
     cr_expect_gt(totals.lost, 100);
+    cr_expect_gt(totals.shrunk, 100);
     cr_expect(totals.reused > 400 || getenv("HAMOK_TEST_CELLS") == NULL, "%llu files",
               (unsigned long long)totals.reused);
 }
@@ -1824,6 +1837,57 @@ Test(journal, says_full_while_two_segments_are_left_and_goes_on_when_there_is_ro
     cr_expect_not(journal_is_full(node->journal));
     cr_assert_eq(node_restart(node), JOURNAL_READY);
     cr_expect_eq(node->recovered, accepted + 40);
+    node_destroy(node);
+}
+
+Test(journal, shrinks_its_spares_with_one_free_block_and_keeps_them_with_none) {
+    struct node *node = node_create(17);
+    node->config.segment_size_min = 8192;
+    node->config.segment_size_max = 65536;
+    cr_assert_eq(node_recover(node), JOURNAL_READY);
+    node_run(node);
+    uint64_t before = bytes_of_directory(node);
+    struct journal_limits limits = {.segment_size = 8192};
+
+    simulated_disk_configure(node->disk, &(struct simulated_disk_config){.capacity_bytes = before});
+    journal_set_limits(node->journal, &limits);
+    cr_expect(journal_is_releasing_space(node->journal));
+    node_run(node);
+    cr_expect_not(journal_is_releasing_space(node->journal));
+    cr_expect_not(journal_is_full(node->journal));
+    cr_expect_eq(bytes_of_directory(node), before);
+
+    simulated_disk_configure(
+        node->disk, &(struct simulated_disk_config){.capacity_bytes = before + DISK_APPEND_BLOCK});
+    for (int second = 0; second < 2; second++) {
+        node->now_us += 1000 * 1000;
+        journal_tick(node->journal, node->now_us);
+    }
+    node_submit(node);
+    node_append(node, 40, 500); /* into the spares, while they are being replaced */
+    node_run(node);
+    cr_expect_lt(bytes_of_directory(node), before * 3 / 4);
+    cr_assert_eq(node_restart(node), JOURNAL_READY);
+    cr_expect_eq(node->recovered, 40);
+    node_destroy(node);
+}
+
+Test(journal, compaction_releases_space_for_writes_that_wait_for_it) {
+    struct node *node = node_create(18);
+    node->config.segment_size_min = node->config.segment_size_max = 4096;
+    cr_assert_eq(node_recover(node), JOURNAL_READY);
+    node_append(node, 40, 500);
+    node_run(node);
+    simulated_disk_configure(node->disk, &(struct simulated_disk_config){
+                                             .capacity_bytes = bytes_of_directory(node) + 1});
+    node_append(node, 40, 500);
+    node_run(node);
+    cr_assert_lt(journal_persisted(node->journal), node->persist_number);
+    journal_commit(node->journal, 40);
+    journal_compact(node->journal, 40);
+    node_run(node);
+    node_wait(node);
+    cr_expect_eq(journal_persisted(node->journal), node->persist_number);
     node_destroy(node);
 }
 

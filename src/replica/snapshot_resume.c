@@ -105,7 +105,8 @@ void replica_resume_note(struct replica *replica, uint64_t offset, uint64_t chec
 
 static void write_receipts(struct replica *replica) {
     struct snapshot_receipts *receipts = &replica->receiver.receipts;
-    bool is_due = receipts->waiting.size > 0 && !receipts->is_off &&
+    /* Until the first part names the file, any waiting rows are those of an earlier attempt. */
+    bool is_due = receipts->name[0] != '\0' && receipts->waiting.size > 0 && !receipts->is_off &&
                   !replica->snapshots.requests[SLOT_RECEIPTS].open;
     if (!is_due) return;
     struct buffer written = receipts->writing;

@@ -414,6 +414,7 @@ static enum error run_write(struct simulated_disk *disk, const struct disk_reque
     struct file *file = file_of(disk, call->name);
     uint64_t end = call->offset + span_bytes(call);
     uint64_t present = file == NULL ? 0 : file->kernel.size;
+    CHECK(call->name[0] != '\0');
     disk->figures.writes++;
     bool fails = happens(disk, disk->config.file_errors_per_mille);
     if (fails && random_below(&disk->random, 2) == 0) return ERROR_IO;

@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 
-static const size_t buffer_first_capacity = 64;
+static const size_t buffer_first_capacity = 64, buffer_large_capacity = 1 << 20;
 
 void buffer_clear(struct buffer *buffer) {
     memory_release(buffer->data);
@@ -17,6 +17,9 @@ char *buffer_reserve_slow(struct buffer *buffer, size_t more) {
     size_t needed = buffer->size + more;
     size_t capacity =
         buffer->capacity < buffer_first_capacity ? buffer_first_capacity : buffer->capacity * 2;
+    /* Limits are mostly powers of two. A large buffer should reach them, not twice as much. */
+    size_t power = (size_t)1 << (63 - __builtin_clzll(capacity));
+    if (capacity > buffer_large_capacity && power >= needed) capacity = power;
     if (capacity < needed) capacity = needed;
     buffer->data = memory_resize(buffer->data, capacity);
     buffer->capacity = capacity;

@@ -39,8 +39,10 @@ static bool match_class(struct bytes pattern, size_t *at, char byte, bool ignore
     return found != negated;
 }
 
-/* Whether the element at pattern[*at], no star, takes this byte. Sets *at behind it if so. */
-static bool match_one(struct bytes pattern, size_t *at, char byte, bool ignore_case) {
+/* Whether the element at pattern[*at], no star, takes this byte. Sets *at behind it if so.
+ * Adds the length of a class to *steps. */
+static bool match_one(struct bytes pattern, size_t *at, char byte, bool ignore_case,
+                      uint64_t *steps) {
     size_t next = *at + 1;
     bool matched;
     switch (pattern.data[*at]) {
@@ -49,6 +51,7 @@ static bool match_one(struct bytes pattern, size_t *at, char byte, bool ignore_c
         break;
     case '[':
         matched = match_class(pattern, &next, byte, ignore_case);
+        *steps += next - *at;
         break;
     case '\\':
         if (next < pattern.size) {
@@ -66,19 +69,22 @@ static bool match_one(struct bytes pattern, size_t *at, char byte, bool ignore_c
     return matched;
 }
 
-bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case) {
+/* Counts its steps in *steps, and gives up when they exceed `steps_max`. */
+static bool match(struct bytes pattern, struct bytes text, bool ignore_case, uint64_t steps_max,
+                  uint64_t *steps) {
     if (text.size == 0) return pattern.size == 0;
 
     bool starred = false;
     size_t at = 0, i = 0;
     size_t behind_star = 0, star_end = 0; /* where the last star ends in pattern and text */
     while (i < text.size) {
+        if (++*steps > steps_max) return false;
         if (at < pattern.size && pattern.data[at] == '*') {
             starred = true;
             behind_star = ++at;
             star_end = i;
             if (at == pattern.size) return true;
-        } else if (at < pattern.size && match_one(pattern, &at, text.data[i], ignore_case)) {
+        } else if (at < pattern.size && match_one(pattern, &at, text.data[i], ignore_case, steps)) {
             i++;
         } else if (starred) {
             at = behind_star;
@@ -87,7 +93,18 @@ bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case) {
             return false;
         }
     }
-    while (at < pattern.size && pattern.data[at] == '*')
-        at++;
+    for (; at < pattern.size && pattern.data[at] == '*'; at++)
+        ++*steps;
     return at == pattern.size;
+}
+
+bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case) {
+    return glob_match_within(pattern, text, ignore_case, &(uint64_t){UINT64_MAX});
+}
+
+bool glob_match_within(struct bytes pattern, struct bytes text, bool ignore_case, uint64_t *steps) {
+    uint64_t taken = 0;
+    bool matches = match(pattern, text, ignore_case, *steps, &taken) && taken <= *steps;
+    *steps -= taken < *steps ? taken : *steps;
+    return matches;
 }

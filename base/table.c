@@ -54,6 +54,7 @@ struct table {
     uint32_t overflow_used; /* overflow buckets ever taken from the array */
     uint32_t overflow_free; /* head of the free ones, linked by `overflow`; as a link, 0: none */
     uint32_t holes_noted;   /* in `holes`; those filled again by their key stay noted */
+    uint32_t holes_taken;   /* of `holes_noted`, by table_take_new_holes() */
     struct segments array, buckets, overflows;
     struct segments holes; /* positions, in the order in which the holes came to be */
 };
@@ -559,8 +560,14 @@ void table_fill_holes(struct table *table) {
         array_close_gap(table, position, slot);
     }
     CHECK(table->hole_count == 0);
-    table->holes_noted = 0;
+    table->holes_noted = table->holes_taken = 0;
     if (table->holes.first_capacity > 1024) segments_clear(&table->holes);
+}
+
+uint32_t table_take_new_holes(struct table *table) {
+    uint32_t count = table->holes_noted - table->holes_taken;
+    table->holes_taken = table->holes_noted;
+    return count;
 }
 
 size_t table_memory(const struct table *table) {

@@ -82,6 +82,8 @@ void *table_remove_leaving_hole(struct table *table, uint32_t position);
 /* Moves the last entries into the holes, in the order the holes came to be. Cheap without holes. */
 void table_fill_holes(struct table *table);
 uint32_t table_span(const struct table *table);
+/* How many holes were left since the last call, or since the holes were last filled. */
+uint32_t table_take_new_holes(struct table *table);
 
 /* Bytes of the table itself, for MEMORY USAGE. */
 size_t table_memory(const struct table *table);

@@ -7,9 +7,11 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/costs.h"
 #include "storages/record.h"
 #include "storages/state.h"
 #include "storages/storages.h"
+#include "storages/work.h"
 
 /* The string under the key, empty if absent; false after WRONGTYPE. */
 static bool read_text(struct command_call *call, struct bytes key,
@@ -96,6 +98,8 @@ static void run_getbit(struct command_call *call) {
 
 /* --- ranges --------------------------------------------------------------------------------- */
 
+enum { BITS_PER_UNIT = 192 }; /* of work, for counting or searching them */
+
 /* From `first` to `last`, both included; first > last: no bit at all. */
 struct bit_range {
     int64_t first, last;
@@ -173,6 +177,7 @@ static void run_bitcount(struct command_call *call) {
         if (call->count == 5 && !parse_unit(call, 4, &in_bits)) return;
     }
     struct bit_range range = range_of(text, start, end, in_bits);
+    work_add(call->storages, (uint64_t)(range.last + 1 - range.first) / BITS_PER_UNIT);
     reply_integer(call->reply, (int64_t)count_in_range(text, range));
 }
 
@@ -221,6 +226,8 @@ static void run_bitpos(struct command_call *call) {
     struct bytes text = record_bytes(item, scratch);
     struct bit_range range = range_of(text, start, end, in_bits);
     int64_t found = find_bit(text, range, (unsigned)bit);
+    work_add(call->storages,
+             (uint64_t)((found < 0 ? range.last + 1 : found) - range.first) / BITS_PER_UNIT);
     /* Without an end the range goes on behind the string, with zeros. */
     bool goes_on = bit == 0 && call->count <= 4 && range.first <= range.last;
     reply_integer(call->reply, found < 0 && goes_on ? (int64_t)text.size * 8 : found);
@@ -284,12 +291,16 @@ static void run_bitop(struct command_call *call) {
     char scratch[RECORD_SCRATCH_SIZE];
     struct bytes text;
     size_t size = 0;
+    uint64_t combined = 0;
     if (!parse_operation(call, &operation)) return;
     for (uint32_t i = FIRST_SOURCE; i < call->count; i++) {
         keyspace_note_source(call, call->args[i]);
         if (!read_text(call, call->args[i], scratch, &text)) return;
         if (text.size > size) size = text.size;
+        combined += text.size;
     }
+    if (operation == BIT_AND) combined = (uint64_t)size * (call->count - FIRST_SOURCE);
+    if (!work_try(call, cost_of_bytes(combined) + 2 * cost_of_new_bytes(size))) return;
     char *result = memory_allocate_zeroed(size);
     for (uint32_t i = FIRST_SOURCE; i < call->count; i++) {
         bool found = read_text(call, call->args[i], scratch, &text);

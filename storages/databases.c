@@ -6,10 +6,12 @@
  * the item in its position. An item that grows may move in memory: item_moved() then tells the
  * table and the heap of deadlines. */
 #include "base/hash.h"
+#include "storages/costs.h"
 #include "storages/events.h"
 #include "storages/storages.h"
 #include "storages/view.h"
 #include "storages/waiters.h"
+#include "storages/work.h"
 
 /* What a structural change was, in the rolling digest. */
 enum change {
@@ -208,6 +210,8 @@ static void unlink_item(struct storages *storages, uint8_t db, struct item *item
     drop_from_deadlines(database, item);
     table_remove_leaving_hole(database->table, position);
     storages->unit_databases |= 1u << db;
+    storages->unit_holes++;
+    storages->work.done += COST_INSERT;
     mix_change(storages, change, db, position);
 }
 
@@ -334,6 +338,8 @@ struct item *keyspace_edit_text(struct command_call *call, struct item *item, si
                                 struct text_range range, char **text) {
     struct view *view = call->storages->view;
     struct item *old = item;
+    size_t old_size = item->flags & ITEM_INTEGER ? 0 : item_text(item).size;
+    if (size > old_size) call->storages->work.done += cost_of_new_bytes(size - old_size);
     if (LIKELY(view == NULL) || item->flags & ITEM_INTEGER)
         return item_moved(call_database(call), old, item_resize_text(item, size, text));
     struct bytes before = item_text(item);
@@ -438,11 +444,14 @@ static void note_holes(struct storages *storages, uint8_t db, struct bytes key) 
 }
 
 void keyspace_note_holes(struct command_call *call, struct item *item) {
+    const struct table *table = storages_class(item_type_of(item))->elements(item_value(item));
+    call->storages->unit_holes += table_take_new_holes((struct table *)(uintptr_t)table);
     note_holes(call->storages, call->db, item_key_span(item));
 }
 
 /* Two databases changed places. */
 static void swap_noted(struct storages *storages, uint8_t a, uint8_t b) {
+    work_add(storages, storages->unit_noted.size / sizeof(struct noted_key));
     struct noted_key noted;
     for (size_t at = 0; at < storages->unit_noted.size; at += sizeof(noted) + noted.key_size) {
         memcpy(&noted, storages->unit_noted.data + at, sizeof(noted));
@@ -473,6 +482,7 @@ void keyspace_copy(struct command_call *call, const struct item *item, uint8_t d
                    struct bytes key) {
     struct item *copy;
     unsigned kept_flags = item->flags & (ITEM_INTEGER | ITEM_WORD | ITEM_RAW);
+    work_add(call->storages, cost_of_copy(item));
     if (item_type_of(item) != ITEM_RECORD) {
         void *value = storages_class(item_type_of(item))->copy(item_value(item));
         copy = item_create(key, item_type_of(item), ITEM_WORD, (uintptr_t)value, (struct bytes){0});
@@ -491,6 +501,7 @@ void keyspace_restore(struct command_call *call, struct item *item, struct deadl
 void keyspace_flush(struct command_call *call, uint8_t db) {
     struct storages *storages = call->storages;
     struct database *database = &storages->databases[db];
+    work_add(storages, COST_FLUSH);
     mix_change(storages, CHANGE_FLUSH, db, table_size(database->table));
     if (storages->level >= LEVEL_OF_TOUCHES) touches_note_flush(&storages->touches, db);
     struct garbage garbage = {.database = *database, .remaining = table_span(database->table)};
@@ -558,9 +569,9 @@ void storages_note_reads(struct command_call *call, const struct command *comman
     struct buffer positions = {0};
     if (command_key_positions(call->command, call->args, call->count, &positions)) {
         for (size_t at = 0; at < positions.size; at += sizeof(uint32_t))
-            outbox_note(&call->storages->outbox, LETTER_READ,
-                        call->args[load_u32(positions.data + at)], call->origin, call->client);
-        call->letters += (uint32_t)(positions.size / sizeof(uint32_t));
+            call->letters +=
+                outbox_note(&call->storages->outbox, LETTER_READ,
+                            call->args[load_u32(positions.data + at)], call->origin, call->client);
     }
     buffer_clear(&positions);
 }

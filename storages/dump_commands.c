@@ -2,10 +2,12 @@
  * sealed (rdb_dump.h). */
 #include "storages/dump_commands.h"
 
+#include "storages/costs.h"
 #include "storages/expiry.h"
 #include "storages/rdb_codec.h"
 #include "storages/rdb_dump.h"
 #include "storages/state.h"
+#include "storages/work.h"
 
 static void run_dump(struct command_call *call) {
     const struct item *item = keyspace_find(call, call->args[1]);
@@ -13,6 +15,7 @@ static void run_dump(struct command_call *call) {
         reply_null(call->reply);
         return;
     }
+    if (!work_try(call, cost_of_dump(item))) return;
     struct buffer dump = {0};
     rdb_write_value(call->storages, item, &dump);
     dump_seal(&dump);
@@ -94,9 +97,11 @@ static void run_restore(struct command_call *call) {
     }
     struct item *item = rdb_read_value(call->storages, key, dump);
     if (item == NULL) {
+        work_add(call->storages, dump.size);
         reply_error(call->reply, "ERR Bad data format");
         return;
     }
+    work_add(call->storages, cost_of_dump(item) + cost_of_copy(item) / 2);
     if (deadline.at_ms >= 0 && expiry_has_passed(call, deadline)) {
         keyspace_release(call->storages, item);
         delete_instead(call);

@@ -3,11 +3,12 @@
  * dense tables: equal on every node. */
 #include "storages/emitter.h"
 
-#include "base/glob.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/costs.h"
 #include "storages/emitter_internal.h"
 #include "storages/storages.h"
+#include "storages/work.h"
 
 struct bytes topic_key(const void *entry) {
     const struct topic *topic = entry;
@@ -226,8 +227,11 @@ void emitter_check(const struct emitter *emitter) {
 
 /* --- messages -------------------------------------------------------------------------------- */
 
-static uint32_t address_all(struct outbox *outbox, const struct topic *topic) {
+static uint32_t address_all(struct storages *storages, const struct topic *topic,
+                            struct bytes text) {
+    struct outbox *outbox = storages_outbox(storages);
     uint32_t count = table_size(topic->subscribers);
+    work_add(storages, COST_MESSAGE + count * (COST_RECIPIENT + cost_of_bytes(text.size)));
     for (uint32_t i = 0; i < count; i++) {
         const struct subscriber *subscriber = table_at(topic->subscribers, i);
         outbox_address(outbox, subscriber->id.origin, subscriber->id.client);
@@ -242,7 +246,7 @@ uint64_t emitter_publish_to(struct emitter *emitter, enum topic_kind kind, struc
     if (topic == NULL) return 0;
     outbox_write(outbox, kind == TOPIC_SHARDED ? LETTER_SHARDED_MESSAGE : LETTER_MESSAGE, channel,
                  text);
-    return address_all(outbox, topic);
+    return address_all(emitter->storages, topic, text);
 }
 
 uint64_t emitter_publish(struct emitter *emitter, struct bytes channel, struct bytes text) {
@@ -251,10 +255,10 @@ uint64_t emitter_publish(struct emitter *emitter, struct bytes channel, struct b
     const struct table *patterns = emitter->topics[TOPIC_PATTERN];
     for (uint32_t i = 0; i < table_size(patterns); i++) {
         const struct topic *pattern = table_at(patterns, i);
-        if (!glob_match(topic_key(pattern), channel, false)) continue;
+        if (!work_match_linear(emitter->storages, topic_key(pattern), channel)) continue;
         if (count == 0) outbox_write(outbox, LETTER_MESSAGE, channel, text);
         outbox_write_again(outbox, topic_key(pattern));
-        count += address_all(outbox, pattern);
+        count += address_all(emitter->storages, pattern, text);
     }
     return count;
 }

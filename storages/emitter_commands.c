@@ -1,7 +1,9 @@
 /* emitter_commands.c: SUBSCRIBE, PUBLISH and their kin. */
-#include "base/glob.h"
+
+#include "storages/costs.h"
 #include "storages/emitter_internal.h"
 #include "storages/storages.h"
+#include "storages/work.h"
 
 static struct subscriber_id caller(const struct command_call *call) {
     return (struct subscriber_id){call->origin, call->client};
@@ -102,7 +104,8 @@ static void reply_names(struct command_call *call, enum topic_kind kind) {
     uint64_t count = 0;
     for (uint32_t i = 0; i < table_size(topics); i++) {
         struct bytes name = topic_key(table_at(topics, i));
-        if (call->count > 2 && !glob_match(call->args[2], name, false)) continue;
+        if (!work_try(call, COST_VISIT)) return;
+        if (call->count > 2 && !work_match(call, call->args[2], name)) continue;
         reply_bulk(call->reply, name);
         count++;
     }

@@ -1,9 +1,11 @@
 /* events.c: see events.h. */
 #include "storages/events.h"
 
+#include "storages/costs.h"
 #include "storages/emitter.h"
 #include "storages/event_classes.h"
 #include "storages/storages.h"
+#include "storages/work.h"
 
 /* Sorted by name. */
 static const struct event {
@@ -92,6 +94,7 @@ static enum event_class class_of(const char *name) {
 
 static void publish(struct storages *storages, struct buffer *channel, const char *kind, uint8_t db,
                     struct bytes name, struct bytes text) {
+    work_add(storages, COST_EVENT);
     channel->size = 0;
     buffer_append_format(channel, "__%s@%u__:", kind, db);
     buffer_append_bytes(channel, name);

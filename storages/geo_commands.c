@@ -4,13 +4,16 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/costs.h"
 #include "storages/geo_arguments.h"
 #include "storages/sorted_set_commands.h"
 #include "storages/storages.h"
+#include "storages/work.h"
 
 /* --- arguments that several commands have ---------------------------------------------------- */
 
 bool geo_read_place(struct command_call *call, uint32_t at, struct place *place) {
+    work_add(call->storages, 2 * COST_PARSE_FLOAT);
     if (!command_double(call, at, &place->longitude)) return false;
     if (!command_double(call, at + 1, &place->latitude)) return false;
     if (place->longitude >= -GEO_LONGITUDE_MAX && place->longitude <= GEO_LONGITUDE_MAX &&
@@ -37,6 +40,7 @@ bool geo_read_unit(struct command_call *call, uint32_t at, double *metres) {
 
 void geo_reply_distance(struct command_call *call, double distance) {
     struct buffer text = {0};
+    work_add(call->storages, COST_PRINT_FLOAT);
     buffer_append_format(&text, "%.4f", distance);
     reply_bulk(call->reply, buffer_bytes(&text));
     buffer_clear(&text);
@@ -44,6 +48,7 @@ void geo_reply_distance(struct command_call *call, double distance) {
 
 void geo_reply_place(struct command_call *call, struct place place) {
     reply_array(call->reply, 2);
+    work_add(call->storages, 2 * COST_PRINT_FLOAT);
     reply_long_double(call->reply, place.longitude);
     reply_long_double(call->reply, place.latitude);
 }
@@ -98,7 +103,9 @@ static void run_geoadd(struct command_call *call) {
 
 /* --- members' places ------------------------------------------------------------------------- */
 
-static bool find_place(const struct sorted_set *set, struct bytes member, struct place *place) {
+static bool find_place(struct command_call *call, const struct sorted_set *set, struct bytes member,
+                       struct place *place) {
+    work_add(call->storages, COST_GEO_PLACE + cost_of_sorted_set_lookup(set));
     double score;
     if (set == NULL || !sorted_set_find(set, member, &score)) return false;
     *place = geo_place(score);
@@ -115,7 +122,8 @@ static void run_geodist(struct command_call *call) {
     struct opened_sorted_set opened;
     struct place a, b;
     if (!sorted_set_open(call, call->args[1], &opened)) return;
-    if (find_place(opened.set, call->args[2], &a) && find_place(opened.set, call->args[3], &b))
+    if (find_place(call, opened.set, call->args[2], &a) &&
+        find_place(call, opened.set, call->args[3], &b))
         geo_reply_distance(call, geo_distance(a, b) / unit);
     else
         reply_null(call->reply);
@@ -128,7 +136,7 @@ static void run_geohash(struct command_call *call) {
     for (uint32_t i = 2; i < call->count; i++) {
         struct place place;
         char hash[GEO_HASH_SIZE];
-        if (!find_place(opened.set, call->args[i], &place)) {
+        if (!find_place(call, opened.set, call->args[i], &place)) {
             reply_null(call->reply);
             continue;
         }
@@ -143,7 +151,7 @@ static void run_geopos(struct command_call *call) {
     reply_array(call->reply, call->count - 2);
     for (uint32_t i = 2; i < call->count; i++) {
         struct place place;
-        if (find_place(opened.set, call->args[i], &place))
+        if (find_place(call, opened.set, call->args[i], &place))
             geo_reply_place(call, place);
         else
             reply_null_array(call->reply);

@@ -7,9 +7,11 @@
 
 #include "base/memory.h"
 #include "base/sort.h"
+#include "storages/costs.h"
 #include "storages/geo_arguments.h"
 #include "storages/sorted_set_commands.h"
 #include "storages/storages.h"
+#include "storages/work.h"
 
 enum form { BY_PLACE, BY_MEMBER, BY_OPTIONS, STORES }; /* GEORADIUS, …BYMEMBER, GEOSEARCH, …STORE */
 enum order { AS_FOUND, ASCENDING, DESCENDING };
@@ -212,7 +214,9 @@ static struct bytes member_of(const struct found *found) {
 static void take(struct search *search, const struct sorted_set_entry *entry) {
     struct place place = geo_place(entry->score);
     double distance;
+    work_add(search->call->storages, COST_GEO_PLACE);
     if (geo_is_beyond(search->shape.centre, search->reach, place)) return;
+    work_add(search->call->storages, COST_GEO_DISTANCE);
     if (!geo_is_within(&search->shape, place, &distance)) return;
     struct found found = {.place = place,
                           .distance = distance,
@@ -232,6 +236,7 @@ static void take(struct search *search, const struct sorted_set_entry *entry) {
 
 static void look_through(struct search *search, struct geo_range range) {
     const struct sorted_set *set = search->source.set;
+    work_add(search->call->storages, cost_of_sorted_set_seek(set));
     struct score_bound bound = {.by = SCORE_BOUND_SCORE, .score = (double)range.first};
     struct sorted_set_walk walk = sorted_set_walk(set, sorted_set_count_before(set, &bound), false);
     struct sorted_set_entry entry;
@@ -256,6 +261,7 @@ static int compare_distances_down(const void *one, const void *other) {
 /* Finds and orders them; `count` is what the limit leaves then. */
 static void look(struct search *search) {
     struct geo_range ranges[GEO_RANGES_MAX];
+    work_add(search->call->storages, COST_GEO_COVER);
     search->reach = geo_reach(&search->shape);
     uint32_t cells = geo_cover(&search->shape, ranges);
     for (uint32_t i = 0; i < cells; i++)
@@ -265,7 +271,7 @@ static void look(struct search *search) {
         search->order = ASCENDING;
     uint32_t count = search->count;
     if (search->limit > 0 && count > search->limit) search->count = (uint32_t)search->limit;
-    if (search->order != AS_FOUND)
+    if (search->order != AS_FOUND && work_try(search->call, cost_of_sorting(count, search->count)))
         sort_least(search->found, count, sizeof(*search->found), search->count,
                    search->order == ASCENDING ? compare_distances : compare_distances_down);
 }
@@ -293,7 +299,7 @@ static void store_found(const struct search *search) {
     for (uint32_t i = 0; i < search->count; i++) {
         const struct found *found = &search->found[i];
         double score = search->stores_distances ? found->distance / search->unit : found->score;
-        (void)sorted_set_put(result, member_of(found), &score, 0, &limits);
+        if (!sorted_set_build(call, result, member_of(found), score, &limits)) break;
     }
     sorted_set_store(call, call->args[search->store_at], result,
                      search->form == STORES ? "geosearchstore" : "georadiusstore");

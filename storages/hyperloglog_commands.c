@@ -5,10 +5,12 @@
 #include "storages/hyperloglog_commands.h"
 
 #include "base/hash.h"
+#include "storages/costs.h"
 #include "storages/hyperloglog.h"
 #include "storages/record.h"
 #include "storages/state.h"
 #include "storages/storages.h"
+#include "storages/work.h"
 
 /* Bytes of a sparse value; a longer one becomes dense. */
 static uint64_t sparse_size_max(const struct command_call *call) {
@@ -72,6 +74,11 @@ static void edit_end(struct command_call *call, struct edited *edited) {
     buffer_clear(&edited->value);
 }
 
+/* Of one register: a sparse value is searched from its start. */
+static uint64_t cost_of_raising(const struct edited *edited) {
+    return hyperloglog_is_sparse(buffer_bytes(&edited->value)) ? edited->value.size / 3 : 1;
+}
+
 static void run_pfadd(struct command_call *call) {
     struct edited edited;
     if (!edit_begin(call, call->args[1], &edited)) return;
@@ -79,6 +86,7 @@ static void run_pfadd(struct command_call *call) {
     enum hyperloglog_outcome outcome = HYPERLOGLOG_SAME;
     uint64_t digest = 0;
     for (uint32_t i = 2; i < call->count && outcome != HYPERLOGLOG_CORRUPT; i++) {
+        work_add(call->storages, cost_of_raising(&edited));
         outcome = hyperloglog_add(&edited.value, call->args[i], sparse_size_max(call));
         if (outcome != HYPERLOGLOG_CHANGED) continue;
         is_changed = true;
@@ -105,6 +113,8 @@ static bool unite(struct command_call *call, uint8_t registers[HYPERLOGLOG_REGIS
         keyspace_note_source(call, call->args[i]);
         if (!find_value(call, call->args[i], &item, &value)) return false;
         if (item == NULL) continue;
+        if (!work_try(call, hyperloglog_is_sparse(value) ? value.size * COST_STEP : COST_REGISTERS))
+            return false;
         *is_dense |= !hyperloglog_is_sparse(value);
         if (hyperloglog_merge(registers, value)) continue;
         reply_error(call->reply, corrupt);
@@ -118,9 +128,11 @@ static void run_pfmerge(struct command_call *call) {
     struct edited edited;
     bool is_dense;
     if (!unite(call, registers, &is_dense) || !edit_begin(call, call->args[1], &edited)) return;
+    work_add(call->storages, COST_REGISTERS);
     bool is_sound = !is_dense || hyperloglog_make_dense(&edited.value);
     for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS; i++) {
         if (registers[i] == 0) continue;
+        work_add(call->storages, cost_of_raising(&edited));
         is_sound &= hyperloglog_raise(&edited.value, i, registers[i], sparse_size_max(call)) !=
                     HYPERLOGLOG_CORRUPT;
     }
@@ -156,6 +168,7 @@ static void run_pfcount(struct command_call *call) {
         }
     }
     if (!unite(call, registers, &is_dense)) return;
+    work_add(call->storages, 2 * COST_REGISTERS);
     count = hyperloglog_estimate(registers);
     reply_integer(call->reply, (int64_t)count);
     if (!is_one) return;
@@ -182,6 +195,7 @@ static void reply_runs(struct command_call *call, struct bytes value) {
         return;
     }
     struct buffer text = {0};
+    work_add(call->storages, value.size * COST_INSERT);
     hyperloglog_print_runs(value, &text);
     reply_bulk(call->reply, buffer_bytes(&text));
     buffer_clear(&text);
@@ -193,6 +207,7 @@ static void make_dense(struct command_call *call, bool shows_registers) {
     bool begun = edit_begin(call, call->args[2], &edited);
     CHECK(begun);
     bool was_sparse = !edited.is_lent;
+    if (was_sparse) work_add(call->storages, COST_REGISTERS);
     if (!hyperloglog_make_dense(&edited.value)) {
         reply_error(call->reply, corrupt);
         buffer_clear(&edited.value);
@@ -249,6 +264,8 @@ static const char *test_values(struct buffer *sparse, struct buffer *dense, stru
 }
 
 static void run_pfselftest(struct command_call *call) {
+    enum { COST = 2500 * 1000 };
+    if (!work_try(call, COST)) return;
     struct random random = command_random(call);
     struct buffer sparse = {0}, dense = {0};
     hyperloglog_begin(&sparse);

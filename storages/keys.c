@@ -4,13 +4,14 @@
  * node answers alike. */
 #include "storages/keys.h"
 
-#include "base/glob.h"
 #include "base/number.h"
+#include "storages/costs.h"
 #include "storages/expiry.h"
 #include "storages/rdb_codec.h"
 #include "storages/record.h"
 #include "storages/scan.h"
 #include "storages/state.h"
+#include "storages/work.h"
 
 static const char same_object[] = "ERR source and destination objects are the same";
 static const char bad_database[] = "ERR DB index is out of range";
@@ -62,11 +63,12 @@ static void run_dbsize(struct command_call *call) {
 static void run_keys(struct command_call *call) {
     const struct table *table = call_table(call);
     bool all = bytes_equal(call->args[1], BYTES("*"));
+    if (!work_try(call, (uint64_t)table_span(table) * COST_VISIT)) return;
     uint64_t count = 0;
     size_t mark = reply_deferred_open(call->reply);
     for (uint32_t i = 0; i < table_span(table); i++) {
         const struct item *item = table_at(table, i);
-        if (item == NULL || !(all || glob_match(call->args[1], item_key(item), false))) continue;
+        if (item == NULL || !(all || work_match(call, call->args[1], item_key(item)))) continue;
         if (!keyspace_item_is_live(call, item)) continue;
         reply_bulk(call->reply, item_key(item));
         count++;
@@ -102,6 +104,7 @@ static void run_randomkey(struct command_call *call) {
     const struct table *table = call_table(call);
     struct random random = command_random(call);
     for (unsigned i = 0; i < TRIES && table_span(table) > 0; i++) {
+        work_add(call->storages, COST_VISIT);
         const struct item *item =
             table_at(table, (uint32_t)random_below(&random, table_span(table)));
         if (item == NULL || !keyspace_item_is_live(call, item)) continue;

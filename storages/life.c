@@ -28,6 +28,7 @@
 #include "storages/user_commands.h"
 #include "storages/view.h"
 #include "storages/waiters.h"
+#include "storages/work.h"
 
 /* --- what there is -------------------------------------------------------------------------- */
 
@@ -109,6 +110,7 @@ static const struct storages_settings default_settings = {
     .maxmemory_samples = 5,
     .lfu_log_factor = 10,
     .lfu_decay_time = 1,
+    .command_budget = STANDARD_COMMAND_BUDGET,
 };
 
 static struct bytes table_key(const void *item) {
@@ -378,11 +380,22 @@ void storages_run(struct command_call *call) {
         reply_error(call->reply, "ERR DB index is out of range");
         return;
     }
+    uint64_t began = storages->work.command_began = storages->work.done;
+    size_t mark = call->reply->out == NULL ? 0 : call->reply->out->size;
     call->command->run(call);
+    if (UNLIKELY(storages->work.is_refused)) work_reply_refusal(call, mark);
     if (call->command->place != COMMAND_LOG || call->only_reads) return;
     if (!call->in_group) storages_unit_end(storages);
+    if (LIKELY(storages->garbage.size == 0)) return;
+    storages_free_some(storages, free_elements_per_command);
+    if (!(call->command->flags & COMMAND_SCRIPTED))
+        storages_free_for_work(storages, storages->work.done - began);
+}
+
+void storages_free_for_work(struct storages *storages, uint64_t units) {
+    enum { UNITS_PER_ELEMENT = 8 }; /* creating one costs more */
     if (UNLIKELY(storages->garbage.size > 0))
-        storages_free_some(storages, free_elements_per_command);
+        storages_free_some(storages, units / UNITS_PER_ELEMENT);
 }
 
 static void fill_noted_holes(struct storages *storages) {
@@ -400,11 +413,24 @@ static void fill_noted_holes(struct storages *storages) {
     buffer_trim(list);
 }
 
-void storages_unit_end(struct storages *storages) {
-    if (UNLIKELY(storages->unit_serves)) waiters_serve(storages);
+static inline void fill_holes(struct storages *storages) {
+    storages->unit_holes = 0;
     if (UNLIKELY(storages->unit_noted.size > 0)) fill_noted_holes(storages);
     for (; storages->unit_databases != 0; storages->unit_databases &= storages->unit_databases - 1)
         table_fill_holes(storages->databases[__builtin_ctz(storages->unit_databases)].table);
+}
+
+void storages_unit_end(struct storages *storages) {
+    if (UNLIKELY(storages->unit_serves)) waiters_serve(storages);
+    fill_holes(storages);
+    storages->work.unit_messages = 0;
+}
+
+void storages_limit_holes(struct storages *storages) {
+    enum { HOLE_BYTES = 24, HOLES_BYTES_MAX = 32 << 20 }; /* array slot, index slot and note */
+    uint64_t size = storages->unit_holes * HOLE_BYTES + storages->unit_noted.size;
+    if (UNLIKELY(size > HOLES_BYTES_MAX) && storages->level >= LEVEL_OF_LIMITS)
+        fill_holes(storages);
 }
 
 /* --- freeing in pieces ---------------------------------------------------------------------- */

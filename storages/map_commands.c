@@ -2,10 +2,12 @@
 #include <math.h>
 
 #include "base/hash.h"
+#include "storages/costs.h"
 #include "storages/map.h"
 #include "storages/sample.h"
 #include "storages/scan.h"
 #include "storages/settings.h"
+#include "storages/work.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
 
@@ -24,12 +26,21 @@ static struct map *open_or_create(struct command_call *call) {
     return map;
 }
 
+static void count_lookups(struct command_call *call, const struct map *map, uint32_t count) {
+    work_add(call->storages, count * cost_of_map_lookup(map));
+}
+
 static bool set_field(struct command_call *call, struct map *map, struct bytes field,
                       struct bytes value) {
     const struct storages_settings *settings = storages_settings(call->storages);
     struct map_limits limits = {.packed_pairs_max = settings->hash_max_listpack_entries,
                                 .packed_size_max = settings->hash_max_listpack_value};
-    return map_set(map, field, value, &limits);
+    bool was_packed = map_is_packed(map);
+    work_add(call->storages, COST_INSERT + cost_of_map_lookup(map));
+    bool added = map_set(map, field, value, &limits);
+    if (was_packed && !map_is_packed(map))
+        work_add(call->storages, (uint64_t)map_size(map) * COST_INSERT);
+    return added;
 }
 
 static void changed(struct command_call *call, const struct map *map, const char *event,
@@ -68,6 +79,7 @@ static void run_hmset(struct command_call *call) {
 static void run_hsetnx(struct command_call *call) {
     struct map *map = open_or_create(call);
     if (map == NULL) return;
+    count_lookups(call, map, 1);
     if (map_has(map, call->args[2])) {
         reply_integer(call->reply, 0);
         return;
@@ -87,8 +99,11 @@ static void run_hdel(struct command_call *call) {
     }
     struct map *map = item_value(item);
     int64_t deleted = 0;
-    for (uint32_t i = 2; i < call->count && map_size(map) > 0; i++)
+    for (uint32_t i = 2; i < call->count && map_size(map) > 0; i++) {
+        count_lookups(call, map, 1);
         deleted += map_delete(map, call->args[i], call->in_group);
+    }
+    work_add(call->storages, (uint64_t)deleted * COST_INSERT);
     reply_integer(call->reply, deleted);
     if (deleted == 0) return;
 
@@ -109,6 +124,7 @@ static void run_hincrby(struct command_call *call) {
 
     struct bytes text;
     char scratch[NUMBER_TEXT_MAX];
+    count_lookups(call, map, 1);
     if (map_get(map, call->args[2], &text, scratch) && !number_parse_i64(text, &value)) {
         reply_error(call->reply, "ERR hash value is not an integer");
         return;
@@ -137,6 +153,7 @@ static void run_hincrbyfloat(struct command_call *call) {
 
     struct bytes text;
     char scratch[NUMBER_TEXT_MAX];
+    count_lookups(call, map, 1);
     if (map_get(map, call->args[2], &text, scratch) && !number_parse_long_double(text, &value)) {
         reply_error(call->reply, "ERR hash value is not a float");
         return;
@@ -148,6 +165,7 @@ static void run_hincrbyfloat(struct command_call *call) {
     }
     char printed[NUMBER_LONG_DOUBLE_TEXT_MAX];
     text = bytes_of(printed, number_print_long_double(printed, value));
+    work_add(call->storages, COST_LONG_DOUBLE + text.size * COST_VISIT);
     set_field(call, map, call->args[2], text);
     changed(call, map, "hincrbyfloat", hash_bytes(text, 0));
     reply_bulk(call->reply, text);
@@ -168,6 +186,7 @@ static void reply_field(struct reply *reply, const struct map *map, struct bytes
 static void run_hget(struct command_call *call) {
     bool wrong_type;
     const struct map *map = open_map(call, &wrong_type);
+    count_lookups(call, map, 1);
     if (!wrong_type) reply_field(call->reply, map, call->args[2]);
 }
 
@@ -175,6 +194,7 @@ static void run_hmget(struct command_call *call) {
     bool wrong_type;
     const struct map *map = open_map(call, &wrong_type);
     if (wrong_type) return;
+    if (!work_try(call, (call->count - 2) * cost_of_map_lookup(map))) return;
     reply_array(call->reply, call->count - 2);
     for (uint32_t i = 2; i < call->count; i++)
         reply_field(call->reply, map, call->args[i]);
@@ -189,6 +209,7 @@ static void run_hlen(struct command_call *call) {
 static void run_hexists(struct command_call *call) {
     bool wrong_type;
     const struct map *map = open_map(call, &wrong_type);
+    count_lookups(call, map, 1);
     if (!wrong_type) reply_integer(call->reply, map != NULL && map_has(map, call->args[2]));
 }
 
@@ -198,6 +219,7 @@ static void run_hstrlen(struct command_call *call) {
     if (wrong_type) return;
     struct bytes value = {NULL, 0};
     char scratch[NUMBER_TEXT_MAX];
+    count_lookups(call, map, 1);
     if (map != NULL) (void)map_get(map, call->args[2], &value, scratch);
     reply_integer(call->reply, (int64_t)value.size);
 }
@@ -244,6 +266,7 @@ static void run_hvals(struct command_call *call) {
 
 /* How HRANDFIELD shows what it picked. */
 struct picks {
+    struct command_call *call;
     struct reply *reply;
     bool with_values;
 };
@@ -267,9 +290,13 @@ static void reply_all(const struct picks *picks, const struct map *map) {
         reply_pick(picks, &pair);
 }
 
-static void pick_one(const struct map *map, struct random *random, struct map_pair *pair) {
-    while (!map_at(map, (uint32_t)random_below(random, map_span(map)), pair))
-        continue; /* a hole */
+/* False if the command is refused. */
+static bool pick_one(struct command_call *call, const struct map *map, struct random *random,
+                     struct map_pair *pair) {
+    while (work_try(call, cost_of_map_lookup(map) / 2))
+        if (map_at(map, (uint32_t)random_below(random, map_span(map)), pair))
+            return true; /* else a hole */
+    return false;
 }
 
 static void reply_repeated_picks(const struct picks *picks, const struct map *map,
@@ -277,7 +304,7 @@ static void reply_repeated_picks(const struct picks *picks, const struct map *ma
     reply_picks_header(picks, count);
     for (uint64_t i = 0; i < count && !reply_is_discarded(picks->reply); i++) {
         struct map_pair pair;
-        pick_one(map, random, &pair);
+        if (!pick_one(picks->call, map, random, &pair)) return;
         reply_pick(picks, &pair);
     }
 }
@@ -286,7 +313,8 @@ static void reply_distinct_picks(const struct picks *picks, const struct map *ma
                                  struct random *random, uint64_t count) {
     reply_picks_header(picks, count);
     struct sample sample = sample_begin(random, map_span(map), count);
-    while (count > 0) {
+    work_add(picks->call->storages, cost_of_bytes(map_span(map) / 8));
+    while (count > 0 && work_try(picks->call, cost_of_map_lookup(map) / 2)) {
         struct map_pair pair;
         if (!map_at(map, sample_next(&sample), &pair)) continue; /* a hole */
         reply_pick(picks, &pair);
@@ -305,7 +333,7 @@ static void run_hrandfield_single(struct command_call *call) {
     }
     struct random random = command_random(call);
     struct map_pair pair;
-    pick_one(map, &random, &pair);
+    if (!pick_one(call, map, &random, &pair)) return;
     reply_bulk(call->reply, pair.field);
 }
 
@@ -316,7 +344,7 @@ static void run_hrandfield(struct command_call *call) {
     }
     int64_t count;
     if (!sample_parse_count(call, 2, &count)) return;
-    struct picks picks = {call->reply, .with_values = call->count == 4};
+    struct picks picks = {call, call->reply, .with_values = call->count == 4};
     if (call->count > 4 || (picks.with_values && !command_option(call, 3, "withvalues"))) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
         return;
@@ -355,6 +383,7 @@ static uint64_t scan_pair(const struct scan_request *request, struct reply *repl
 
 static uint64_t scan_packed(const struct scan_request *request, struct reply *reply,
                             const struct map *map) {
+    work_add(request->call->storages, (uint64_t)map_size(map) * 2 * COST_VISIT);
     uint64_t elements = 0;
     struct map_walk walk = map_walk(map);
     struct map_pair pair;

@@ -8,6 +8,7 @@ storages_sources = files(
   'command_docs.c',
   'command_rights.c',
   'command_rules.c',
+  'costs.c',
   'databases.c',
   'deadlines.c',
   'dump_commands.c',
@@ -89,6 +90,7 @@ storages_sources = files(
   'view.c',
   'waiters.c',
   'watched.c',
+  'work.c',
 )
 storages_lib = static_library('storages', storages_sources, include_directories: root)
 storages = declare_dependency(link_with: storages_lib, include_directories: root, dependencies: resp)

@@ -2,6 +2,8 @@
  * may grow while a unit goes on. */
 #include "storages/outbox.h"
 
+enum { NOTE_BYTES_MAX = 32 << 20 };
+
 struct place {
     size_t at, size;
 };
@@ -16,16 +18,20 @@ struct letter_record {
     size_t envelope; /* offset */
 };
 
+/* What the two structs count as: fixed, because it decides where a script is stopped. */
+enum { ENVELOPE_BYTES = 56, LETTER_BYTES = 24 };
+
 void outbox_clear(struct outbox *outbox) {
     buffer_clear(&outbox->letters);
     buffer_clear(&outbox->envelopes);
     buffer_clear(&outbox->text);
-    outbox->count = 0;
+    *outbox = (struct outbox){0};
 }
 
 static struct place keep(struct outbox *outbox, struct bytes bytes) {
     struct place place = {outbox->text.size, bytes.size};
     buffer_append_bytes(&outbox->text, bytes);
+    outbox->message_bytes += bytes.size;
     return place;
 }
 
@@ -46,6 +52,7 @@ void outbox_write(struct outbox *outbox, enum letter_kind kind, struct bytes cha
     struct envelope envelope = {.kind = kind};
     envelope.channel = keep(outbox, channel);
     envelope.text = keep(outbox, text);
+    outbox->message_bytes += ENVELOPE_BYTES;
     buffer_append(&outbox->envelopes, &envelope, sizeof(envelope));
 }
 
@@ -53,6 +60,7 @@ void outbox_write_again(struct outbox *outbox, struct bytes pattern) {
     struct envelope envelope = last_envelope(outbox);
     envelope.kind = LETTER_PATTERN_MESSAGE;
     envelope.pattern = keep(outbox, pattern);
+    outbox->message_bytes += ENVELOPE_BYTES;
     buffer_append(&outbox->envelopes, &envelope, sizeof(envelope));
 }
 
@@ -62,18 +70,39 @@ void outbox_address(struct outbox *outbox, uint64_t origin, uint64_t client) {
                                    outbox->envelopes.size - sizeof(struct envelope)};
     buffer_append(&outbox->letters, &record, sizeof(record));
     outbox->count++;
+    outbox->message_bytes += LETTER_BYTES;
 }
 
-void outbox_note(struct outbox *outbox, enum letter_kind kind, struct bytes key, uint64_t origin,
+bool outbox_note(struct outbox *outbox, enum letter_kind kind, struct bytes key, uint64_t origin,
                  uint64_t client) {
+    if (UNLIKELY(outbox->note_bytes > NOTE_BYTES_MAX) && kind != LETTER_USERS) {
+        outbox->has_lost_notes = true;
+        return false;
+    }
+    uint64_t message_bytes = outbox->message_bytes;
     outbox_write(outbox, kind, key, (struct bytes){0});
     outbox_address(outbox, origin, client);
+    outbox->note_bytes += outbox->message_bytes - message_bytes;
+    outbox->message_bytes = message_bytes;
+    return true;
+}
+
+/* Room that an ordinary unit needs stays. */
+static void begin_anew(struct outbox *outbox) {
+    struct buffer *buffers[] = {&outbox->letters, &outbox->envelopes, &outbox->text};
+    for (size_t i = 0; i < COUNT_OF(buffers); i++) {
+        buffers[i]->size = 0;
+        buffer_trim(buffers[i]);
+    }
+    outbox->note_bytes = 0;
+    outbox->has_lost_notes = false;
 }
 
 void outbox_take_back(struct outbox *outbox, uint32_t letters) {
     CHECK(letters <= outbox->count);
     outbox->count -= letters;
     outbox->letters.size -= letters * sizeof(struct letter_record);
+    if (letters > 0 && outbox->count == 0) begin_anew(outbox);
 }
 
 void outbox_advance(struct outbox *outbox, uint64_t before) {
@@ -86,19 +115,12 @@ void outbox_advance(struct outbox *outbox, uint64_t before) {
     memcpy(place, &last, sizeof(last));
 }
 
-/* Room that an ordinary unit needs stays. */
-static void begin_anew(struct outbox *outbox) {
-    struct buffer *buffers[] = {&outbox->letters, &outbox->envelopes, &outbox->text};
-    for (size_t i = 0; i < COUNT_OF(buffers); i++) {
-        buffers[i]->size = 0;
-        buffer_trim(buffers[i]);
-    }
-}
-
 bool outbox_take(struct outbox *outbox, struct letter *letter) {
     if (outbox->count == 0) {
+        bool has_lost_notes = outbox->has_lost_notes;
         begin_anew(outbox);
-        return false;
+        if (has_lost_notes) *letter = (struct letter){.kind = LETTER_FLUSHED};
+        return has_lost_notes;
     }
     struct letter_record record;
     struct envelope envelope;

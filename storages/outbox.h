@@ -40,6 +40,10 @@ struct outbox {              /* zeroed: empty */
     struct buffer letters;   /* of struct letter_record; all since the outbox was last empty */
     struct buffer envelopes; /* of struct envelope */
     struct buffer text;      /* that envelopes point into */
+    /* Bytes ever put in, except by outbox_note(). Equal commands add equal amounts on all nodes. */
+    uint64_t message_bytes;
+    uint64_t note_bytes; /* put in by outbox_note() since the outbox was last empty */
+    bool has_lost_notes;
 };
 
 void outbox_clear(struct outbox *outbox);
@@ -50,8 +54,10 @@ void outbox_write(struct outbox *outbox, enum letter_kind kind, struct bytes cha
                   struct bytes text);
 void outbox_write_again(struct outbox *outbox, struct bytes pattern);
 void outbox_address(struct outbox *outbox, uint64_t origin, uint64_t client);
-/* CHANGED, FLUSHED or READ. */
-void outbox_note(struct outbox *outbox, enum letter_kind kind, struct bytes key, uint64_t origin,
+/* CHANGED, FLUSHED, READ or USERS. The first three exist only on nodes whose clients cache keys, so
+ * their memory cannot stop a script. Instead, they are dropped once they take too much (the result
+ * is false), and one FLUSHED follows all other letters. */
+bool outbox_note(struct outbox *outbox, enum letter_kind kind, struct bytes key, uint64_t origin,
                  uint64_t client);
 /* The last letter comes before all that were put in since there were `before`. */
 void outbox_advance(struct outbox *outbox, uint64_t before);

@@ -5,7 +5,9 @@
 #include "storages/queue_commands.h"
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/costs.h"
 #include "storages/storages.h"
+#include "storages/work.h"
 
 /* --- shared with queue_pops.c
  * -------------------------------------------------------------------------- */
@@ -102,12 +104,26 @@ static void run_llen(struct command_call *call) {
     reply_integer(call->reply, opened.item == NULL ? 0 : (int64_t)queue_size(opened.queue));
 }
 
+static struct queue_cursor seek(struct command_call *call, const struct queue *queue,
+                                uint64_t index) {
+    work_add(call->storages, cost_of_queue_seek(queue, index, queue_limit_for(call)));
+    return queue_seek(queue, index);
+}
+
+/* Compares the cursor's item with an argument, and adds the work to *units. */
+static bool is_at(const struct queue_cursor *cursor, struct bytes wanted, uint64_t *units) {
+    struct bytes item = queue_cursor_item(cursor);
+    *units += COST_STEP + (item.size == wanted.size ? COST_STEP + cost_of_bytes(item.size) : 0);
+    return bytes_equal(item, wanted);
+}
+
 /* The index as the client wrote it, negative ones from the tail; false beyond the ends. */
-static bool seek_index(const struct queue *queue, int64_t index, struct queue_cursor *cursor) {
+static bool seek_index(struct command_call *call, const struct queue *queue, int64_t index,
+                       struct queue_cursor *cursor) {
     int64_t size = (int64_t)queue_size(queue);
     if (index < 0) index += size;
     if (index < 0 || index >= size) return false;
-    *cursor = queue_seek(queue, (uint64_t)index);
+    *cursor = seek(call, queue, (uint64_t)index);
     return true;
 }
 
@@ -121,7 +137,7 @@ static void run_lindex(struct command_call *call) {
     int64_t index;
     struct queue_cursor cursor;
     if (!command_integer(call, 2, &index)) return;
-    if (seek_index(opened.queue, index, &cursor))
+    if (seek_index(call, opened.queue, index, &cursor))
         reply_bulk(call->reply, queue_cursor_item(&cursor));
     else
         reply_null(call->reply);
@@ -153,7 +169,7 @@ static void run_lrange(struct command_call *call) {
     }
     struct range range = range_of(opened.queue, first, last);
     reply_array(call->reply, range.count);
-    struct queue_cursor cursor = queue_seek(opened.queue, range.start);
+    struct queue_cursor cursor = seek(call, opened.queue, range.start);
     for (; range.count > 0; range.count--) {
         reply_bulk(call->reply, queue_cursor_item(&cursor));
         queue_cursor_step(&cursor, QUEUE_TAIL);
@@ -205,14 +221,16 @@ static void find_positions(struct command_call *call, const struct queue *queue,
         options->compared == 0 || options->compared > size ? size : options->compared;
     size_t mark = many ? reply_deferred_open(call->reply) : 0;
     struct queue_cursor cursor = queue_seek(queue, options->backwards ? (uint64_t)size - 1 : 0);
+    uint64_t units = 0;
     for (int64_t i = 0; i < compared; i++) {
-        if (bytes_equal(queue_cursor_item(&cursor), call->args[2]) && ++matches >= options->rank) {
+        if (is_at(&cursor, call->args[2], &units) && ++matches >= options->rank) {
             reply_integer(call->reply, options->backwards ? size - 1 - i : i);
             replied += 1;
             if (!many || replied == options->count) break;
         }
         queue_cursor_step(&cursor, options->backwards ? QUEUE_HEAD : QUEUE_TAIL);
     }
+    work_add(call->storages, units);
     if (many)
         reply_deferred_array(call->reply, mark, (uint64_t)replied);
     else if (replied == 0)
@@ -244,7 +262,7 @@ static void run_lset(struct command_call *call) {
     int64_t index;
     struct queue_cursor cursor;
     if (!command_integer(call, 2, &index)) return;
-    if (!seek_index(opened.queue, index, &cursor)) {
+    if (!seek_index(call, opened.queue, index, &cursor)) {
         reply_error(call->reply, REPLY_OUT_OF_RANGE);
         return;
     }
@@ -261,6 +279,7 @@ static void run_ltrim(struct command_call *call) {
     if (!queue_open(call, call->args[1], &opened)) return;
     if (opened.item != NULL) {
         struct range kept = range_of(opened.queue, first, last);
+        work_add(call->storages, (queue_size(opened.queue) - kept.count) * COST_STEP / 4);
         queue_drop(opened.queue, QUEUE_HEAD, kept.start);
         queue_drop(opened.queue, QUEUE_TAIL, queue_size(opened.queue) - kept.count);
         queue_note_change(call, &opened, "ltrim", BYTES(""));
@@ -282,17 +301,18 @@ static void run_lrem(struct command_call *call) {
     uint64_t bound = wanted == 0  ? UINT64_MAX
                      : wanted < 0 ? 0 - (uint64_t)wanted
                                   : (uint64_t)wanted;
-    uint64_t removed = 0;
+    uint64_t removed = 0, units = 0;
     struct queue_cursor cursor =
         queue_seek(opened.queue, wanted < 0 ? queue_size(opened.queue) - 1 : 0);
     while (cursor.block != NULL && removed < bound) {
-        if (bytes_equal(queue_cursor_item(&cursor), call->args[3])) {
+        if (is_at(&cursor, call->args[3], &units)) {
             queue_remove(opened.queue, &cursor, towards);
             removed += 1;
         } else {
             queue_cursor_step(&cursor, towards);
         }
     }
+    work_add(call->storages, units + removed * COST_INSERT);
     if (removed > 0) {
         queue_note_change(call, &opened, "lrem", call->args[3]);
         queue_delete_if_empty(call, &opened);
@@ -317,8 +337,10 @@ static void run_linsert(struct command_call *call) {
         return;
     }
     struct queue_cursor cursor = queue_seek(opened.queue, 0);
-    while (cursor.block != NULL && !bytes_equal(queue_cursor_item(&cursor), call->args[3]))
+    uint64_t units = 0;
+    while (cursor.block != NULL && !is_at(&cursor, call->args[3], &units))
         queue_cursor_step(&cursor, QUEUE_TAIL);
+    work_add(call->storages, units);
     if (cursor.block == NULL) {
         reply_integer(call->reply, -1);
         return;

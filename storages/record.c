@@ -9,8 +9,10 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/costs.h"
 #include "storages/expiry.h"
 #include "storages/state.h"
+#include "storages/work.h"
 
 static const char too_large[] = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
 
@@ -377,6 +379,7 @@ static void run_incrbyfloat(struct command_call *call) {
         reply_error(call->reply, REPLY_NOT_FLOAT);
         return;
     }
+    work_add(call->storages, COST_LONG_DOUBLE);
     value += by;
     if (isnan(value) || isinf(value)) {
         reply_error(call->reply, "ERR increment would produce NaN or Infinity");
@@ -384,6 +387,7 @@ static void run_incrbyfloat(struct command_call *call) {
     }
     char text[NUMBER_LONG_DOUBLE_TEXT_MAX];
     struct bytes printed = bytes_of(text, number_print_long_double(text, value));
+    work_add(call->storages, printed.size * COST_VISIT);
     if (item == NULL) item = keyspace_put_record(call, key, printed, false);
     keyspace_set_text(call, item, printed, ITEM_TEXT_PLAIN);
     keyspace_changed(call, key, "incrbyfloat", hash_bytes(printed, 0));
@@ -492,28 +496,44 @@ static bool parse_lcs_options(struct command_call *call, struct lcs_request *req
     return false;
 }
 
-/* The table of the lengths of common subsequences of all pairs of prefixes. */
+/* Of the table of the lengths of common subsequences of all pairs of prefixes, the walk back needs
+ * only one bit per cell: whether the cell above is greater than the cell to the left. */
 struct lcs {
     struct bytes a, b;
-    uint32_t *lengths; /* (a.size + 1) rows of (b.size + 1) */
+    uint8_t *goes_up; /* a.size * b.size bits */
+    uint32_t length;  /* of the longest common subsequence */
 };
 
-static uint32_t *lcs_length(const struct lcs *lcs, size_t i, size_t j) {
-    return &lcs->lengths[i * (lcs->b.size + 1) + j];
+/* Where the bit of a cell is. Neighbours in the shorter string are neighbours here. */
+static size_t lcs_cell(const struct lcs *lcs, size_t i, size_t j) {
+    return lcs->b.size <= lcs->a.size ? i * lcs->b.size + j : j * lcs->a.size + i;
 }
 
+static bool lcs_goes_up(const struct lcs *lcs, size_t i, size_t j) {
+    size_t cell = lcs_cell(lcs, i, j);
+    return lcs->goes_up[cell / 8] >> cell % 8 & 1;
+}
+
+/* Keeps one row of lengths, along the shorter string. */
 static void lcs_fill(struct lcs *lcs) {
-    for (size_t j = 0; j <= lcs->b.size; j++)
-        *lcs_length(lcs, 0, j) = 0;
-    for (size_t i = 1; i <= lcs->a.size; i++) {
-        *lcs_length(lcs, i, 0) = 0;
-        for (size_t j = 1; j <= lcs->b.size; j++) {
-            uint32_t up = *lcs_length(lcs, i - 1, j), left = *lcs_length(lcs, i, j - 1);
-            *lcs_length(lcs, i, j) = lcs->a.data[i - 1] == lcs->b.data[j - 1]
-                                         ? *lcs_length(lcs, i - 1, j - 1) + 1
-                                         : (up > left ? up : left);
+    bool rows_of_a = lcs->b.size <= lcs->a.size;
+    struct bytes outer = rows_of_a ? lcs->a : lcs->b, inner = rows_of_a ? lcs->b : lcs->a;
+    uint32_t *row = memory_allocate_zeroed(inner.size * sizeof(*row));
+    size_t cell = 0;
+    for (size_t i = 0; i < outer.size; i++) {
+        uint32_t diagonal = 0, beside = 0;
+        for (size_t j = 0; j < inner.size; j++, cell++) {
+            uint32_t earlier = row[j];
+            bool goes_up = rows_of_a ? earlier > beside : beside > earlier;
+            lcs->goes_up[cell / 8] |= (uint8_t)(goes_up << cell % 8);
+            if (earlier > beside) beside = earlier;
+            if (outer.data[i] == inner.data[j]) beside = diagonal + 1;
+            row[j] = beside;
+            diagonal = earlier;
         }
     }
+    lcs->length = inner.size == 0 ? 0 : row[inner.size - 1];
+    memory_release(row);
 }
 
 /* A run of equal bytes that the walk back has found: a[a_start .. a_start + size - 1] and so on. */
@@ -544,7 +564,7 @@ static uint64_t reply_if_long(struct reply *reply, const struct lcs_run *run,
  * the last to the first, and returns how many. */
 static uint64_t lcs_walk(const struct lcs *lcs, char *common, struct reply *reply,
                          const struct lcs_request *request) {
-    size_t i = lcs->a.size, j = lcs->b.size, left = *lcs_length(lcs, i, j);
+    size_t i = lcs->a.size, j = lcs->b.size, left = lcs->length;
     uint64_t replied = 0;
     struct lcs_run run = {0};
     while (i > 0 && j > 0) {
@@ -554,7 +574,7 @@ static uint64_t lcs_walk(const struct lcs *lcs, char *common, struct reply *repl
             bool extends = run.size > 0 && run.a_start == i + 1 && run.b_start == j + 1;
             if (!extends && common == NULL) replied += reply_if_long(reply, &run, request);
             run = (struct lcs_run){i, j, extends ? run.size + 1 : 1};
-        } else if (*lcs_length(lcs, i - 1, j) > *lcs_length(lcs, i, j - 1)) {
+        } else if (lcs_goes_up(lcs, i - 1, j - 1)) {
             i--;
         } else {
             j--;
@@ -566,7 +586,7 @@ static uint64_t lcs_walk(const struct lcs *lcs, char *common, struct reply *repl
 
 static void reply_lcs(struct reply *reply, const struct lcs *lcs,
                       const struct lcs_request *request) {
-    uint32_t length = *lcs_length(lcs, lcs->a.size, lcs->b.size);
+    uint32_t length = lcs->length;
     if (request->indexes) {
         reply_map(reply, 2);
         reply_bulk_text(reply, "matches");
@@ -606,10 +626,12 @@ static void run_lcs(struct command_call *call) {
                     "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
         return;
     }
-    struct lcs lcs = {texts[0], texts[1], memory_allocate((size_t)size)};
+    size_t cells = texts[0].size * texts[1].size;
+    if (!work_try(call, COST_KEY + cells * COST_STEP + texts[0].size + texts[1].size)) return;
+    struct lcs lcs = {texts[0], texts[1], memory_allocate_zeroed(cells / 8 + 1)};
     lcs_fill(&lcs);
     reply_lcs(call->reply, &lcs, &request);
-    memory_release(lcs.lengths);
+    memory_release(lcs.goes_up);
 }
 
 /* --- rows ----------------------------------------------------------------------------------- */

@@ -1,8 +1,9 @@
 /* scan.c: the parsing that SCAN and its relatives have in common, in Redis's order of errors. */
 #include "storages/scan.h"
 
-#include "base/glob.h"
 #include "base/number.h"
+#include "storages/costs.h"
+#include "storages/work.h"
 
 static const int64_t default_count = 10;
 
@@ -22,7 +23,7 @@ static bool parse_cursor(struct bytes text, uint64_t *cursor) {
 }
 
 bool scan_parse_cursor(struct command_call *call, uint32_t at, struct scan_request *request) {
-    *request = (struct scan_request){.count = default_count};
+    *request = (struct scan_request){.call = call, .count = default_count};
     if (parse_cursor(call->args[at], &request->cursor)) return true;
     reply_error(call->reply, "ERR invalid cursor");
     return false;
@@ -53,13 +54,14 @@ bool scan_parse_options(struct command_call *call, uint32_t at, bool type_allowe
 }
 
 bool scan_matches(const struct scan_request *request, struct bytes text) {
-    return !request->has_pattern || glob_match(request->pattern, text, false);
+    return !request->has_pattern || work_match(request->call, request->pattern, text);
 }
 
 struct scan_range scan_range(const struct scan_request *request, uint32_t span) {
     bool from_end = request->cursor == 0 || request->cursor > span;
     uint32_t start = from_end ? span : (uint32_t)request->cursor;
     uint32_t end = request->count < start ? start - (uint32_t)request->count : 0;
+    work_add(request->call->storages, (uint64_t)(start - end) * COST_VISIT);
     return (struct scan_range){start, end};
 }
 

@@ -8,6 +8,7 @@
 #include "storages/command.h"
 
 struct scan_request {
+    struct command_call *call;
     uint64_t cursor;
     int64_t count; /* at least 1 */
     bool has_pattern, has_type;
@@ -22,6 +23,7 @@ bool scan_parse_options(struct command_call *call, uint32_t at, bool type_allowe
                         struct scan_request *request);
 
 /* Whether MATCH lets this text pass. */
+/* False for everything once the command has exceeded its budget (work.h). */
 bool scan_matches(const struct scan_request *request, struct bytes text);
 
 /* The part of a table that one call visits: the positions below start, downward, that are not

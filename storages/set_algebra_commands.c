@@ -1,13 +1,16 @@
 /* set_algebra_commands.c: the commands that combine sets. Each has a step that hands the members
  * of the result, one by one, to an outcome: a reply, a new set or a count. */
 #include "base/memory.h"
+#include "storages/costs.h"
 #include "storages/set.h"
 #include "storages/settings.h"
+#include "storages/work.h"
 
 /* --- operands and outcomes ----------------------------------------------------------------- */
 
 /* The sets that are combined; an absent key is NULL, the same as an empty set. */
 struct operands {
+    struct command_call *call;
     const struct set **sets;
     uint32_t count;
 };
@@ -15,7 +18,7 @@ struct operands {
 /* Opens `count` keys from argument `at` on; false, with nothing to release, after WRONGTYPE. */
 static bool open_operands(struct command_call *call, uint32_t at, uint32_t count,
                           struct operands *operands) {
-    *operands = (struct operands){memory_allocate(count * sizeof(*operands->sets)), count};
+    *operands = (struct operands){call, memory_allocate(count * sizeof(*operands->sets)), count};
     for (uint32_t i = 0; i < count; i++) {
         bool wrong_type;
         keyspace_note_source(call, call->args[at + i]);
@@ -40,7 +43,10 @@ struct outcome {
 };
 
 /* False when no more members are wanted. */
-static bool outcome_take(struct outcome *outcome, struct bytes member) {
+static bool outcome_take(struct command_call *call, struct outcome *outcome, struct bytes member) {
+    if (outcome->set != NULL &&
+        !work_try(call, cost_of_set_change(outcome->set) + cost_of_new_bytes(member.size)))
+        return false;
     if (outcome->reply != NULL) reply_bulk(outcome->reply, member);
     if (outcome->set != NULL && !set_add(outcome->set, member, outcome->integers_max)) return true;
     outcome->count++;
@@ -53,15 +59,23 @@ static struct outcome outcome_set(struct command_call *call) {
                                 storages_settings(call->storages)->set_max_intset_entries};
 }
 
-static bool has(const struct set *set, struct bytes member) {
-    return set != NULL && set_has(set, member);
+/* Whether operand `i` has the member. The answer means nothing if the command is refused. */
+static bool has(const struct operands *operands, uint32_t i, struct bytes member) {
+    const struct set *set = operands->sets[i];
+    return work_try(operands->call, cost_of_set_lookup(set) + cost_of_bytes(member.size)) &&
+           set != NULL && set_has(set, member);
+}
+
+/* Whether a walk over a set, which may be NULL, goes on at this position. */
+static bool goes_on(const struct operands *operands, const struct set *set, uint32_t position) {
+    return set != NULL && position < set_span(set) && work_try(operands->call, COST_VISIT);
 }
 
 /* --- the three operations ------------------------------------------------------------------ */
 
 static bool in_all(const struct operands *operands, struct bytes member) {
     for (uint32_t i = 0; i < operands->count; i++) {
-        if (!has(operands->sets[i], member)) return false;
+        if (!has(operands, i, member)) return false;
     }
     return true;
 }
@@ -73,11 +87,11 @@ static void intersect(const struct operands *operands, struct outcome *outcome) 
         if (operands->sets[i] == NULL) return;
         if (set_size(operands->sets[i]) < set_size(smallest)) smallest = operands->sets[i];
     }
-    for (uint32_t i = 0; i < set_span(smallest); i++) {
+    for (uint32_t i = 0; goes_on(operands, smallest, i); i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
         if (!set_at(smallest, i, &member, scratch) || !in_all(operands, member)) continue;
-        if (!outcome_take(outcome, member)) return;
+        if (!outcome_take(operands->call, outcome, member)) return;
     }
 }
 
@@ -85,28 +99,29 @@ static void intersect(const struct operands *operands, struct outcome *outcome) 
 static void unite(const struct operands *operands, struct outcome *outcome) {
     for (uint32_t i = 0; i < operands->count; i++) {
         const struct set *set = operands->sets[i];
-        for (uint32_t position = 0; set != NULL && position < set_span(set); position++) {
+        for (uint32_t position = 0; goes_on(operands, set, position); position++) {
             struct bytes member;
             char scratch[NUMBER_TEXT_MAX];
-            if (set_at(set, position, &member, scratch)) outcome_take(outcome, member);
+            if (set_at(set, position, &member, scratch))
+                outcome_take(operands->call, outcome, member);
         }
     }
 }
 
 static bool in_any_but_first(const struct operands *operands, struct bytes member) {
     for (uint32_t i = 1; i < operands->count; i++) {
-        if (has(operands->sets[i], member)) return true;
+        if (has(operands, i, member)) return true;
     }
     return false;
 }
 
 static void subtract(const struct operands *operands, struct outcome *outcome) {
     const struct set *first = operands->sets[0];
-    for (uint32_t i = 0; first != NULL && i < set_span(first); i++) {
+    for (uint32_t i = 0; goes_on(operands, first, i); i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
         if (!set_at(first, i, &member, scratch) || in_any_but_first(operands, member)) continue;
-        outcome_take(outcome, member);
+        outcome_take(operands->call, outcome, member);
     }
 }
 
@@ -159,6 +174,10 @@ static void store_operation(struct command_call *call, set_operation *operation,
     operation(&operands, &outcome);
     close_operands(&operands);
 
+    if (work_is_refused(call)) {
+        set_destroy(outcome.set);
+        return;
+    }
     uint32_t size = set_size(outcome.set);
     if (size > 0) {
         keyspace_put(call, call->args[1], ITEM_SET, outcome.set);

@@ -1,10 +1,12 @@
 /* set_commands.c: the commands on one set; those that combine sets are in set_algebra_commands.c.
  */
 #include "base/hash.h"
+#include "storages/costs.h"
 #include "storages/sample.h"
 #include "storages/scan.h"
 #include "storages/set.h"
 #include "storages/settings.h"
+#include "storages/work.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
 
@@ -14,6 +16,7 @@ static struct set *open_set(struct command_call *call, bool *wrong_type) {
 }
 
 static bool add_member(struct command_call *call, struct set *set, struct bytes member) {
+    work_add(call->storages, cost_of_set_change(set));
     return set_add(set, member, storages_settings(call->storages)->set_max_intset_entries);
 }
 
@@ -60,6 +63,8 @@ static void run_srem(struct command_call *call) {
         struct set *set = item_value(item);
         for (uint32_t i = 2; i < call->count && set_size(set) > 0; i++)
             removed += set_remove(set, call->args[i], call->in_group);
+        work_add(call->storages,
+                 (call->count - 2) * cost_of_set_lookup(set) + (uint64_t)removed * COST_INSERT);
         if (removed > 0) {
             changed(call, call->args[1], set, "srem", (uint64_t)removed);
             settle(call, call->args[1], item);
@@ -106,7 +111,9 @@ static void run_smove(struct command_call *call) {
 
 /* --- reading ------------------------------------------------------------------------------- */
 
-static void reply_members(struct reply *reply, const struct set *set) {
+static void reply_members(struct command_call *call, const struct set *set) {
+    struct reply *reply = call->reply;
+    work_add(call->storages, (uint64_t)set_span(set) * COST_STEP);
     for (uint32_t i = 0; i < set_span(set); i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
@@ -119,7 +126,7 @@ static void run_smembers(struct command_call *call) {
     const struct set *set = open_set(call, &wrong_type);
     if (wrong_type) return;
     reply_set(call->reply, set == NULL ? 0 : set_size(set));
-    if (set != NULL) reply_members(call->reply, set);
+    if (set != NULL) reply_members(call, set);
 }
 
 static void run_scard(struct command_call *call) {
@@ -131,6 +138,7 @@ static void run_scard(struct command_call *call) {
 static void run_sismember(struct command_call *call) {
     bool wrong_type;
     const struct set *set = open_set(call, &wrong_type);
+    work_add(call->storages, cost_of_set_lookup(set));
     if (!wrong_type) reply_integer(call->reply, set != NULL && set_has(set, call->args[2]));
 }
 
@@ -138,6 +146,7 @@ static void run_smismember(struct command_call *call) {
     bool wrong_type;
     const struct set *set = open_set(call, &wrong_type);
     if (wrong_type) return;
+    work_add(call->storages, (call->count - 2) * cost_of_set_lookup(set));
     reply_array(call->reply, call->count - 2);
     for (uint32_t i = 2; i < call->count; i++)
         reply_integer(call->reply, set != NULL && set_has(set, call->args[i]));
@@ -146,9 +155,10 @@ static void run_smismember(struct command_call *call) {
 /* --- picking at random --------------------------------------------------------------------- */
 
 /* The position of a random member, which is lent in *member. */
-static uint32_t pick_one(const struct set *set, struct random *random, struct bytes *member,
-                         char scratch[NUMBER_TEXT_MAX]) {
+static uint32_t pick_one(struct command_call *call, const struct set *set, struct random *random,
+                         struct bytes *member, char scratch[NUMBER_TEXT_MAX]) {
     for (;;) {
+        work_add(call->storages, COST_VISIT);
         uint32_t position = (uint32_t)random_below(random, set_span(set));
         if (set_at(set, position, member, scratch)) return position; /* else a hole */
     }
@@ -157,7 +167,8 @@ static uint32_t pick_one(const struct set *set, struct random *random, struct by
 static void pop_one(struct command_call *call, struct set *set, struct random *random) {
     struct bytes member;
     char scratch[NUMBER_TEXT_MAX];
-    uint32_t position = pick_one(set, random, &member, scratch);
+    uint32_t position = pick_one(call, set, random, &member, scratch);
+    work_add(call->storages, cost_of_set_change(set));
     reply_bulk(call->reply, member);
     set_remove_at(set, position, call->in_group);
 }
@@ -168,7 +179,7 @@ static void pop_some(struct command_call *call, struct item *item, int64_t count
     uint32_t size = set_size(set);
     if (count >= size) {
         reply_set(call->reply, size);
-        reply_members(call->reply, set);
+        reply_members(call, set);
         keyspace_changed(call, call->args[1], "spop", size);
         keyspace_delete_item(call, item);
         keyspace_changed(call, call->args[1], "del", 0);
@@ -221,22 +232,26 @@ static void run_spop(struct command_call *call) {
     settle(call, call->args[1], item);
 }
 
-static void reply_repeated_picks(struct reply *reply, const struct set *set, struct random *random,
-                                 uint64_t count) {
+static void reply_repeated_picks(struct command_call *call, const struct set *set,
+                                 struct random *random, uint64_t count) {
+    struct reply *reply = call->reply;
     reply_array(reply, count);
-    for (uint64_t i = 0; i < count && !reply_is_discarded(reply); i++) {
+    for (uint64_t i = 0; i < count && !reply_is_discarded(reply) && work_try(call, COST_VISIT);
+         i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
-        pick_one(set, random, &member, scratch);
+        pick_one(call, set, random, &member, scratch);
         reply_bulk(reply, member);
     }
 }
 
-static void reply_distinct_picks(struct reply *reply, const struct set *set, struct random *random,
-                                 uint64_t count) {
+static void reply_distinct_picks(struct command_call *call, const struct set *set,
+                                 struct random *random, uint64_t count) {
+    struct reply *reply = call->reply;
+    work_add(call->storages, cost_of_bytes(set_span(set) / 8));
     reply_array(reply, count);
     struct sample sample = sample_begin(random, set_span(set), count);
-    while (count > 0) {
+    while (count > 0 && work_try(call, COST_VISIT)) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
         if (!set_at(set, sample_next(&sample), &member, scratch)) continue; /* a hole */
@@ -258,12 +273,12 @@ static void run_srandmember_count(struct command_call *call) {
     }
     struct random random = command_random(call);
     if (count < 0) {
-        reply_repeated_picks(call->reply, set, &random, (uint64_t)-count);
+        reply_repeated_picks(call, set, &random, (uint64_t)-count);
     } else if (count >= set_size(set)) {
         reply_array(call->reply, set_size(set));
-        reply_members(call->reply, set);
+        reply_members(call, set);
     } else {
-        reply_distinct_picks(call->reply, set, &random, (uint64_t)count);
+        reply_distinct_picks(call, set, &random, (uint64_t)count);
     }
 }
 
@@ -286,7 +301,7 @@ static void run_srandmember(struct command_call *call) {
     struct random random = command_random(call);
     struct bytes member;
     char scratch[NUMBER_TEXT_MAX];
-    pick_one(set, &random, &member, scratch);
+    pick_one(call, set, &random, &member, scratch);
     reply_bulk(call->reply, member);
 }
 
@@ -315,7 +330,10 @@ static void run_sscan(struct command_call *call) {
     if (!scan_parse_options(call, 3, false, &request)) return;
 
     struct scan_range range = {0, 0};
-    if (!set_is_integers(set)) range = scan_range(&request, set_span(set));
+    if (set_is_integers(set))
+        work_add(call->storages, (uint64_t)set_span(set) * COST_VISIT);
+    else
+        range = scan_range(&request, set_span(set));
     reply_array(call->reply, 2);
     reply_bulk_integer(call->reply, range.end);
     size_t mark = reply_deferred_open(call->reply);

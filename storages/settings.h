@@ -31,9 +31,14 @@ struct storages_settings {
     int64_t lua_budget, lua_memory;
     int64_t maxmemory_policy, maxmemory_samples; /* enum eviction_policy; keys drawn for each */
     int64_t lfu_log_factor, lfu_decay_time;      /* access.h */
+    /* In the units of work.h: for a script from its first write on (0: LUA_WRITE_BUDGET_FACTOR
+     * times lua_budget), and for a command outside of scripts. */
+    int64_t lua_write_budget, command_budget;
 };
 
 static const int64_t STANDARD_LUA_BUDGET = 2000000000, STANDARD_LUA_MEMORY = 64 << 20;
+static const int64_t STANDARD_COMMAND_BUDGET = 24000000000;
+enum { LUA_WRITE_BUDGET_FACTOR = 12 };
 
 struct storages_statistics { /* node-local, outside digest: INFO */
     uint64_t keyspace_hits, keyspace_misses, expired_keys, evicted_keys;

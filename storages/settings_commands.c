@@ -49,6 +49,9 @@ static const struct setting {
     LATER_SETTING("maxmemory-samples", maxmemory_samples, 1, INT32_MAX, LEVEL_OF_EVICTION, 5),
     LATER_SETTING("lfu-log-factor", lfu_log_factor, 0, INT32_MAX, LEVEL_OF_EVICTION, 10),
     LATER_SETTING("lfu-decay-time", lfu_decay_time, 0, INT32_MAX, LEVEL_OF_EVICTION, 1),
+    LATER_SETTING("lua-write-budget", lua_write_budget, 0, INT64_MAX, LEVEL_OF_LIMITS, 0),
+    LATER_SETTING("command-budget", command_budget, 1000000, INT64_MAX, LEVEL_OF_LIMITS,
+                  STANDARD_COMMAND_BUDGET),
 #undef SETTING
 #undef LATER_SETTING
 };

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/sort.h"
+#include "storages/costs.h"
 #include "storages/map.h"
 #include "storages/queue_commands.h"
 #include "storages/record.h"
@@ -16,6 +17,7 @@
 #include "storages/sorted_set.h"
 #include "storages/storages.h"
 #include "storages/users.h"
+#include "storages/work.h"
 
 /* Where a number is printed. */
 typedef char room[RECORD_SCRATCH_SIZE];
@@ -40,6 +42,7 @@ struct sorting {
 
     struct element *elements;
     uint32_t count;
+    uint64_t weight_bytes;
     room *rooms, *weight_rooms; /* of the elements; NULL where none is needed */
 };
 
@@ -96,6 +99,7 @@ static bool parse_options(struct sorting *sorting, bool may_store) {
  * hash's field, if "->" and a field follow. "#" is the element itself. False if there is none. */
 static bool follow_pattern(struct command_call *call, struct bytes pattern, struct bytes element,
                            struct bytes *value, room scratch) {
+    if (!work_try(call, COST_STEP + cost_of_bytes(pattern.size))) return false;
     if (bytes_equal(pattern, BYTES("#"))) {
         *value = element;
         return true;
@@ -110,6 +114,7 @@ static bool follow_pattern(struct command_call *call, struct bytes pattern, stru
         field = bytes_slice(tail, at + 2, tail.size);
         tail.size = at;
     }
+    work_add(call->storages, 2 * COST_KEY + cost_of_new_bytes(pattern.size + element.size));
     struct buffer key = {0};
     buffer_append_bytes(&key, head);
     buffer_append_bytes(&key, element);
@@ -118,7 +123,10 @@ static bool follow_pattern(struct command_call *call, struct bytes pattern, stru
     struct item *item = keyspace_find(call, buffer_bytes(&key));
     buffer_clear(&key);
     if (item == NULL || item_type(item) != (field.size > 0 ? ITEM_MAP : ITEM_RECORD)) return false;
-    if (field.size > 0) return map_get(item_value(item), field, value, scratch);
+    if (field.size > 0) {
+        work_add(call->storages, cost_of_map_lookup(item_value(item)));
+        return map_get(item_value(item), field, value, scratch);
+    }
     *value = record_bytes(item, scratch);
     return true;
 }
@@ -135,6 +143,8 @@ static uint32_t size_of(const struct item *item) {
 }
 
 static void take_from_queue(struct sorting *sorting, const struct queue *queue, uint32_t first) {
+    work_add(sorting->call->storages,
+             cost_of_queue_seek(queue, first, queue_limit_for(sorting->call)));
     struct queue_cursor cursor = queue_seek(queue, first);
     for (uint32_t i = 0; i < sorting->count; i++, queue_cursor_step(&cursor, QUEUE_TAIL))
         sorting->elements[i].text = queue_cursor_item(&cursor);
@@ -142,6 +152,8 @@ static void take_from_queue(struct sorting *sorting, const struct queue *queue, 
 
 static void take_from_set(struct sorting *sorting, const struct set *set, uint32_t first) {
     uint32_t taken = 0;
+    work_add(sorting->call->storages,
+             (uint64_t)(first + set_span(set) - set_size(set)) * COST_STEP);
     for (uint32_t position = 0; taken < sorting->count; position++) {
         struct bytes *text = &sorting->elements[taken].text;
         if (!set_at(set, position, text, sorting->rooms[taken])) continue;
@@ -169,6 +181,7 @@ static void take_elements(struct sorting *sorting, const struct item *item, uint
                           uint32_t count) {
     sorting->count = count;
     if (count == 0) return;
+    work_add(sorting->call->storages, (uint64_t)count * COST_VISIT);
     sorting->elements = memory_allocate_zeroed(count * sizeof(*sorting->elements));
     if (item_type(item) == ITEM_QUEUE) {
         take_from_queue(sorting, item_value(item), first);
@@ -237,7 +250,10 @@ static bool weigh(struct sorting *sorting, uint32_t i) {
     if (sorting->by.data != NULL && !follow_pattern(sorting->call, sorting->by, element->text,
                                                     &weight, sorting->weight_rooms[i]))
         return true;
-    if (!sorting->by_letters) return parse_score(weight, &element->score);
+    sorting->weight_bytes += weight.size;
+    if (!sorting->by_letters)
+        return !work_try(sorting->call, COST_VISIT + weight.size / 2) ||
+               parse_score(weight, &element->score);
     element->weight = weight;
     if (weight.data == NULL) element->weight.data = ""; /* It is there, and empty. */
     return true;
@@ -250,6 +266,8 @@ static bool sort_elements(struct sorting *sorting, uint32_t wanted) {
     bool are_numbers = true;
     for (uint32_t i = 0; i < sorting->count; i++)
         are_numbers &= weigh(sorting, i);
+    uint64_t each = 1 + cost_of_bytes(sorting->weight_bytes / ((uint64_t)sorting->count + 1)) / 16;
+    if (!work_try(sorting->call, cost_of_sorting(sorting->count, wanted) * each)) return false;
     if (!are_numbers) {
         reply_error(sorting->call->reply, "ERR One or more scores can't be converted into double");
         return false;
@@ -297,6 +315,10 @@ static bool put_results(const struct sorting *sorting, uint32_t first, uint32_t 
             is_there = follow_pattern(call, call->args[get], element, &result, scratch);
         }
         if (queue != NULL && is_there && !queue_accepts(call, result)) return false;
+        if (!work_try(call, queue == NULL
+                                ? COST_STEP
+                                : COST_VISIT * 2 + cost_of_new_bytes(is_there ? result.size : 0)))
+            return false;
         if (queue != NULL)
             queue_push(queue, QUEUE_TAIL, is_there ? result : BYTES(""), queue_limit_for(call));
         else if (is_there)

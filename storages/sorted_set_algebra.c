@@ -8,7 +8,9 @@
 #include "base/memory.h"
 #include <stdlib.h>
 
+#include "storages/costs.h"
 #include "storages/set.h"
+#include "storages/work.h"
 
 enum operation { UNION, INTERSECTION, DIFFERENCE };
 enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX };
@@ -22,6 +24,7 @@ struct source {
 };
 
 struct algebra {
+    struct command_call *call;
     enum operation operation;
     enum aggregate aggregate;
     bool only_counts; /* ZINTERCARD */
@@ -39,7 +42,12 @@ static uint32_t source_size(const struct source *source) {
     return source->set == NULL ? 0 : set_size(source->set);
 }
 
-static bool source_find(const struct source *source, struct bytes member, double *score) {
+/* False also if the command is refused. */
+static bool source_find(struct command_call *call, const struct source *source, struct bytes member,
+                        double *score) {
+    uint64_t lookup = source->sorted != NULL ? cost_of_sorted_set_lookup(source->sorted)
+                                             : cost_of_set_lookup(source->set);
+    if (!work_try(call, lookup + cost_of_bytes(member.size))) return false;
     if (source->sorted != NULL) return sorted_set_find(source->sorted, member, score);
     *score = 1;
     return source->set != NULL && set_has(source->set, member);
@@ -58,12 +66,16 @@ static struct source_walk source_walk(const struct source *source) {
     return walk;
 }
 
-static bool source_walk_next(struct source_walk *walk, struct sorted_set_entry *entry) {
+/* False at the end, or if the command is refused. */
+static bool source_walk_next(struct command_call *call, struct source_walk *walk,
+                             struct sorted_set_entry *entry) {
     const struct source *source = walk->source;
+    if (!work_try(call, COST_VISIT)) return false;
     if (source->sorted != NULL) return sorted_set_walk_next(&walk->walk, entry);
     entry->score = 1;
     while (source->set != NULL && walk->position < set_span(source->set)) {
         if (set_at(source->set, walk->position++, &entry->member, entry->scratch)) return true;
+        work_add(call->storages, COST_STEP);
     }
     return false;
 }
@@ -175,25 +187,20 @@ static double aggregate_scores(enum aggregate aggregate, double a, double b) {
     return b > a ? b : a;
 }
 
-static void put(struct sorted_set *result, const struct sorted_set_limits *limits,
-                struct bytes member, double score) {
-    sorted_set_put(result, member, &score, 0, limits);
-}
-
 static void unite(const struct algebra *algebra, struct sorted_set *result,
                   const struct sorted_set_limits *limits) {
     for (uint32_t i = 0; i < algebra->count; i++) {
         const struct source *source = &algebra->sources[i];
         struct source_walk walk = source_walk(source);
         struct sorted_set_entry entry;
-        while (source_walk_next(&walk, &entry)) {
+        while (source_walk_next(algebra->call, &walk, &entry)) {
             double score = zero_if_not_a_number(source->weight * entry.score), present;
             if (i > 0 && sorted_set_find(result, entry.member, &present)) {
                 score = aggregate_scores(algebra->aggregate, present, score);
                 /* Putting a 0 where a -0 is changes nothing, but here the sum counts. */
                 if (present == 0 && score == 0) sorted_set_remove(result, entry.member, false);
             }
-            put(result, limits, entry.member, score);
+            sorted_set_build(algebra->call, result, entry.member, score, limits);
         }
     }
 }
@@ -203,7 +210,7 @@ static bool is_in_all(const struct algebra *algebra, struct bytes member, double
     for (uint32_t i = 1; i < algebra->count; i++) {
         const struct source *source = &algebra->sources[i];
         double value;
-        if (!source_find(source, member, &value)) return false;
+        if (!source_find(algebra->call, source, member, &value)) return false;
         *score = aggregate_scores(algebra->aggregate, *score, value * source->weight);
     }
     return true;
@@ -216,11 +223,11 @@ static int64_t intersect(const struct algebra *algebra, struct sorted_set *resul
     struct source_walk walk = source_walk(first);
     struct sorted_set_entry entry;
     int64_t count = 0;
-    while (source_walk_next(&walk, &entry)) {
+    while (source_walk_next(algebra->call, &walk, &entry)) {
         double score = zero_if_not_a_number(first->weight * entry.score);
         if (!is_in_all(algebra, entry.member, &score)) continue;
         count += 1;
-        if (result != NULL) put(result, limits, entry.member, score);
+        if (result != NULL) sorted_set_build(algebra->call, result, entry.member, score, limits);
         if (count == algebra->limit) break;
     }
     return count;
@@ -230,12 +237,13 @@ static void subtract(const struct algebra *algebra, struct sorted_set *result,
                      const struct sorted_set_limits *limits) {
     struct source_walk walk = source_walk(&algebra->sources[0]);
     struct sorted_set_entry entry;
-    while (source_walk_next(&walk, &entry)) {
+    while (source_walk_next(algebra->call, &walk, &entry)) {
         bool is_in_another = false;
         double score;
         for (uint32_t i = 1; i < algebra->count && !is_in_another; i++)
-            is_in_another = source_find(&algebra->sources[i], entry.member, &score);
-        if (!is_in_another) put(result, limits, entry.member, entry.score);
+            is_in_another = source_find(algebra->call, &algebra->sources[i], entry.member, &score);
+        if (!is_in_another)
+            sorted_set_build(algebra->call, result, entry.member, entry.score, limits);
     }
 }
 
@@ -265,6 +273,7 @@ static void reply_result(struct command_call *call, const struct sorted_set *res
 }
 
 static void run_algebra(struct command_call *call, struct algebra algebra) {
+    algebra.call = call;
     if (parse_algebra(call, algebra.stores ? 2 : 1, &algebra)) {
         if (algebra.operation != DIFFERENCE)
             qsort(algebra.sources, algebra.count, sizeof(*algebra.sources), compare_sources);

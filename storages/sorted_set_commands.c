@@ -6,9 +6,11 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/costs.h"
 #include "storages/sample.h"
 #include "storages/scan.h"
 #include "storages/storages.h"
+#include "storages/work.h"
 
 /* --- shared with the other files ----------------------------------------------------------- */
 
@@ -31,6 +33,14 @@ struct sorted_set_limits sorted_set_limits_for(const struct command_call *call) 
                                       .packed_size_max = settings->zset_max_listpack_value};
 }
 
+void sorted_set_remove_span(struct command_call *call, struct sorted_set *set, uint32_t rank,
+                            uint32_t count) {
+    uint64_t each =
+        sorted_set_is_packed(set) ? 2 * COST_STEP : COST_INSERT + cost_of_sorted_set_seek(set);
+    work_add(call->storages, COST_INSERT + count * each);
+    sorted_set_remove_ranks(set, rank, count, call->in_group);
+}
+
 void sorted_set_end_removal(struct command_call *call, const struct opened_sorted_set *opened,
                             const char *event, uint64_t detail) {
     uint32_t size = sorted_set_size(opened->set);
@@ -45,6 +55,10 @@ void sorted_set_end_removal(struct command_call *call, const struct opened_sorte
 
 void sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
                       const char *event) {
+    if (work_is_refused(call)) {
+        sorted_set_destroy(result);
+        return;
+    }
     uint32_t size = sorted_set_size(result);
     if (size > 0) {
         keyspace_put(call, key, ITEM_SORTED_SET, result);
@@ -60,11 +74,24 @@ void sorted_set_reply_header(struct command_call *call, uint64_t count, bool wit
     reply_array(call->reply, with_scores && call->reply->protocol == 2 ? 2 * count : count);
 }
 
+void sorted_set_reply_score(struct command_call *call, double score) {
+    work_add(call->storages, cost_of_printing(score));
+    reply_double(call->reply, score);
+}
+
+bool sorted_set_build(struct command_call *call, struct sorted_set *result, struct bytes member,
+                      double score, const struct sorted_set_limits *limits) {
+    if (!work_try(call, cost_of_sorted_set_change(result) + cost_of_new_bytes(member.size)))
+        return false;
+    sorted_set_put(result, member, &score, 0, limits);
+    return true;
+}
+
 void sorted_set_reply_entry(struct command_call *call, const struct sorted_set_entry *entry,
                             bool with_scores) {
     if (with_scores && call->reply->protocol > 2) reply_array(call->reply, 2);
     reply_bulk(call->reply, entry->member);
-    if (with_scores) reply_double(call->reply, entry->score);
+    if (with_scores) sorted_set_reply_score(call, entry->score);
 }
 
 /* --- adding -------------------------------------------------------------------------------- */
@@ -130,6 +157,8 @@ static struct zadd_result put_pairs(struct command_call *call, struct sorted_set
     for (uint32_t i = 0; i < request->pairs; i++) {
         struct bytes member = call->args[request->first_score + 2 * i + 1];
         result.last_score = scores[i];
+        work_add(call->storages, cost_of_sorted_set_change(set) +
+                                     (cost_of_printing(scores[i]) > 0 ? COST_PARSE_FLOAT : 0));
         result.last = sorted_set_put(set, member, &result.last_score, request->rules, &limits);
         result.added += result.last == SORTED_SET_ADDED;
         result.updated += result.last == SORTED_SET_UPDATED;
@@ -154,7 +183,7 @@ static void add_pairs(struct command_call *call, const struct zadd_request *requ
     else if (increment && result.last == SORTED_SET_REFUSED)
         reply_null(call->reply);
     else if (increment)
-        reply_double(call->reply, result.last_score);
+        sorted_set_reply_score(call, result.last_score);
     else
         reply_integer(call->reply, result.added + (request->counts_changed ? result.updated : 0));
 
@@ -194,7 +223,9 @@ static void run_zrem(struct command_call *call) {
     uint32_t removed = 0;
     uint64_t detail = 0;
     for (uint32_t i = 2; opened.item != NULL && i < call->count; i++) {
+        work_add(call->storages, cost_of_sorted_set_lookup(opened.set));
         if (!sorted_set_remove(opened.set, call->args[i], call->in_group)) continue;
+        work_add(call->storages, COST_INSERT + cost_of_sorted_set_seek(opened.set));
         removed += 1;
         detail = hash_bytes(call->args[i], 0);
         if (sorted_set_size(opened.set) == 0) break;
@@ -214,8 +245,9 @@ static void run_zcard(struct command_call *call) {
 static void reply_score(struct command_call *call, const struct opened_sorted_set *opened,
                         struct bytes member) {
     double score;
+    work_add(call->storages, cost_of_sorted_set_lookup(opened->set));
     if (opened->item != NULL && sorted_set_find(opened->set, member, &score))
-        reply_double(call->reply, score);
+        sorted_set_reply_score(call, score);
     else
         reply_null(call->reply);
 }
@@ -237,6 +269,8 @@ static void run_zmscore(struct command_call *call) {
 static void reply_rank(struct command_call *call, bool reverse) {
     struct opened_sorted_set opened;
     if (!sorted_set_open(call, call->args[1], &opened)) return;
+    work_add(call->storages,
+             cost_of_sorted_set_lookup(opened.set) + cost_of_sorted_set_seek(opened.set));
     uint32_t rank;
     if (opened.item == NULL || !sorted_set_rank(opened.set, call->args[2], &rank)) {
         reply_null(call->reply);
@@ -257,6 +291,7 @@ static void run_zrevrank(struct command_call *call) {
 
 static void reply_member_at(struct command_call *call, const struct sorted_set *set, uint32_t rank,
                             bool with_scores) {
+    if (!work_try(call, cost_of_sorted_set_seek(set) / 2)) return;
     struct sorted_set_walk walk = sorted_set_walk(set, rank, false);
     struct sorted_set_entry entry;
     bool found = sorted_set_walk_next(&walk, &entry);
@@ -290,6 +325,7 @@ static void reply_random(struct command_call *call, const struct sorted_set *set
             reply_member_at(call, set, (uint32_t)random_below(&random, size), with_scores);
         return;
     }
+    work_add(call->storages, cost_of_bytes(size / 8));
     struct sample sample = sample_begin(&random, size, wanted);
     for (; wanted > 0; wanted--)
         reply_member_at(call, set, sample_next(&sample), with_scores);
@@ -336,6 +372,7 @@ static void reply_scanned(struct command_call *call, const struct sorted_set_ent
     bool whole = is_packed && score >= -packed_integer_bound && score <= packed_integer_bound &&
                  (double)(int64_t)score == score;
     size_t size = whole ? number_print_i64(text, (int64_t)score) : number_print_double(text, score);
+    work_add(call->storages, cost_of_printing(score));
     reply_bulk(call->reply, entry->member);
     reply_bulk(call->reply, bytes_of(text, size));
 }

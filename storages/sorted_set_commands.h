@@ -36,6 +36,15 @@ void sorted_set_reply_header(struct command_call *call, uint64_t count, bool wit
 void sorted_set_reply_entry(struct command_call *call, const struct sorted_set_entry *entry,
                             bool with_scores);
 
+/* These three count their work (work.h). */
+void sorted_set_reply_score(struct command_call *call, double score);
+void sorted_set_remove_span(struct command_call *call, struct sorted_set *set, uint32_t rank,
+                            uint32_t count);
+/* Puts a member into a result that is not stored yet. False if the command is refused; then
+ * sorted_set_store() only destroys the result. */
+bool sorted_set_build(struct command_call *call, struct sorted_set *result, struct bytes member,
+                      double score, const struct sorted_set_limits *limits);
+
 extern const struct command_family sorted_set_range_family;
 extern const struct command_family sorted_set_algebra_family;
 extern const struct command_family sorted_set_pop_family;

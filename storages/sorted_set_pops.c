@@ -32,11 +32,11 @@ static void take_members(struct command_call *call, const struct opened_sorted_s
     for (uint32_t i = 0; i < count && sorted_set_walk_next(&walk, &entry); i++) {
         if (nested) reply_array(call->reply, 2);
         reply_bulk(call->reply, entry.member);
-        reply_double(call->reply, entry.score);
+        sorted_set_reply_score(call, entry.score);
         undo_add_member(call, &entry);
         if (i + 1 == count) detail = hash_bytes(entry.member, 0);
     }
-    sorted_set_remove_ranks(opened->set, from_max ? size - count : 0, count, call->in_group);
+    sorted_set_remove_span(call, opened->set, from_max ? size - count : 0, count);
     sorted_set_end_removal(call, opened, from_max ? "zpopmax" : "zpopmin", detail);
 }
 

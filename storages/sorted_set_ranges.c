@@ -5,6 +5,8 @@
 #include "storages/sorted_set_commands.h"
 
 #include "base/hash.h"
+#include "storages/costs.h"
+#include "storages/work.h"
 
 enum range_by { BY_RANK, BY_SCORE, BY_MEMBER };
 
@@ -107,7 +109,9 @@ static struct span span_of_ranks(const struct sorted_set *set, const struct rang
     return (struct span){(uint32_t)(range->reverse ? size - 1 - last : first), count};
 }
 
-static struct span span_of(const struct sorted_set *set, const struct range *range) {
+static struct span span_of(struct command_call *call, const struct sorted_set *set,
+                           const struct range *range) {
+    work_add(call->storages, cost_of_sorted_set_seek(set) * (range->by == BY_RANK ? 1 : 4) / 2);
     if (range->by == BY_RANK) return span_of_ranks(set, range);
     if (range->from_top || range->to_bottom) return (struct span){0, 0};
 
@@ -170,9 +174,9 @@ static bool parse_options(struct command_call *call, uint32_t at, struct range_r
     return true;
 }
 
-static struct span requested_span(const struct sorted_set *set,
+static struct span requested_span(struct command_call *call, const struct sorted_set *set,
                                   const struct range_request *request) {
-    struct span span = span_of(set, &request->range);
+    struct span span = span_of(call, set, &request->range);
     if (request->range.by == BY_RANK) return span;
     return span_limit(span, request->range.reverse, request->offset, request->count);
 }
@@ -185,7 +189,7 @@ static struct sorted_set_walk walk_span(const struct sorted_set *set, struct spa
 
 static void reply_span(struct command_call *call, const struct sorted_set *set,
                        const struct range_request *request) {
-    struct span span = requested_span(set, request);
+    struct span span = requested_span(call, set, request);
     struct sorted_set_walk walk = walk_span(set, span, request->range.reverse);
     struct sorted_set_entry entry;
     sorted_set_reply_header(call, span.count, request->with_scores);
@@ -198,11 +202,11 @@ static void store_span(struct command_call *call, const struct opened_sorted_set
     struct sorted_set *result = sorted_set_create_for(call);
     struct sorted_set_limits limits = sorted_set_limits_for(call);
     if (source->item != NULL) {
-        struct span span = requested_span(source->set, request);
+        struct span span = requested_span(call, source->set, request);
         struct sorted_set_walk walk = walk_span(source->set, span, request->range.reverse);
         struct sorted_set_entry entry;
         for (; span.count > 0 && sorted_set_walk_next(&walk, &entry); span.count--)
-            sorted_set_put(result, entry.member, &entry.score, 0, &limits);
+            if (!sorted_set_build(call, result, entry.member, entry.score, &limits)) break;
     }
     sorted_set_store(call, call->args[1], result, "zrangestore");
 }
@@ -264,7 +268,7 @@ static void count_range(struct command_call *call, enum range_by by) {
     struct opened_sorted_set opened;
     if (!parse_range(call, 2, &range)) return;
     if (!sorted_set_open(call, call->args[1], &opened)) return;
-    reply_integer(call->reply, opened.item == NULL ? 0 : span_of(opened.set, &range).count);
+    reply_integer(call->reply, opened.item == NULL ? 0 : span_of(call, opened.set, &range).count);
 }
 
 static void run_zcount(struct command_call *call) {
@@ -281,9 +285,9 @@ static void remove_range(struct command_call *call, enum range_by by) {
     if (!parse_range(call, 2, &range)) return;
     if (!sorted_set_open(call, call->args[1], &opened)) return;
     struct span span = {0, 0};
-    if (opened.item != NULL) span = span_of(opened.set, &range);
+    if (opened.item != NULL) span = span_of(call, opened.set, &range);
     if (span.count > 0) {
-        sorted_set_remove_ranks(opened.set, span.start, span.count, call->in_group);
+        sorted_set_remove_span(call, opened.set, span.start, span.count);
         sorted_set_end_removal(call, &opened, call->command->name,
                                hash_chain(span.start, span.count));
     }

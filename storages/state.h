@@ -12,6 +12,7 @@
 #include "storages/settings.h"
 #include "storages/touches.h"
 #include "storages/users.h"
+#include "storages/work_counter.h"
 
 struct database {
     struct table *table; /* of struct item */
@@ -56,6 +57,7 @@ struct storages {
     bool listening;            /* somebody may want to hear of changed keys: events.h */
     uint32_t unit_databases;   /* a bit for each whose table may have holes */
     struct buffer unit_noted;  /* struct noted_key with bytes, one behind the other */
+    uint64_t unit_holes;       /* left in tables since the holes were last filled */
     struct buffer garbage;     /* of struct garbage, a stack */
     uint64_t hash_seed;        /* node-local */
     struct names_pool *names;  /* of maps; node-local; owned */
@@ -69,6 +71,7 @@ struct storages {
     void *region; /* for the engine; lent */
     void *engine; /* runs scripts; node-local */
     void (*destroy_engine)(void *engine);
+    struct work work;
     struct storages_settings settings;
     struct access access;
     struct storages_statistics statistics; /* node-local */

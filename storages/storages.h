@@ -80,6 +80,11 @@ void storages_prefetch_element(const struct storages *storages, uint8_t db, uint
  * call is inside a group (MULTI), which ends with storages_unit_end(). */
 void storages_run(struct command_call *call);
 void storages_unit_end(struct storages *storages);
+/* Between two commands of a script: fills the holes early if they take too much memory. */
+void storages_limit_holes(struct storages *storages);
+/* Frees at least as much garbage as this much work (work.h) can have left. Without effect on any
+ * result. */
+void storages_free_for_work(struct storages *storages, uint64_t units);
 /* What clients are told by it: to be taken out when the unit has ended. */
 struct outbox *storages_outbox(struct storages *storages);
 /* Frees values that were detached because of their size, up to `budget` elements; true if more. */

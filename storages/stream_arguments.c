@@ -3,9 +3,11 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/costs.h"
 #include "storages/state.h"
 #include "storages/stream_commands.h"
 #include "storages/waiters.h"
+#include "storages/work.h"
 
 /* As Redis reads them: leading zeros and one plus are allowed. */
 static bool read_part(struct bytes text, uint64_t *value) {
@@ -112,6 +114,8 @@ struct stream_consumer *stream_consumer_open(struct command_call *call, struct b
     struct stream_consumer *consumer = stream_consumer_find(group, name);
     if (consumer != NULL) return consumer;
     keyspace_changed_within(call, key, "xgroup-createconsumer", hash_bytes(name, 0));
+    work_add(call->storages,
+             2 * COST_INSERT + cost_of_bytes(group->consumer_count * sizeof(void *)));
     return stream_consumer_create(group, name, call->now_ms);
 }
 

@@ -151,6 +151,12 @@ uint32_t stream_block_deleted(const struct stream_block *block) {
     return block->deleted;
 }
 
+uint64_t stream_block_values(const struct stream_block *block) {
+    enum { PER_ENTRY = 2 }; /* its flags and its ID */
+    return (uint64_t)block->living * (PER_ENTRY + block->names) +
+           (uint64_t)block->deleted * PER_ENTRY;
+}
+
 struct stream_id stream_block_first(const struct stream_block *block) {
     return block->first;
 }

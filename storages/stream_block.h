@@ -28,8 +28,10 @@ struct stream_block *stream_block_copy(const struct stream_block *block);
 void stream_block_append(struct stream_block **block, struct stream_id id,
                          const struct bytes *pairs, uint32_t names);
 
-uint32_t stream_block_living(const struct stream_block *block);  /* entries */
-uint32_t stream_block_deleted(const struct stream_block *block); /* outlines */
+uint32_t stream_block_living(const struct stream_block *block); /* entries */
+uint32_t stream_block_deleted(const struct stream_block *block);
+/* About how many numbers and values a scan of the block steps over. */
+uint64_t stream_block_values(const struct stream_block *block); /* outlines */
 /* That of its first entry, living or not. */
 struct stream_id stream_block_first(const struct stream_block *block);
 /* The ID that was appended last; and that of the last entry that lives, which there must be. IDs of

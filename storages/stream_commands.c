@@ -3,6 +3,8 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/costs.h"
+#include "storages/work.h"
 
 static const struct stream_id_form plain_id = {0};
 
@@ -86,6 +88,11 @@ static bool check_options(struct command_call *call, struct trim_options *option
 static uint64_t trim(struct command_call *call, struct stream *stream,
                      const struct trim_options *options) {
     uint64_t trimmed = options->is_given ? stream_trim(stream, &options->trim) : 0;
+    if (trimmed > 0)
+        work_add(call->storages,
+                 trimmed / 4 + (options->trim.is_rough
+                                    ? 0
+                                    : cost_of_stream_seek(stream, stream_first_id(stream))));
     if (trimmed > 0) keyspace_changed(call, call->args[1], "xtrim", trimmed);
     return trimmed;
 }
@@ -224,8 +231,10 @@ static void run_xdel(struct command_call *call) {
         return;
     }
     if (stream_parse_ids(call, 2, &ids)) {
-        for (uint32_t i = 0; i < call->count - 2; i++)
+        for (uint32_t i = 0; i < call->count - 2; i++) {
+            work_add(call->storages, cost_of_stream_seek(stream, ids[i]));
             deleted += stream_delete(stream, ids[i]);
+        }
         if (deleted > 0) keyspace_changed(call, call->args[1], "xdel", stream->length);
         reply_integer(call->reply, deleted);
     }
@@ -273,6 +282,7 @@ static void run_xsetid(struct command_call *call) {
     bool wrong_type = false;
     if (!parse_xsetid(call, &wanted)) return;
     struct stream *stream = stream_open(call, 1, &wrong_type);
+    work_add(call->storages, 2 * cost_of_stream_seek(stream, stream_id_max));
     if (stream == NULL) {
         if (!wrong_type) reply_error(call->reply, REPLY_NO_SUCH_KEY);
     } else if (stream->length > 0 && stream_id_compare(wanted.last, top_id(stream)) < 0) {
@@ -332,6 +342,7 @@ static void reply_range(struct command_call *call, bool backwards) {
     }
     uint64_t replied = 0;
     size_t mark = reply_deferred_open(call->reply);
+    work_add(call->storages, cost_of_stream_seek(stream, backwards ? last : first));
     struct stream_walk walk = stream_walk(stream, first, last, backwards);
     for (; replied != (uint64_t)count && stream_walk_next(&walk); replied++)
         stream_reply_entry(call->reply, &walk.entry);

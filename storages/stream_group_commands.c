@@ -1,8 +1,10 @@
 /* stream_group_commands.c: XGROUP, XACK, XPENDING, XCLAIM, XAUTOCLAIM. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/costs.h"
 #include "storages/state.h"
 #include "storages/stream_commands.h"
+#include "storages/work.h"
 
 static const struct stream_id_form plain_id = {0};
 
@@ -143,6 +145,8 @@ static void run_delconsumer(struct command_call *call) {
     struct stream_consumer *consumer = stream_consumer_find(opened.group, call->args[4]);
     if (consumer != NULL) {
         pending = stream_consumer_delete(opened.group, consumer);
+        work_add(call->storages,
+                 pending * COST_PENDING + cost_of_bytes(opened.group->consumer_count));
         keyspace_changed_within(call, call->args[2], "xgroup-delconsumer", pending);
     }
     reply_integer(call->reply, (int64_t)pending);
@@ -201,6 +205,7 @@ static void run_xack(struct command_call *call) {
     if (stream_parse_ids(call, 3, &ids)) {
         for (uint32_t i = 0; i < call->count - 3; i++)
             removed += stream_pending_remove(group, ids[i]);
+        work_add(call->storages, (call->count - 3 + (uint64_t)removed) * COST_PENDING);
         if (removed > 0) keyspace_changed_within(call, call->args[1], "", group->pending.size);
         reply_integer(call->reply, removed);
     }
@@ -243,6 +248,7 @@ static void reply_pending_summary(struct command_call *call, const struct stream
     stream_reply_id(call->reply, first->id);
     stream_reply_id(call->reply, last->id);
     uint64_t consumers = 0;
+    work_add(call->storages, group->consumer_count * COST_STEP);
     size_t mark = reply_deferred_open(call->reply);
     for (uint32_t i = 0; i < group->consumer_count; i++) {
         const struct stream_consumer *consumer = group->consumers[i];
@@ -272,6 +278,7 @@ static void reply_pending(struct command_call *call, const struct stream_group *
     for (; id_cursor_record(at) != NULL && replied < wanted->count; id_cursor_next(&at)) {
         struct stream_id id = *(const struct stream_id *)id_cursor_record(at);
         if (stream_id_compare(id, wanted->last) > 0) break;
+        work_add(call->storages, COST_PENDING);
         const struct stream_pending *pending = stream_pending_find(group, id);
         if (wanted->idle_ms != 0 && call->present_ms - pending->delivered_ms < wanted->idle_ms)
             continue;
@@ -395,6 +402,7 @@ static void claim_ids(struct command_call *call, struct claim *claim, const stru
     size_t mark = reply_deferred_open(call->reply);
     for (uint32_t i = 0; i < count; i++) {
         struct stream_entry entry;
+        work_add(call->storages, COST_PENDING + cost_of_stream_seek(claim->stream, ids[i]));
         if (!stream_find(claim->stream, ids[i], &entry)) {
             (void)stream_pending_remove(claim->group, ids[i]);
             continue;
@@ -468,6 +476,7 @@ static void claim_idle(struct command_call *call, struct xautoclaim *wanted) {
         if (pending == NULL || attempts == 0 || count == 0) return;
         struct stream_id id = pending->id;
         struct stream_entry entry;
+        work_add(call->storages, COST_PENDING + cost_of_stream_seek(claim->stream, id));
         if (!stream_find(claim->stream, id, &entry)) {
             (void)stream_pending_remove(claim->group, id);
             buffer_append(&wanted->deleted, &id, sizeof(id));

@@ -5,8 +5,10 @@
  * group, and waits as part of the state. Whoever is served and finds nothing goes on waiting. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/costs.h"
 #include "storages/stream_commands.h"
 #include "storages/waiters.h"
+#include "storages/work.h"
 
 struct reading {
     bool by_group, has_group, no_ack;
@@ -151,13 +153,15 @@ static bool open_source(struct command_call *call, const struct reading *reading
 
 /* Whether there is something to reply for this stream: a consumer's own history always is. Anything
  * else begins with the walk's entry. */
-static bool has_something(const struct reading *reading, struct source *source) {
+static bool has_something(struct command_call *call, const struct reading *reading,
+                          struct source *source) {
     if (source->stream == NULL) return false;
     if (reading->by_group && !source->is_news) return true;
     struct stream_id after = source->is_news ? source->group->last : source->after;
     if (source->stream->length == 0 || stream_id_compare(after, source->stream->last) >= 0)
         return false;
     (void)stream_id_step(&after, false);
+    work_add(call->storages, cost_of_stream_seek(source->stream, after));
     source->walk = stream_walk(source->stream, after, stream_id_max, false);
     return stream_walk_next(&source->walk);
 }
@@ -172,7 +176,7 @@ static uint64_t reply_after(struct command_call *call, const struct reading *rea
         stream_reply_entry(call->reply, &source->walk.entry);
         replied += 1;
     } while (replied != (uint64_t)reading->count && !reply_is_discarded(call->reply) &&
-             stream_walk_next(&source->walk));
+             work_try(call, COST_VISIT) && stream_walk_next(&source->walk));
     return replied;
 }
 
@@ -194,6 +198,7 @@ static uint64_t reply_news(struct command_call *call, const struct reading *read
         stream_reply_entry(call->reply, &source->walk.entry);
         advance(source->stream, source->group, id);
         if (!reading->no_ack) {
+            work_add(call->storages, 2 * COST_PENDING);
             struct stream_pending *pending = stream_pending_give(source->group, consumer, id);
             pending->delivered_ms = call->now_ms;
             pending->deliveries = 1;
@@ -216,6 +221,7 @@ static uint64_t reply_history(struct command_call *call, const struct reading *r
          id_cursor_next(&at), replied++) {
         struct stream_id id = *(const struct stream_id *)id_cursor_record(at);
         struct stream_entry entry;
+        work_add(call->storages, COST_PENDING + cost_of_stream_seek(source->stream, id));
         if (!stream_find(source->stream, id, &entry)) {
             reply_array(call->reply, 2);
             stream_reply_id(call->reply, id);
@@ -249,13 +255,31 @@ static void reply_source(struct command_call *call, const struct reading *readin
     reply_deferred_array(call->reply, mark, replied);
 }
 
+/* A stream that is named many times has its history read as often. XREADGROUP cannot stop halfway,
+ * so it is refused beforehand if reading all of them would exceed the budget. */
+static bool can_afford_histories(struct command_call *call, const struct reading *reading,
+                                 const struct source *sources) {
+    uint64_t entries = 0;
+    for (uint32_t i = 0; reading->by_group && i < reading->streams; i++) {
+        if (sources[i].is_news) continue;
+        const struct stream_consumer *consumer =
+            stream_consumer_find(sources[i].group, reading->consumer);
+        uint64_t pending = consumer == NULL ? 0 : consumer->pending.size;
+        entries += reading->count > 0 && pending > (uint64_t)reading->count
+                       ? (uint64_t)reading->count
+                       : pending;
+    }
+    return work_allows(call, entries * 4 * COST_PENDING);
+}
+
 /* Returns how many had something; without a reply if none did. */
 static uint32_t reply_sources(struct command_call *call, const struct reading *reading,
                               struct source *sources) {
+    if (!can_afford_histories(call, reading, sources)) return reading->streams;
     uint32_t replied = 0;
     size_t mark = reply_deferred_open(call->reply);
     for (uint32_t i = 0; i < reading->streams; i++) {
-        if (!has_something(reading, &sources[i])) continue;
+        if (!has_something(call, reading, &sources[i])) continue;
         reply_source(call, reading, &sources[i]);
         replied += 1;
     }

@@ -16,6 +16,7 @@ if get_option('tests') and not get_option('fuzzing')
     'command': [storages],
     'config': [config],
     'crash': [server],
+    'costs': [engine],
     'crc64': [base],
     'deliveries': [replica],
     'disk': [raft, disk],
@@ -115,6 +116,7 @@ if get_option('tests') and not get_option('fuzzing')
     'pause': ['unit/replica_box.c', 'simulator/disk.c'],
     'dump': command_lines,
     'value_digest': command_lines,
+    'costs': ['bench/cost_box.c', 'bench/cost_cases.c'],
     'emitter': command_lines,
     'eviction': command_lines,
     'events': command_lines,
@@ -178,6 +180,12 @@ if get_option('tests') and not get_option('fuzzing')
   # The log's writes and syncs a second, and its replay: built on demand, not a test.
   executable('bench_journal', 'bench/bench_journal.c', include_directories: root,
     dependencies: [raft, disk], build_by_default: false)
+
+  # CPU time per charged unit, for everything that a script can do: built on demand, not a test.
+  executable('bench_costs', 'bench/bench_costs.c', 'bench/cost_box.c', 'bench/cost_cases.c',
+    include_directories: root,
+    dependencies: [engine, meson.get_compiler('c').find_library('jemalloc', required: false)],
+    build_by_default: false)
 
   # Nanoseconds per command: built on demand, not a test.
   executable('bench_storages', 'bench/bench_storages.c', include_directories: root,

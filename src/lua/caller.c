@@ -7,9 +7,11 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/costs.h"
 #include "storages/settings.h"
 #include "storages/storages.h"
 #include "storages/users.h"
+#include "storages/work.h"
 
 /* --- commands that concern a session, as far as a program has one --------------------------------
  */
@@ -161,6 +163,46 @@ static const char *why_refused(const struct caller *caller, const struct command
     return NULL;
 }
 
+uint64_t caller_message_bytes(const struct caller *caller) {
+    return storages_outbox(caller->outer->storages)->message_bytes - caller->first_message_bytes;
+}
+
+/* The outbox is emptied when the atomic unit ends, so all scripts of a transaction share the limit.
+ * It is half of lua-memory, because delivery copies the messages.
+ */
+static void check_messages(struct caller *caller) {
+    struct storages *storages = caller->outer->storages;
+    uint64_t own = caller_message_bytes(caller);
+    uint64_t earlier = caller->outer->only_reads ? 0 : storages_work(storages)->unit_messages;
+    caller->host.lacks_memory =
+        own > 0 && earlier + own > (uint64_t)storages_settings(storages)->lua_memory / 2;
+}
+
+/* Removes what a long program would otherwise pile up until its unit ends. */
+static void tidy_after_write(struct storages *storages, const struct bytes *args, uint32_t count) {
+    uint64_t size = 0;
+    for (uint32_t i = 0; i < count; i++)
+        size += args[i].size;
+    storages_free_for_work(storages, cost_of_new_bytes(size));
+    storages_limit_holes(storages);
+}
+
+/* Runs the command within the program's budget, and reports its work to the engine. */
+static void run_counted(struct caller *caller, struct command_call *call) {
+    struct storages *storages = call->storages;
+    struct work *work = storages_work(storages);
+    uint64_t began = work->done;
+    work->script_budget = caller->host.budget_left;
+    work->refused_script = false;
+    storages_run(call);
+    caller->host.work = work->refused_script ? caller->host.budget_left + 1 : work->done - began;
+    if ((call->command->flags & COMMAND_WRITE) != 0) {
+        caller->host.has_changed |= storages_rolling_digest(storages) != caller->first_digest;
+        tidy_after_write(storages, call->args, call->count);
+    }
+    check_messages(caller);
+}
+
 static void run_command(struct caller *caller, const struct command *command,
                         const struct bytes *args, uint32_t count, struct reply *reply) {
     struct command_call *outer = caller->outer;
@@ -182,7 +224,7 @@ static void run_command(struct caller *caller, const struct command *command,
         .in_script = true,
         .registry = outer->registry,
     };
-    storages_run(&call);
+    run_counted(caller, &call);
     if (UNLIKELY(outer->notes_reads)) storages_note_reads(outer, command);
     outer->letters += call.letters;
     bool is_earlier = outer->deadline_met_ms == 0 || call.deadline_met_ms < outer->deadline_met_ms;
@@ -202,6 +244,7 @@ static void caller_call(struct engine_host *host, const struct bytes *args, uint
                         struct reply *reply) {
     struct caller *caller = (struct caller *)(void *)host;
     const struct command *command = command_lookup(caller->outer->registry, args, count);
+    host->work = 0;
     const char *refusal = why_refused(caller, command, args, count);
     if (refusal != NULL) {
         reply_error(reply, refusal);
@@ -240,6 +283,7 @@ static void caller_log(struct engine_host *host, int level, struct bytes text) {
     outbox_write(storages_outbox(outer->storages), LETTER_LINE, bytes_of(&digit, 1), text);
     outbox_address(storages_outbox(outer->storages), outer->origin, outer->client);
     outer->letters++;
+    check_messages((struct caller *)(void *)host);
 }
 
 void caller_init(struct caller *caller, struct command_call *outer, bool is_read_only) {
@@ -248,5 +292,7 @@ void caller_init(struct caller *caller, struct command_call *outer, bool is_read
         .outer = outer,
         .db = outer->db,
         .is_read_only = is_read_only,
+        .first_digest = storages_rolling_digest(outer->storages),
+        .first_message_bytes = storages_outbox(outer->storages)->message_bytes,
     };
 }

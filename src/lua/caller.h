@@ -10,12 +10,17 @@ struct caller {
     struct command_call *outer; /* that runs the program */
     uint8_t db;                 /* SELECT changes it for the program alone */
     bool is_read_only, has_written;
-    bool may_have_written;  /* also by what is no write, but has to run in the log */
-    bool may_take_memory;   /* although there is none left (allow-oom) */
+    bool may_have_written;        /* also by what is no write, but has to run in the log */
+    bool may_take_memory;         /* although there is none left (allow-oom) */
+    uint64_t first_digest;        /* the rolling digest when the program began */
+    uint64_t first_message_bytes; /* outbox.message_bytes then */
     uint32_t calls, errors; /* errors: that commands have answered, or why they were refused */
 };
 
 extern const char caller_no_memory[];
+
+/* Bytes that the program has put into the outbox, counted equally on every node. */
+uint64_t caller_message_bytes(const struct caller *caller);
 
 /* Lent until the program has ended: the call. */
 void caller_init(struct caller *caller, struct command_call *outer, bool is_read_only);

@@ -43,8 +43,21 @@ static void charge(struct engine *engine, uint64_t units) {
     engine->budget -= units;
 }
 
+/* A library function may run long without an instruction, so the toll is collected here too. */
 void library_charge(lua_State *lua, uint64_t units) {
-    charge(engine_of(lua), units);
+    struct engine *engine = engine_of(lua);
+    if (engine_has_limits(engine)) {
+        units += engine->heap->toll;
+        engine->heap->toll = 0;
+    }
+    charge(engine, units);
+}
+
+void engine_note_write(struct engine *engine) {
+    if (engine->has_written) return;
+    engine->has_written = true;
+    engine->spent_reading = engine->run->budget - engine->budget;
+    engine->budget = engine->run->write_budget;
 }
 
 uint64_t library_random(lua_State *lua) {
@@ -56,7 +69,7 @@ static void on_count(lua_State *lua, lua_Debug *activation) {
     struct engine *engine = engine_of(lua);
     uint64_t toll = engine->heap->toll;
     engine->heap->toll = 0;
-    charge(engine, toll + HOOK_EVERY * prices_instruction(engine));
+    charge(engine, toll + (uint64_t)lua_gethookcount(lua) * prices_instruction(engine));
 }
 
 uint32_t library_level(lua_State *lua) {
@@ -144,6 +157,7 @@ static void make_base(struct engine *engine) {
     lua_sethook(lua, on_count, LUA_MASKCOUNT, HOOK_EVERY);
     uint64_t used = (add_ballast(lua) + 63) & ~63ull;
     engine->heap->top = BASE_TOP;
+    if (engine_has_limits(engine)) engine->heap->toll = 0;
     memset(engine->heap->free, 0, sizeof(engine->heap->free));
     engine->exit = NULL;
     engine->base = image_create(engine->heap, 0, used, NULL);
@@ -155,6 +169,7 @@ struct engine *engine_create(const struct engine_config *config) {
     engine->heap = config->region == NULL ? region_create(REGION_OPENED) : config->region;
     open_region(engine, REGION_OPENED);
     engine->heap = heap_begin(engine->heap, 0, config->memory, region_size(engine));
+    engine->heap->counts_steps = config->level >= LEVEL_OF_LIMITS;
     engine->images = images_create(IMAGES_SIZE_MAX);
     make_base(engine);
     return engine;
@@ -252,6 +267,7 @@ static struct image *make_image(struct engine *engine, const struct engine_progr
     jmp_buf exit;
     engine->exit = &exit;
     engine->budget = compile_budget(engine, program);
+    engine->pushes_bytes = false;
     prices_begin(engine);
     struct image *image = NULL;
     enum engine_outcome stopped = (enum engine_outcome)setjmp(exit);
@@ -303,10 +319,12 @@ bool engine_load(struct engine *engine, const struct engine_program *library,
 
 static void push_texts(lua_State *lua, const struct bytes *texts, uint32_t count) {
     lua_createtable(lua, (int)count, 0);
+    engine_of(lua)->pushes_bytes = true;
     for (uint32_t i = 0; i < count; i++) {
         lua_pushlstring(lua, texts[i].data, texts[i].size);
         lua_rawseti(lua, -2, (int)i + 1);
     }
+    engine_of(lua)->pushes_bytes = false;
 }
 
 /* A text of an error's table; its size 0: it has none. */
@@ -350,6 +368,8 @@ static void note_end(struct engine *engine, enum engine_outcome outcome) {
     struct engine_run *run = engine->run;
     run->outcome = outcome;
     run->budget_left = engine->budget;
+    run->spent = engine->has_written ? engine->spent_reading + run->write_budget - engine->budget
+                                     : run->budget - engine->budget;
     run->memory_reached = engine->heap->top;
 }
 
@@ -391,7 +411,17 @@ static void run_program(struct engine *engine) {
         values_write(lua, run->reply, &engine->reply, engine->protocol);
 }
 
-static void reply_stopped(const struct engine_run *run, enum engine_outcome outcome) {
+static void reply_stopped(const struct engine *engine, enum engine_outcome outcome) {
+    const struct engine_run *run = engine->run;
+    if (outcome == ENGINE_BUDGET && engine_has_limits(engine)) {
+        reply_error(run->reply,
+                    engine->has_written
+                        ? "ERR the script was stopped: it has used up lua-write-budget (lua-budget "
+                          "applies until the first write); what it wrote stays"
+                        : "ERR the script was stopped: it has used up lua-budget (lua-write-budget "
+                          "applies from the first write on); it wrote nothing");
+        return;
+    }
     reply_error(run->reply,
                 outcome == ENGINE_BUDGET
                     ? "ERR the script was stopped: it has used up lua-budget; what it wrote stays"
@@ -404,13 +434,14 @@ void engine_run(struct engine *engine, struct engine_run *run) {
     if (image == NULL) {
         run->outcome = ENGINE_FAILED;
         run->budget_left = run->budget;
-        run->memory_reached = 0;
+        run->memory_reached = run->spent = 0;
         return;
     }
     restore(engine, image);
     engine->run = run;
     engine->budget = run->budget;
     engine->protocol = 2;
+    engine->has_written = engine->pushes_bytes = false;
     prices_begin(engine);
     random_init(&engine->random, run->seed);
     size_t before = run->reply->out == NULL ? 0 : run->reply->out->size;
@@ -424,10 +455,11 @@ void engine_run(struct engine *engine, struct engine_run *run) {
         /* Perhaps only while its reply was written: then the run has come to its end before. */
         if (run->outcome == 0) note_end(engine, stopped);
         if (run->reply->out != NULL) run->reply->out->size = before;
-        if (stopped != ENGINE_GIVEN_UP) reply_stopped(run, stopped);
+        if (stopped != ENGINE_GIVEN_UP) reply_stopped(engine, stopped);
     }
     engine->exit = NULL;
     engine->run = NULL;
+    if (engine->reply.size > REGION_KEPT) engine->reply.size = 0;
     buffer_trim(&engine->reply);
     buffer_trim(&engine->lengths);
 }

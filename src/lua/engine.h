@@ -28,6 +28,11 @@ struct engine_host {
     bool (*check)(struct engine_host *host, const struct bytes *args, uint32_t count, bool *may);
     void (*log)(struct engine_host *host, int level, struct bytes text); /* levels as LOG_ has */
     bool gives_up; /* out, by call(): the run ends there, without a reply */
+    /* The rest has an effect from LEVEL_OF_LIMITS on. */
+    uint64_t budget_left; /* in, for call() */
+    uint64_t work;        /* out, by call(): units beyond the arguments and the reply */
+    bool has_changed;     /* out, by call(): the data was changed in this run */
+    bool lacks_memory;    /* out, by call() and log(): the run has produced too many messages */
 };
 
 struct engine_config {
@@ -72,14 +77,16 @@ struct engine_run {
     struct bytes function; /* of a library: its name as it was registered */
     const struct bytes *keys, *args;
     uint32_t key_count, arg_count;
-    uint64_t seed;   /* of math.random */
-    uint64_t budget; /* units: about instructions of Lua */
+    uint64_t seed;         /* of math.random */
+    uint64_t budget;       /* units of about 2.5 ns: an instruction of Lua costs one */
+    uint64_t write_budget; /* from LEVEL_OF_LIMITS on: replaces what is left at the first write */
     struct engine_host *host;
     struct reply *reply; /* gets one reply, whatever the outcome */
 
     /* Out. Equal on every node; what the program itself did, without the making of its reply. */
     enum engine_outcome outcome;
     uint64_t budget_left, memory_reached;
+    uint64_t spent;           /* of both budgets */
     uint32_t repeated_errors; /* among its reply: those that commands had answered */
 };
 void engine_run(struct engine *engine, struct engine_run *run);

@@ -40,8 +40,11 @@ struct engine {
     struct engine_run *run; /* NULL: a library is loaded */
     jmp_buf *exit;          /* where a stopped run goes; NULL: there is none */
     uint64_t budget;
-    uint64_t longest_list; /* prices.c: of strings or keys */
-    struct buffer lengths; /* prices.c: uint32_t for each key of a table */
+    uint64_t spent_reading; /* of run->budget, at the first write */
+    bool has_written;       /* `budget` is what is left of run->write_budget */
+    bool pushes_bytes;      /* interning.c: new strings are data, not converted numbers */
+    uint64_t longest_list;  /* prices.c: of strings or keys */
+    struct buffer lengths;  /* prices.c: uint32_t for each key of a table */
     struct random random;
     uint8_t protocol;          /* of replies to redis.call: redis.setresp */
     struct buffer reply, args; /* of redis.call; args: struct bytes */
@@ -51,6 +54,13 @@ struct engine {
 struct engine *engine_of(lua_State *lua);
 /* Ends the run there and then. */
 __attribute__((noreturn)) void engine_stop(struct engine *engine, enum engine_outcome outcome);
+
+/* The run has changed the data: from now on it has its write budget. */
+void engine_note_write(struct engine *engine);
+/* Whether the run is subject to the costs and limits of LEVEL_OF_LIMITS. */
+static inline bool engine_has_limits(const struct engine *engine) {
+    return engine->heap->counts_steps != 0;
+}
 
 /* Collects, and says when the next collection is due. */
 void engine_settle(lua_State *lua);

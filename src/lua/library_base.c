@@ -12,6 +12,11 @@ enum {
     NUMBER_UNITS = 60,      /* to be printed */
     COROUTINE_UNITS = 1000, /* its instructions are counted anew */
     COMPILE_UNITS = 4,      /* for each byte */
+    /* From LEVEL_OF_LIMITS on: */
+    COROUTINE_HOOK_EVERY = 50, /* instructions; fewer may stay uncounted, so it costs as many */
+    LOAD_UNITS = 1200,         /* for the collector's step after compiling */
+    COLLECT_UNITS = 128,       /* for each KB, except those of the ballast (engine.c) */
+    BALLAST_KILOBYTES = 72,
 };
 
 /* --- text and types -----------------------------------------------------------------------------
@@ -143,7 +148,8 @@ static int base_next(lua_State *lua) {
     take_real(lua, 1);
     lua_settop(lua, 2);
     /* Whoever empties a table by its first key finds that ever later. */
-    if (lua_isnil(lua, 2)) library_charge(lua, prices_table_room(lua, 1) / 16);
+    if (lua_isnil(lua, 2) && !engine_has_limits(engine_of(lua)))
+        library_charge(lua, prices_table_room(lua, 1) / 16);
     if (lua_next(lua, 1)) return 2;
     lua_pushnil(lua);
     return 1;
@@ -284,6 +290,7 @@ static int load_text(lua_State *lua, const char *name) {
     struct bytes text;
     text.data = lua_tolstring(lua, 1, &text.size);
     library_charge(lua, COMPILE_UNITS * text.size);
+    if (engine_has_limits(engine_of(lua))) library_charge(lua, LOAD_UNITS + text.size);
     if (text.size > 0 && text.data[0] == LUA_SIGNATURE[0]) {
         lua_pushnil(lua);
         lua_pushliteral(lua, "binary chunks are not loaded");
@@ -361,7 +368,10 @@ static int base_collectgarbage(lua_State *lua) {
         break;
     case COLLECT:
     case STEP:
-        library_charge(lua, 512ull * (uint64_t)kilobytes);
+        if (!engine_has_limits(engine_of(lua)))
+            library_charge(lua, 512ull * (uint64_t)kilobytes);
+        else if (kilobytes > BALLAST_KILOBYTES)
+            library_charge(lua, COLLECT_UNITS * (uint64_t)(kilobytes - BALLAST_KILOBYTES));
         lua_gc(lua, LUA_GCCOLLECT, 0);
         if (what == STEP) {
             lua_pushboolean(lua, 1);
@@ -446,10 +456,12 @@ static int resume_wrapped(lua_State *lua) {
 }
 
 static int coroutine_create(lua_State *lua) {
-    library_charge(lua, COROUTINE_UNITS);
+    bool has_limits = engine_has_limits(engine_of(lua));
+    library_charge(lua, has_limits ? COROUTINE_HOOK_EVERY : COROUTINE_UNITS);
     luaL_argcheck(lua, lua_isfunction(lua, 1) && !lua_iscfunction(lua, 1), 1,
                   "Lua function expected");
     lua_State *other = lua_newthread(lua);
+    if (has_limits) lua_sethook(other, lua_gethook(lua), LUA_MASKCOUNT, COROUTINE_HOOK_EVERY);
     lua_pushvalue(lua, 1);
     lua_xmove(lua, other, 1);
     return 1;

@@ -1,10 +1,20 @@
 /* library_redis.c: the table `redis`. */
 #include <stdio.h>
 
+#include "base/number.h"
 #include "src/lua/engine_internal.h"
 #include "src/lua/library.h"
+#include "storages/costs.h"
 
+_Static_assert(NUMBER_DOUBLE_TEXT_MAX <= 32, "NUMBER_SIZE");
 enum { CALL_UNITS = 100, BYTES_PER_UNIT = 8, NUMBER_SIZE = 32 };
+/* From LEVEL_OF_LIMITS on. The command adds its own work (storages/work.h). */
+enum {
+    COUNTED_CALL_UNITS = 30,
+    ARGUMENT_UNITS = 8,
+    LOG_BYTES_PER_UNIT = 8,
+    SHA1_BYTES_PER_UNIT = 2
+};
 
 /* --- errors -------------------------------------------------------------------------------------
  */
@@ -63,9 +73,11 @@ static const char *take_arguments(lua_State *lua, struct engine *engine, uint32_
             args[i].data = lua_tolstring(lua, at, &args[i].size);
         } else if (lua_type(lua, at) == LUA_TNUMBER) {
             char *text = engine->numbers.data + engine->numbers.size;
-            int size = snprintf(text, NUMBER_SIZE, "%.17g", lua_tonumber(lua, at));
+            size_t size = number_print_double(text, lua_tonumber(lua, at));
+            if (engine_has_limits(engine))
+                library_charge(lua, cost_of_printing(lua_tonumber(lua, at)));
             engine->numbers.size += NUMBER_SIZE;
-            args[i] = bytes_of(text, (size_t)size);
+            args[i] = bytes_of(text, size);
         } else {
             return "ERR Lua redis lib command arguments must be strings or integers";
         }
@@ -73,10 +85,31 @@ static const char *take_arguments(lua_State *lua, struct engine *engine, uint32_
     return NULL;
 }
 
+/* One string may be passed thousands of times, so the arguments can exceed the Lua values. */
+static void charge_arguments(lua_State *lua, struct engine *engine, uint32_t count) {
+    const struct bytes *args = (const struct bytes *)(const void *)engine->args.data;
+    uint64_t size = 0;
+    for (uint32_t i = 0; i < count; i++)
+        size += args[i].size;
+    if (size > engine->config.memory) engine_stop(engine, ENGINE_MEMORY);
+    library_charge(lua,
+                   COUNTED_CALL_UNITS + (uint64_t)count * ARGUMENT_UNITS + cost_of_bytes(size));
+}
+
+/* The first write changes the budget before it is charged. */
+static void charge_result(lua_State *lua, struct engine *engine, const struct reply *reply) {
+    const struct engine_host *host = engine->run->host;
+    if (host->has_changed) engine_note_write(engine);
+    library_charge(lua, host->work);
+    if (reply->overflowed || host->lacks_memory) engine_stop(engine, ENGINE_MEMORY);
+    library_charge(lua, cost_of_bytes(engine->reply.size));
+}
+
 static int call_command(lua_State *lua, bool raises) {
     struct engine *engine = engine_of(lua);
     uint32_t count = (uint32_t)lua_gettop(lua);
-    library_charge(lua, CALL_UNITS + count);
+    bool has_limits = engine_has_limits(engine);
+    if (!has_limits) library_charge(lua, CALL_UNITS + count);
     CHECK(engine->run != NULL); /* A library finds no such function while it is loaded. */
     const char *problem = take_arguments(lua, engine, count);
     if (problem != NULL) {
@@ -88,10 +121,18 @@ static int call_command(lua_State *lua, bool raises) {
                           .protocol = engine->protocol,
                           .error_counts = engine->run->reply->error_counts};
     engine->reply.size = 0;
+    if (has_limits) {
+        charge_arguments(lua, engine, count);
+        reply.limit_bytes = engine->config.memory;
+        host->budget_left = engine->budget;
+    }
     host->call(host, (const struct bytes *)(const void *)engine->args.data, count, &reply);
     if (UNLIKELY(host->gives_up)) engine_stop(engine, ENGINE_GIVEN_UP);
     lua_settop(lua, 0); /* The arguments may have filled it. */
-    library_charge(lua, engine->reply.size / BYTES_PER_UNIT);
+    if (has_limits)
+        charge_result(lua, engine, &reply);
+    else
+        library_charge(lua, engine->reply.size / BYTES_PER_UNIT);
     values_push_reply(lua, buffer_bytes(&engine->reply));
     return raises && engine->reply.data[0] == '-' ? lua_error(lua) : 1;
 }
@@ -111,6 +152,7 @@ static int redis_acl_check_cmd(lua_State *lua) {
     if (problem != NULL) return values_raise(lua, problem);
     struct engine_host *host = engine->run->host;
     bool may = false;
+    if (engine_has_limits(engine)) charge_arguments(lua, engine, count);
     if (!host->check(host, (const struct bytes *)(const void *)engine->args.data, count, &may))
         return values_raise(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
     lua_pushboolean(lua, may);
@@ -137,11 +179,17 @@ static int redis_log(lua_State *lua) {
         size_t size;
         const char *text = lua_tolstring(lua, i, &size);
         if (text == NULL) continue;
+        if (engine_has_limits(engine) && line->size + size > engine->config.memory)
+            engine_stop(engine, ENGINE_MEMORY);
         if (i > 2) buffer_append_byte(line, ' ');
         buffer_append(line, text, size);
     }
-    library_charge(lua, CALL_UNITS + line->size);
-    if (engine->run != NULL) engine->run->host->log(engine->run->host, level, buffer_bytes(line));
+    bool has_limits = engine_has_limits(engine);
+    library_charge(lua, has_limits ? COUNTED_CALL_UNITS + line->size / LOG_BYTES_PER_UNIT
+                                   : CALL_UNITS + line->size);
+    if (engine->run == NULL) return 0;
+    engine->run->host->log(engine->run->host, level, buffer_bytes(line));
+    if (has_limits && engine->run->host->lacks_memory) engine_stop(engine, ENGINE_MEMORY);
     return 0;
 }
 

@@ -27,9 +27,11 @@ engine_sources = files(
   'function_commands.c',
   'functions.c',
   'images.c',
+  'interning.c',
   'library_base.c',
   'library_redis.c',
   'loading.c',
+  'lookups.c',
   'prices.c',
   'probe.c',
   'runner.c',
@@ -43,4 +45,6 @@ engine_lib = static_library('engine', engine_sources, include_directories: root,
 # The linker leads the interpreter's calls of these to functions of ours.
 engine = declare_dependency(link_with: engine_lib, include_directories: root, dependencies: [storages, lua51],
   link_args: ['-Wl,--wrap=luaS_newlstr', '-Wl,--wrap=luaO_str2d', '-Wl,--wrap=luaH_set',
-    '-Wl,--wrap=luaH_setnum', '-Wl,--wrap=strcoll', '-Wl,--wrap=pow'])
+    '-Wl,--wrap=luaH_setnum', '-Wl,--wrap=luaH_get', '-Wl,--wrap=luaH_getnum', '-Wl,--wrap=luaH_getstr',
+    '-Wl,--wrap=luaH_getn', '-Wl,--wrap=luaH_next', '-Wl,--wrap=luaD_precall', '-Wl,--wrap=luaD_call',
+    '-Wl,--wrap=luaK_posfix', '-Wl,--wrap=strcoll', '-Wl,--wrap=pow'])

@@ -4,11 +4,16 @@
  * so texts that differ elsewhere share a list, which is searched for each new one: 60,000 such
  * strings of 1 KB take a minute, and hardly an instruction is counted. So the linker leads all
  * calls of Lua's function through this one (--wrap, meson.build), which looks how long the list is.
- */
+ *
+ * Up to level 6, every instruction is then charged as if it searched the longest list. From
+ * LEVEL_OF_LIMITS on (heap.counts_steps), only steps that are really taken are charged: see
+ * interning.h and lookups.h. */
 #include <string.h>
 
 #include "src/lua/engine_internal.h"
+#include "src/lua/interning.h"
 #include "src/lua/library.h"
+#include "src/lua/lookups.h"
 #include "storages/storages.h"
 
 enum { SHORT_LIST = 8, BYTES_PER_UNIT = 64 };
@@ -19,6 +24,7 @@ void prices_begin(struct engine *engine) {
 
 /* Strings that share a list here do so in each table whose keys they are. */
 uint64_t prices_instruction(const struct engine *engine) {
+    if (engine->heap->counts_steps) return 1;
     uint64_t longest = engine->longest_list;
     if (engine->config.level < LEVEL_OF_LISTS) return 1 + longest * longest / 4096;
     return longest <= SHORT_LIST ? 1 : longest - SHORT_LIST;
@@ -31,6 +37,7 @@ void *__wrap_luaS_newlstr(lua_State *lua, const char *text, size_t size);
 /* A string begins with the address of the next one of its list; a new one is the first. */
 void *__wrap_luaS_newlstr(lua_State *lua, const char *text, size_t size) {
     struct engine *engine = engine_of(lua);
+    if (engine->heap->counts_steps) return interning_string(lua, text, size);
     uint64_t held = engine->heap->held;
     void *string = __real_luaS_newlstr(lua, text, size);
     uint64_t length = engine->longest_list;
@@ -51,9 +58,10 @@ int __real_luaO_str2d(const char *text, lua_Number *number);
 int __wrap_luaO_str2d(const char *text, lua_Number *number);
 
 int __wrap_luaO_str2d(const char *text, lua_Number *number) {
-    enum { NUMBER_UNITS = 60 };
-    struct heap *heap = (struct heap *)((uintptr_t)text & ~(uintptr_t)(HEAP_REACH - 1));
-    heap->toll += NUMBER_UNITS + strlen(text);
+    enum { NUMBER_UNITS = 60, COUNTED_NUMBER_UNITS = 10 };
+    struct heap *heap = heap_of(text);
+    size_t size = strlen(text);
+    heap->toll += heap->counts_steps ? COUNTED_NUMBER_UNITS + size / 2 : NUMBER_UNITS + size;
     return __real_luaO_str2d(text, number);
 }
 
@@ -62,30 +70,16 @@ int __wrap_luaO_str2d(const char *text, lua_Number *number) {
 int __wrap_strcoll(const char *one, const char *other);
 
 int __wrap_strcoll(const char *one, const char *other) {
-    struct heap *heap = (struct heap *)((uintptr_t)one & ~(uintptr_t)(HEAP_REACH - 1));
+    struct heap *heap = heap_of(one);
     size_t at = 0;
     while (one[at] == other[at] && one[at] != '\0')
         at++;
-    heap->toll += at / 2;
+    heap->toll += heap->counts_steps ? 2 + at / 6 : at / 2;
     return (int)(unsigned char)one[at] - (int)(unsigned char)other[at];
 }
 
 /* Keys that were chosen for it share a list in a table, too, which is walked for each of them. What
  * was set has its place in a node; a new one is the second of its list. */
-struct node {
-    lua_Number value;
-    int type;
-    lua_Number key;
-    int key_type;
-    struct node *next;
-};
-struct table_head {
-    void *next;
-    unsigned char type, marked, flags, size_logarithm;
-    void *metatable, *array;
-    struct node *nodes;
-};
-
 static uint32_t position_of(const struct table_head *table, const struct node *node) {
     return (uint32_t)(node - table->nodes);
 }
@@ -126,9 +120,37 @@ static void *charge_walk(lua_State *lua, const struct table_head *table, void *v
     return value;
 }
 
-void *__real_luaH_set(lua_State *lua, struct table_head *table, const void *key);
-void *__wrap_luaH_set(lua_State *lua, struct table_head *table, const void *key);
-void *__wrap_luaH_set(lua_State *lua, struct table_head *table, const void *key) {
+/* From LEVEL_OF_LIMITS on. A table that has run out of nodes is rebuilt: its array is counted, and
+ * each key is inserted again, after a search of its list. */
+static void count_rebuild(const struct table_head *table) {
+    enum { NODE_UNITS = 2, ARRAY_SLOTS_PER_UNIT = 4 };
+    uint32_t count = 1u << table->size_logarithm;
+    heap_of(table)->toll +=
+        NODE_UNITS * (uint64_t)count + (uint64_t)table->array_size / ARRAY_SLOTS_PER_UNIT;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct node *node = &table->nodes[i];
+        if (node->value.type != LUA_TNIL)
+            (void)lookups_find(table, &(struct value){node->key, node->key_type});
+    }
+}
+
+void *__real_luaH_set(lua_State *lua, struct table_head *table, const struct value *key);
+
+static void *set_counting(lua_State *lua, struct table_head *table, const struct value *key) {
+    const struct value *found = lookups_find(table, key);
+    table->flags = 0; /* which metamethods it is known to lack */
+    if (found != NULL) return (void *)(uintptr_t)found;
+    enum { NEW_KEY_UNITS = 4 };
+    const struct node *before = table->nodes;
+    void *value = __real_luaH_set(lua, table, key);
+    if (UNLIKELY(table->nodes != before)) count_rebuild(table);
+    library_charge(lua, NEW_KEY_UNITS);
+    return value;
+}
+
+void *__wrap_luaH_set(lua_State *lua, struct table_head *table, const struct value *key);
+void *__wrap_luaH_set(lua_State *lua, struct table_head *table, const struct value *key) {
+    if (heap_of(table)->counts_steps) return set_counting(lua, table, key);
     const struct node *before = table->nodes;
     void *value = __real_luaH_set(lua, table, key);
     if (UNLIKELY(table->nodes != before)) charge_growth(lua, table);
@@ -138,10 +160,51 @@ void *__wrap_luaH_set(lua_State *lua, struct table_head *table, const void *key)
 void *__real_luaH_setnum(lua_State *lua, struct table_head *table, int key);
 void *__wrap_luaH_setnum(lua_State *lua, struct table_head *table, int key);
 void *__wrap_luaH_setnum(lua_State *lua, struct table_head *table, int key) {
+    if (heap_of(table)->counts_steps) {
+        if (key >= 1 && key <= table->array_size) return &table->array[key - 1];
+        return set_counting(lua, table, &(struct value){.as.number = key, .type = LUA_TNUMBER});
+    }
     const struct node *before = table->nodes;
     void *value = __real_luaH_setnum(lua, table, key);
     if (UNLIKELY(table->nodes != before)) charge_growth(lua, table);
     return charge_walk(lua, table, value);
+}
+
+/* A call takes as long as several other instructions, and longer with many arguments. This is the
+ * base cost of every library function. */
+static void count_call(lua_State *lua, const struct value *function) {
+    enum { CALL_UNITS = 7, ARGUMENTS_PER_UNIT = 2 };
+    struct heap *heap = heap_of(lua);
+    if (heap->counts_steps)
+        heap->toll += CALL_UNITS + (uint64_t)(thread_of(lua)->top - function) / ARGUMENTS_PER_UNIT;
+}
+
+int __real_luaD_precall(lua_State *lua, struct value *function, int results);
+int __wrap_luaD_precall(lua_State *lua, struct value *function, int results);
+int __wrap_luaD_precall(lua_State *lua, struct value *function, int results) {
+    count_call(lua, function);
+    return __real_luaD_precall(lua, function, results);
+}
+
+/* Of iterators, metamethods, and functions that a library calls back. */
+void __real_luaD_call(lua_State *lua, struct value *function, int results);
+void __wrap_luaD_call(lua_State *lua, struct value *function, int results);
+void __wrap_luaD_call(lua_State *lua, struct value *function, int results) {
+    count_call(lua, function);
+    __real_luaD_call(lua, function, results);
+}
+
+/* The operator ^ takes as long as 25 instructions, in pow(), which cannot find the run to charge
+ * it. So the compiler follows each one with jumps to the next instruction, which are counted. */
+int luaK_codeABx(struct compiler_head *compiler, int opcode, int a, unsigned bx);
+void __real_luaK_posfix(struct compiler_head *compiler, int operation, int *result, void *right);
+void __wrap_luaK_posfix(struct compiler_head *compiler, int operation, int *result, void *right);
+void __wrap_luaK_posfix(struct compiler_head *compiler, int operation, int *result, void *right) {
+    enum { POWER_JUMPS = 12 };
+    __real_luaK_posfix(compiler, operation, result, right);
+    if (operation != OPERATION_POWER || *result == EXPRESSION_CONSTANT) return;
+    for (int i = 0; i < POWER_JUMPS && heap_of(compiler->constants)->counts_steps; i++)
+        (void)luaK_codeABx(compiler, OPCODE_JUMP, 0, JUMP_TO_NEXT);
 }
 // NOLINTEND(bugprone-reserved-identifier)
 

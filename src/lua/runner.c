@@ -6,6 +6,7 @@
 #include "base/number.h"
 #include "storages/scripts.h"
 #include "storages/storages.h"
+#include "storages/work.h"
 
 static void destroy(void *object) {
     struct runner *runner = object;
@@ -56,6 +57,12 @@ bool runner_read_key_count(struct command_call *call, const char *text, uint32_t
     return true;
 }
 
+static uint64_t write_budget_of(const struct storages_settings *settings) {
+    if (settings->lua_write_budget > 0) return (uint64_t)settings->lua_write_budget;
+    if (settings->lua_budget > INT64_MAX / LUA_WRITE_BUDGET_FACTOR) return INT64_MAX;
+    return (uint64_t)settings->lua_budget * LUA_WRITE_BUDGET_FACTOR;
+}
+
 bool runner_run(struct command_call *call, const struct engine_program *program,
                 struct bytes function, uint32_t key_count, const struct shebang *shebang) {
     bool writes_nothing = (shebang->flags & SHEBANG_NO_WRITES) != 0;
@@ -82,12 +89,16 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
         .arg_count = call->count - 3 - key_count,
         .seed = call->seed,
         .budget = (uint64_t)storages_settings(call->storages)->lua_budget,
+        .write_budget = write_budget_of(storages_settings(call->storages)),
         .host = &caller.host,
         .reply = call->reply,
     };
-    uint64_t before = storages_rolling_digest(call->storages);
+    struct work *work = storages_work(call->storages);
+    uint64_t began = work->done;
     engine_run(runner_of(call->storages)->engine, &run);
-    call->only_ran = storages_rolling_digest(call->storages) == before;
+    work->done = began + run.spent; /* which includes the work of its calls */
+    if (!call->only_reads) work->unit_messages += caller_message_bytes(&caller);
+    call->only_ran = storages_rolling_digest(call->storages) == caller.first_digest;
     if (caller.errors > run.repeated_errors) call->caught = caller.errors - run.repeated_errors;
     /* Whatever could differ between nodes would show here. */
     if (!call->only_reads)

@@ -7,12 +7,15 @@
 
 /* What a reply costs: elements in units, and bytes, so that none becomes larger than the budget. */
 enum { ELEMENT_UNITS = 8 };
+/* From LEVEL_OF_LIMITS on: an element of a command's reply is written, then parsed. */
+enum { CALL_ELEMENT_UNITS = 8, REPLY_BYTES_PER_UNIT = 16, ELEMENT_BYTES = 8 };
 
 /* --- to Lua -------------------------------------------------------------------------------------
  */
 
 struct cursor {
     const char *at, *end;
+    uint64_t elements;
 };
 
 static struct bytes take_line(struct cursor *cursor) {
@@ -118,6 +121,7 @@ static void push_double(lua_State *lua, struct bytes text) {
 }
 
 static void push_value(lua_State *lua, struct cursor *cursor) {
+    cursor->elements++;
     luaL_checkstack(lua, 5, "a reply is nested too deeply");
     char type = *cursor->at++;
     struct bytes line;
@@ -185,8 +189,12 @@ static void push_value(lua_State *lua, struct cursor *cursor) {
 
 void values_push_reply(lua_State *lua, struct bytes reply) {
     struct cursor cursor = {reply.data, reply.data + reply.size};
+    engine_of(lua)->pushes_bytes = true;
     push_value(lua, &cursor);
+    engine_of(lua)->pushes_bytes = false;
     CHECK(cursor.at == cursor.end);
+    if (engine_has_limits(engine_of(lua)))
+        library_charge(lua, cursor.elements * CALL_ELEMENT_UNITS);
 }
 
 /* --- to a reply ---------------------------------------------------------------------------------
@@ -196,8 +204,19 @@ struct writer {
     lua_State *lua;
     struct reply *reply;
     struct buffer *scratch;
+    uint64_t size;     /* about, of what was written */
     bool has_booleans; /* after redis.setresp(3) */
 };
+
+/* A table may hold one string many times, so a reply can be far larger than the Lua values. Sizes
+ * are counted here, because only the client's node has a buffer to measure. */
+static void count_bytes(struct writer *writer, size_t size) {
+    struct engine *engine = engine_of(writer->lua);
+    if (!engine_has_limits(engine)) return;
+    writer->size += size;
+    if (writer->size > engine->config.memory) engine_stop(engine, ENGINE_MEMORY);
+    library_charge(writer->lua, size / REPLY_BYTES_PER_UNIT);
+}
 
 static void write_value(struct writer *writer);
 
@@ -213,6 +232,9 @@ static bool push_field(lua_State *lua, const char *name, int type) {
 /* The text on top of the stack up to its first zero, in one line. */
 static const char *take_text(struct writer *writer) {
     const char *text = lua_tostring(writer->lua, -1);
+    size_t size = strlen(text);
+    count_bytes(writer, size);
+    if (engine_has_limits(engine_of(writer->lua))) library_charge(writer->lua, size / 2);
     struct buffer *line = writer->scratch;
     line->size = 0;
     for (; *text != '\0'; text++)
@@ -268,6 +290,7 @@ static void write_verbatim(struct writer *writer) {
             const char *given = lua_tostring(lua, -1);
             memcpy(format, given, strnlen(given, 3));
             lua_pop(lua, 1);
+            count_bytes(writer, text.size);
             reply_verbatim(writer->reply, format, text);
             return;
         }
@@ -283,6 +306,7 @@ static void write_table(struct writer *writer) {
     } else if (push_field(lua, "ok", LUA_TSTRING)) {
         reply_simple(reply, take_text(writer));
     } else if (push_field(lua, "double", LUA_TNUMBER)) {
+        count_bytes(writer, NUMBER_DOUBLE_TEXT_MAX);
         reply_double(reply, lua_tonumber(lua, -1));
     } else if (push_field(lua, "map", LUA_TTABLE)) {
         write_pairs(writer, false);
@@ -313,6 +337,7 @@ static void write_value(struct writer *writer) {
     lua_State *lua = writer->lua;
     struct bytes text;
     library_charge(lua, ELEMENT_UNITS);
+    count_bytes(writer, ELEMENT_BYTES);
     if (!lua_checkstack(lua, 8)) {
         reply_error(writer->reply, "ERR reached lua stack limit");
         lua_pop(lua, 1);
@@ -321,7 +346,8 @@ static void write_value(struct writer *writer) {
     switch (lua_type(lua, -1)) {
     case LUA_TSTRING:
         text.data = lua_tolstring(lua, -1, &text.size);
-        library_charge(lua, text.size);
+        if (!engine_has_limits(engine_of(lua))) library_charge(lua, text.size);
+        count_bytes(writer, text.size);
         reply_bulk(writer->reply, text);
         break;
     case LUA_TNUMBER:

@@ -144,9 +144,17 @@
     DIRECTIVE(HLL_SPARSE_MAX_BYTES,                                                                \
         "A HyperLogLog becomes dense, 12 KiB, when its short form would be longer than this.")     \
     DIRECTIVE(LUA_BUDGET,                                                                          \
-        "What a script may do before it is stopped, in units of about one instruction of Lua. "    \
-        "What it wrote until then stays. The default is some seconds of work.")                    \
-    DIRECTIVE(LUA_MEMORY, "How much memory a script may take before it is stopped.")               \
+        "How much work a script may do until its first write, in units of about 2.5 ns of CPU "    \
+        "time. The default is about 5 seconds.")                                                   \
+    DIRECTIVE(LUA_WRITE_BUDGET,                                                                    \
+        "How much work a script may do from its first write on. If it is stopped, what it wrote "  \
+        "stays. 0 means 12 times lua-budget, which is about 60 seconds by default.")               \
+    DIRECTIVE(COMMAND_BUDGET,                                                                      \
+        "How much work one command outside of scripts may do, in the units of lua-budget. A "      \
+        "command that needs more fails and changes nothing. The default is about 60 seconds.")     \
+    DIRECTIVE(LUA_MEMORY,                                                                          \
+        "A script is stopped when its Lua values, or the arguments or the reply of one call, "     \
+        "exceed this size, or when its messages and log lines exceed half of it.")                 \
     DIRECTIVE(NOTIFY_KEYSPACE_EVENTS,                                                              \
         "Which changes of keys are published as messages. The channels: K __keyspace@db__:key, "   \
         "E __keyevent@db__:event. The changes: A most of them; g generic, $ strings, l lists, "    \

@@ -55,6 +55,10 @@
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1024 * 1024, INT64_MAX))             \
     X(LUA_BUDGET, "lua-budget", NULL, "2000000000",                                                \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1000000, INT64_MAX))                \
+    X(LUA_WRITE_BUDGET, "lua-write-budget", NULL, "0",                                             \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
+    X(COMMAND_BUDGET, "command-budget", NULL, "24000000000",                                       \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1000000, INT64_MAX))                \
     X(LUA_MEMORY, "lua-memory", NULL, "64mb",                                                      \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1024 * 1024, 1 << 30))               \
     X(UNAUTHENTICATED_TIMEOUT, "unauthenticated-timeout", NULL, "60",                              \

@@ -92,7 +92,9 @@ test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args
 test('tls', find_program('test-tls'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('workers', find_program('test-workers'), suite: libraries_too, timeout: 200, args: [hamok_server], is_parallel: false)
 test('crashes', find_program('test-crashes'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
-# It measures peak memory, which a sanitizer would distort.
+# These two measure or limit memory, which a sanitizer would distort.
+test('script_limits', find_program('test-script-limits'), suite: ['cluster', 'once'], timeout: 300,
+  args: [hamok_server], is_parallel: false)
 test('replies', find_program('test-replies'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server],
   is_parallel: false)
 test('migrate', find_program('test-migrate'), suite: 'cluster', timeout: 200, args: [hamok_server],

@@ -100,7 +100,7 @@ static const struct {
     {"load(function() return ' ' end)", ENGINE_BUDGET},
     {"while true do redis.sha1hex(('x'):rep(100000)) end", ENGINE_BUDGET},
     {"while true do redis.log(1, ('x'):rep(100000)) end", ENGINE_BUDGET},
-    {"local t = {} while true do t[#t + 1] = ('x'):rep(1000) .. #t end", ENGINE_BUDGET},
+    {"local t = {} while true do t[#t + 1] = ('x'):rep(1000) .. #t end", ENGINE_MEMORY},
     {"setmetatable(_G.KEYS, {__index = function(t, k) return t[k + 1] end}) return KEYS[9]",
      ENGINE_FAILED},
     {"local t = {} while true do t[#t + 1] = {} end", ENGINE_MEMORY},
@@ -136,7 +136,7 @@ Test(engine, keys_that_share_a_list_have_their_price) {
         "for i = 1, 600 do t[i + 0.5] = i end "
         "local one, last = key(4095), key(1500 * 4095) "
         "for i = 1, 20000 do local x = t[one] == t[last] end";
-    for (uint32_t level = LEVEL_OF_SCRIPTS; level <= LEVEL_OF_LISTS; level++) {
+    for (uint32_t level = LEVEL_OF_SCRIPTS; level <= LEVEL_NEWEST; level++) {
         struct engine_box box;
         engine_box_init_at(&box, MEMORY, level);
         struct engine_run run = engine_box_run(&box, text);
@@ -156,7 +156,7 @@ Test(engine, constants_that_share_a_list_are_not_compiled) {
         buffer_append_format(&text, "%.17g,", number);
     }
     buffer_append(&text, "}", 2);
-    for (uint32_t level = LEVEL_OF_SCRIPTS; level <= LEVEL_OF_LISTS; level++) {
+    for (uint32_t level = LEVEL_OF_SCRIPTS; level <= LEVEL_NEWEST; level++) {
         struct engine_box box;
         engine_box_init_at(&box, MEMORY, level);
         struct engine_run run = engine_box_run(&box, text.data);

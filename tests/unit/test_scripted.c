@@ -99,10 +99,11 @@ Test(scripted, stands_in_the_snapshot) {
 /* What it wrote until then stays, equally on all; and nodes start with it in their log. */
 Test(scripted, ends_at_the_same_point_everywhere) {
     static const char stopped[] =
-        "-ERR the script was stopped: it has used up lua-budget; what it wrote stays\r\n";
+        "-ERR the script was stopped: it has used up lua-write-budget (lua-budget applies until "
+        "the first write); what it wrote stays\r\n";
     struct replica_box box;
     replica_box_begin(&box, 3);
-    expect(&box, 1, "RAFT SET lua-budget 1000000\r\n", "+OK\r\n");
+    expect(&box, 1, "RAFT SET lua-write-budget 1000000\r\n", "+OK\r\n");
     expect(&box, 1, "EVAL \"while true do pcall(redis.call, 'incr', 'n') end\" 0\r\n", stopped);
     boot_again(&box, 2);
     for (uint32_t node = 1; node <= 3; node++) {

@@ -1,10 +1,12 @@
-/* disk_space.c: see disk_space.h.
+/* disk_space.c: keeps a node within its disk budget (disk_budget.h).
+ *
+ * It measures the volume with LIST requests, passes limits to the journal, and tells snapshots.c
+ * when the log must be compacted. While the log waits for compaction it throttles writes on every
+ * node. If the disk does not report its free space, nothing is limited.
  *
  * Writes are throttled where they are sealed, on the client's node. A command that waits there is
  * in no log and has no time-out, and the leader needs no policy to be fair to its followers. So a
  * node that waits for compaction sends the rate that it can take to all members (THROTTLE). */
-#include "src/replica/disk_space.h"
-
 #include "raft/segment.h"
 #include "src/replica/replica_internal.h"
 

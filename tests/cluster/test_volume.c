@@ -126,6 +126,7 @@ static void expect_to_compact_a_full_volume(int nodes) {
     enum { DATA_MB = 10 };
     begin(nodes, 4000);
     write_megabytes(0, DATA_MB, 20);
+    cr_expect_eq(node_info(cluster, 0, "raft_batches_throttled"), 0);
     for (int node = 0; node < nodes; node++) {
         char last_spare[2 * CLUSTER_PATH_MAX];
         snprintf(last_spare, sizeof(last_spare), "%s/log-0000000008",
@@ -141,7 +142,7 @@ static void expect_to_compact_a_full_volume(int nodes) {
     }
     cluster_start(cluster);
     cluster_await_serving(cluster);
-    write_megabytes(0, DATA_MB, 250);
+    write_megabytes(0, DATA_MB, 200);
     cluster_expect_equal(cluster);
 }
 

@@ -1,0 +1,80 @@
+/* test_disk_space.c: write throttling in a cluster in which one node is short of disk space. The
+ * fixture writes no snapshot unless a test asks for one, so compaction is as late as the test
+ * wants. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "tests/unit/replica_box.h"
+
+enum { SEGMENT_SIZE = 4096, VOLUME_SIZE = 64 * SEGMENT_SIZE, VALUE_SIZE = 2000 };
+
+static struct replica_box box;
+static struct box_client *client;
+
+static void set_volume(uint32_t node, uint64_t bytes) {
+    simulated_disk_configure(box.disks[node], &(struct simulated_disk_config){.volume_bytes = bytes,
+                                                                              .delay_min_us = 100,
+                                                                              .delay_max_us = 400});
+}
+
+/* Returns a follower that has the small volume. The client is on the other follower. */
+static uint32_t begin(void) {
+    replica_box_init(&box, 3);
+    box.segment_size = SEGMENT_SIZE;
+    for (uint32_t node = 1; node <= 3; node++)
+        set_volume(node, 1ull << 40);
+    uint32_t small = replica_box_start(&box) % 3 + 1;
+    set_volume(small, VOLUME_SIZE);
+    client = replica_box_client(&box, small % 3 + 1);
+    return small;
+}
+
+static void end(void) {
+    box_client_close(&box, client);
+    replica_box_clear(&box);
+}
+
+TestSuite(disk_space, .fini = end);
+
+/* False if the reply takes longer than a second. */
+static bool write_value(void) {
+    char command[VALUE_SIZE + 16];
+    snprintf(command, sizeof(command), "SET k %0*d\r\n", VALUE_SIZE, 0);
+    box_client_send(&box, client, command);
+    for (int ms = 0; ms < 1000 && client->replies.size == 0; ms++)
+        replica_box_run(&box, 1000);
+    if (client->replies.size == 0) return false;
+    cr_assert(box_client_expect(&box, client, "+OK\r\n"));
+    return true;
+}
+
+static uint64_t throttled(void) {
+    return replica_statistics(box.replicas[client->node])->batches_throttled;
+}
+
+Test(disk_space, a_follower_slows_writes_on_other_nodes_until_it_has_compacted) {
+    uint32_t small = begin();
+    for (int i = 0; i < VOLUME_SIZE / VALUE_SIZE && throttled() < 10; i++)
+        cr_assert(write_value());
+    cr_assert_eq(throttled(), 10);
+    cr_expect_not(replica_disk_is_full(box.replicas[small]));
+    cr_expect(replica_snapshot_is_due(box.replicas[small]));
+
+    cr_assert(replica_box_snapshot(&box, small));
+    replica_box_run(&box, 100 * 1000);
+    cr_expect(write_value());
+    cr_expect_eq(throttled(), 10);
+}
+
+Test(disk_space, a_follower_that_never_compacts_falls_behind_and_keeps_space_for_its_snapshot) {
+    uint32_t small = begin();
+    for (int i = 0; i < 2 * VOLUME_SIZE / VALUE_SIZE; i++) {
+        if (write_value()) continue;
+        replica_box_run(&box, 3 * 1000 * 1000);
+        cr_assert(box_client_expect(&box, client, "+OK\r\n"));
+    }
+    cr_expect_lt(replica_applied_index(box.replicas[small]),
+                 replica_applied_index(box.replicas[client->node]) / 2);
+    cr_expect_not(replica_disk_is_full(box.replicas[small]));
+    cr_expect(replica_box_snapshot(&box, small));
+}

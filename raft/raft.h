@@ -36,6 +36,7 @@ enum raft_unfit {
     RAFT_UNFIT_DAMAGED = 8,  /* its log can't be read in whole: the same */
     RAFT_UNFIT_UNLOADED = 16, /* it has no data in memory: it never campaigns, and abandons a
                                  campaign. Must not be set on a leader */
+    RAFT_UNFIT_HALTED = 32,   /* it cannot apply its log, and needs a snapshot: the same */
 };
 
 /* Why a node's role, its leader or the one it hands over to has changed: with `node` and
@@ -63,6 +64,7 @@ enum raft_unfit {
     X(STOPS, "it was asked to stop")                                                               \
     X(DAMAGED, "its log is damaged")                                                               \
     X(UNLOADED, "it is loading a snapshot")                                                        \
+    X(HALTED, "it cannot apply its log")                                                           \
     X(KEPT, "an operator took it back")                                                            \
     X(TIMED_OUT, "the other node did not take over in time")                                       \
     X(UNREACHABLE, "the other node is not heard of any more")                                      \
@@ -189,7 +191,12 @@ enum raft_event_type {
     X(UNFIT, "that node must not lead, or its disk is full")                                       \
     X(NO_ROOM, "the leader's disk is full")                                                        \
     X(OLDER_MEMBERS, "a member runs an older version that would stop at this, or none has been "   \
-                     "heard of it since the leader's start: bring all nodes to one version")
+                     "heard of it since the leader's start: bring all nodes to one version")       \
+    X(NOT_HALTED, "the leader is not halted at that index")                                        \
+    X(DECISION_OPEN, "another decision about that entry is not committed yet")                     \
+    X(APPLIED, "has applied that entry, so the command must not be skipped")                       \
+    X(MAY_BE_APPLIED, "may have applied that entry. Add FORCE to skip the command anyway, "        \
+                      "which may lose an acknowledged write")
 #define RAFT_REFUSAL_ENUMERATOR(NAME, text) RAFT_REFUSED_##NAME,
 enum raft_refusal { RAFT_REFUSALS(RAFT_REFUSAL_ENUMERATOR) };
 #undef RAFT_REFUSAL_ENUMERATOR

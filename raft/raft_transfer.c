@@ -113,6 +113,7 @@ static enum raft_cause why_unfit(const struct raft *raft) {
            : (raft->unfit & RAFT_UNFIT_STOPS) != 0    ? RAFT_CAUSE_STOPS
            : (raft->unfit & RAFT_UNFIT_PRIORITY) != 0 ? RAFT_CAUSE_PRIORITY
            : (raft->unfit & RAFT_UNFIT_DAMAGED) != 0  ? RAFT_CAUSE_DAMAGED
+           : (raft->unfit & RAFT_UNFIT_HALTED) != 0   ? RAFT_CAUSE_HALTED
                                                       : RAFT_CAUSE_FULL;
 }
 

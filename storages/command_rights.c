@@ -3,6 +3,7 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "storages/storages.h"
 
 /* --- commands of Redis 7.0 that are not here ----------------------------------------------------
  */
@@ -199,7 +200,9 @@ struct rights *rights_create(const struct command_registry *registry, uint32_t l
     rights->level = level;
     for (uint32_t i = 0; i < command_registry_count(registry); i++) {
         const struct command *command = command_registry_at(registry, i);
-        if (command->level <= level) note_row(rights, command);
+        /* A rule must not name a command that an older member does not know. */
+        bool is_new = command->script_level > LEVEL_OF_USERS && command->script_level > level;
+        if (command->level <= level && !is_new) note_row(rights, command);
     }
     for (size_t i = 0; i < COUNT_OF(foreign_commands); i++) {
         struct bytes name = bytes_of_text(foreign_commands[i].name);

@@ -36,6 +36,7 @@ struct ahead {
 struct apply {
     struct replica *replica;
     const struct outbox *outbox; /* what clients are told when the unit has ended */
+    struct apply_marker *marker;
     struct entry_header header;
     struct batch *own; /* the window's first, when it is this one; else NULL */
     uint32_t ordinal;  /* of the record */
@@ -47,6 +48,7 @@ struct apply {
     struct reply group_reply;
     uint64_t group_began_ns;
     bool group_waits_for_guard, group_is_guarded, group_is_skipped;
+    bool has_skips;  /* the log has decided something about this entry */
     bool is_tracked; /* what the session's record, or its group, reads is noted */
 };
 
@@ -87,6 +89,7 @@ static bool run_record(struct apply *apply, const struct command_record *record,
                        bool in_group) {
     struct replica *replica = apply->replica;
     struct bytes *args = replica_args(replica, record->count);
+    apply->marker->command = record->id;
     args[0] = bytes_of_text(command->name);
     command_record_arguments(record, args + 1);
     struct request request = {.command = command,
@@ -194,10 +197,10 @@ static void apply_in_group(struct apply *apply, const struct command_record *rec
     struct reply *reply = &apply->group_reply;
     if (record->id == RECORD_CANCELLED) {
         /* The whole group is: its client is gone. */
-    } else if (record->id == RECORD_GUARD) {
-        apply_guard(apply, record, reply);
     } else if (apply->group_is_skipped) {
         /* As if it had not been sent. */
+    } else if (record->id == RECORD_GUARD) {
+        apply_guard(apply, record, reply);
     } else if (record->id == RECORD_OWN) {
         if (apply->group_session != NULL) session_run_own(replica, apply->group_session, reply);
     } else if (record->id == RECORD_LITERAL) {
@@ -222,6 +225,7 @@ static void apply_in_group(struct apply *apply, const struct command_record *rec
     if (apply->group_left > 0) return;
     storages_unit_end(replica->storages);
     if (apply->outbox->count > 0) replica_deliver(replica);
+    apply->marker->running = 0;
     if (apply->group_session != NULL) {
         replica->statistics.error_replies += reply->errors;
         session_end_reply(replica, apply->group_session, reply);
@@ -257,6 +261,21 @@ static void fail_malformed(struct replica *replica, const struct entry_header *h
                  (unsigned long long)header->index);
 }
 
+/* True if the log has decided to omit the command or transaction that begins here. Its
+ * client, if there is one, gets an error and is disconnected, since what the node has planned for
+ * the connection (subscriptions, the database) may not hold. */
+static bool is_omitted(struct apply *apply, struct session *session, struct reply *reply) {
+    struct replica *replica = apply->replica;
+    struct apply_position position = {apply->header.index, apply->header.hash, apply->ordinal};
+    if (skips_find(&replica->halt.skips, position) == NULL) return false;
+    replica->statistics.commands_skipped++;
+    storages_mix_digest(replica->storages, seed_of(apply));
+    reply_error(reply, "ERR this command crashed the server and was skipped: not executed");
+    if (session != NULL && session->ending == SESSION_STAYS)
+        session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    return true;
+}
+
 static void apply_record(struct apply *apply, const struct command_record *record) {
     struct replica *replica = apply->replica;
     enum error error = command_record_validate(record, replica->config.registry, apply->group_left);
@@ -284,12 +303,15 @@ static void apply_record(struct apply *apply, const struct command_record *recor
         reply =
             session_begin_reply(replica, session, reply.protocol, record->flags & RECORD_SILENT);
 
+    bool omitted = UNLIKELY(apply->has_skips) && is_omitted(apply, session, &reply);
     if (record->flags & RECORD_GROUP) {
         if (record->id == RECORD_CANCELLED) return;
+        apply->marker->command = ID_EXEC;
+        apply->marker->running = apply->ordinal + 1;
         apply->group_is_guarded = (record->flags & RECORD_GUARDED) != 0;
-        apply->group_waits_for_guard = apply->group_is_guarded;
-        apply->group_is_skipped = false;
-        if (!apply->group_is_guarded) reply_array(&reply, record->count);
+        apply->group_waits_for_guard = apply->group_is_guarded && !omitted;
+        apply->group_is_skipped = omitted;
+        if (!apply->group_is_guarded && !omitted) reply_array(&reply, record->count);
         apply->group_left = record->count;
         apply->group_session = session;
         apply->group_reply = reply;
@@ -299,9 +321,11 @@ static void apply_record(struct apply *apply, const struct command_record *recor
     }
     if (record->id == RECORD_CLIENT_GONE) {
         storages_remove_client(replica->storages, apply->header.origin, record->client);
-    } else if (record->id != RECORD_CANCELLED) {
+    } else if (record->id != RECORD_CANCELLED && !omitted) {
         const struct command *command = command_by_id(replica->config.registry, record->id);
+        apply->marker->running = apply->ordinal + 1;
         bool is_answered = run_record(apply, record, command, session, &reply, false);
+        apply->marker->running = 0;
         if (UNLIKELY(!is_answered)) session_park(replica, session, record->flags & RECORD_SILENT);
     }
     if (session != NULL) {
@@ -414,8 +438,14 @@ static void apply_batch(struct replica *replica, const struct entry_header *head
     if (header->number != origin->last + 1 && !twice) return;
     if (!twice) origin->last = header->number;
 
-    struct apply apply = {
-        .replica = replica, .outbox = storages_outbox(replica->storages), .header = *header};
+    struct apply apply = {.replica = replica,
+                          .outbox = storages_outbox(replica->storages),
+                          .marker = replica->halt.marker,
+                          .header = *header,
+                          .has_skips =
+                              skips_last_decision(&replica->halt.skips, header->index) != 0};
+    apply.marker->index = header->index;
+    apply.marker->hash = header->hash;
     if (header->origin == replica->origin && replica->origin != 0 && !twice) {
         apply.own = replica->window_first;
         CHECK(apply.own != NULL && apply.own->number == header->number);
@@ -478,6 +508,8 @@ static void apply_origin(struct replica *replica, const struct entry_header *hea
     if (is_own && origin.nonce == replica->nonce) {
         replica->origin = origin.id;
         replica->next_number = 1;
+        /* This entry is newer than any that an earlier process of this node can have applied. */
+        replica->halt.marker->is_exact = true;
         waiters_set_home(storages_waiters(replica->storages), origin.id);
         replica_follow_stamp(replica, header->stamp_ms, true);
         replica->statistics.origins_opened++;
@@ -541,6 +573,9 @@ static void apply_entry(struct replica *replica, const char *image) {
     case REPLICA_ENTRY_RELEASE:
         replica_apply_release(replica, entry_body(image));
         break;
+    case REPLICA_ENTRY_SKIP:
+        replica_apply_decision(replica, image);
+        break;
     default:
         replica_fail(replica, "entry %llu is of a kind that this version does not know",
                      (unsigned long long)header.index);
@@ -550,7 +585,14 @@ static void apply_entry(struct replica *replica, const char *image) {
 }
 
 void replica_apply_entry(struct replica *replica, const char *image) {
+    struct apply_marker *marker = replica->halt.marker;
+    uint64_t changing_before = replica->statistics.commands_changing;
     apply_entry(replica, image);
+    if (replica->applied_index > marker->completed_index) {
+        marker->completed_index = replica->applied_index;
+        if (replica->statistics.commands_changing != changing_before)
+            marker->written_index = replica->applied_index;
+    }
     if (UNLIKELY(storages_outbox(replica->storages)->count > 0)) replica_deliver(replica);
     if (replica_pause_is_open(replica)) replica_tend_pause(replica);
     replica_snapshots_note_entry(replica, image);

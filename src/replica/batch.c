@@ -130,6 +130,16 @@ enum error command_record_validate(const struct command_record *record,
     return valid ? ERROR_NONE : ERROR_MALFORMED;
 }
 
+bool batch_find_command(const char *image, uint32_t ordinal, struct command_record *record) {
+    if (!entry_is_of_kind(image, REPLICA_ENTRY_BATCH)) return false;
+    struct bytes body = entry_body(image);
+    for (uint32_t at = 0; command_record_read(body, record) == ERROR_NONE; at++) {
+        if (at == ordinal) return command_record_begins_unit(record);
+        body = bytes_slice(body, record->size, SIZE_MAX);
+    }
+    return false;
+}
+
 enum error batch_validate(struct bytes body, uint32_t count,
                           const struct command_registry *registry) {
     uint32_t group_left = 0;

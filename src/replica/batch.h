@@ -49,7 +49,12 @@ enum replica_entry_kind {
     REPLICA_ENTRY_CLOCK,      /* wall time is log time and this: i64 (time.c) */
     REPLICA_ENTRY_HEARD = 12, /* whom the leader hears: u32, bits 1 << node (silence.c) */
     REPLICA_ENTRY_RELEASE,    /* an origin's clients are given up: u64 (silence.c) */
+    REPLICA_ENTRY_SKIP,       /* a decision about a command that crashes the apply (skips.h) */
 };
+
+static inline bool entry_is_of_kind(const char *image, enum replica_entry_kind kind) {
+    return entry_type(image) == ENTRY_DATA && (uint8_t)image[4] == kind;
+}
 
 /* Ids of records that are not rows of a command table. */
 enum command_record_id {
@@ -94,6 +99,14 @@ enum error command_record_validate(const struct command_record *record,
 /* A whole foreign body of `count` records: what passes can be applied. */
 enum error batch_validate(struct bytes body, uint32_t count,
                           const struct command_registry *registry) MUST_USE;
+
+/* A command outside of a transaction, or a transaction's first record. */
+static inline bool command_record_begins_unit(const struct command_record *record) {
+    return record->id != RECORD_CANCELLED && record->id != RECORD_CLIENT_GONE &&
+           (record->flags & RECORD_IN_GROUP) == 0;
+}
+/* Record `ordinal` of an entry, if it is such a one. */
+bool batch_find_command(const char *image, uint32_t ordinal, struct command_record *record);
 
 struct session;
 

@@ -1,5 +1,6 @@
 replica_sources = files(
   'apply.c',
+  'apply_marker.c',
   'arrival.c',
   'batch.c',
   'bounds.c',
@@ -11,6 +12,8 @@ replica_sources = files(
   'disk_space.c',
   'forward.c',
   'gather.c',
+  'halt.c',
+  'halt_decision.c',
   'intake.c',
   'level.c',
   'log_clock.c',
@@ -29,6 +32,7 @@ replica_sources = files(
   'replica.c',
   'rights.c',
   'silence.c',
+  'skips.c',
   'snapshot.c',
   'snapshot_load.c',
   'snapshot_receive.c',

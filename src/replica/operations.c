@@ -67,6 +67,11 @@ static struct replica_answer carry_out(struct replica *replica,
     case REPLICA_VERIFY:
         answer.refusal = verify(replica, &answer.index);
         break;
+    case REPLICA_SKIP:
+    case REPLICA_SKIP_FORCE:
+    case REPLICA_RETRY:
+        replica_decide(replica, operation, &answer);
+        break;
     case REPLICA_OPERATION_KINDS:
         break;
     }
@@ -77,6 +82,7 @@ enum error replica_accept_operation(struct replica *replica, uint32_t from, stru
     if (body.size != OPERATION_BODY_SIZE) return ERROR_MALFORMED;
     struct replica_operation operation = {
         .timeout_us = load_u64(body.data + 8),
+        .index = load_u64(body.data + 8), /* no kind has both */
         .node = load_u32(body.data + 16),
         .kind = (enum replica_operation_kind)(uint8_t)body.data[20],
     };
@@ -103,9 +109,15 @@ static void send_operation(struct replica *replica, struct open_operation *open)
         note_answer(open, &answer);
         return;
     }
+    uint32_t spoken = replica->speaks[replica->known_leader];
+    bool is_decision = operation->kind >= REPLICA_SKIP;
+    if (is_decision && spoken != 0 && spoken < LEVEL_OF_SKIPS) {
+        note_answer(open, &(struct replica_answer){.refusal = RAFT_REFUSED_OLDER_MEMBERS});
+        return;
+    }
     struct replica_packet *packet = packet_create(replica->known_leader, true, PACKET_OPERATION);
     buffer_append_u64(&packet->head, open->number);
-    buffer_append_u64(&packet->head, operation->timeout_us);
+    buffer_append_u64(&packet->head, is_decision ? operation->index : operation->timeout_us);
     buffer_append_u32(&packet->head, operation->node);
     buffer_append_byte(&packet->head, (char)operation->kind);
     replica_send(replica, packet, 0);

@@ -5,7 +5,8 @@ const char session_not_yet[] = "";
 
 bool session_is_outdated(struct replica *replica, struct session *session) {
     if (session->pending_count > 0) return true;
-    bool has_leader = replica->state == REPLICA_RUNNING && replica->known_leader != 0;
+    bool has_leader = replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
+                      !replica_is_halted(replica);
     if (!has_leader || replica_may_read_at_once(replica)) return false;
     /* One question serves all that was read from the client before it was asked. */
     if (session->memory_barrier == 0 || session->memory_asked_us < session->last_active_us) {
@@ -61,7 +62,20 @@ static bool is_open_to(const struct replica *replica, const struct command *comm
            (command->flags & COMMAND_SUBSCRIBES) != 0;
 }
 
+/* What needs no data: the commands of a node that is loading, PING and the like, and RAFT. */
+static const char *why_halted(const struct command *command) {
+    bool is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
+    bool needs_no_data = (command->flags & (COMMAND_LOADING | COMMAND_FAST)) != 0 ||
+                         strncmp(command->name, "raft|", 5) == 0;
+    return is_local && needs_no_data
+               ? NULL
+               : "CLUSTERDOWN this node is halted at a command that crashed it (see RAFT STATUS): "
+                 "not executed";
+}
+
 const char *replica_why_closed(const struct replica *replica, const struct command *command) {
+    if (replica_is_halted(replica) && !replica->is_removed && !replica->is_unloaded)
+        return why_halted(command);
     if (is_open_to(replica, command)) return NULL;
     if (replica->is_removed) return replica_removed_text;
     if (replica->state == REPLICA_RUNNING) return "LOADING Hamok is loading a snapshot";

@@ -109,6 +109,12 @@ static void fail(struct replica *replica, const char *source, const char *proble
 
 static void begin_replay(struct replica *replica) {
     replica->reload.replay = replay_create(&replica->config, &replica->reload.load);
+    const struct skips *skips = &replica->halt.skips;
+    for (uint32_t i = 0; i < skips->count; i++) {
+        const struct skip *skip = &skips->at[i];
+        if (skip->is_done || skip->decided_index <= replica->applied_index)
+            replay_skip(replica->reload.replay, skip);
+    }
     replica->reload.phase = RELOAD_LOG;
 }
 

@@ -38,6 +38,14 @@ struct replay *replay_create(const struct replica_config *config, struct snapsho
     return replay;
 }
 
+void replay_skip(struct replay *replay, const struct skip *skip) {
+    (void)skips_add(&replay->replica->halt.skips, skip);
+}
+
+struct apply_marker *replay_marker(struct replay *replay) {
+    return replay->replica->halt.marker;
+}
+
 const char *replay_apply(struct replay *replay, const char *image) {
     if (replica_trouble(replay->replica) == NULL) replica_apply_entry(replay->replica, image);
     return replica_trouble(replay->replica);

@@ -15,6 +15,10 @@ struct replay; /* Opaque. */
  * Uses only `registry`, `protocol`, `hash_seed`, `script_region` and `raft.base_hash` of `config`.
  */
 struct replay *replay_create(const struct replica_config *config, struct snapshot_load *load);
+/* Makes the replay omit this command. Call it before the command's entry is applied. */
+void replay_skip(struct replay *replay, const struct skip *skip);
+/* What it is applying, for a crash report. Lent as long as the replay exists. */
+struct apply_marker *replay_marker(struct replay *replay);
 /* Applies the next entry. Returns NULL, or why the replay cannot continue (lent). */
 const char *replay_apply(struct replay *replay, const char *image) MUST_USE;
 struct raft_position replay_position(const struct replay *replay);

@@ -116,6 +116,8 @@ static void release_held(struct replica *replica) {
 }
 
 static void send_message(struct replica *replica, const struct raft_message *message) {
+    if (UNLIKELY(replica->halt.skips.count > 0) && message->entry_count > 0)
+        replica_send_skips(replica, message);
     struct replica_packet *packet = packet_create(message->to, message->bulk, PACKET_RAFT);
     raft_message_encode(message, &packet->head);
     if (message->entry_count > 0) {
@@ -182,6 +184,7 @@ void replica_compare(struct replica *replica) {
     const struct members *members = raft_members(replica->raft);
     uint32_t self = replica->config.raft.id;
     if (members->count == 1 && members->at[0].id == self) return;
+    if (!replica_state_is_settled(replica)) return;
     uint64_t index = replica->applied_index, digest = replica_digest(replica);
     compare_note(&replica->compare, self, index, digest);
     if (replica->state != REPLICA_RUNNING) return; /* still reading its log: nobody listens yet */
@@ -206,6 +209,7 @@ uint64_t replica_full_digest(const struct replica *replica) {
 /* While the log is read nobody listens; and one at a time: a node that is slow sits one out. */
 void replica_note_verify(struct replica *replica) {
     if (replica->state != REPLICA_RUNNING || replica->verify_phase != VERIFY_NONE) return;
+    if (!replica_state_is_settled(replica)) return;
     replica->verify_phase = VERIFY_DUE;
     replica->verify_index = replica->applied_index;
 }
@@ -390,17 +394,22 @@ static bool drain_committed(struct replica *replica, size_t *budget) {
     bool has_to_wait = *budget == 0 || replica->verify_phase == VERIFY_DUE || replica->is_held ||
                        replica->is_unloaded;
     if (replica->applied_index >= commit || has_to_wait) return false;
+    uint64_t applied_before = replica->applied_index;
+    replica_look_ahead(replica);
     while (replica->applied_index<commit && * budget> 0 && replica->state == REPLICA_RUNNING &&
            replica->verify_phase != VERIFY_DUE) {
         struct entry entry;
         bool present = raft_entry_at(replica->raft, replica->applied_index + 1, &entry);
         CHECK(present); /* What is not applied stays in memory. */
+        if (!replica_may_apply(replica, entry.image)) break;
         size_t size = entry_size(entry.image);
         replica_apply_entry(replica, entry.image);
         *budget = size < *budget ? *budget - size : 0;
     }
-    /* A node that stops persists nothing any more: its log may hold others at these indexes. */
-    if (!replica->stopping) journal_commit(replica->journal, commit);
+    if (replica->applied_index == applied_before) return false;
+    /* A node that stops persists nothing any more: its log may hold others at these indexes.
+     * The applied index, not the commit index: replica_may_replay() relies on that. */
+    if (!replica->stopping) journal_commit(replica->journal, replica->applied_index);
     if (replica->leading) replica->notify_nodes |= replica->keen_nodes;
     struct raft_event event = {.type = RAFT_EVENT_APPLIED, .index = replica->applied_index};
     replica_raft_step(replica, &event);
@@ -447,6 +456,7 @@ void replica_note_unfit(struct replica *replica) {
     bool lacks_space = journal_is_full(replica->journal) || replica->disk_space.budget.is_cramped;
     uint32_t unfit = replica->config.raft.unfit | (lacks_space ? RAFT_UNFIT_FULL : 0) |
                      (replica->is_unloaded ? RAFT_UNFIT_UNLOADED : 0) |
+                     (replica_halt_needs_snapshot(replica) ? RAFT_UNFIT_HALTED : 0) |
                      (replica->unreadable_index > 0 ? RAFT_UNFIT_DAMAGED : 0);
     if (unfit != replica->unfit_told) {
         replica->unfit_told = unfit;
@@ -478,6 +488,7 @@ static void drain(struct replica *replica, size_t budget) {
         moved |= drain_reads(replica);
     }
     replica_tend_repair(replica);
+    replica_tend_halt(replica);
     replica_snapshots_tend(replica);
     if (replica->notify_nodes != 0) drain_notices(replica);
     if (replica->turned_away != 0) replica_call_back(replica);
@@ -571,6 +582,7 @@ void replica_snapshot_is_loaded(struct replica *replica) {
 }
 
 static void begin_recovery(struct replica *replica) {
+    replica_halt_open(replica, replica->config.apply_marker);
     replica->state = REPLICA_RECOVERING;
     replica->applied_hash = replica->config.raft.base_hash;
     replica_snapshots_open(replica);
@@ -588,6 +600,7 @@ struct replica *replica_create(const struct replica_config *config, struct repli
     replica->sessions = table_create(session_key, config->hash_seed);
     replica->tracking.keys.hash_seed = config->hash_seed;
     replica->tracking.broadcasts.hash_seed = config->hash_seed;
+    replica->halt.marker = &replica->halt.own_marker;
     replica->next_number = 1;
     replica->nonce = config->nonce;
     random_init(&replica->random, config->seed);
@@ -612,6 +625,7 @@ void replica_found(struct replica *replica, const struct replica_config *config)
     memcpy(replica->config.cluster, config->cluster, sizeof(config->cluster));
     replica->config.sync = config->sync;
     replica->config.awaits_snapshot = config->awaits_snapshot;
+    replica->config.apply_marker = config->apply_marker;
     replica->config.sync_shared = config->sync_shared;
     journal_destroy(replica->journal); /* It was asked for nothing. */
     create_journal(replica);
@@ -663,6 +677,7 @@ void replica_destroy(struct replica *replica) {
     raft_destroy(replica->raft);
     journal_destroy(replica->journal);
     replica_snapshots_clear(replica);
+    replica_halt_clear(replica);
     replica_sender_clear(replica);
     replica_receiver_clear(replica);
     replica_reload_clear(replica);
@@ -730,8 +745,10 @@ static void restore_entry(struct replica *replica, struct entry entry, bool comm
         return;
     }
     if (replica->snapshots.log_differs) return;
-    raft_restore(replica->raft, entry, committed);
-    if (committed) replica_apply_entry(replica, entry.image);
+    /* What is not applied now stays in memory, as if it were not known to be committed. */
+    bool applies = committed && replica_may_replay(replica, entry.image);
+    raft_restore(replica->raft, entry, applies);
+    if (applies) replica_apply_entry(replica, entry.image);
 }
 
 /* A node that ended between the renaming of a received snapshot and the restart of its log: what
@@ -1009,6 +1026,10 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return replica_tell_uses(replica, from, body);
     case PACKET_USES:
         return replica_hear_uses(replica, from, body);
+    case PACKET_HALT:
+        return replica_receive_halt(replica, from, body);
+    case PACKET_SKIPS:
+        return replica_receive_skips(replica, body);
     case PACKET_SNAPSHOT_ASK:
         return replica_snapshot_asked(replica, from, body);
     case PACKET_SNAPSHOT_PART:
@@ -1267,7 +1288,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         replica_tend_silence(replica);
         tend_ticks(replica);
         replica_drain(replica);
-        if (replica->is_removed) fail_all(replica);
+        if (replica->is_removed || replica_is_halted(replica)) fail_all(replica);
         if (replica->stopping) journal_close(replica->journal);
     } else {
         if (replica->paused.count > 0) replica_resume_paused(replica);
@@ -1291,7 +1312,7 @@ uint64_t replica_deadline_us(const struct replica *replica) {
         return replica->more_recovered ? 0 : journal_deadline_us(replica->journal);
     }
     if (replica->state != REPLICA_RUNNING) return UINT64_MAX;
-    bool can_apply = !replica->is_held && !replica->is_unloaded;
+    bool can_apply = !replica->is_held && !replica->is_unloaded && !replica->halt.is_blocked;
     if (can_apply && replica->applied_index < raft_commit_index(replica->raft)) return 0;
     uint64_t seal = replica_seal_deadline_us(replica);
     if (seal == 0 || replica->more_to_free || replica->turn_was_long) return 0;
@@ -1312,11 +1333,11 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     bool is_asked = replica->readers.count > 0 || replica->asking.count > 0;
     uint64_t soon = replica->ticked_us + (is_asked ? 2000 : READ_RETRY_US);
     bool busy = replica->window_first != NULL || replica->open != NULL || is_asked ||
-                replica->origin == 0 || replica->paused.count > 0;
+                replica->origin == 0 || replica->paused.count > 0 || replica->halt.is_blocked;
     if (busy && soon < deadline) deadline = soon;
     uint64_t clock = replica_clock_deadline_us(replica);
     if (clock < deadline) deadline = clock;
-    if (replica->leading) {
+    if (replica->leading && !replica->halt.is_blocked) {
         int64_t next = next_tick_ms(replica);
         int64_t present = (int64_t)replica_peek_present_ms(replica);
         if (next != INT64_MAX) {
@@ -1411,7 +1432,8 @@ uint32_t replica_origin_count(const struct replica *replica) {
 
 bool replica_serves(const struct replica *replica) {
     return replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
-           replica->origin != 0 && !replica->is_removed && !replica->is_unloaded;
+           replica->origin != 0 && !replica->is_removed && !replica->is_unloaded &&
+           !replica_is_halted(replica);
 }
 
 bool replica_disk_is_full(const struct replica *replica) {

@@ -19,6 +19,7 @@
 #include "raft/disk.h"
 #include "raft/journal.h"
 #include "raft/raft.h"
+#include "src/replica/halt.h"
 #include "src/replica/session.h"
 #include "src/replica/snapshot.h"
 #include "storages/storages.h"
@@ -45,8 +46,11 @@ enum replica_planted {
     REPLICA_PLANTED_JUDGE_ONCE = 1 << 7,    /* what a user may write is asked at intake only */
     REPLICA_PLANTED_FORBID_EARLY = 1 << 8,  /* a node forbids by what it happens to have applied */
     REPLICA_PLANTED_WAIT_FREELY = 1 << 9,   /* nobody knows whose user waits for a key */
-    REPLICA_PLANTED_APPLY_TWICE = 1 << 16,  /* a resent batch is not recognised */
-    REPLICA_PLANTED_STALE_LEASE = 1 << 17,  /* the lease is checked with the turn's first moment */
+    REPLICA_PLANTED_SKIP_BY_MAJORITY = 1 << 10, /* SAFETY 31: silent members count as promised */
+    REPLICA_PLANTED_FORGET_COMPLETED = 1 << 11, /* a node promises about an entry it has applied */
+    REPLICA_PLANTED_KEEP_DIVERGED = 1 << 12,    /* a node that applied a skipped command goes on */
+    REPLICA_PLANTED_APPLY_TWICE = 1 << 16,      /* a resent batch is not recognised */
+    REPLICA_PLANTED_STALE_LEASE = 1 << 17, /* the lease is checked with the turn's first moment */
     REPLICA_PLANTED_READ_EARLY = 1
                                  << 18, /* SAFETY 1: a read behind an unsealed write runs at once */
     REPLICA_PLANTED_REFUSE_EARLY =
@@ -122,6 +126,8 @@ struct replica_config {
     uint64_t seed;  /* entry seeds, read seeds */
     uint64_t hash_seed;
     void *script_region; /* storages/scripts.h. NULL: reserved at the first script */
+    /* Outlives the process, if the node is to survive commands that crash it. May be NULL. */
+    struct apply_marker *apply_marker;
     const struct command_registry *registry; /* outlives the replica */
     enum replica_read_mode read_mode;
     uint32_t protocol; /* the newest version of the peer protocol that this node speaks */
@@ -433,17 +439,21 @@ enum replica_operation_kind {
     REPLICA_TRANSFER = 1, /* hand leadership to `node` (0: the best one there is) */
     REPLICA_KEEP,         /* stop handing it over, if that is still possible */
     REPLICA_VERIFY,       /* an entry at which every node tells its full digest (SAFETY 23) */
+    REPLICA_SKIP,         /* the command that the leader is halted at (halt.h), if that is safe */
+    REPLICA_SKIP_FORCE,   /* the same, although some node may have applied it */
+    REPLICA_RETRY,        /* the halted nodes try that command again */
     REPLICA_OPERATION_KINDS
 };
 struct replica_operation {
     enum replica_operation_kind kind;
     uint32_t node;
     uint64_t timeout_us; /* TRANSFER: given up then; 0: after an election timeout */
+    uint64_t index;      /* SKIP, RETRY: of the entry with the command */
 };
 struct replica_answer {
     enum raft_refusal refusal; /* NONE: it was begun */
     uint32_t leader;           /* that it was asked of */
-    uint64_t index;            /* VERIFY: of the entry */
+    uint64_t index; /* VERIFY, SKIP, RETRY: of the entry; APPLIED, MAY_BE_APPLIED: a node's id */
 };
 /* Asks, from the turn's end on, until a leader answers. Returns its number; the last 16 are
  * remembered. */
@@ -549,6 +559,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(batches_revoked)                                                                             \
     X(given_back)                                                                                  \
     X(commands_applied)                                                                            \
+    X(commands_skipped)                                                                            \
     X(commands_changing)                                                                           \
     X(reads_immediate)                                                                             \
     X(reads_lease)                                                                                 \

@@ -19,6 +19,7 @@
  *   disk_space.c  keeps log and snapshots within the free disk space; throttles writes
  *   operations.c  what operators ask of the leader, from any node
  *   repair.c   what the disk has lost
+ *   halt.c, halt_decision.c  commands that crash the apply
  *   presence.c what a watchdog says meanwhile
  *   level.c    what all members understand
  *   time.c     log time and wall time
@@ -35,6 +36,7 @@
 #include "src/replica/compare.h"
 #include "src/replica/disk_budget.h"
 #include "src/replica/gather.h"
+#include "src/replica/halt_internal.h"
 #include "src/replica/log_clock.h"
 #include "src/replica/origins.h"
 #include "src/replica/replica.h"
@@ -81,10 +83,11 @@ enum {
 enum own_slot {
     SLOT_CHECK = 0,                          /* READs: the load at start; a file's head and end */
     SLOT_FILE = SLOT_CHECK + SNAPSHOT_READS, /* LIST, RENAME, REMOVE; the SYNC of what came */
-    SLOT_RECEIPTS,                           /* WRITEs of their receipts */
-    SLOT_RELOAD,                             /* READs of snapshot.rdb after a failed install */
-    SLOT_SPACE,                              /* LISTs that measure the free space */
-    SLOT_PARTS,                              /* WRITEs of received parts */
+    SLOT_SKIPS,    /* the READ and the REPLACEs of the file of that name */
+    SLOT_RECEIPTS, /* WRITEs of their receipts */
+    SLOT_RELOAD,   /* READs of snapshot.rdb after a failed install */
+    SLOT_SPACE,    /* LISTs that measure the free space */
+    SLOT_PARTS,    /* WRITEs of received parts */
     SLOT_LOAD = SLOT_PARTS + RECEIVE_WINDOW, /* READs of what was received */
     SLOT_SEND = SLOT_LOAD + SNAPSHOT_READS,  /* READs of what others ask for */
     OWN_SLOTS = SLOT_SEND + SEND_READS,
@@ -369,6 +372,7 @@ struct replica {
     struct snapshot_sender sender;
     struct snapshot_receiver receiver;
     struct reload reload;
+    struct halt halt;
     struct compare compare;  /* rolling digests */
     struct compare verified; /* full ones, at entries that ask for them */
     bool is_held;            /* by its driver: nothing is applied */
@@ -827,7 +831,8 @@ static inline uint8_t session_memory_flag(const struct session *session,
 const char *replica_why_closed(const struct replica *replica, const struct command *command);
 static inline const char *replica_closed_to(const struct replica *replica,
                                             const struct command *command) {
-    if (LIKELY(replica->state == REPLICA_RUNNING && !replica->is_removed && !replica->is_unloaded))
+    if (LIKELY(replica->state == REPLICA_RUNNING && !replica->is_removed && !replica->is_unloaded &&
+               replica->halt.kind == HALT_NONE))
         return NULL;
     return replica_why_closed(replica, command);
 }
@@ -1136,7 +1141,9 @@ enum packet_kind {
     PACKET_CLOCK = 30,     /* log time (0: it knows none), wall time: the sender's */
     PACKET_USES_ASK = 40,  /* how are these keys used on your node? (uses.c) */
     PACKET_USES,           /* like this */
-    PACKET_THROTTLE = 60,  /* the write rate that the sender's disk can take (disk_space.c) */
+    PACKET_HALT = 50, /* how far the sender has applied, and where it is halted (halt_decision.c) */
+    PACKET_SKIPS,     /* committed decisions about entries that follow (skips.h) */
+    PACKET_THROTTLE = 60, /* the write rate that the sender's disk can take (disk_space.c) */
 };
 enum { PACKET_FORWARD_HEAD = 8 };
 struct replica_packet *packet_create(uint32_t to, bool bulk, enum packet_kind kind);

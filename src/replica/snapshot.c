@@ -20,13 +20,16 @@ enum field {
     FIELD_NODE,
     FIELD_MEMBERS,
     FIELD_ORIGINS,
+    FIELD_SKIPS, /* optional */
     FIELD_COUNT
 };
 
 static const char *const field_names[FIELD_COUNT] = {
-    [FIELD_INDEX] = "raft-index",     [FIELD_TERM] = "raft-term",       [FIELD_HASH] = "raft-hash",
-    [FIELD_DIGEST] = "raft-digest",   [FIELD_CLUSTER] = "raft-cluster", [FIELD_NODE] = "raft-node",
+    [FIELD_INDEX] = "raft-index",     [FIELD_TERM] = "raft-term",
+    [FIELD_HASH] = "raft-hash",       [FIELD_DIGEST] = "raft-digest",
+    [FIELD_CLUSTER] = "raft-cluster", [FIELD_NODE] = "raft-node",
     [FIELD_MEMBERS] = "raft-members", [FIELD_ORIGINS] = "raft-origins",
+    [FIELD_SKIPS] = "raft-skips",
 };
 
 struct snapshot_writer {
@@ -41,6 +44,7 @@ struct snapshot_writer {
 
 void snapshot_head_clear(struct snapshot_head *head) {
     origins_clear(&head->origins);
+    skips_clear(&head->skips);
 }
 
 /* --- writing ------------------------------------------------------------------------------------
@@ -72,6 +76,7 @@ static void put_fields(struct buffer *fields, const struct snapshot_head *head) 
     put_hex(&fields[FIELD_NODE], bytes_of(head->node_uuid, sizeof(head->node_uuid)));
     members_encode(&head->members, &fields[FIELD_MEMBERS]);
     put_origins(&fields[FIELD_ORIGINS], &head->origins);
+    skips_write(&head->skips, 0, &fields[FIELD_SKIPS]);
 }
 
 struct snapshot_writer *snapshot_writer_create(struct storages *storages,
@@ -89,7 +94,7 @@ struct snapshot_writer *snapshot_writer_create(struct storages *storages,
         .used_memory = options->used_memory,
         .compress = options->compress,
         .pairs = pairs,
-        .pair_count = FIELD_COUNT,
+        .pair_count = head->skips.count > 0 ? FIELD_COUNT : FIELD_SKIPS,
     };
     writer->view = view_begin(storages, &rdb);
     writer->compress = options->compress;
@@ -192,7 +197,9 @@ static bool take_origins(struct bytes body, uint64_t index, struct origins *orig
 
 enum error snapshot_head_read(const struct rdb_reader *reader, struct snapshot_head *head) {
     struct bytes fields[FIELD_COUNT];
-    for (int i = 0; i < FIELD_COUNT; i++) {
+    bool has_skips =
+        rdb_reader_find_pair(reader, bytes_of_text(field_names[FIELD_SKIPS]), &fields[FIELD_SKIPS]);
+    for (int i = 0; i < FIELD_SKIPS; i++) {
         if (!rdb_reader_find_pair(reader, bytes_of_text(field_names[i]), &fields[i]))
             return ERROR_FOREIGN;
     }
@@ -206,7 +213,8 @@ enum error snapshot_head_read(const struct rdb_reader *reader, struct snapshot_h
                  take_hex(fields[FIELD_CLUSTER], head->cluster, sizeof(head->cluster)) &&
                  take_hex(fields[FIELD_NODE], (char *)head->node_uuid, sizeof(head->node_uuid)) &&
                  head->position.index > 0 &&
-                 take_origins(fields[FIELD_ORIGINS], head->position.index, &head->origins);
+                 take_origins(fields[FIELD_ORIGINS], head->position.index, &head->origins) &&
+                 (!has_skips || skips_read(fields[FIELD_SKIPS], 0, &head->skips) == ERROR_NONE);
     if (!sound) snapshot_head_clear(head);
     return sound ? ERROR_NONE : ERROR_MALFORMED;
 }

@@ -10,6 +10,8 @@
  *   raft-members                       the configuration in force there (raft/members.h)
  *   raft-origins                       the open origins: 44 bytes each, little-endian: id, uuid,
  *                                      nonce, last number, node
+ *   raft-skips                         only if there are any: the skipped commands whose decision
+ *                                      comes after the snapshot (skips.h)
  *
  * Pure: bytes go into the caller's buffer. */
 #pragma once
@@ -17,6 +19,7 @@
 #include "raft/journal.h"
 #include "raft/members.h"
 #include "src/replica/origins.h"
+#include "src/replica/skips.h"
 #include "storages/rdb_read.h"
 #include "storages/view.h"
 
@@ -30,6 +33,7 @@ struct snapshot_head {
     uint64_t node_uuid[2]; /* whose snapshot it is */
     struct members members;
     struct origins origins; /* owned */
+    struct skips skips;     /* owned */
 };
 void snapshot_head_clear(struct snapshot_head *head);
 

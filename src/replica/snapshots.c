@@ -114,7 +114,8 @@ void replica_snapshots_open(struct replica *replica) {
 }
 
 bool replica_snapshots_load(const struct replica *replica) {
-    return replica->snapshots.phase < REPLICA_SNAPSHOT_IDLE || replica->snapshots.is_awaited;
+    return replica->snapshots.phase < REPLICA_SNAPSHOT_IDLE || replica->snapshots.is_awaited ||
+           replica->halt.is_loading;
 }
 
 static void fail_load(struct replica *replica, const char *what) {
@@ -240,6 +241,7 @@ static void on_listed(struct replica *replica, const struct disk_completion *com
     }
     bool found = false;
     disk_space_listed(replica, completion);
+    replica_halt_find_file(replica, completion);
     replica_resume_find(replica, completion);
     for (uint32_t i = 0; i < completion->file_count; i++) {
         const struct disk_file *file = &completion->files[i];
@@ -306,6 +308,7 @@ static void finish_load(struct replica *replica) {
         return;
     }
     if (!replica_check_level(replica)) return;
+    replica_adopt_skips(replica, &head->skips);
     snapshots->position = head->position;
     snapshots->members = head->members;
     snapshots->is_foreign = is_foreign(replica, head);
@@ -425,7 +428,8 @@ bool replica_snapshot_may_begin(const struct replica *replica) {
         replica->applied_index > 0 && replica->applied_index >= replica->snapshots.position.index;
     return replica->state == REPLICA_RUNNING && !replica->stopping && has_come_as_far &&
            !storages_has_view(replica->storages) &&
-           replica->snapshots.phase == REPLICA_SNAPSHOT_IDLE && !receives && !has_to_stay(replica);
+           replica->snapshots.phase == REPLICA_SNAPSHOT_IDLE && !receives &&
+           !has_to_stay(replica) && replica_halt_allows_snapshot(replica);
 }
 
 static bool may_become_due(const struct replica *replica) {
@@ -472,6 +476,7 @@ static struct snapshot_writer *read_state(struct replica *replica,
     };
     memcpy(head.cluster, replica->config.cluster, sizeof(head.cluster));
     origins_copy(&head.origins, &replica->origins);
+    replica_list_open_skips(replica, &head.skips);
     struct snapshot_writer *writer = snapshot_writer_create(replica->storages, &head, options);
     snapshot_head_clear(&head);
     return writer;
@@ -705,7 +710,9 @@ void replica_snapshots_adopt(struct replica *replica) {
 
 void replica_snapshots_install(struct replica *replica) {
     replica->statistics.snapshots_installed++;
+    replica_adopt_skips(replica, &replica->receiver.load.head.skips);
     replica_replace_state(replica, applied_state_of_load(&replica->receiver.load));
+    replica_halt_note_snapshot(replica);
 }
 
 /* --- the log behind it --------------------------------------------------------------------------
@@ -826,6 +833,10 @@ bool replica_snapshots_completed(struct replica *replica,
     }
     if (slot == SLOT_SPACE) {
         disk_space_listed(replica, completion);
+        return true;
+    }
+    if (slot == SLOT_SKIPS) {
+        replica_halt_completed(replica, completion);
         return true;
     }
     if (slot == SLOT_RECEIPTS) {

@@ -23,8 +23,11 @@ const struct command_family *migrate_family(void);
 const struct command_family *memory_family(void); /* MEMORY, but for a key's; MODULE */
 const struct command_family *raft_family(void);
 const struct command_family *raft_member_family(void);
+const struct command_family *raft_skip_family(void);
 
-enum { COMMANDS_ID_DEBUG = 776 }; /* locked by enable-debug-command */
+enum { COMMANDS_ID_DEBUG = 776, COMMANDS_ID_RAFT_CRASH = 698 }; /* locked by enable-debug-command */
+/* Whether RAFT CRASH aborts this process when it is applied. */
+void commands_allow_crash(bool allowed);
 
 static inline struct session *call_session(const struct command_call *call) {
     return call->session;

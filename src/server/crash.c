@@ -11,8 +11,10 @@
 #include <ucontext.h>
 #include <unistd.h>
 
+#include "src/replica/apply_marker.h"
 #include "src/server/symbols.h"
 #include "src/server/thread.h"
+#include "storages/command.h"
 
 enum { LINE_SIZE = 512, FRAMES_MAX = 64, STACK_SIZE = 64 * 1024, PATH_SIZE = 4096 };
 
@@ -20,6 +22,7 @@ static char log_path[PATH_SIZE]; /* empty: standard output */
 static struct sigaction before[THREAD_FAULTS];
 static struct symbols symbols;
 static _Atomic uint64_t applied_index;
+static struct crash_apply watched;
 static _Atomic bool is_enabled, speaks;
 static char stack[STACK_SIZE]; /* the loop's thread may have used up its own */
 
@@ -69,6 +72,18 @@ static uintptr_t instruction_of(const ucontext_t *context) {
 #endif
 }
 
+static void describe_command(struct line *line) {
+    const struct apply_marker *marker = watched.marker;
+    if (marker == NULL || marker->running == 0) return;
+    const struct command *command = command_by_id(watched.registry, (uint16_t)marker->command);
+    put(line, ", applying command '");
+    put(line, command == NULL ? "?" : command->name);
+    put(line, "' at index ");
+    put_number(line, marker->index, 10);
+    put(line, ", record ");
+    put_number(line, marker->running - 1, 10);
+}
+
 static void describe(struct line *line, const siginfo_t *info, const ucontext_t *context) {
     struct timespec now;
     char thread[17] = "";
@@ -96,6 +111,7 @@ static void describe(struct line *line, const siginfo_t *info, const ucontext_t 
     put(line, thread);
     put(line, ", applied up to index ");
     put_number(line, atomic_load_explicit(&applied_index, memory_order_relaxed), 10);
+    describe_command(line);
     put(line, "\n");
 }
 
@@ -133,6 +149,8 @@ static void speak(const siginfo_t *info, const ucontext_t *context) {
 
 /* The signal is blocked until this returns; then it comes again and takes its course. */
 static void on_fault(int number, siginfo_t *info, void *context) {
+    bool may_be_marker = number == SIGBUS && info->si_code > 0 && watched.rescue != NULL;
+    if (may_be_marker && watched.rescue(watched.marker, info->si_addr)) return;
     (void)sigaction(number, before_of(number), NULL);
     bool is_first = !atomic_exchange(&speaks, true);
     if (is_first && atomic_load(&is_enabled)) speak(info, context);
@@ -166,4 +184,8 @@ void crash_set_enabled(bool enabled) {
 
 void crash_note_applied(uint64_t index) {
     atomic_store_explicit(&applied_index, index, memory_order_relaxed);
+}
+
+void crash_watch_apply(const struct crash_apply *apply) {
+    watched = *apply;
 }

@@ -22,3 +22,16 @@ void crash_begin(const struct log *log);
 void crash_set_enabled(bool enabled);
 /* Up to where this node has applied the log: for the line. */
 void crash_note_applied(uint64_t index);
+
+struct apply_marker;
+struct command_registry;
+
+/* How the handler finds the command that is being applied. Lent until the next call. */
+struct crash_apply {
+    struct apply_marker *marker; /* NULL: there is none */
+    const struct command_registry *registry;
+    /* Called for SIGBUS, unless NULL. True: the fault was at the marker and is fixed, so the
+     * process goes on. */
+    bool (*rescue)(struct apply_marker *marker, const void *address);
+};
+void crash_watch_apply(const struct crash_apply *apply);

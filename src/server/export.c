@@ -17,6 +17,7 @@
 #include "src/server/crash.h"
 #include "src/server/export_file.h"
 #include "src/server/export_options.h"
+#include "src/server/export_skips.h"
 #include "src/server/offline_log.h"
 #include "src/server/registry.h"
 
@@ -37,7 +38,8 @@ struct exporter {
     /* The first pass. */
     struct offline_log_report log;
     uint64_t last_index; /* of the log's intact entries */
-    bool log_differs;    /* it has another entry at the snapshot's index */
+    struct export_skips skips;
+    bool log_differs; /* it has another entry at the snapshot's index */
 
     /* The second pass. */
     struct replay *replay;
@@ -141,6 +143,7 @@ static void compare_with_snapshot(struct exporter *exporter, struct raft_positio
 static bool inspect_entry(void *context, const char *image) {
     struct exporter *exporter = context;
     exporter->last_index = entry_index(image);
+    export_skips_inspect(&exporter->skips, &exporter->options, image);
     compare_with_snapshot(
         exporter, (struct raft_position){entry_index(image), entry_term(image), entry_hash(image)});
     return true;
@@ -223,6 +226,11 @@ static bool apply_entry(void *context, const char *image) {
 
 static bool apply_log(struct exporter *exporter) {
     exporter->replay = replay_create(&exporter->config, &exporter->load);
+    const char *problem =
+        export_skips_install(&exporter->skips, &exporter->options, exporter->replay);
+    if (problem != NULL) return fail(exporter, "%s", problem);
+    crash_watch_apply(&(struct crash_apply){.marker = replay_marker(exporter->replay),
+                                            .registry = exporter->config.registry});
     if (log_continues_snapshot(exporter)) {
         struct offline_log_report report =
             offline_log_visit(&exporter->identity, exporter->snapshot.index,
@@ -279,6 +287,8 @@ int export_main(int count, char **arguments) {
         print_result(&exporter);
     else
         fprintf(stderr, "hamok-server: %.*s\n", (int)exporter.error.size, exporter.error.data);
+    crash_watch_apply(&(struct crash_apply){0});
+    export_skips_clear(&exporter.skips);
     replay_destroy(exporter.replay);
     storages_destroy(snapshot_load_end(&exporter.load));
     command_registry_destroy(registry);

@@ -3,12 +3,18 @@
 
 #include "base/number.h"
 
-enum option { OPTION_DIR, OPTION_EXPORT, OPTION_UNTIL, OPTION_UNTIL_INDEX, OPTION_COUNT };
+enum option {
+    OPTION_DIR,
+    OPTION_EXPORT,
+    OPTION_UNTIL,
+    OPTION_UNTIL_INDEX,
+    OPTION_SKIP,
+    OPTION_COUNT
+};
 static const char *const option_names[OPTION_COUNT] = {
-    [OPTION_DIR] = "--dir",
-    [OPTION_EXPORT] = "--export",
-    [OPTION_UNTIL] = "--until",
-    [OPTION_UNTIL_INDEX] = "--until-index",
+    [OPTION_DIR] = "--dir",     [OPTION_EXPORT] = "--export",
+    [OPTION_UNTIL] = "--until", [OPTION_UNTIL_INDEX] = "--until-index",
+    [OPTION_SKIP] = "--skip",
 };
 
 /* In the year 5138. A larger number is almost certainly in milliseconds. */
@@ -51,6 +57,28 @@ static bool parse_time(const char *text, int64_t *time_ms) {
     return true;
 }
 
+static bool parse_skip(struct bytes text, struct export_skip *skip) {
+    const char *colon = memchr(text.data, ':', text.size);
+    size_t size = colon == NULL ? text.size : (size_t)(colon - text.data);
+    uint64_t record = EXPORT_ANY_RECORD;
+    if (colon != NULL && (!number_parse_u64(bytes_slice(text, size + 1, SIZE_MAX), &record) ||
+                          record >= EXPORT_ANY_RECORD))
+        return false;
+    skip->record = (uint32_t)record;
+    return number_parse_u64(bytes_slice(text, 0, size), &skip->index) && skip->index > 0;
+}
+
+static bool parse_skips(const char *text, struct export_options *options) {
+    for (;; text++) {
+        size_t size = strcspn(text, ",");
+        if (options->skip_count == EXPORT_SKIPS_MAX ||
+            !parse_skip(bytes_of(text, size), &options->skips[options->skip_count++]))
+            return false;
+        text += size;
+        if (*text == '\0') return true;
+    }
+}
+
 bool export_options_parse(int count, char **arguments, struct export_options *options,
                           struct buffer *error) {
     const char *values[OPTION_COUNT] = {0};
@@ -69,6 +97,8 @@ bool export_options_parse(int count, char **arguments, struct export_options *op
         problem = "--until requires a Unix time in seconds, such as 1700000000 or 1700000000.25";
     else if (index != NULL && !number_parse_u64(bytes_of_text(index), &options->until_index))
         problem = "--until-index requires the index of a Raft log entry, such as 1234";
+    else if (values[OPTION_SKIP] != NULL && !parse_skips(values[OPTION_SKIP], options))
+        problem = "--skip requires INDEX or INDEX:RECORD, up to 16 of them separated by commas";
     if (problem != NULL) buffer_append_format(error, "%s", problem);
     return problem == NULL;
 }

@@ -3,10 +3,20 @@
 
 #include "base/buffer.h"
 
+enum { EXPORT_SKIPS_MAX = 16 };
+static const uint32_t EXPORT_ANY_RECORD = UINT32_MAX;
+
+struct export_skip {
+    uint64_t index;
+    uint32_t record; /* EXPORT_ANY_RECORD: not given */
+};
+
 struct export_options {
     const char *directory, *file; /* lent from the arguments */
     uint64_t until_index;         /* the last entry to apply; UINT64_MAX: no limit */
-    int64_t until_ms;             /* the latest wall time to apply; INT64_MAX: no limit */
+    struct export_skip skips[EXPORT_SKIPS_MAX];
+    uint32_t skip_count;
+    int64_t until_ms; /* the latest wall time to apply; INT64_MAX: no limit */
 };
 
 /* Whether the arguments, without the program's name, contain --export. */

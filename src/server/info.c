@@ -17,6 +17,7 @@
 #include "src/server/credentials.h"
 #include "src/server/daemon.h"
 #include "src/server/evictor.h"
+#include "src/server/halt_log.h"
 #include "src/server/import.h"
 #include "src/server/membership.h"
 #include "src/server/memory_usage.h"
@@ -827,6 +828,10 @@ static void print_transfer(const struct facts *facts, struct buffer *out) {
                          (unsigned long long)status.verified);
 }
 
+static void print_halt(const struct facts *facts, struct buffer *out) {
+    halt_print_info(facts->server, out);
+}
+
 static void print_replica_statistics(const struct facts *facts, struct buffer *out) {
 #define PRINT_STATISTIC(name)                                                                      \
     buffer_append_format(out, "raft_" #name ":%llu\r\n", (unsigned long long)facts->replica->name);
@@ -858,6 +863,7 @@ static const struct field raft_fields[] = {
     NUMBER("raft_durable_index", raft_persisted),
     NUMBER("raft_commit_index", raft_commit),
     NUMBER("raft_last_applied_index", applied_index),
+    LINES(print_halt),
     TEXT("raft_state_digest", print_digest),
     TEXT("raft_snapshot_state", print_snapshot_state),
     NUMBER("raft_snapshot_in_progress", save_in_progress),

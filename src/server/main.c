@@ -32,6 +32,7 @@ static int print_help(void) {
            "Usage: hamok-server [/path/to/redis.conf] [--directive value ...] [-]\n"
            "       hamok-server - (directives from standard input)\n"
            "       hamok-server --dir DIR --export FILE [--until UNIX-TIME | --until-index N]\n"
+           "                    [--skip INDEX[:RECORD],...]\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
            "Examples:\n"

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "raft/segment.h"
 #include "src/replica/snapshot.h"
+#include "src/server/marker_file.h"
 
 /* What a file is called while it is made (raft/disk.h). */
 static const char new_tail[] = ".new";
@@ -23,8 +24,8 @@ static size_t size_without_tail(const char *name) {
 }
 
 bool own_files_are_state(const char *name) {
-    static const char *const names[] = {"node",        VOTE_NAME,     VOTE_COPY_NAME,
-                                        SNAPSHOT_NAME, "known-dumps", "access"};
+    static const char *const names[] = {"node",        VOTE_NAME, VOTE_COPY_NAME, SNAPSHOT_NAME,
+                                        "known-dumps", "access",  SKIPS_NAME,     MARKER_FILE_NAME};
     char plain[DISK_NAME_SIZE];
     uint64_t sequence;
     size_t size = size_without_tail(name);

@@ -8,6 +8,7 @@
 
 #include "base/number.h"
 #include "src/server/commands.h"
+#include "src/server/halt_log.h"
 #include "src/server/node_figures.h"
 #include "src/server/saver.h"
 
@@ -99,6 +100,7 @@ static void print_digest(const struct page *page, struct buffer *out) {
 static void print_trouble(const struct page *page, struct buffer *out) {
     const char *trouble = replica_trouble(page->server->replica);
     buffer_append_format(out, "%s", trouble == NULL ? "" : trouble);
+    halt_describe(page->server, out);
 }
 
 static const struct status_row {
@@ -373,6 +375,12 @@ static void run_barrier(struct command_call *call) {
 /* --- SNAPSHOT ----------------------------------------------------------------------------------
  */
 
+/* Why this node can neither save nor verify its state, or NULL. */
+static const char *find_trouble(const struct server *server) {
+    return replica_is_halted(server->replica) ? "this node is halted (see RAFT STATUS)"
+                                              : replica_trouble(server->replica);
+}
+
 static void run_snapshot(struct command_call *call) {
     struct server *server = call_server(call);
     struct session *session = call->session;
@@ -387,7 +395,7 @@ static void run_snapshot(struct command_call *call) {
         session->wait_number = figures->finished + (is_busy ? 2 : 1);
         replica_snapshot_ask(server->replica);
     }
-    const char *trouble = replica_trouble(server->replica);
+    const char *trouble = find_trouble(server);
     bool is_made = figures->finished >= session->wait_number;
     call->later = !is_made && trouble == NULL;
     if (call->later) return;
@@ -500,7 +508,7 @@ static void run_verify(struct command_call *call) {
         judge(&page, answer.index, &verdict);
     }
     bool is_whole = answered && !refused && verdict.silent == 0;
-    const char *trouble = replica_trouble(server->replica);
+    const char *trouble = find_trouble(server);
     bool is_over = call->waited_us >= timeout_us;
     call->later = !is_whole && !refused && verdict.differ == 0 && trouble == NULL && !is_over;
     if (call->later) return;
@@ -624,6 +632,8 @@ static void run_help(struct command_call *call) {
         "BARRIER [<timeout>]",
         "    Wait until everything committed so far is applied on this node, <timeout> ms at most.",
         "    Return the index up to which it is.",
+        "CRASH",
+        "    Abort every node with enable-debug-command when it applies this command.",
         "LEAVE",
         "    Remove this node from the cluster.",
         "NODES",
@@ -632,9 +642,15 @@ static void run_help(struct command_call *call) {
         "    Make a learner a voter.",
         "REMOVE <id>",
         "    Remove the node with this id from the cluster.",
+        "RETRY <index>",
+        "    Have the nodes that are halted at <index> try the command that crashed them again.",
         "SET [NX] <setting> <value> [<setting> <value> ...]",
         "    Change settings that are the same on every node, as CONFIG SET does. NX: only those",
         "    that have never been set.",
+        "SKIP <index> [FORCE]",
+        "    Skip the command at which the cluster is halted. FORCE: even if a node may have "
+        "applied",
+        "    it, which may lose an acknowledged write.",
         "SNAPSHOT",
         "    Make a snapshot on this node. Return the index with which it ends.",
         "STATUS",

@@ -26,10 +26,12 @@
 #include "src/server/first_users.h"
 #include "src/server/frame.h"
 #include "src/server/greeter.h"
+#include "src/server/halt_log.h"
 #include "src/server/import.h"
 #include "src/server/joint_settings.h"
 #include "src/server/listener.h"
 #include "src/server/login_log.h"
+#include "src/server/marker_file.h"
 #include "src/server/membership.h"
 #include "src/server/memory_usage.h"
 #include "src/server/migration.h"
@@ -385,6 +387,7 @@ static void note_state(struct server *server) {
     if (runs && server->log.role == 'X') note_recovery(server);
     server->log.role = !runs ? 'X' : leads ? 'M' : 'S';
     note_disk(server);
+    halt_log_update(server);
     clock_log_tell(server);
     note_fetches(server);
     membership_note(server);
@@ -943,6 +946,9 @@ bool server_open(struct server *server, struct buffer *error) {
     server->acl_log = acl_log_create();
     server->login_log = login_log_create();
     struct replica_config described = describe_replica(server);
+    if (!described.is_unfounded && !marker_file_open(server, error)) return false;
+    described.apply_marker = server->apply_marker;
+    commands_allow_crash(CONFIG_NUMBER(&server->config, ENABLE_DEBUG_COMMAND) != 0);
     server->replica = replica_create(&described, server_moment(server));
     server->saver = saver_create(server);
     server->evictor = evictor_create(server);
@@ -955,7 +961,9 @@ bool server_open(struct server *server, struct buffer *error) {
     if (described.is_unfounded && identity_is_founded(&server->identity)) {
         if (!begin_with_data(server, error)) return false;
         if (server->stopping) return true;
+        if (!marker_file_open(server, error)) return false;
         described = describe_replica(server);
+        described.apply_marker = server->apply_marker;
         replica_found(server->replica, &described);
     }
     if (server->peers != NULL) cluster_start(server);
@@ -991,6 +999,7 @@ void server_close(struct server *server) {
     if (server->disk != NULL) disk_close(server->disk);
     if (is_clean) unsynced_end();
     if (server->replica != NULL) replica_destroy(server->replica);
+    marker_file_close(server);
     script_room_close(server);
     if (server->registry != NULL) command_registry_destroy(server->registry);
     observer_destroy(server->observer);

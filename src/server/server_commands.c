@@ -55,6 +55,7 @@ const char *commands_state_name(const struct server *server) {
                                         [REPLICA_DAMAGED] = "damaged"};
     if (cluster_is_joining(server)) return "joining";
     if (replica_is_removed(server->replica)) return "removed";
+    if (replica_is_halted(server->replica)) return "halted";
     struct replica_repair repair;
     replica_get_repair(server->replica, &repair);
     if (repair.is_damaged || repair.vote_is_lost) return "repairing";
@@ -99,7 +100,8 @@ const char *commands_admit(struct session *session, const struct command *comman
     if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
         !client_is_in(session->owner))
         return server->awaits_users ? commands_still_loading : "NOAUTH Authentication required.";
-    if (UNLIKELY(command->id == COMMANDS_ID_DEBUG) && !is_debug_allowed(session))
+    bool is_debug = command->id == COMMANDS_ID_DEBUG || command->id == COMMANDS_ID_RAFT_CRASH;
+    if (UNLIKELY(is_debug) && !is_debug_allowed(session))
         return "ERR DEBUG command not allowed. If the enable-debug-command option is set to "
                "\"local\", you can run it from a local connection, otherwise you need to set this "
                "option in the configuration file, and then restart the server.";
@@ -255,6 +257,7 @@ static bool is_held_by_save(struct command_call *call, bool force) {
     const struct saver_figures *figures = saver_figures(server->saver);
     bool stops = session->wait_number != 0 || server->stop_phase != STOP_NONE;
     bool has_state = replica_state(server->replica) == REPLICA_RUNNING &&
+                     !replica_is_halted(server->replica) &&
                      replica_applied_index(server->replica) > 0;
     if (stops || !has_state) return false;
     if (session->wait_save == 0 && !saver_is_saving(server->saver)) {

@@ -80,6 +80,7 @@ struct server {
     struct admission *admission;
     struct command_registry *registry;
     struct replica *replica;
+    struct apply_marker *apply_marker; /* marker_file.h; NULL: there is no file */
     struct disk *disk;
     struct saver *saver;
     struct verifier *verifier;
@@ -152,11 +153,12 @@ struct server {
     bool clock_is_ahead;       /* of the log's time, as it was told (clock_log.c) */
     bool offset_is_known, clock_is_wrong;
     int64_t offset_told_ms;
-    uint64_t clock_wrong_since_us;      /* 0: it is right */
-    uint64_t heartbeat_ms, election_ms; /* in force, as told last; 0: not yet */
-    bool losses_told, is_damaged;       /* what the disk has lost; it is not supplied again yet */
-    bool has_unreadable;                /* some of the log, while it runs */
-    uint32_t untold_told;               /* the vote is lost: who had not told its term */
+    uint64_t clock_wrong_since_us;        /* 0: it is right */
+    uint64_t heartbeat_ms, election_ms;   /* in force, as told last; 0: not yet */
+    bool losses_told, is_damaged;         /* what the disk has lost; it is not supplied again yet */
+    bool has_unreadable;                  /* some of the log, while it runs */
+    uint32_t untold_told;                 /* the vote is lost: who had not told its term */
+    uint64_t halt_logged, halt_logged_us; /* halt_log.c: the last line's hash, or 0; when */
     uint64_t progress_told_us;
     uint64_t fetches_failed_told, fetch_problem_told; /* a count; a text's hash */
     struct import *import;       /* the dump.rdb that this start takes over; else NULL */

@@ -10,7 +10,6 @@
 
 static const char file_name[] = "unsynced";
 static const char boot_file[] = "/proc/sys/kernel/random/boot_id";
-enum { BOOT_ID_SIZE = 36 };
 
 /* 0: there is none, or it can't be read. */
 static size_t read_start(const char *path, char text[BOOT_ID_SIZE]) {
@@ -19,6 +18,10 @@ static size_t read_start(const char *path, char text[BOOT_ID_SIZE]) {
     ssize_t size = read(fd, text, BOOT_ID_SIZE);
     close(fd);
     return size < 0 ? 0 : (size_t)size;
+}
+
+size_t unsynced_read_boot(char id[static BOOT_ID_SIZE]) {
+    return read_start(boot_file, id);
 }
 
 static bool write_durably(const char *text, size_t size) {
@@ -42,7 +45,7 @@ static bool may_be_lost(const char *boot, size_t boot_size) {
 
 bool unsynced_begin(const struct server *server, struct buffer *error) {
     char boot[BOOT_ID_SIZE];
-    size_t size = read_start(boot_file, boot);
+    size_t size = unsynced_read_boot(boot);
     const struct identity *identity = &server->identity;
     bool others_rely_on_it =
         identity->phase == IDENTITY_VOTING && identity_known(identity).count > 1;

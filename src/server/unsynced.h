@@ -15,3 +15,7 @@ bool unsynced_begin(const struct server *server, struct buffer *error) MUST_USE;
 /* All is on the disk: after a clean stop; or, where everything is synced from now on, once the
  * recovery has synced what an earlier process had left. */
 void unsynced_end(void);
+
+enum { BOOT_ID_SIZE = 36 };
+/* The kernel's id of this boot. Returns its size; 0: it cannot be read. */
+size_t unsynced_read_boot(char id[static BOOT_ID_SIZE]);

@@ -97,6 +97,7 @@ test('script_limits', find_program('test-script-limits'), suite: ['cluster', 'on
   args: [hamok_server], is_parallel: false)
 test('replies', find_program('test-replies'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server],
   is_parallel: false)
+test('skips', find_program('test-skips'), suite: 'cluster', timeout: 300, args: [hamok_server], is_parallel: false)
 test('migrate', find_program('test-migrate'), suite: 'cluster', timeout: 200, args: [hamok_server],
   is_parallel: false)
 

@@ -34,6 +34,7 @@ fuzz_targets = {
   'script': [engine, ['src/lua/engine.c', 'src/lua/loading.c', 'src/lua/values.c']],
   'users': [storages, ['storages/command_rights.c', 'storages/command_rules.c', 'storages/user.c',
     'storages/user_judge.c']],
+  'skips': [replica, ['src/replica/skips.c']],
   'snapshot_packets': [replica, ['src/replica/snapshot_receive.c', 'src/replica/snapshot_resume.c',
     'src/replica/snapshot_send.c']],
 }

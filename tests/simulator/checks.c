@@ -407,6 +407,7 @@ static void check_digest(struct world *world, struct node *node) {
     check_waiters(world, node);
     uint64_t now_ms = (uint64_t)storages_now_ms(replica_storages(node->replica));
     if (now_ms > world->log_ms) world->log_ms = now_ms;
+    if (crashing_excuses_digest(node)) return;
     uint64_t digest = replica_digest(node->replica) | 1;
     checks->digests = grow(checks->digests, &checks->digest_capacity, applied, sizeof(uint64_t));
     if (checks->digests[applied] == 0) {
@@ -464,7 +465,8 @@ static void note_members(struct world *world, struct node *node) {
 }
 
 void checks_node(struct world *world, struct node *node) {
-    if (replica_state(node->replica) == REPLICA_DAMAGED) return;
+    if (replica_state(node->replica) == REPLICA_DAMAGED || node->has_crashed) return;
+    if (world->crashing != NULL) crashing_note_decisions(world, node);
     check_lapses(world, node);
     replica_check(node->replica);
     faults_when_fed(world, node);

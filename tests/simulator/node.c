@@ -45,6 +45,8 @@ void node_start(struct world *world, struct node *node) {
     config.snapshot.log_retain = node->log_retain;
     config.raft.joined_index = node->joined.index;
     config.raft.joined_term = node->joined.term;
+    if (node->boots == 0) apply_marker_reset(&node->marker, true);
+    config.apply_marker = &node->marker;
     node->boots++;
     node->phase = PHASE_IDLE;
     node->ready_us = world->now_us;
@@ -106,6 +108,9 @@ void node_kill(struct world *world, struct node *node, bool power_loss) {
     } else {
         simulated_disk_kill(node->disk);
     }
+    if (node->has_crashed) node->marker = node->marker_at_crash;
+    if (power_loss) apply_marker_reset(&node->marker, false);
+    node->has_crashed = false;
     add_statistics(world, node);
     checks_node_stops(node);
     if (node->damage_is_due || node->vote_goes) damage_strike(world, node);
@@ -357,6 +362,10 @@ static bool send_packet(struct world *world, struct node *node) {
 static bool write_output(struct world *world, struct node *node) {
     struct session *session = replica_next_dirty(node->replica);
     if (session == NULL) return false;
+    if (session->owner == NULL) {
+        crashing_hear(world, node, session);
+        return true;
+    }
     clients_output(world, session);
     replica_client_sent(node->replica, session, node_moment(world, node));
     if (session_may_end(session)) {
@@ -454,6 +463,7 @@ static void step(struct world *world, struct node *node) {
         node->owes_tick |= turn_is_long(world, node);
         node->turn_began_us = world->now_us;
         operate(world, node);
+        if (world->crashing != NULL) crashing_tend(world, node);
         node->events_left = (uint32_t)world_between(world, 1, 16);
         node->phase = PHASE_EVENTS;
         break;
@@ -574,6 +584,10 @@ void node_run(struct world *world, struct node *node) {
         uint64_t submitted = node->submitted, taken = node->taken;
         step(world, node);
         world->result->figures.steps++;
+        if (node->has_crashed) {
+            crashing_kill(world, node);
+            return;
+        }
         notice_trouble(world, node);
         if (node->replica == NULL || world->result->violated) return;
         bool counts = node->doom_place == DOOM_ANYWHERE ||

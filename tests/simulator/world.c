@@ -326,6 +326,7 @@ static void set_up(struct world *world) {
     choose_founders(world);
     choose_config(world);
     faults_choose(world);
+    crashing_create(world);
     network_calm(world);
     (void)clients_create(world);
     for (uint32_t id = 1; id <= world->node_count; id++) {
@@ -347,6 +348,7 @@ static void tear_down(struct world *world) {
     clients_destroy(world->clients);
     appending_destroy(world);
     counting_destroy(world);
+    crashing_destroy(world);
     caching_destroy(world);
     granting_destroy(world);
     jobs_destroy(world);
@@ -376,6 +378,8 @@ static void go_on(struct world *world) {
     }
     struct event event = take_first(world);
     happen(world, &event);
+    for (uint32_t id = 1; id <= world->node_count; id++)
+        if (world->nodes[id].has_crashed) crashing_kill(world, &world->nodes[id]);
 }
 
 static bool run_until(struct world *world, uint64_t end_us, bool (*done)(struct world *world)) {
@@ -410,7 +414,7 @@ static uint64_t election_us(const struct world *world) {
 /* A leader with a slow disk that holds back as many entries as it may lets all others wait. */
 static uint64_t patience_us(const struct world *world) {
     return PATIENCE_US + PATIENCE_ELECTIONS * election_us(world) +
-           PATIENCE_WRITES * world->slow_disk_us;
+           PATIENCE_WRITES * world->slow_disk_us + crashing_patience_us(world);
 }
 
 /* A node that was let in is fed the whole log, in seeds with the smallest messages an entry at a
@@ -541,7 +545,8 @@ static void live(struct world *world) {
     }
     clients_judge(world);
     if (!world->result->violated) appending_judge(world);
-    if (!world->result->violated) counting_judge(world);
+    if (!world->result->violated && !crashing_has_rewritten(world)) counting_judge(world);
+    if (!world->result->violated) crashing_judge(world);
     if (!world->result->violated) caching_judge(world);
     if (!world->result->violated) granting_judge(world);
     if (!world->result->violated) jobs_judge(world);

@@ -13,6 +13,7 @@
  *   clients.c  what clients ask, and the history of what they were told; beside it more
  *              workloads: appending.c, caching.c, counting.c, granting.c, jobs.c, publishing.c,
  *              streams.c
+ *   crashing.c commands that kill the node that applies them
  *   checks.c   what must hold after each step
  *
  * Nothing here knows which bug is planted. */
@@ -127,6 +128,10 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(transactions)                                                                                \
     X(messages_published)                                                                          \
     X(messages_heard)                                                                              \
+    X(apply_crashes)                                                                               \
+    X(skips_automatic)                                                                             \
+    X(skips_forced)                                                                                \
+    X(halts_behind_a_peer)                                                                         \
     X(repairs)                                                                                     \
     X(votes_lost_together)                                                                         \
     X(packets_refused)                                                                             \
@@ -262,6 +267,11 @@ struct node {
     size_t read_size;
     struct replica_moment read_moment;
 
+    struct apply_marker marker; /* outlives the process, but not a loss of power */
+    bool has_crashed;           /* in the call that it is in: it ends with this marker */
+    struct apply_marker marker_at_crash;
+    uint64_t halt_traced;
+
     /* A snapshot that this process is writing. */
     struct snapshot_writer *snapshot_writer; /* NULL: the whole state has been read */
     uint64_t snapshot_digest;                /* of the state that it is of */
@@ -350,6 +360,7 @@ struct world {
     struct clients *clients;
     struct appending *appending;
     struct counting *counting;
+    struct crashing *crashing; /* NULL: not in this seed */
     struct caching *caching;
     struct granting *granting;
     struct jobs *jobs;
@@ -551,6 +562,21 @@ uint64_t streams_ask_add(struct world *world, uint32_t client, struct buffer *ou
 bool streams_take(struct world *world, uint64_t number, const struct reply_value *value);
 void streams_lost(struct world *world, uint64_t number);
 void streams_judge(struct world *world);
+
+/* crashing.c: tend, hear, kill and note_decisions only in seeds that have it */
+void crashing_create(struct world *world);
+void crashing_tend(struct world *world, struct node *node); /* at a turn's beginning */
+void crashing_hear(struct world *world, struct node *node, struct session *session);
+void crashing_kill(struct world *world, struct node *node);
+void crashing_note_decisions(struct world *world, const struct node *node);
+/* Between a command and a forced skip of it, some other node may have had another state. */
+bool crashing_excuses_digest(const struct node *node);
+/* A forced skip has removed a command that some node had applied. The guard of a watched
+ * transaction counts the changes before it, so it may then hold on one of the two states only. */
+bool crashing_has_rewritten(const struct world *world);
+uint64_t crashing_patience_us(const struct world *world);
+void crashing_judge(struct world *world);
+void crashing_destroy(struct world *world);
 
 /* evicting.c */
 bool evicting_is_wanted(struct world *world); /* now, by chance */

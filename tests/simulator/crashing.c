@@ -1,0 +1,293 @@
+/* crashing.c: transactions that kill the process that applies them, and the operator who looks
+ * after halted nodes (src/replica/halt.h).
+ *
+ * A transaction is MULTI, SET crash:N 1, CRASH N, EXEC. The simulator cannot leave a replica in the
+ * middle of a call. So CRASH saves the apply marker as the process would leave it, the call runs to
+ * its end, and the node is killed before any of its effects leave.
+ *
+ * The key of an acknowledged transaction must exist in the end, unless the operator forced a skip.
+ * A node that has applied a command that was skipped without FORCE fails the digest check. */
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "tests/simulator/world.h"
+
+enum { POISONS_MAX = 5, COMMAND_ID_CRASH = 699, ANSWER_US = 300 * 1000 };
+
+struct poison {
+    uint32_t victims;    /* the nodes that it kills, as bits 1 << id */
+    bool only_in_replay; /* a node survives its first time */
+    uint32_t applied_by; /* the nodes that have survived it */
+    uint64_t index;      /* of its entry; 0: no node has got to it */
+    bool is_acknowledged, is_refused, is_forced;
+};
+
+struct crashing {
+    struct random random; /* its own: the other seeds keep their traces */
+    struct poison poisons[POISONS_MAX];
+    uint32_t count;
+    uint64_t next_poison_us, next_look_us;
+    bool is_impatient; /* the operator forces skips while faults go on */
+};
+
+/* A command's function has no context of its own. */
+static struct world *current_world;
+
+static bool by_chance(struct crashing *crashing, uint32_t per_mille) {
+    return random_next(&crashing->random) % 1000 < per_mille;
+}
+
+/* --- the command ----------------------------------------------------------------------------- */
+
+static struct node *node_of(struct world *world, const struct storages *storages) {
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        struct node *node = &world->nodes[id];
+        if (node->replica != NULL && replica_storages(node->replica) == storages) return node;
+    }
+    return NULL;
+}
+
+static void run_crash(struct command_call *call) {
+    struct world *world = current_world;
+    struct node *node = node_of(world, call->storages);
+    reply_ok(call->reply);
+    if (node == NULL || node->has_crashed) return; /* NULL: a reload (src/replica/reload.c) */
+    int64_t number;
+    CHECK(number_parse_i64(call->args[1], &number));
+    struct poison *poison = &world->crashing->poisons[number];
+    uint32_t bit = 1u << node->id;
+    poison->index = node->marker.index;
+    bool is_spared = poison->only_in_replay && (poison->applied_by & bit) == 0;
+    if ((poison->victims & bit) == 0 || is_spared) {
+        poison->applied_by |= bit;
+        return;
+    }
+    node->has_crashed = true;
+    node->marker_at_crash = node->marker;
+}
+
+static const struct command crash_row = {
+    .id = COMMAND_ID_CRASH, .name = "crash", .run = run_crash, .arity = 2, .place = COMMAND_LOG};
+static const struct command_family crash_family = {&crash_row, 1};
+
+void crashing_create(struct world *world) {
+    bool is_wanted = random_mix(world->options->seed ^ 0xc4a5) % 4 == 0;
+    if (!is_wanted || world->is_calm || world->peer_protocol < LEVEL_OF_SKIPS) return;
+    struct crashing *crashing = world->crashing = memory_allocate_zeroed(sizeof(*crashing));
+    random_init(&crashing->random, world->options->seed);
+    crashing->next_poison_us = random_next(&crashing->random) % 2000000;
+    crashing->is_impatient = by_chance(crashing, 400);
+    command_registry_add(world->registry, &crash_family);
+    current_world = world;
+}
+
+void crashing_destroy(struct world *world) {
+    memory_release(world->crashing);
+    current_world = NULL;
+}
+
+void crashing_kill(struct world *world, struct node *node) {
+    world_trace(world, node->marker_at_crash.index, "n%u crashes in entry %llu", node->id,
+                (unsigned long long)node->marker_at_crash.index);
+    world->result->figures.apply_crashes++;
+    node_kill(world, node, false);
+}
+
+/* --- its client ------------------------------------------------------------------------------ */
+
+static void send_poison(struct world *world, struct node *node) {
+    struct crashing *crashing = world->crashing;
+    uint32_t number = crashing->count++, one = 1u << world_any_node(world);
+    const uint32_t victims[] = {UINT32_MAX, UINT32_MAX, one, ~one};
+    crashing->poisons[number] =
+        (struct poison){.victims = victims[random_next(&crashing->random) % COUNT_OF(victims)],
+                        .only_in_replay = by_chance(crashing, 250)};
+    crashing->next_poison_us = world->now_us + (by_chance(crashing, 400) ? 0 : 1500 * 1000);
+    world_trace(world, number, "n%u gets poison %u for the nodes of mask %x%s", node->id, number,
+                crashing->poisons[number].victims,
+                crashing->poisons[number].only_in_replay ? ", in replay" : "");
+    char text[80];
+    int size = snprintf(text, sizeof(text), "MULTI\r\nSET crash:%u 1\r\nCRASH %u\r\nEXEC\r\n",
+                        number, number);
+    struct replica_moment moment = node_moment(world, node);
+    struct session *session = replica_client_open(node->replica, NULL, moment);
+    size_t room = (size_t)size;
+    session->wait_number = number;
+    memcpy(session_input_room(session, &room), text, (size_t)size);
+    replica_client_received(node->replica, session, (size_t)size, moment);
+}
+
+static bool has_text(const struct session *session, const char *text) {
+    return session->output.size > 0 &&
+           memmem(session->output.data, session->output.size, text, strlen(text)) != NULL;
+}
+
+void crashing_hear(struct world *world, struct node *node, struct session *session) {
+    struct poison *poison = &world->crashing->poisons[session->wait_number];
+    poison->is_acknowledged = has_text(session, "*2\r\n+OK\r\n+OK\r\n");
+    poison->is_refused = has_text(session, "not executed");
+    if (poison->is_acknowledged || poison->is_refused || session_may_end(session))
+        replica_client_close(node->replica, session);
+}
+
+/* --- the operator ---------------------------------------------------------------------------- */
+
+static void ask(struct world *world, struct node *node, enum replica_operation_kind kind,
+                uint64_t index) {
+    world_trace(world, index, "n%u is asked for operation %d on entry %llu", node->id, kind,
+                (unsigned long long)index);
+    (void)replica_operate(node->replica, &(struct replica_operation){.kind = kind, .index = index});
+}
+
+/* As by more memory, or by a version without the bug. */
+static void remove_cause(struct crashing *crashing, uint64_t index) {
+    for (uint32_t i = 0; i < crashing->count; i++)
+        if (crashing->poisons[i].index == index) crashing->poisons[i].victims = 0;
+}
+
+/* A node that is well has to come to its promise without anybody's help. */
+static bool is_lost(const struct world *world, const struct node *asked, uint32_t id) {
+    return id == world->ailing || !world->nodes[id].exists || members_may_leave(world, id) ||
+           members_find(replica_members(asked->replica), id) == NULL;
+}
+
+static void restart(struct node *node) {
+    node->doom = DOOM_KILL;
+    node->doom_place = DOOM_ANYWHERE;
+    node->doom_in = 0;
+}
+
+/* Does what the node's log line says. */
+static void follow_advice(struct world *world, struct node *node, const struct halt_status *halt) {
+    uint64_t index = halt->position.index;
+    switch (halt->wait) {
+    case HALT_WAITS_FOR_MEMBER:
+        if (is_lost(world, node, halt->node)) ask(world, node, REPLICA_SKIP_FORCE, index);
+        break;
+    case HALT_MEMBER_IS_UNSURE:
+        ask(world, node, REPLICA_SKIP_FORCE, index);
+        break;
+    case HALT_MEMBER_COMPLETED:
+        remove_cause(world->crashing, index);
+        ask(world, node, REPLICA_RETRY, index);
+        break;
+    case HALT_TOO_MANY_SKIPS:
+        ask(world, node, REPLICA_SKIP, index);
+        break;
+    case HALT_NO_SOURCE:
+        /* Where the only correct state is on a lost node, a replay helps if it starts in time. */
+        if (world->ailing == 0) break;
+        if (replica_snapshot_status(node->replica).position.index < index)
+            restart(node);
+        else
+            world->is_hopeless = true;
+        break;
+    default:
+        break;
+    }
+}
+
+static void act_blindly(struct world *world, struct node *node, uint64_t index) {
+    struct crashing *crashing = world->crashing;
+    if (crashing->is_impatient && by_chance(crashing, 500))
+        ask(world, node, REPLICA_SKIP_FORCE, index);
+    else if (by_chance(crashing, 200))
+        ask(world, node, by_chance(crashing, 500) ? REPLICA_SKIP : REPLICA_RETRY, index);
+}
+
+static void count_skips(struct world *world, struct node *node) {
+    struct skip skip;
+    while (replica_next_skip(node->replica, &skip)) {
+        world_trace(world, skip.decided_index, "n%u has skipped record %u of entry %llu (kind %d)",
+                    node->id, skip.position.record, (unsigned long long)skip.position.index,
+                    skip.kind);
+        world->result->figures.skips_automatic += skip.kind == SKIP_AUTOMATIC;
+        world->result->figures.skips_forced += skip.kind == SKIP_FORCED;
+    }
+}
+
+static void trace_halt(struct world *world, struct node *node, const struct halt_status *halt) {
+    uint64_t state = halt->position.index << 16 | halt->kind << 12 | halt->wait << 8 | halt->node;
+    if (state == node->halt_traced) return;
+    node->halt_traced = state;
+    world_trace(world, state, "n%u: halt %d at entry %llu, waits for %d of n%u", node->id,
+                halt->kind, (unsigned long long)halt->position.index, halt->wait, halt->node);
+    world->result->figures.halts_behind_a_peer += halt->wait == HALT_WAITS_FOR_SNAPSHOT;
+}
+
+void crashing_tend(struct world *world, struct node *node) {
+    struct crashing *crashing = world->crashing;
+    if (replica_state(node->replica) != REPLICA_RUNNING) return;
+    count_skips(world, node);
+    struct halt_status halt = replica_halt_status(node->replica);
+    trace_halt(world, node, &halt);
+    if (!world->healed && crashing->count < POISONS_MAX && replica_serves(node->replica) &&
+        world->now_us >= crashing->next_poison_us && by_chance(crashing, 20))
+        send_poison(world, node);
+    if (halt.kind == HALT_NONE || world->now_us < crashing->next_look_us) return;
+    /* The only state with the command may be on a node that cannot save or send it. */
+    if (halt.wait == HALT_WAITS_FOR_SNAPSHOT && halt.node == world->ailing)
+        world->is_hopeless = true;
+    if (world->healed && node->id != world_leader(world)) return;
+    crashing->next_look_us = world->now_us + ANSWER_US;
+    if (world->healed)
+        follow_advice(world, node, &halt);
+    else
+        act_blindly(world, node, halt.position.index);
+}
+
+/* Each node crashes twice at each poison, and each crash may cost an election. */
+uint64_t crashing_patience_us(const struct world *world) {
+    if (world->crashing == NULL) return 0;
+    uint64_t crashes = (uint64_t)world->crashing->count * HALT_AFTER_CRASHES * world->node_count;
+    return crashes * (3 * world->replica_config.raft.election_us + ANSWER_US);
+}
+
+/* --- checks ---------------------------------------------------------------------------------- */
+
+bool crashing_excuses_digest(const struct node *node) {
+    uint64_t applied = replica_applied_index(node->replica);
+    const struct skips *skips = replica_skips(node->replica);
+    for (uint32_t i = 0; i < skips->count; i++) {
+        const struct skip *skip = &skips->at[i];
+        if (skip->kind == SKIP_FORCED && skip->position.index <= applied &&
+            applied < skip->decided_index)
+            return true;
+    }
+    return false;
+}
+
+void crashing_note_decisions(struct world *world, const struct node *node) {
+    const struct skips *skips = replica_skips(node->replica);
+    for (uint32_t i = 0; i < skips->count; i++) {
+        for (uint32_t k = 0; k < world->crashing->count; k++) {
+            bool is_its = skips->at[i].position.index == world->crashing->poisons[k].index;
+            if (is_its && skips->at[i].kind == SKIP_FORCED)
+                world->crashing->poisons[k].is_forced = true;
+        }
+    }
+}
+
+bool crashing_has_rewritten(const struct world *world) {
+    for (uint32_t i = 0; world->crashing != NULL && i < world->crashing->count; i++)
+        if (world->crashing->poisons[i].is_forced && world->crashing->poisons[i].applied_by != 0)
+            return true;
+    return false;
+}
+
+void crashing_judge(struct world *world) {
+    for (uint32_t i = 0; world->crashing != NULL && i < world->crashing->count; i++) {
+        const struct poison *poison = &world->crashing->poisons[i];
+        struct buffer text = {0};
+        char words[32];
+        snprintf(words, sizeof(words), "EXISTS crash:%u", i);
+        reply_value_destroy(world_look(world, words, &text));
+        bool exists = bytes_equal(buffer_bytes(&text), BYTES(":1\r\n"));
+        buffer_clear(&text);
+        if (poison->is_acknowledged && !exists && !poison->is_forced)
+            world_violation(world, "poison %u was acknowledged, and is lost without FORCE", i);
+        if (poison->is_refused && exists)
+            world_violation(world, "poison %u was refused as not executed, but has run", i);
+    }
+}

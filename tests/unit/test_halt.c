@@ -1,0 +1,278 @@
+/* Nodes that crashed in a command: when they halt, and when the command is skipped (SAFETY 31). */
+#include <criterion/criterion.h>
+
+#include "src/replica/replica_internal.h"
+#include "tests/unit/replica_box.h"
+
+enum { SECOND_US = 1000 * 1000 };
+
+static struct replica_box box;
+static struct apply_marker markers[BOX_NODES_MAX + 1];
+static struct apply_position poison;
+
+static void lend_marker(struct replica_config *config) {
+    config->apply_marker = &markers[config->raft.id];
+}
+
+static void begin_with(uint32_t count) {
+    for (uint32_t node = 1; node <= BOX_NODES_MAX; node++)
+        apply_marker_reset(&markers[node], true);
+    replica_box_init(&box, count);
+    box.configure = lend_marker;
+    replica_box_start(&box);
+}
+
+static void end(void) {
+    replica_box_clear(&box);
+}
+
+static void expect_reply(uint32_t node, const char *request, const char *reply) {
+    struct box_client *client = replica_box_client(&box, node);
+    box_client_send(&box, client, request);
+    cr_expect(box_client_expect(&box, client, reply), "node %u: %s", node, request);
+    box_client_close(&box, client);
+}
+
+/* Commits one batch that no node applies. Its record 1 is the poison. */
+static void commit_unapplied(const char *requests) {
+    for (uint32_t node = 1; node <= box.count; node++)
+        replica_hold(box.replicas[node], true);
+    uint32_t leader = replica_box_leader(&box);
+    struct raft *raft = replica_raft(box.replicas[leader]);
+    struct box_client *client = replica_box_client(&box, leader);
+    box_client_send(&box, client, requests);
+    replica_box_run(&box, 100 * 1000);
+    box_client_close(&box, client);
+    struct entry entry;
+    cr_assert(raft_entry_at(raft, raft_commit_index(raft), &entry));
+    cr_assert(entry_is_of_kind(entry.image, REPLICA_ENTRY_BATCH));
+    poison = (struct apply_position){entry_index(entry.image), entry_hash(entry.image), 1};
+}
+
+static void crash(uint32_t node, uint32_t times) {
+    if (box.replicas[node] != NULL) replica_box_kill(&box, node);
+    for (uint32_t i = 0; i < times; i++) {
+        apply_marker_recover(&markers[node]);
+        markers[node].index = poison.index;
+        markers[node].hash = poison.hash;
+        markers[node].running = poison.record + 1;
+    }
+}
+
+static void poison_all(uint32_t count) {
+    begin_with(count);
+    commit_unapplied("SET before 1\r\nSET poisoned 1\r\nSET after 1\r\n");
+    for (uint32_t node = 1; node <= count; node++)
+        crash(node, HALT_AFTER_CRASHES);
+}
+
+static void expect_skipped(uint32_t node) {
+    expect_reply(node, "MGET before poisoned after\r\n", "*3\r\n$1\r\n1\r\n$-1\r\n$1\r\n1\r\n");
+}
+
+static void expect_halt(uint32_t node, enum halt_kind kind, enum halt_wait wait, uint32_t other) {
+    struct halt_status status = replica_halt_status(box.replicas[node]);
+    cr_expect_eq(status.kind, kind, "node %u: kind %d", node, status.kind);
+    cr_expect_eq(status.wait, wait, "node %u: wait %d", node, status.wait);
+    cr_expect_eq(status.node, other, "node %u: node %u", node, status.node);
+    cr_expect_eq(status.position.index, poison.index);
+}
+
+static enum raft_refusal decide(uint32_t node, enum replica_operation_kind kind) {
+    struct replica_operation operation = {.kind = kind, .index = poison.index};
+    uint64_t number = replica_operate(box.replicas[node], &operation);
+    struct replica_answer answer;
+    replica_box_run(&box, SECOND_US);
+    cr_assert(replica_operation_answered(box.replicas[node], number, &answer));
+    return answer.refusal;
+}
+
+static void add_node(uint32_t node, uint32_t asked) {
+    struct replica_change change = {.kind = REPLICA_ADD, .member = replica_box_member(&box, node)};
+    cr_assert_eq(replica_box_change(&box, asked, &change).state, REPLICA_CHANGE_DONE);
+}
+
+Test(halt, the_marker_counts_each_position_apart) {
+    struct apply_marker marker;
+    apply_marker_reset(&marker, true);
+    const uint32_t records[] = {3, 5, 0, 3};
+    for (size_t i = 0; i < COUNT_OF(records); i++) {
+        cr_expect_null(apply_marker_find(&marker, 0, 2));
+        marker.index = 9;
+        marker.running = records[i] + 1;
+        apply_marker_recover(&marker);
+        apply_marker_recover(&marker); /* a start that ends outside of a command */
+    }
+    cr_assert_not_null(apply_marker_find(&marker, 9, 2));
+    cr_expect_eq(apply_marker_find(&marker, 9, 2)->position.record, 3);
+    cr_expect_null(apply_marker_find(&marker, 9, 3));
+    cr_expect_null(apply_marker_find(&marker, 8, 1));
+    apply_marker_forget(&marker, 9);
+    cr_expect_null(apply_marker_find(&marker, 0, 1));
+}
+
+Test(halt, one_crash_is_no_reason_to_halt, .fini = end) {
+    begin_with(1);
+    commit_unapplied("SET before 1\r\nSET poisoned 1\r\n");
+    crash(1, 1);
+    replica_box_start(&box);
+    expect_reply(1, "GET poisoned\r\n", "$1\r\n1\r\n");
+}
+
+Test(halt, only_the_command_is_skipped_also_in_later_replays, .fini = end) {
+    poison_all(3);
+    for (int round = 0; round < 2; round++) {
+        replica_box_start(&box);
+        for (uint32_t node = 1; node <= 3; node++)
+            expect_skipped(node);
+        cr_expect_eq(replica_digest(box.replicas[1]), replica_digest(box.replicas[2]));
+        for (uint32_t node = 1; node <= 3; node++)
+            replica_box_kill(&box, node);
+    }
+}
+
+Test(halt, a_watched_transaction_is_skipped_as_a_whole, .fini = end) {
+    begin_with(1);
+    struct box_client *client = replica_box_client(&box, 1);
+    box_client_send(&box, client, "WATCH w\r\n");
+    cr_assert(box_client_expect(&box, client, "+OK\r\n"));
+    replica_hold(box.replicas[1], true);
+    box_client_send(
+        &box, client,
+        "SET before 1\r\nMULTI\r\nSET poisoned 1\r\nGET before\r\nEXEC\r\nSET after 1\r\n");
+    replica_box_run(&box, 100 * 1000);
+    /* As on a node that learns of the decision before it applies its own client's batch. */
+    struct raft *raft = replica_raft(box.replicas[1]);
+    struct skip decision = {.position = {raft_last_index(raft), raft_last_hash(raft), 1},
+                            .kind = SKIP_FORCED,
+                            .decided_index = raft_last_index(raft) + 1000};
+    replica_learn_decision(box.replicas[1], &decision);
+    replica_hold(box.replicas[1], false);
+    cr_expect(box_client_expect(
+        &box, client,
+        "+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n"
+        "-ERR this command crashed the server and was skipped: not executed\r\n+OK\r\n"));
+    cr_expect(session_may_end(client->session));
+    box_client_close(&box, client);
+    expect_skipped(1);
+
+    /* A snapshot from before the decision's own entry says that it omits the transaction. */
+    cr_assert(replica_box_snapshot(&box, 1));
+    replica_box_kill(&box, 1);
+    replica_box_start(&box);
+    expect_skipped(1);
+}
+
+Test(halt, a_promise_outlives_the_marker, .fini = end) {
+    poison_all(3);
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    replica_box_run(&box, 3 * SECOND_US);
+    expect_halt(1, HALT_PROMISED, HALT_WAITS_FOR_MEMBER, 3);
+    cr_expect_not(replica_snapshot_may_begin(box.replicas[1]));
+    replica_box_kill(&box, 1);
+    apply_marker_reset(&markers[1], false);
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, 3 * SECOND_US);
+    expect_halt(1, HALT_PROMISED, HALT_WAITS_FOR_MEMBER, 3);
+    replica_box_boot(&box, 3);
+    cr_assert(replica_box_settle(&box));
+    expect_skipped(1);
+}
+
+/* As on a volume that lost its page cache while the machine stayed up. */
+Test(halt, a_marker_that_is_older_than_the_log_is_not_trusted, .fini = end) {
+    poison_all(1);
+    markers[1].completed_index--;
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, SECOND_US);
+    expect_halt(1, HALT_UNSURE, HALT_MEMBER_IS_UNSURE, 1);
+    cr_expect_eq(decide(1, REPLICA_SKIP), RAFT_REFUSED_MAY_BE_APPLIED);
+    cr_expect_eq(decide(1, REPLICA_SKIP_FORCE), RAFT_REFUSED_NONE);
+    cr_expect_eq(decide(1, REPLICA_SKIP_FORCE), RAFT_REFUSED_NONE, "asked twice");
+    expect_skipped(1);
+}
+
+Test(halt, a_removed_member_may_have_applied_it, .fini = end) {
+    poison_all(3);
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    replica_box_run(&box, 3 * SECOND_US);
+    struct replica_change removal = {.kind = REPLICA_REMOVE, .id = 3};
+    cr_assert_eq(replica_box_change(&box, 1, &removal).state, REPLICA_CHANGE_DONE);
+    replica_box_run(&box, SECOND_US);
+    expect_halt(2, HALT_PROMISED, HALT_WAITS_FOR_MEMBER, 3);
+    cr_expect_eq(decide(2, REPLICA_SKIP_FORCE), RAFT_REFUSED_NONE);
+    expect_skipped(1);
+}
+
+Test(halt, a_learner_added_meanwhile_has_to_promise_too, .fini = end) {
+    poison_all(3);
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    replica_box_run(&box, 3 * SECOND_US);
+    add_node(4, 1);
+    replica_box_boot(&box, 3);
+    replica_box_run(&box, 3 * SECOND_US);
+    expect_halt(3, HALT_PROMISED, HALT_WAITS_FOR_MEMBER, 4);
+    crash(4, HALT_AFTER_CRASHES);
+    replica_box_join(&box, 4, 1);
+    cr_assert(replica_box_settle(&box));
+    expect_skipped(4);
+}
+
+Test(halt, a_node_that_joins_later_never_runs_the_command, .fini = end) {
+    poison_all(3);
+    uint32_t leader = replica_box_start(&box);
+    add_node(4, leader);
+    replica_box_join(&box, 4, leader);
+    cr_assert(replica_box_settle(&box));
+    expect_skipped(4);
+    cr_expect_eq(replica_statistics(box.replicas[4])->snapshots_installed, 0);
+}
+
+Test(halt, a_corrupt_file_is_rebuilt_from_the_log, .fini = end) {
+    poison_all(1);
+    replica_box_start(&box);
+    replica_box_run(&box, SECOND_US);
+    replica_box_kill(&box, 1);
+    simulated_disk_put(box.disks[1], SKIPS_NAME, 3, BYTES("x"));
+    /* The replay applies the command, and finds out at the decision. */
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, SECOND_US);
+    cr_expect(replica_skips_were_corrupt(box.replicas[1]));
+    expect_halt(1, HALT_DIVERGED, HALT_NO_SOURCE, 0);
+    cr_expect_not(replica_serves(box.replicas[1]));
+    replica_box_kill(&box, 1);
+    replica_box_start(&box);
+    expect_skipped(1);
+}
+
+Test(halt, a_retry_ends_the_promises, .fini = end) {
+    poison_all(3);
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    replica_box_run(&box, 3 * SECOND_US);
+    cr_expect_eq(decide(2, REPLICA_RETRY), RAFT_REFUSED_NONE);
+    replica_box_boot(&box, 3);
+    cr_assert(replica_box_settle(&box));
+    for (uint32_t node = 1; node <= 3; node++)
+        expect_reply(node, "GET poisoned\r\n", "$1\r\n1\r\n");
+    cr_expect_eq(decide(1, REPLICA_SKIP_FORCE), RAFT_REFUSED_NOT_HALTED);
+}
+
+Test(halt, foreign_packets_are_refused, .fini = end) {
+    begin_with(3);
+    static const char zeros[85];
+    const struct {
+        size_t size;
+        enum error halt, skips;
+    } cases[] = {{0, ERROR_MALFORMED, ERROR_MALFORMED},
+                 {SKIP_SIZE + 8, ERROR_MALFORMED, ERROR_CHECKSUM},
+                 {sizeof(zeros), ERROR_CHECKSUM, ERROR_MALFORMED}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct bytes body = bytes_of(zeros, cases[i].size);
+        cr_expect_eq(replica_receive_halt(box.replicas[1], 2, body), cases[i].halt);
+        cr_expect_eq(replica_receive_skips(box.replicas[1], body), cases[i].skips);
+    }
+}

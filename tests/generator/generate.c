@@ -69,13 +69,14 @@ static bool try_seed(const struct run_options *options) {
         printf("To repeat it: generate --seed %llu --units %llu --trace\n",
                (unsigned long long)options->seed, (unsigned long long)options->random_units);
     }
-    /* Both clusters report each command. */
-    printf("seed %llu %s: %llu commands in %llu units, %llu goals, %llu snapshots, %llu restarts; "
+    printf("seed %llu %s: %llu commands and %llu calls by scripts in %llu units, "
+           "%llu goals, %llu snapshots, %llu restarts; "
            "largest step %llu KiB, %llu ms\n",
            (unsigned long long)options->seed, has_passed ? "ok" : "FAILED",
-           (unsigned long long)report->commands / 2, (unsigned long long)report->units,
-           (unsigned long long)report->goals, (unsigned long long)report->snapshots,
-           (unsigned long long)report->restarts, (unsigned long long)report->largest.bytes >> 10,
+           (unsigned long long)report->commands, (unsigned long long)report->script_calls,
+           (unsigned long long)report->units, (unsigned long long)report->goals,
+           (unsigned long long)report->snapshots, (unsigned long long)report->restarts,
+           (unsigned long long)report->largest.bytes >> 10,
            (unsigned long long)report->largest.cpu_us / 1000);
     munmap(report, sizeof(*report));
     return has_passed;

@@ -11,4 +11,4 @@ endforeach
 generate = executable('generate', ['coverage.c', 'generate.c', 'limits.c', 'run.c', 'twins.c'],
   link_with: [helpers['unit/replica_box.c'], helpers['simulator/disk.c']], link_args: counted,
   include_directories: root, dependencies: [generator], override_options: quickly)
-test('generate', generate, suite: 'generator', timeout: 300)
+test('generate', generate, args: ['--units', '1000'], suite: 'generator', timeout: 300)

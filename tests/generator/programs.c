@@ -20,8 +20,9 @@ const char *const program_scripts[] = {
 };
 const uint32_t program_script_count = COUNT_OF(program_scripts);
 
-#define RUNNER(call)                                                                               \
-    "local r, i = {}, 1 while i <= #ARGV do local n = ARGV[i] + i " call " i = n + 1 end return r"
+#define EACH(call)                                                                                 \
+    "local r, i = {}, 1 while i <= #ARGV do local n = ARGV[i] + i " call " i = n + 1 end "
+#define RUNNER(call) EACH(call) "return r"
 #define CALL "r[#r + 1] = redis.pcall(unpack(ARGV, i + 1, n))"
 
 const char *const program_runners[] = {
@@ -33,6 +34,11 @@ const char *const program_runners[] = {
 const uint32_t program_runner_count = COUNT_OF(program_runners);
 
 /* clang-format off */
+const char program_endless_runner[] =
+    EACH("r = {unpack(ARGV, i + 1, n)} redis.pcall(unpack(r))")
+    "local at = KEYS[1] + 1 local stem = r[at] "
+    "for j = 1, math.huge do if at > 1 then r[at] = stem .. j end redis.pcall(unpack(r)) end";
+
 const char program_library[] =
     "#!lua name=lib\n"
     "redis.register_function('run', function(_, ARGV) " RUNNER(CALL) " end)\n"

@@ -11,5 +11,9 @@ extern const uint32_t program_script_count;
 extern const char *const program_runners[];
 extern const uint32_t program_runner_count;
 
+/* A runner that then repeats the last command without end. KEYS[1] is the position of an argument
+ * that gets another suffix each time, or 0. */
+extern const char program_endless_runner[];
+
 /* The library "lib". Its function "run" is a runner; "read" and "write" take a key. */
 extern const char program_library[];

@@ -8,25 +8,41 @@
 #include "storages/eviction.h"
 #include "storages/users.h"
 #include "storages/waiters.h"
+#include "storages/work.h"
 #include "tests/generator/coverage.h"
 #include "tests/generator/samples.h"
 #include "tests/generator/twins.h"
 
-enum { STEP_UNITS_MAX = 6, EPISODE_UNITS = 50, UNPAUSES_MAX = 100, KEY_SIZE = 16 };
+enum { STEP_UNITS_MAX = 6, EPISODE_UNITS = 50, KEYS_MAX = 200, UNPAUSES_MAX = 100, KEY_SIZE = 16 };
 
 /* For all four replicas together. Strings are limited to 1.2 MB here. */
 static const struct usage step_limits = {.bytes = 256 << 20, .cpu_us = 60 * 1000 * 1000};
 
+/* In the units of storages/work.h: just enough for PFSELFTEST. */
+#define BUDGET 3000000
+#define TEXT(number) #number
+#define TEXT_OF(number) TEXT(number)
+/* A script has two budgets, and its last call may add work that is proportional to the data. */
+static const uint64_t command_work_max = (uint64_t)3 * BUDGET;
+
 /* Restores what generated commands may have changed. The user u0 has rules that are checked but
  * allow nearly everything. */
 static const char setup_commands[] =
-    "raft set proto-max-bulk-len 1200000 lua-budget 20000000 hash-max-listpack-entries 512 "
-    "hash-max-listpack-value 64 set-max-intset-entries 512 zset-max-listpack-entries 128 "
-    "zset-max-listpack-value 64 hll-sparse-max-bytes 3000 maxmemory-policy {d} "
-    "notify-keyspace-events {n}{d};"
-    "raft user default allchannels reset on nopass ~* &* +@all;"
-    "raft user u0 allchannels reset on nopass ~* &* +@all -debug;"
-    "raft user u1 resetchannels reset on nopass ~k? %R~k1* &c0 +@all -@{category}";
+    "raft set proto-max-bulk-len 1200000 lua-budget " TEXT_OF(BUDGET) " lua-write-budget " TEXT_OF(
+        BUDGET) " command-budget " TEXT_OF(BUDGET) " lua-memory 4000000 hash-max-listpack-entries "
+                                                   "512 "
+                                                   "hash-max-listpack-value 64 "
+                                                   "set-max-intset-entries 512 "
+                                                   "zset-max-listpack-entries 128 "
+                                                   "zset-max-listpack-value 64 "
+                                                   "hll-sparse-max-bytes 3000 maxmemory-policy {d} "
+                                                   "notify-keyspace-events {n}{d};"
+                                                   "raft user default allchannels reset on nopass "
+                                                   "~* &* +@all;"
+                                                   "raft user u0 allchannels reset on nopass ~* &* "
+                                                   "+@all -debug;"
+                                                   "raft user u1 resetchannels reset on nopass ~k? "
+                                                   "%R~k1* &c0 +@all -@{category}";
 
 /* Small blocks make even short lists and streams span many of them. */
 static const char block_sizes[] =
@@ -139,11 +155,27 @@ static bool is_call_under_test(const struct sent *sent, const struct replica_obs
            words_hash_of(observed->args, observed->count) == sent->unit.call_hash;
 }
 
+/* The observer's clock counts work instead of time, so each command is reported with its work. */
+static uint64_t work_clock(void) {
+    struct run *run = current;
+    return 1 + (run->sent_count == 0 ? 0 : work_done(twins_storages(&run->twins, run->node)));
+}
+
+static void check_work(const struct replica_observed *observed) {
+    bool is_transaction = strcmp(observed->command->name, "exec") == 0;
+    if (!is_transaction && observed->took_ns > command_work_max)
+        fail("%s has done %llu units of work", observed->command->name,
+             (unsigned long long)observed->took_ns);
+}
+
 /* A goal is met when the replica reports that the call ran, not when it is sent. The report comes
  * after the call, so the sample is inspected after each earlier command of the unit. */
 static void on_ran(struct session *session, const struct replica_observed *observed) {
     struct run *run = current;
-    run->report->commands++;
+    if (!twins_is_first(&run->twins, session)) return;
+    run->report->commands += !observed->in_script;
+    run->report->script_calls += observed->in_script;
+    check_work(observed);
     for (uint32_t i = 0; i < run->sent_count; i++) {
         struct sent *sent = &run->sent[i];
         if (sent->session != session) continue;
@@ -160,16 +192,12 @@ static void on_ran(struct session *session, const struct replica_observed *obser
     }
 }
 
-static uint64_t no_clock(void) {
-    return 1;
-}
-
 static void on_error(struct session *session, const struct command *command) {
     (void)session;
     (void)command;
 }
 
-static const struct replica_observer observer = {no_clock, on_ran, on_error, on_error, NULL};
+static const struct replica_observer observer = {work_clock, on_ran, on_error, on_error, NULL};
 
 /* --- sending ---------------------------------------------------------------------------------- */
 
@@ -295,6 +323,7 @@ static struct unit_plan next_random_plan(struct run *run, uint32_t *conditions) 
     plan.is_large = generator_one_in(generator, position == 0 ? 2 : 10);
     if (plan.prelude == PRELUDE_OVERWRITE && generator_one_in(generator, 2))
         plan.prelude = PRELUDE_NONE;
+    plan.is_greedy = generator_one_in(generator, 40);
     return plan;
 }
 
@@ -354,10 +383,26 @@ static void finish_snapshot(struct run *run) {
     run->report->snapshots++;
 }
 
+static uint64_t key_count(struct run *run) {
+    uint64_t count = 0;
+    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++)
+        count += storages_db_size(twins_storages(&run->twins, run->node), (uint8_t)db);
+    return count;
+}
+
+/* Greedy units leave many keys behind, which would slow down every comparison. */
+static void flush_keys(struct run *run) {
+    twins_compare_states(&run->twins);
+    struct unit unit = unit_of_template(run->generator, "flushall");
+    send_as_operator(run, &unit);
+    finish_requests(run);
+}
+
 static void between_steps(struct run *run) {
     struct generator *generator = run->generator;
     if (run->needs_setup && generator_one_in(generator, 6)) set_up(run);
     if (generator_one_in(generator, 40)) twins_run(&run->twins, generator_below(generator, 500000));
+    if (key_count(run) > KEYS_MAX) flush_keys(run);
     if (generator_one_in(generator, 40)) evict(run);
     if (generator_one_in(generator, 16)) twins_compare_states(&run->twins);
     size_t bytes = (size_t)1 << generator_below(generator, 12);

@@ -15,7 +15,7 @@ struct run_options {
 
 /* Kept up to date during the run, and free of pointers. */
 struct run_report {
-    uint64_t goals, units, commands, snapshots, restarts;
+    uint64_t goals, units, commands, script_calls, snapshots, restarts;
     struct usage largest; /* of any step */
     struct history history;
 };

@@ -105,7 +105,7 @@ static void put_category(struct generator *generator, struct buffer *out) {
 
 /* Any replicated setting except the timing and the limits, which the tests themselves depend on. */
 static void put_setting(struct generator *generator, struct buffer *out) {
-    static const char *const fixed[] = {"raft-", "proto-", "lua-", "databases"};
+    static const char *const fixed[] = {"raft-", "proto-", "lua-", "command-", "databases"};
     uint32_t count = 0;
     while (settings_name(count) != NULL)
         count++;

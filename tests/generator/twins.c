@@ -77,6 +77,12 @@ bool twins_is_idle(const struct twin_client *client) {
            session->ending == SESSION_STAYS;
 }
 
+bool twins_is_first(const struct twins *twins, const struct session *session) {
+    for (int i = 0; i < TWIN_CLIENTS; i++)
+        if (twins->clients[i].sides[0] == session->owner) return true;
+    return false;
+}
+
 void twins_send(struct twins *twins, struct twin_client *client, struct twin_session selected,
                 struct bytes requests) {
     CHECK(twins_is_idle(client));

@@ -48,6 +48,8 @@ void twins_open(struct twins *twins, struct twin_client *client, uint32_t node);
 void twins_close(struct twins *twins, struct twin_client *client);
 /* Whether an open client can send any command: it is not blocked, subscribed or inside MULTI. */
 bool twins_is_idle(const struct twin_client *client);
+/* Whether the session belongs to the first cluster. */
+bool twins_is_first(const struct twins *twins, const struct session *session);
 /* Requires an idle client. All that is sent before twins_run() forms one batch. */
 void twins_send(struct twins *twins, struct twin_client *client, struct twin_session session,
                 struct bytes requests);

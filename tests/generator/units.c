@@ -4,6 +4,8 @@
 #include "tests/generator/programs.h"
 #include "tests/generator/samples.h"
 
+enum { GREEDY_REPEATS = 30 };
+
 static const struct command *any_row(struct generator *generator) {
     return generator->rows[generator_below(generator, generator->row_count)];
 }
@@ -95,16 +97,8 @@ static void flush_as_transaction(struct generator *generator, struct commands *c
     write_template(generator, "exec", unit);
 }
 
-/* Replaces the commands with one call of a script or function that runs them. */
-static void wrap_in_script(struct generator *generator, struct commands *commands) {
-    struct words call = {0};
-    if (generator_one_in(generator, 4)) {
-        template_words(generator, "fcall run 0", &call);
-    } else {
-        template_words(generator, "eval|eval|eval|eval|eval|eval|eval|eval_ro", &call);
-        words_add_text(&call, program_runners[generator_below(generator, program_runner_count)]);
-        words_add_text(&call, "0");
-    }
+/* Replaces the commands with `call`, a call of a runner (programs.h) that runs them. */
+static void wrap_in_script(struct words call, struct commands *commands) {
     for (uint32_t i = 0; i < commands->count; i++) {
         words_add_integer(&call, words_count(&commands->at[i]));
         for (uint32_t k = 0; k < words_count(&commands->at[i]); k++)
@@ -112,6 +106,58 @@ static void wrap_in_script(struct generator *generator, struct commands *command
     }
     commands_clear(commands);
     *commands_add(commands) = call;
+}
+
+static struct words choose_runner(struct generator *generator) {
+    struct words call = {0};
+    if (generator_one_in(generator, 4)) {
+        template_words(generator, "fcall run 0", &call);
+        return call;
+    }
+    words_add_text(&call, generator_one_in(generator, 8) ? "eval_ro" : "eval");
+    words_add_text(&call, program_runners[generator_below(generator, program_runner_count)]);
+    words_add_text(&call, "0");
+    return call;
+}
+
+/* Appends copies of the last command. In each, the argument at `varied` has another suffix. */
+static void repeat_call(struct commands *commands, uint32_t varied) {
+    uint32_t original = commands->count - 1;
+    struct buffer word = {0};
+    for (uint32_t i = 0; i < GREEDY_REPEATS; i++) {
+        struct words *copy = commands_add(commands);
+        for (uint32_t k = 0; k < words_count(&commands->at[original]); k++) {
+            word.size = 0;
+            buffer_append_bytes(&word, words_at(&commands->at[original], k));
+            if (k == varied && k > 0) buffer_append_format(&word, "%u", i);
+            words_add(copy, buffer_bytes(&word));
+        }
+    }
+    buffer_clear(&word);
+}
+
+static void make_greedy(struct generator *generator, enum unit_mode mode,
+                        struct commands *commands) {
+    uint32_t count = words_count(&commands->at[commands->count - 1]);
+    uint32_t varied = generator_below(generator, count < 4 ? count : 4);
+    if (mode != UNIT_SCRIPT) {
+        repeat_call(commands, varied);
+        return;
+    }
+    struct words call = {0};
+    words_add_text(&call, "eval");
+    words_add_text(&call, program_endless_runner);
+    words_add_integer(&call, 1);
+    words_add_integer(&call, varied);
+    wrap_in_script(call, commands);
+}
+
+static void add_sequel(struct generator *generator, enum unit_mode mode, struct commands *commands,
+                       struct unit *unit) {
+    add_neighbors(generator, commands, unit);
+    if (generator_one_in(generator, 30))
+        template_commands(generator, "swapdb 0 1|swapdb 0 1|flushdb|move {key} 1", commands);
+    if (mode == UNIT_SCRIPT) wrap_in_script(choose_runner(generator), commands);
 }
 
 struct unit unit_generate(struct generator *generator, const struct unit_plan *plan) {
@@ -124,10 +170,10 @@ struct unit unit_generate(struct generator *generator, const struct unit_plan *p
     add_prelude(generator, plan->prelude, &commands);
     unit.names_sample = add_call(generator, plan->command, plan->style, &commands, &unit);
     unit.call_hash = words_hash(&commands.at[commands.count - 1]);
-    add_neighbors(generator, &commands, &unit);
-    if (generator_one_in(generator, 30))
-        template_commands(generator, "swapdb 0 1|swapdb 0 1|flushdb|move {key} 1", &commands);
-    if (plan->mode == UNIT_SCRIPT) wrap_in_script(generator, &commands);
+    if (plan->is_greedy)
+        make_greedy(generator, plan->mode, &commands);
+    else
+        add_sequel(generator, plan->mode, &commands, &unit);
     if (plan->mode == UNIT_MULTI || (plan->mode == UNIT_SCRIPT && generator_one_in(generator, 6)))
         flush_as_transaction(generator, &commands, &unit);
     else

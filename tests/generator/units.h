@@ -16,6 +16,9 @@ struct unit_plan {
     enum unit_prelude prelude;
     bool rebuilds; /* the sample is created anew first */
     bool is_large; /* and in a large size */
+    /* The call is repeated, often with another key or element each time: without end in a script,
+     * otherwise many times. Only the server's limits keep its work and memory small. */
+    bool is_greedy;
 };
 
 struct unit {

@@ -25,7 +25,8 @@ static const char *const options[] = {
     "--raft-snapshot-log-min", "1mb",
     "--raft-log-retain", "0",
     "--proto-max-bulk-len", "1mb",
-    "--lua-budget", "20000000",
+    "--lua-budget", "2000000",
+    "--maxmemory", "200mb",
     "--admin-socket", "yes",
     NULL,
 };

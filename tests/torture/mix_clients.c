@@ -163,6 +163,7 @@ static void add_generated_unit(struct mix_clients *clients, struct connection *c
     const struct command *command = generator->rows[clients->units++ % generator->row_count];
     struct unit_plan plan = unit_plan_random(generator, command);
     plan.rebuilds = generator_one_in(generator, 2);
+    plan.is_greedy = generator_one_in(generator, 50);
     add_unit(clients, connection, unit_generate(generator, &plan));
     if (generator_one_in(generator, 30))
         add_unit(clients, connection, unit_blocking(generator, plan.sample));

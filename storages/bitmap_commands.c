@@ -98,7 +98,7 @@ static void run_getbit(struct command_call *call) {
 
 /* --- ranges --------------------------------------------------------------------------------- */
 
-enum { BITS_PER_UNIT = 192 }; /* of work, for counting or searching them */
+enum { BITS_PER_UNIT = 112 }; /* of work, for counting or searching them */
 
 /* From `first` to `last`, both included; first > last: no bit at all. */
 struct bit_range {
@@ -300,7 +300,7 @@ static void run_bitop(struct command_call *call) {
         combined += text.size;
     }
     if (operation == BIT_AND) combined = (uint64_t)size * (call->count - FIRST_SOURCE);
-    if (!work_try(call, cost_of_bytes(combined) + 2 * cost_of_new_bytes(size))) return;
+    if (!work_try(call, 2 * COST_KEY + combined / 16 + size / 8)) return;
     char *result = memory_allocate_zeroed(size);
     for (uint32_t i = FIRST_SOURCE; i < call->count; i++) {
         bool found = read_text(call, call->args[i], scratch, &text);

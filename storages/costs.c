@@ -8,6 +8,7 @@
 #include "storages/queue.h"
 #include "storages/set.h"
 #include "storages/sorted_set.h"
+#include "storages/storages.h"
 #include "storages/stream.h"
 #include "storages/stream_groups.h"
 
@@ -29,32 +30,42 @@ uint64_t cost_of_sorting(uint64_t count, uint64_t wanted) {
 /* --- single elements ------------------------------------------------------------------------- */
 
 /* A table of more than some thousand entries does not stay in the CPU's nearest caches. */
-static uint64_t table_lookup(uint64_t size) {
-    enum { CACHED = 6, CACHED_BITS = 13, PER_BIT = 3 };
+uint64_t cost_of_table_lookup(uint64_t size) {
+    enum { CACHED = 6, CACHED_BITS = 11, PER_BIT = 8 };
     uint64_t bits = bits_of(size);
     return CACHED + (bits > CACHED_BITS ? PER_BIT * (bits - CACHED_BITS) : 0);
 }
 
+/* Where the row does not say how many keys there are, the command has a larger cost of its own. */
+uint64_t cost_of_keys(const struct command_call *call) {
+    const struct command_keys *keys = &call->command->keys;
+    uint64_t count = keys->first > 0 || keys->numkeys_at > 0;
+    if (keys->last < 0 && keys->step > 0) count = (call->count - 1) / (uint32_t)keys->step;
+    if (count > 4) count = 2 + count / 2; /* The CPU overlaps their cache misses. */
+    return count * cost_of_table_lookup(storages_db_size(call->storages, call->db));
+}
+
 uint64_t cost_of_map_lookup(const struct map *map) {
     if (map == NULL) return 0;
-    return map_is_packed(map) ? 4 + map_size(map) * COST_STEP : table_lookup(map_size(map));
+    return map_is_packed(map) ? 4 + map_size(map) * COST_STEP : cost_of_table_lookup(map_size(map));
 }
 
 uint64_t cost_of_set_lookup(const struct set *set) {
     if (set == NULL) return 1;
-    return set_is_integers(set) ? 4 + bits_of(set_size(set)) : table_lookup(set_size(set));
+    return set_is_integers(set) ? 4 + bits_of(set_size(set)) : cost_of_table_lookup(set_size(set));
 }
 
 uint64_t cost_of_sorted_set_lookup(const struct sorted_set *set) {
     if (set == NULL) return 1;
     uint64_t size = sorted_set_size(set);
-    return sorted_set_is_packed(set) ? 4 + size * COST_STEP : table_lookup(size);
+    return sorted_set_is_packed(set) ? 4 + size * COST_STEP : cost_of_table_lookup(size);
 }
 
 uint64_t cost_of_sorted_set_seek(const struct sorted_set *set) {
     if (set == NULL) return 0;
     uint64_t size = sorted_set_size(set);
-    return sorted_set_is_packed(set) ? 4 + size * COST_STEP : bits_of(size) + table_lookup(size);
+    return sorted_set_is_packed(set) ? 4 + size * COST_STEP
+                                     : bits_of(size) + cost_of_table_lookup(size);
 }
 
 uint64_t cost_of_set_change(const struct set *set) {
@@ -79,12 +90,12 @@ uint64_t cost_of_queue_seek(const struct queue *queue, uint64_t index, int64_t l
     return distance / per_block * BLOCK_HOP + steps * COST_STEP;
 }
 
-/* On average, half of the entry's block is scanned. */
+/* The entry's block is scanned from its start. */
 uint64_t cost_of_stream_seek(const struct stream *stream, struct stream_id id) {
     if (stream == NULL) return 0;
     const struct block_record *record = id_cursor_record(id_tree_seek_back(&stream->blocks, id));
-    uint64_t scan = record == NULL ? 0 : stream_block_values(record->block) / 2;
-    return bits_of(stream->blocks.size) + scan * COST_STEP;
+    uint64_t scan = record == NULL ? 0 : stream_block_values(record->block);
+    return cost_of_table_lookup(stream->length) + scan * COST_STEP;
 }
 
 /* --- whole values ---------------------------------------------------------------------------- */
@@ -131,8 +142,8 @@ static struct extent map_extent(const struct map *map) {
     uint64_t size = map_size(map);
     struct extent extent = {.packed = 2 * size, .inserts = 2 * size * COST_VISIT};
     if (!map_is_packed(map))
-        extent =
-            (struct extent){.inserts = size * (COST_INSERT + table_lookup(size)) + map_span(map)};
+        extent = (struct extent){.inserts = size * (COST_INSERT + cost_of_table_lookup(size)) +
+                                            map_span(map)};
     struct map_walk walk = map_walk(map);
     for (struct map_pair pair; map_walk_next(&walk, &pair);)
         extent.bytes += pair.field.size + pair.value.size;
@@ -181,8 +192,15 @@ uint64_t cost_of_copy(const struct item *item) {
 }
 
 uint64_t cost_of_dump(const struct item *item) {
-    enum { BASE = 100, BYTES_PER_UNIT = 8, PACKED_ELEMENT = 10 };
+    enum { BASE = 350, BYTES_PER_UNIT = 6, PACKED_ELEMENT = 14 };
     struct extent extent = extent_of(item);
     return BASE + extent.bytes / BYTES_PER_UNIT + extent.packed * PACKED_ELEMENT +
            extent.inserts / 2;
+}
+
+uint64_t cost_of_restore(const struct item *item, size_t dump_size) {
+    enum { BASE = 100, PACKED_ELEMENT = 20 };
+    struct extent extent = extent_of(item);
+    return BASE + dump_size / 4 + cost_of_new_bytes(extent.bytes) + extent.packed * PACKED_ELEMENT +
+           3 * extent.inserts / 2;
 }

@@ -470,6 +470,7 @@ static void put_with_deadline(struct storages *storages, uint8_t db, struct item
 
 void keyspace_move(struct command_call *call, struct item *item, uint8_t db, struct bytes key) {
     struct deadline deadline = item_deadline(item);
+    work_add(call->storages, 4 * COST_INSERT);
     unlink_item(call->storages, call->db, item, CHANGE_DELETE);
     struct item *moved = item_take_value(item, key);
     item_destroy(item);

@@ -101,7 +101,7 @@ static void run_restore(struct command_call *call) {
         reply_error(call->reply, "ERR Bad data format");
         return;
     }
-    work_add(call->storages, cost_of_dump(item) + cost_of_copy(item) / 2);
+    work_add(call->storages, cost_of_restore(item, dump.size));
     if (deadline.at_ms >= 0 && expiry_has_passed(call, deadline)) {
         keyspace_release(call->storages, item);
         delete_instead(call);

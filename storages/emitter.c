@@ -231,7 +231,8 @@ static uint32_t address_all(struct storages *storages, const struct topic *topic
                             struct bytes text) {
     struct outbox *outbox = storages_outbox(storages);
     uint32_t count = table_size(topic->subscribers);
-    work_add(storages, COST_MESSAGE + count * (COST_RECIPIENT + cost_of_bytes(text.size)));
+    work_add(storages,
+             COST_MESSAGE + text.size / 6 + count * (COST_RECIPIENT + cost_of_bytes(text.size)));
     for (uint32_t i = 0; i < count; i++) {
         const struct subscriber *subscriber = table_at(topic->subscribers, i);
         outbox_address(outbox, subscriber->id.origin, subscriber->id.client);

@@ -140,6 +140,7 @@ static void run_geohash(struct command_call *call) {
             reply_null(call->reply);
             continue;
         }
+        work_add(call->storages, 2 * COST_GEO_PLACE);
         geo_hash(place, hash);
         reply_bulk(call->reply, bytes_of(hash, sizeof(hash)));
     }

@@ -60,6 +60,7 @@ static bool edit_begin(struct command_call *call, struct bytes key, struct edite
         edited->value = (struct buffer){text, value.size, value.size};
     else
         buffer_append(&edited->value, text, value.size);
+    if (!edited->is_lent) work_add(call->storages, 2 * cost_of_bytes(value.size));
     return true;
 }
 
@@ -76,7 +77,7 @@ static void edit_end(struct command_call *call, struct edited *edited) {
 
 /* Of one register: a sparse value is searched from its start. */
 static uint64_t cost_of_raising(const struct edited *edited) {
-    return hyperloglog_is_sparse(buffer_bytes(&edited->value)) ? edited->value.size / 3 : 1;
+    return hyperloglog_is_sparse(buffer_bytes(&edited->value)) ? edited->value.size / 3 : 2;
 }
 
 static void run_pfadd(struct command_call *call) {
@@ -128,7 +129,7 @@ static void run_pfmerge(struct command_call *call) {
     struct edited edited;
     bool is_dense;
     if (!unite(call, registers, &is_dense) || !edit_begin(call, call->args[1], &edited)) return;
-    work_add(call->storages, COST_REGISTERS);
+    work_add(call->storages, 3 * COST_REGISTERS);
     bool is_sound = !is_dense || hyperloglog_make_dense(&edited.value);
     for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS; i++) {
         if (registers[i] == 0) continue;

@@ -30,6 +30,13 @@ static void count_lookups(struct command_call *call, const struct map *map, uint
     work_add(call->storages, count * cost_of_map_lookup(map));
 }
 
+/* The pairs show in the reply, but the holes between them do not. */
+static struct map_walk begin_walk(struct command_call *call, const struct map *map) {
+    work_add(call->storages,
+             (uint64_t)map_span(map) * COST_STEP + (uint64_t)map_size(map) * COST_VISIT);
+    return map_walk(map);
+}
+
 static bool set_field(struct command_call *call, struct map *map, struct bytes field,
                       struct bytes value) {
     const struct storages_settings *settings = storages_settings(call->storages);
@@ -230,7 +237,7 @@ static void run_hgetall(struct command_call *call) {
     if (wrong_type) return;
     reply_map(call->reply, map == NULL ? 0 : map_size(map));
     if (map == NULL) return;
-    struct map_walk walk = map_walk(map);
+    struct map_walk walk = begin_walk(call, map);
     struct map_pair pair;
     while (map_walk_next(&walk, &pair)) {
         reply_bulk(call->reply, pair.field);
@@ -244,7 +251,7 @@ static void run_hkeys(struct command_call *call) {
     if (wrong_type) return;
     reply_array(call->reply, map == NULL ? 0 : map_size(map));
     if (map == NULL) return;
-    struct map_walk walk = map_walk(map);
+    struct map_walk walk = begin_walk(call, map);
     struct map_pair pair;
     while (map_walk_next(&walk, &pair))
         reply_bulk(call->reply, pair.field);
@@ -256,7 +263,7 @@ static void run_hvals(struct command_call *call) {
     if (wrong_type) return;
     reply_array(call->reply, map == NULL ? 0 : map_size(map));
     if (map == NULL) return;
-    struct map_walk walk = map_walk(map);
+    struct map_walk walk = begin_walk(call, map);
     struct map_pair pair;
     while (map_walk_next(&walk, &pair))
         reply_bulk(call->reply, pair.value);
@@ -284,7 +291,7 @@ static void reply_pick(const struct picks *picks, const struct map_pair *pair) {
 
 static void reply_all(const struct picks *picks, const struct map *map) {
     reply_picks_header(picks, map_size(map));
-    struct map_walk walk = map_walk(map);
+    struct map_walk walk = begin_walk(picks->call, map);
     struct map_pair pair;
     while (map_walk_next(&walk, &pair))
         reply_pick(picks, &pair);
@@ -293,7 +300,7 @@ static void reply_all(const struct picks *picks, const struct map *map) {
 /* False if the command is refused. */
 static bool pick_one(struct command_call *call, const struct map *map, struct random *random,
                      struct map_pair *pair) {
-    while (work_try(call, cost_of_map_lookup(map) / 2))
+    while (work_try(call, cost_of_map_lookup(map)))
         if (map_at(map, (uint32_t)random_below(random, map_span(map)), pair))
             return true; /* else a hole */
     return false;
@@ -314,7 +321,7 @@ static void reply_distinct_picks(const struct picks *picks, const struct map *ma
     reply_picks_header(picks, count);
     struct sample sample = sample_begin(random, map_span(map), count);
     work_add(picks->call->storages, cost_of_bytes(map_span(map) / 8));
-    while (count > 0 && work_try(picks->call, cost_of_map_lookup(map) / 2)) {
+    while (count > 0 && work_try(picks->call, cost_of_map_lookup(map))) {
         struct map_pair pair;
         if (!map_at(map, sample_next(&sample), &pair)) continue; /* a hole */
         reply_pick(picks, &pair);
@@ -383,9 +390,8 @@ static uint64_t scan_pair(const struct scan_request *request, struct reply *repl
 
 static uint64_t scan_packed(const struct scan_request *request, struct reply *reply,
                             const struct map *map) {
-    work_add(request->call->storages, (uint64_t)map_size(map) * 2 * COST_VISIT);
     uint64_t elements = 0;
-    struct map_walk walk = map_walk(map);
+    struct map_walk walk = begin_walk(request->call, map);
     struct map_pair pair;
     while (map_walk_next(&walk, &pair))
         elements += scan_pair(request, reply, &pair);

@@ -113,7 +113,7 @@ static struct queue_cursor seek(struct command_call *call, const struct queue *q
 /* Compares the cursor's item with an argument, and adds the work to *units. */
 static bool is_at(const struct queue_cursor *cursor, struct bytes wanted, uint64_t *units) {
     struct bytes item = queue_cursor_item(cursor);
-    *units += COST_STEP + (item.size == wanted.size ? COST_STEP + cost_of_bytes(item.size) : 0);
+    *units += COST_STEP + (item.size == wanted.size ? COST_VISIT + cost_of_bytes(item.size) : 0);
     return bytes_equal(item, wanted);
 }
 

@@ -17,7 +17,11 @@ static struct set *open_set(struct command_call *call, bool *wrong_type) {
 
 static bool add_member(struct command_call *call, struct set *set, struct bytes member) {
     work_add(call->storages, cost_of_set_change(set));
-    return set_add(set, member, storages_settings(call->storages)->set_max_intset_entries);
+    bool was_integers = set_is_integers(set);
+    bool added = set_add(set, member, storages_settings(call->storages)->set_max_intset_entries);
+    if (was_integers && !set_is_integers(set))
+        work_add(call->storages, (uint64_t)set_size(set) * COST_INSERT);
+    return added;
 }
 
 static void changed(struct command_call *call, struct bytes key, const struct set *set,
@@ -236,8 +240,8 @@ static void reply_repeated_picks(struct command_call *call, const struct set *se
                                  struct random *random, uint64_t count) {
     struct reply *reply = call->reply;
     reply_array(reply, count);
-    for (uint64_t i = 0; i < count && !reply_is_discarded(reply) && work_try(call, COST_VISIT);
-         i++) {
+    for (uint64_t i = 0;
+         i < count && !reply_is_discarded(reply) && work_try(call, cost_of_set_lookup(set)); i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
         pick_one(call, set, random, &member, scratch);
@@ -251,7 +255,7 @@ static void reply_distinct_picks(struct command_call *call, const struct set *se
     work_add(call->storages, cost_of_bytes(set_span(set) / 8));
     reply_array(reply, count);
     struct sample sample = sample_begin(random, set_span(set), count);
-    while (count > 0 && work_try(call, COST_VISIT)) {
+    while (count > 0 && work_try(call, cost_of_set_lookup(set))) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
         if (!set_at(set, sample_next(&sample), &member, scratch)) continue; /* a hole */

@@ -154,15 +154,19 @@ static struct zadd_result put_pairs(struct command_call *call, struct sorted_set
                                     const struct zadd_request *request, const double *scores) {
     struct sorted_set_limits limits = sorted_set_limits_for(call);
     struct zadd_result result = {0};
+    bool was_packed = sorted_set_is_packed(set);
     for (uint32_t i = 0; i < request->pairs; i++) {
         struct bytes member = call->args[request->first_score + 2 * i + 1];
         result.last_score = scores[i];
         work_add(call->storages, cost_of_sorted_set_change(set) +
-                                     (cost_of_printing(scores[i]) > 0 ? COST_PARSE_FLOAT : 0));
+                                     cost_of_parsing(call->args[request->first_score + 2 * i]));
         result.last = sorted_set_put(set, member, &result.last_score, request->rules, &limits);
         result.added += result.last == SORTED_SET_ADDED;
         result.updated += result.last == SORTED_SET_UPDATED;
     }
+    if (was_packed && !sorted_set_is_packed(set))
+        work_add(call->storages,
+                 (sorted_set_size(set) - result.added) * cost_of_sorted_set_change(set));
     return result;
 }
 
@@ -291,7 +295,7 @@ static void run_zrevrank(struct command_call *call) {
 
 static void reply_member_at(struct command_call *call, const struct sorted_set *set, uint32_t rank,
                             bool with_scores) {
-    if (!work_try(call, cost_of_sorted_set_seek(set) / 2)) return;
+    if (!work_try(call, cost_of_sorted_set_seek(set))) return;
     struct sorted_set_walk walk = sorted_set_walk(set, rank, false);
     struct sorted_set_entry entry;
     bool found = sorted_set_walk_next(&walk, &entry);
@@ -399,6 +403,7 @@ static void run_zscan(struct command_call *call) {
         struct sorted_set_entry entry;
         uint32_t position = is_packed ? i : range.start - 1 - i;
         if (!sorted_set_at(opened.set, position, &entry)) continue;
+        if (is_packed) work_add(call->storages, cost_of_sorted_set_seek(opened.set) / 2);
         if (!scan_matches(&request, entry.member)) continue;
         reply_scanned(call, &entry, is_packed);
         replied += 2;

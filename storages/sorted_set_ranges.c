@@ -45,6 +45,8 @@ static bool parse_score(struct bytes text, double *score, bool *is_open) {
 static bool parse_scores(struct command_call *call, uint32_t min_at, uint32_t max_at,
                          struct range *range) {
     bool min_is_open, max_is_open;
+    work_add(call->storages,
+             cost_of_parsing(call->args[min_at]) + cost_of_parsing(call->args[max_at]));
     range->start = range->end = (struct score_bound){.by = SCORE_BOUND_SCORE};
     if (!parse_score(call->args[min_at], &range->start.score, &min_is_open) ||
         !parse_score(call->args[max_at], &range->end.score, &max_is_open))
@@ -191,6 +193,7 @@ static void reply_span(struct command_call *call, const struct sorted_set *set,
                        const struct range_request *request) {
     struct span span = requested_span(call, set, request);
     struct sorted_set_walk walk = walk_span(set, span, request->range.reverse);
+    work_add(call->storages, (uint64_t)span.count * COST_VISIT);
     struct sorted_set_entry entry;
     sorted_set_reply_header(call, span.count, request->with_scores);
     for (; span.count > 0 && sorted_set_walk_next(&walk, &entry); span.count--)

@@ -92,7 +92,7 @@ static uint64_t trim(struct command_call *call, struct stream *stream,
         work_add(call->storages,
                  trimmed / 4 + (options->trim.is_rough
                                     ? 0
-                                    : cost_of_stream_seek(stream, stream_first_id(stream))));
+                                    : 2 * cost_of_stream_seek(stream, stream_first_id(stream))));
     if (trimmed > 0) keyspace_changed(call, call->args[1], "xtrim", trimmed);
     return trimmed;
 }
@@ -342,10 +342,12 @@ static void reply_range(struct command_call *call, bool backwards) {
     }
     uint64_t replied = 0;
     size_t mark = reply_deferred_open(call->reply);
-    work_add(call->storages, cost_of_stream_seek(stream, backwards ? last : first));
+    work_add(call->storages, backwards ? 2 * cost_of_stream_seek(stream, last)
+                                       : cost_of_stream_seek(stream, first));
     struct stream_walk walk = stream_walk(stream, first, last, backwards);
     for (; replied != (uint64_t)count && stream_walk_next(&walk); replied++)
         stream_reply_entry(call->reply, &walk.entry);
+    work_add(call->storages, replied * COST_STREAM_ENTRY);
     stream_walk_end(&walk);
     reply_deferred_array(call->reply, mark, replied);
 }

@@ -1,5 +1,7 @@
 /* stream_info.c: XINFO. */
+#include "storages/costs.h"
 #include "storages/stream_commands.h"
+#include "storages/work.h"
 
 static void reply_named(struct reply *reply, const char *name, int64_t value) {
     reply_bulk_text(reply, name);
@@ -200,6 +202,7 @@ static void run_stream(struct command_call *call) {
     if (stream == NULL) return;
     uint32_t groups = stream->groups == NULL ? 0 : stream->groups->count;
     if (call->count == 3) {
+        work_add(call->storages, 2 * cost_of_stream_seek(stream, stream_id_max));
         reply_map(reply, 10);
         reply_common(call, stream);
         reply_named(reply, "groups", groups);

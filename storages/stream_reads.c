@@ -176,7 +176,7 @@ static uint64_t reply_after(struct command_call *call, const struct reading *rea
         stream_reply_entry(call->reply, &source->walk.entry);
         replied += 1;
     } while (replied != (uint64_t)reading->count && !reply_is_discarded(call->reply) &&
-             work_try(call, COST_VISIT) && stream_walk_next(&source->walk));
+             work_try(call, COST_STREAM_ENTRY) && stream_walk_next(&source->walk));
     return replied;
 }
 

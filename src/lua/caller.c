@@ -187,15 +187,15 @@ static void tidy_after_write(struct storages *storages, const struct bytes *args
     storages_limit_holes(storages);
 }
 
-/* Runs the command within the program's budget, and reports its work to the engine. */
+/* Runs the command within the program's budget, which a refused command uses up. */
 static void run_counted(struct caller *caller, struct command_call *call) {
     struct storages *storages = call->storages;
     struct work *work = storages_work(storages);
-    uint64_t began = work->done;
+    work->done += cost_of_keys(call);
     work->script_budget = caller->host.budget_left;
     work->refused_script = false;
     storages_run(call);
-    caller->host.work = work->refused_script ? caller->host.budget_left + 1 : work->done - began;
+    if (work->refused_script) work->done += caller->host.budget_left + 1;
     if ((call->command->flags & COMMAND_WRITE) != 0) {
         caller->host.has_changed |= storages_rolling_digest(storages) != caller->first_digest;
         tidy_after_write(storages, call->args, call->count);
@@ -240,11 +240,10 @@ static void tell_witness(const struct caller *caller, const struct command *comm
     witness->saw(witness, &call, errors, was_refused);
 }
 
-static void caller_call(struct engine_host *host, const struct bytes *args, uint32_t count,
-                        struct reply *reply) {
-    struct caller *caller = (struct caller *)(void *)host;
+static void call_if_allowed(struct caller *caller, const struct bytes *args, uint32_t count,
+                            struct reply *reply) {
     const struct command *command = command_lookup(caller->outer->registry, args, count);
-    host->work = 0;
+
     const char *refusal = why_refused(caller, command, args, count);
     if (refusal != NULL) {
         reply_error(reply, refusal);
@@ -267,12 +266,22 @@ static void caller_call(struct engine_host *host, const struct bytes *args, uint
     tell_witness(caller, command, args, count, reply->errors, false);
 }
 
+static void caller_call(struct engine_host *host, const struct bytes *args, uint32_t count,
+                        struct reply *reply) {
+    struct caller *caller = (struct caller *)(void *)host;
+    uint64_t began = work_done(caller->outer->storages);
+    call_if_allowed(caller, args, count, reply);
+    host->work = work_done(caller->outer->storages) - began;
+}
+
 static bool caller_check(struct engine_host *host, const struct bytes *args, uint32_t count,
                          bool *may) {
     struct caller *caller = (struct caller *)(void *)host;
     const struct command *command = command_lookup(caller->outer->registry, args, count);
     bool is_there = is_known(caller, command);
+    uint64_t began = work_done(caller->outer->storages);
     *may = is_there && judge(caller, command, args, count) == VERDICT_ALLOWED;
+    host->work = work_done(caller->outer->storages) - began;
     return is_there;
 }
 

@@ -30,7 +30,7 @@ struct engine_host {
     bool gives_up; /* out, by call(): the run ends there, without a reply */
     /* The rest has an effect from LEVEL_OF_LIMITS on. */
     uint64_t budget_left; /* in, for call() */
-    uint64_t work;        /* out, by call(): units beyond the arguments and the reply */
+    uint64_t work;        /* out, by call() and check(): units beyond the arguments and the reply */
     bool has_changed;     /* out, by call(): the data was changed in this run */
     bool lacks_memory;    /* out, by call() and log(): the run has produced too many messages */
 };

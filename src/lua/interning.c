@@ -12,6 +12,8 @@ enum {
     SHORT_BYTES_PER_UNIT = 3,
     LONG_BYTES_PER_UNIT = 20, /* the caller copies them, and they are hashed and compared here */
     LIST_STEP_UNITS = 2,
+    CACHED_LISTS = 4096, /* a larger string table does not stay in the CPU's nearest caches */
+    UNCACHED_UNITS = 4,  /* for each doubling beyond that */
     PRINT_UNITS = 120,
 };
 
@@ -66,6 +68,9 @@ struct string_head *interning_string(lua_State *lua, const char *text, size_t si
     struct engine *engine = global->allocate_context;
     uint32_t hash = hash_of(text, size);
     uint64_t units = cost_of_text(engine, text, size);
+    if (global->list_count > CACHED_LISTS)
+        units +=
+            UNCACHED_UNITS * (uint64_t)__builtin_ctz((uint32_t)global->list_count / CACHED_LISTS);
     struct string_head *string = global->strings[hash & (uint32_t)(global->list_count - 1)];
     for (; string != NULL; string = string->next) {
         units += LIST_STEP_UNITS;

@@ -25,6 +25,7 @@ enum {
 /* The address is the run's own: the region's place is cut off. */
 static void push_address(lua_State *lua, int at) {
     uint32_t address = (uint32_t)(uintptr_t)lua_topointer(lua, at);
+    if (engine_has_limits(engine_of(lua))) library_charge(lua, NUMBER_UNITS);
     const char *type = luaL_typename(lua, at);
     char text[64];
     int size = address == 0 ? snprintf(text, sizeof(text), "%s: (nil)", type)

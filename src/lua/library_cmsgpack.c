@@ -11,6 +11,7 @@
 #include "src/lua/library_arguments.h"
 #include "src/lua/library_functions.h"
 #include "src/lua/library_text.h"
+#include "storages/storages.h"
 
 enum {
     PACKED_DEPTH_MAX = 16,     /* deeper tables are packed as nil */
@@ -205,7 +206,9 @@ static uint64_t take_number(struct unpacker *unpacker, int width) {
 
 static void unpack_string(struct unpacker *unpacker, uint64_t size) {
     const char *at = take(unpacker, size);
-    library_charge(unpacker->lua, size / BYTES_PER_UNIT);
+    /* From LEVEL_OF_LIMITS on, creating the string is charged by its size. */
+    if (library_level(unpacker->lua) < LEVEL_OF_LIMITS)
+        library_charge(unpacker->lua, size / BYTES_PER_UNIT);
     lua_pushlstring(unpacker->lua, at, size);
 }
 

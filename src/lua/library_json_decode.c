@@ -9,6 +9,7 @@
 #include "src/lua/library.h"
 #include "src/lua/library_json.h"
 #include "src/lua/library_text.h"
+#include "storages/storages.h"
 
 enum {
     UNITS_PER_TOKEN = 10,
@@ -160,7 +161,9 @@ static enum token read_string(struct decoder *decoder) {
         decoder->at += 2;
     }
     decoder->at++;
-    library_charge(decoder->lua, decoder->string.size / BYTES_PER_UNIT);
+    /* From LEVEL_OF_LIMITS on, creating the string is charged by its size too. */
+    uint64_t units = decoder->string.size / BYTES_PER_UNIT;
+    library_charge(decoder->lua, library_level(decoder->lua) < LEVEL_OF_LIMITS ? units : units / 3);
     library_text_push(&decoder->string);
     return TOKEN_STRING;
 }

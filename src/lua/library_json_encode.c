@@ -7,6 +7,7 @@
 #include "src/lua/library.h"
 #include "src/lua/library_json.h"
 #include "src/lua/library_text.h"
+#include "storages/storages.h"
 
 enum {
     UNITS_PER_VALUE = 10,
@@ -60,7 +61,9 @@ static void encode_string(struct encoder *encoder, int at) {
     static const char digits[] = "0123456789abcdef";
     struct bytes value;
     value.data = lua_tolstring(encoder->lua, at, &value.size);
-    library_charge(encoder->lua, value.size / BYTES_PER_UNIT);
+    bool has_limits = library_level(encoder->lua) >= LEVEL_OF_LIMITS;
+    library_charge(encoder->lua,
+                   has_limits ? UNITS_PER_VALUE + value.size / 2 : value.size / BYTES_PER_UNIT);
     library_text_add_byte(&encoder->text, '"');
     for (size_t i = 0; i < value.size; i++) {
         unsigned char c = (unsigned char)value.data[i];

@@ -10,8 +10,8 @@ _Static_assert(NUMBER_DOUBLE_TEXT_MAX <= 32, "NUMBER_SIZE");
 enum { CALL_UNITS = 100, BYTES_PER_UNIT = 8, NUMBER_SIZE = 32 };
 /* From LEVEL_OF_LIMITS on. The command adds its own work (storages/work.h). */
 enum {
-    COUNTED_CALL_UNITS = 30,
-    ARGUMENT_UNITS = 8,
+    COUNTED_CALL_UNITS = 50,
+    ARGUMENT_UNITS = 10,
     LOG_BYTES_PER_UNIT = 8,
     SHA1_BYTES_PER_UNIT = 2
 };
@@ -155,6 +155,7 @@ static int redis_acl_check_cmd(lua_State *lua) {
     if (engine_has_limits(engine)) charge_arguments(lua, engine, count);
     if (!host->check(host, (const struct bytes *)(const void *)engine->args.data, count, &may))
         return values_raise(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
+    if (engine_has_limits(engine)) library_charge(lua, host->work);
     lua_pushboolean(lua, may);
     return 1;
 }

@@ -8,9 +8,12 @@
 #include "src/lua/library_functions.h"
 #include "src/lua/library_pattern.h"
 #include "src/lua/library_text.h"
+#include "storages/storages.h"
 
 enum {
     BYTES_PER_UNIT = 16,
+    CHANGED_PER_UNIT = 4,  /* bytes, from LEVEL_OF_LIMITS on */
+    SEARCHED_PER_UNIT = 8, /* likewise */
     LENT_BYTES = 512,
     LENT_BYTES_NESTED = 64, /* where Lua is called: such frames have to be small */
 };
@@ -104,7 +107,8 @@ static int string_rep(lua_State *lua) {
 static void begin_copy(lua_State *lua, struct library_text *copy, char *lent, size_t room) {
     size_t size;
     const char *from = luaL_checklstring(lua, 1, &size);
-    library_charge(lua, size / BYTES_PER_UNIT);
+    library_charge(
+        lua, size / (library_level(lua) < LEVEL_OF_LIMITS ? BYTES_PER_UNIT : CHANGED_PER_UNIT));
     library_text_begin(copy, lua, lent, room);
     library_text_add(copy, from, size);
 }
@@ -168,8 +172,16 @@ static int string_dump(lua_State *lua) {
 
 /* Where a search for bytes as they are has found them, or NULL. */
 static const char *find_plain(lua_State *lua, struct bytes in, struct bytes wanted) {
-    library_charge(lua, (in.size + wanted.size) / BYTES_PER_UNIT);
-    return wanted.size == 0 ? in.data : memmem(in.data, in.size, wanted.data, wanted.size);
+    bool pays_for_all = library_level(lua) < LEVEL_OF_LIMITS;
+    if (pays_for_all) library_charge(lua, (in.size + wanted.size) / BYTES_PER_UNIT);
+    const char *found =
+        wanted.size == 0 ? in.data : memmem(in.data, in.size, wanted.data, wanted.size);
+    size_t searched = found == NULL ? in.size : (size_t)(found - in.data);
+    /* A single byte is found by memchr(), which is much faster. */
+    if (!pays_for_all)
+        library_charge(lua, (wanted.size == 1 ? searched / 8 : searched + wanted.size) /
+                                SEARCHED_PER_UNIT);
+    return found;
 }
 
 static int find_or_match(lua_State *lua, bool is_find) {

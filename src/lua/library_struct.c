@@ -7,6 +7,7 @@
 #include "src/lua/library_arguments.h"
 #include "src/lua/library_functions.h"
 #include "src/lua/library_text.h"
+#include "storages/storages.h"
 
 enum {
     INTEGER_SIZE_MAX = 32,
@@ -229,8 +230,10 @@ static void check_room(lua_State *lua, struct bytes data, size_t position, size_
 /* Returns the string's size with the zero byte at its end. */
 static size_t push_terminated(lua_State *lua, struct bytes data, size_t position) {
     const char *at = data.data + position;
-    library_charge(lua, (data.size - position) / SEARCHED_PER_UNIT);
     const char *end = memchr(at, 0, data.size - position);
+    /* From LEVEL_OF_LIMITS on, the cost of the resulting string covers a successful search. */
+    if (end == NULL || library_level(lua) < LEVEL_OF_LIMITS)
+        library_charge(lua, (data.size - position) / SEARCHED_PER_UNIT);
     if (end == NULL) luaL_error(lua, "unfinished string in data");
     lua_pushlstring(lua, at, (size_t)(end - at));
     return (size_t)(end - at) + 1;

@@ -9,8 +9,9 @@
 enum {
     SEARCH_UNITS = 2,
     STEP_UNITS = 1,
+    NEXT_UNITS = 8,
     CACHED_LOGARITHM = 12, /* a table with more nodes does not stay in the CPU's nearest caches */
-    UNCACHED_UNITS = 3,    /* for each further doubling */
+    UNCACHED_UNITS = 4,    /* for each further doubling */
     SLOTS_PER_UNIT = 4,    /* empty ones that next() passes */
 };
 
@@ -147,7 +148,7 @@ int __wrap_luaH_next(lua_State *lua, const struct table_head *table, struct valu
         from = array_size + (uint64_t)(node - table->nodes) + 1;
     }
     uint64_t slot = first_used(table, from);
-    heap->toll += (slot - from) / SLOTS_PER_UNIT;
+    heap->toll += NEXT_UNITS + (slot - from) / SLOTS_PER_UNIT;
     if (slot == array_size + node_count(table)) return 0;
     if (slot < array_size) {
         key[0] = (struct value){.as.number = (lua_Number)(slot + 1), .type = LUA_TNUMBER};

@@ -58,7 +58,7 @@ int __real_luaO_str2d(const char *text, lua_Number *number);
 int __wrap_luaO_str2d(const char *text, lua_Number *number);
 
 int __wrap_luaO_str2d(const char *text, lua_Number *number) {
-    enum { NUMBER_UNITS = 60, COUNTED_NUMBER_UNITS = 10 };
+    enum { NUMBER_UNITS = 60, COUNTED_NUMBER_UNITS = 20 };
     struct heap *heap = heap_of(text);
     size_t size = strlen(text);
     heap->toll += heap->counts_steps ? COUNTED_NUMBER_UNITS + size / 2 : NUMBER_UNITS + size;
@@ -137,10 +137,12 @@ static void count_rebuild(const struct table_head *table) {
 void *__real_luaH_set(lua_State *lua, struct table_head *table, const struct value *key);
 
 static void *set_counting(lua_State *lua, struct table_head *table, const struct value *key) {
+    enum { SET_UNITS = 3, NEW_KEY_UNITS = 4 };
     const struct value *found = lookups_find(table, key);
+    heap_of(table)->toll += SET_UNITS;
     table->flags = 0; /* which metamethods it is known to lack */
     if (found != NULL) return (void *)(uintptr_t)found;
-    enum { NEW_KEY_UNITS = 4 };
+
     const struct node *before = table->nodes;
     void *value = __real_luaH_set(lua, table, key);
     if (UNLIKELY(table->nodes != before)) count_rebuild(table);
@@ -200,7 +202,7 @@ int luaK_codeABx(struct compiler_head *compiler, int opcode, int a, unsigned bx)
 void __real_luaK_posfix(struct compiler_head *compiler, int operation, int *result, void *right);
 void __wrap_luaK_posfix(struct compiler_head *compiler, int operation, int *result, void *right);
 void __wrap_luaK_posfix(struct compiler_head *compiler, int operation, int *result, void *right) {
-    enum { POWER_JUMPS = 12 };
+    enum { POWER_JUMPS = 16 };
     __real_luaK_posfix(compiler, operation, result, right);
     if (operation != OPERATION_POWER || *result == EXPRESSION_CONSTANT) return;
     for (int i = 0; i < POWER_JUMPS && heap_of(compiler->constants)->counts_steps; i++)

@@ -8,7 +8,7 @@
 /* What a reply costs: elements in units, and bytes, so that none becomes larger than the budget. */
 enum { ELEMENT_UNITS = 8 };
 /* From LEVEL_OF_LIMITS on: an element of a command's reply is written, then parsed. */
-enum { CALL_ELEMENT_UNITS = 8, REPLY_BYTES_PER_UNIT = 16, ELEMENT_BYTES = 8 };
+enum { CALL_ELEMENT_UNITS = 12, REPLY_BYTES_PER_UNIT = 16, ELEMENT_BYTES = 8 };
 
 /* --- to Lua -------------------------------------------------------------------------------------
  */

@@ -346,6 +346,8 @@ const struct cost_case lua_cases[] = {
     {"string.reverse(text)"},
     {"string.rep('ab', size)"},
     {"string.find(text, 'none', 1, true)"},
+    {"string.find(text, ',', 1, true)"},
+    {"string.find(text, '!', 1, true)"},
     {"string.find(text, '%d%d%d%d%d%d%d%d%d')"},
     {"string.match(text, '(%a+):(%d+)')"},
     {"string.match(text, '^.-none')"},

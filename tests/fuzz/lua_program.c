@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "src/lua/library.h"
+#include "storages/storages.h"
 
 enum { UNITS_MAX = 3000000, MEMORY_MAX = 64 << 20 };
 
@@ -21,6 +22,11 @@ static struct {
     uint64_t units, memory;
     jmp_buf stop;
 } run;
+
+uint32_t library_level(lua_State *lua) {
+    (void)lua;
+    return LEVEL_NEWEST;
+}
 
 void library_charge(lua_State *lua, uint64_t units) {
     (void)lua;

@@ -9,6 +9,7 @@
 #include "base/region.h"
 #include "src/lua/heap.h"
 #include "src/lua/library.h"
+#include "storages/storages.h"
 
 enum { REACH = 1 << 30 };
 
@@ -22,6 +23,11 @@ static struct {
     uint64_t randoms;
     jmp_buf leave;
 } box;
+
+uint32_t library_level(lua_State *lua) {
+    (void)lua;
+    return LEVEL_NEWEST;
+}
 
 void library_charge(lua_State *lua, uint64_t units) {
     (void)lua;

@@ -364,7 +364,9 @@ Test(engine, the_same_in_every_version) {
 /* What nodes compare when they meet. A change of one of these values parts nodes of two releases:
  * what is new belongs to the next level, and has a new row here. */
 Test(engine, programs_come_to_the_same_at_each_level) {
-    static const struct { uint32_t level, probe; } known[] = {{4, 1072994772}, {5, 1385792308}};
+    static const struct {
+        uint32_t level, probe;
+    } known[] = {{4, 1072994772}, {5, 1385792308}, {6, 1385792308}, {7, 3557364644}};
     for (size_t i = 0; i < COUNT_OF(known); i++) {
         uint32_t probe = probe_programs(NULL, known[i].level);
         cr_expect_eq(probe, known[i].probe, "level %u: %u", known[i].level, probe);

@@ -2,11 +2,9 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/table.h"
-#include "storages/costs.h"
 #include "storages/state.h"
 #include "storages/storages.h"
 #include "storages/users.h"
-#include "storages/work.h"
 
 /* --- what follows from the rules ----------------------------------------------------------------
  */
@@ -56,17 +54,13 @@ const struct user *storages_user(struct storages *storages, const struct command
                                  : rules_of(users->recent, storages_rights(storages, registry));
 }
 
-/* As if each key or channel were compared with half of the user's patterns. */
-static uint64_t cost_of_judging(const struct user *user, const struct judged *judged) {
-    uint64_t size = 0;
-    for (uint32_t i = 0; i < user->selector_count; i++) {
-        const struct selector *selector = &user->selectors[i];
-        if (selector->all_keys && selector->all_channels) break;
-        size += selector->all_keys ? 0 : selector->keys.size;
-        size += selector->all_channels ? 0 : selector->channels.size;
-    }
+/* As if each key or channel were compared with half of the user's patterns. Only the text of the
+ * rules is equal on all nodes; their parsed form depends on whether it was loaded from the text. */
+static uint64_t cost_of_judging(const struct account *account, const struct judged *judged) {
+    enum { FREE_BYTES = 256, BYTES_PER_UNIT = 24 };
+    if (LIKELY(account->text.size <= FREE_BYTES)) return 0;
     uint64_t names = judged->command->keys.last < 0 ? judged->count - 1 : 1;
-    return names * cost_of_bytes(size);
+    return names * ((account->text.size - FREE_BYTES) / BYTES_PER_UNIT);
 }
 
 enum judgement storages_judge(struct storages *storages, const struct command_registry *registry,
@@ -75,8 +69,8 @@ enum judgement storages_judge(struct storages *storages, const struct command_re
         return VERDICT_ALLOWED;
     const struct user *user = storages_user(storages, registry, number);
     if (user == NULL) return VERDICT_NO_COMMAND;
+    storages->work.done += cost_of_judging(storages->users.recent, judged);
     if (user_is_free(user)) return VERDICT_ALLOWED;
-    work_add(storages, cost_of_judging(user, judged));
     return user_judge(user, storages->users.rights, judged, at);
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/random.h"
 #include "tests/simulator/history.h"
 #include "tests/torture/faults.h"
 #include "tests/torture/nodes.h"
@@ -398,14 +399,17 @@ static bool no_reason_no_election(const struct stage *stage) {
 
 /* --- disks ----------------------------------------------------------------------------------- */
 
-/* SETs large values until one is refused; false: none was. */
+/* SETs large values until one is refused; false: none was. They are incompressible and under new
+ * keys, so that compaction cannot free the disk. */
 static bool is_refused_as_full(const struct stage *stage, int node, char *said, size_t size) {
-    static char bulk[BULK_BYTES];
+    static uint64_t bulk[BULK_BYTES / sizeof(uint64_t)];
+    for (size_t i = 0; i < COUNT_OF(bulk); i++)
+        bulk[i] = random_mix(i);
     redisContext *client = node_connect_for_data(stage->nodes, node);
     bool refused = false;
     snprintf(said, size, "nothing");
     for (int i = 0; client != NULL && !refused && i < BULK_WRITES_MAX; i++) {
-        redisReply *reply = redisCommand(client, "SET bulk %b", bulk, sizeof(bulk));
+        redisReply *reply = redisCommand(client, "SET bulk:%d %b", i, bulk, sizeof(bulk));
         if (reply == NULL) break;
         refused = reply->type == REDIS_REPLY_ERROR;
         if (refused) snprintf(said, size, "%s", reply->str);

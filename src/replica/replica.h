@@ -19,7 +19,7 @@
 #include "raft/disk.h"
 #include "raft/journal.h"
 #include "raft/raft.h"
-#include "src/replica/halt.h"
+#include "src/replica/halt_status.h"
 #include "src/replica/session.h"
 #include "src/replica/snapshot.h"
 #include "storages/storages.h"
@@ -439,9 +439,9 @@ enum replica_operation_kind {
     REPLICA_TRANSFER = 1, /* hand leadership to `node` (0: the best one there is) */
     REPLICA_KEEP,         /* stop handing it over, if that is still possible */
     REPLICA_VERIFY,       /* an entry at which every node tells its full digest (SAFETY 23) */
-    REPLICA_SKIP,         /* the command that the leader is halted at (halt.h), if that is safe */
-    REPLICA_SKIP_FORCE,   /* the same, although some node may have applied it */
-    REPLICA_RETRY,        /* the halted nodes try that command again */
+    REPLICA_SKIP, /* the command that the leader is halted at (halt_status.h), if that is safe */
+    REPLICA_SKIP_FORCE, /* the same, although some node may have applied it */
+    REPLICA_RETRY,      /* the halted nodes try that command again */
     REPLICA_OPERATION_KINDS
 };
 struct replica_operation {

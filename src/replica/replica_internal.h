@@ -36,7 +36,7 @@
 #include "src/replica/compare.h"
 #include "src/replica/disk_budget.h"
 #include "src/replica/gather.h"
-#include "src/replica/halt_internal.h"
+#include "src/replica/halt_state.h"
 #include "src/replica/log_clock.h"
 #include "src/replica/origins.h"
 #include "src/replica/replica.h"

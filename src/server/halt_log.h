@@ -1,4 +1,5 @@
-/* halt_log.h: what operators read about commands that crash the apply (src/replica/halt.h). */
+/* halt_log.h: what operators read about commands that crash the apply (src/replica/halt_status.h).
+ */
 #pragma once
 
 #include "src/server/server_state.h"

@@ -1,5 +1,6 @@
 /* raft_skip_commands.c: RAFT SKIP and RAFT RETRY, an operator's decisions about a command that
- * crashes the apply (src/replica/halt.h); and RAFT CRASH, such a command for tests and drills. */
+ * crashes the apply (src/replica/halt_status.h); and RAFT CRASH, such a command for tests and
+ * drills. */
 #include <stdlib.h>
 
 #include "src/server/commands.h"

@@ -1,5 +1,5 @@
 /* crashing.c: transactions that kill the process that applies them, and the operator who looks
- * after halted nodes (src/replica/halt.h).
+ * after halted nodes (src/replica/halt_status.h).
  *
  * A transaction is MULTI, SET crash:N 1, CRASH N, EXEC. The simulator cannot leave a replica in the
  * middle of a call. So CRASH saves the apply marker as the process would leave it, the call runs to

@@ -1,4 +1,5 @@
-/* halt.h: a node that stops applying before an entry because a command in it crashed the node.
+/* halt_status.h: a node that stops applying before an entry because a command in it crashed the
+ * node.
  *
  * A halted node takes part in Raft and refuses data commands. It goes on when the log decides to
  * skip or retry the command, or with the snapshot of a node that got past it. The design and its
@@ -7,7 +8,7 @@
  *   halt.c            when the apply stops and resumes; the file `skips`
  *   halt_decision.c   what halted nodes report to their peers, and what the leader decides
  *
- * This header is for drivers; the replica's own part is in halt_internal.h. */
+ * This header is for drivers; the replica's own part is in halt_state.h. */
 #pragma once
 
 #include "raft/raft.h"

@@ -1,9 +1,9 @@
-/* halt_internal.h: the part of struct replica that halt.c and halt_decision.c own, and what the
+/* halt_state.h: the part of struct replica that halt.c and halt_decision.c own, and what the
  * other files of the replica call there. */
 #pragma once
 
 #include "raft/disk.h"
-#include "src/replica/halt.h"
+#include "src/replica/halt_status.h"
 
 struct replica_answer;
 struct replica_operation;

@@ -169,13 +169,17 @@ static void settle_by(struct open_change *open, const struct members *members) {
         open->status = (struct replica_change_status){.state = REPLICA_CHANGE_DONE, .id = id};
 }
 
-void replica_apply_members(struct replica *replica, const struct members *members) {
-    if (members->joint) return;
-    for (uint32_t i = 0; i < CHANGES_MAX; i++) {
+void replica_settle_changes(struct replica *replica, const struct members *members) {
+    for (uint32_t i = 0; i < CHANGES_MAX && !members->joint; i++) {
         struct open_change *open = &replica->changes[i];
         bool is_open = open->ticket != 0 && open->status.state == REPLICA_CHANGE_OPEN;
         if (is_open) settle_by(open, members);
     }
+}
+
+void replica_apply_members(struct replica *replica, const struct members *members) {
+    if (members->joint) return;
+    replica_settle_changes(replica, members);
     const struct origin *own =
         replica->origin == 0 ? NULL : origins_find(&replica->origins, replica->origin);
     uint64_t last = own == NULL ? 0 : own->last;

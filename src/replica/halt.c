@@ -239,6 +239,14 @@ void replica_learn_decision(struct replica *replica, const struct skip *decision
     halt_if_diverged(replica);
 }
 
+/* A halted node does not apply it, and would go on asking for a change that has been made. */
+static void note_config(struct replica *replica, const char *image) {
+    struct members members;
+    enum error error = members_decode(entry_body(image), &members);
+    CHECK(error == ERROR_NONE); /* Entries are validated before they enter the log. */
+    replica_settle_changes(replica, &members);
+}
+
 void replica_look_ahead(struct replica *replica) {
     struct halt *halt = &replica->halt;
     uint64_t commit = raft_commit_index(replica->raft);
@@ -250,6 +258,8 @@ void replica_look_ahead(struct replica *replica) {
         CHECK(is_present); /* Entries stay in memory until they are applied. */
         if (UNLIKELY(skip_of_entry(entry.image, &decision)))
             replica_learn_decision(replica, &decision);
+        else if (UNLIKELY(halt->kind != HALT_NONE) && entry_type(entry.image) == ENTRY_CONFIG)
+            note_config(replica, entry.image);
     }
 }
 

@@ -164,6 +164,9 @@ static enum halt_wait judge_member(const struct replica *replica, const struct m
         return HALT_WAITS_FOR_DECISION;
     if ((replica->config.planted & REPLICA_PLANTED_SKIP_BY_MAJORITY) && !is_fresh(replica, &report))
         return HALT_WAITS_FOR_DECISION;
+    /* It has diverged, and the snapshot that it needs cannot be made before this decision. */
+    if (report.kind == HALT_DIVERGED && report.needed_index > own.applied_index)
+        return HALT_MEMBER_IS_UNSURE;
     if (!is_here || !is_fresh(replica, &report)) return HALT_WAITS_FOR_MEMBER;
     if (report.kind == HALT_COMPLETED) return HALT_MEMBER_COMPLETED;
     return report.kind == HALT_UNSURE ? HALT_MEMBER_IS_UNSURE : HALT_WAITS_FOR_MEMBER;
@@ -276,6 +279,20 @@ static uint32_t find_older_member(const struct replica *replica) {
     return 0;
 }
 
+/* A member that answers heartbeats may be about to report that it has applied the entry. */
+static uint32_t find_unreported_member(const struct replica *replica) {
+    struct raft_peer_status peers[RAFT_NODES_MAX];
+    uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        bool is_reachable =
+            replica->now.now_us - peers[i].last_contact_us < replica->config.raft.election_us;
+        if (is_reachable && !peers[i].leaving &&
+            !is_fresh(replica, &replica->halt.reports[peers[i].id]))
+            return peers[i].id;
+    }
+    return 0;
+}
+
 static enum raft_refusal judge_request(const struct replica *replica, enum skip_kind kind,
                                        uint32_t *node) {
     if (replica_is_handing_over(replica)) return RAFT_REFUSED_HANDING_OVER;
@@ -289,7 +306,9 @@ static enum raft_refusal judge_request(const struct replica *replica, enum skip_
         return RAFT_REFUSED_APPLIED;
     case HALT_WAITS_FOR_MEMBER:
     case HALT_MEMBER_IS_UNSURE:
-        return kind == SKIP_FORCED ? RAFT_REFUSED_NONE : RAFT_REFUSED_MAY_BE_APPLIED;
+        if (kind != SKIP_FORCED) return RAFT_REFUSED_MAY_BE_APPLIED;
+        *node = find_unreported_member(replica);
+        return *node == 0 ? RAFT_REFUSED_NONE : RAFT_REFUSED_UNREPORTED;
     default:
         return RAFT_REFUSED_NONE;
     }
@@ -314,13 +333,15 @@ void replica_decide(struct replica *replica, const struct replica_operation *ope
                            halt->position.index == operation->index;
     struct skip open;
     uint32_t node = 0;
+    if (is_halted_there) replica->halt.source = choose_source(replica);
     if (!is_halted_there) {
         answer->index = kind == SKIP_RETRY ? 0 : find_earlier_skip(replica, operation->index);
         if (answer->index == 0) answer->refusal = RAFT_REFUSED_NOT_HALTED;
     } else if (find_open_decision(replica, &open)) {
-        answer->index = open.decided_index;
         if (skip_omits_command(&open) == (kind == SKIP_RETRY))
             answer->refusal = RAFT_REFUSED_DECISION_OPEN;
+        else
+            answer->index = open.decided_index;
     } else {
         answer->refusal = judge_request(replica, kind, &node);
         answer->index = answer->refusal == RAFT_REFUSED_NONE ? propose(replica, kind) : node;

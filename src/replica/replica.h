@@ -453,7 +453,7 @@ struct replica_operation {
 struct replica_answer {
     enum raft_refusal refusal; /* NONE: it was begun */
     uint32_t leader;           /* that it was asked of */
-    uint64_t index; /* VERIFY, SKIP, RETRY: of the entry; APPLIED, MAY_BE_APPLIED: a node's id */
+    uint64_t index; /* VERIFY, SKIP, RETRY: of the entry; a refused SKIP: a node's id, or 0 */
 };
 /* Asks, from the turn's end on, until a leader answers. Returns its number; the last 16 are
  * remembered. */

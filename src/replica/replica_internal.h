@@ -967,6 +967,8 @@ extern const char replica_removed_text[]; /* the error for commands of a removed
 void replica_note_members(struct replica *replica);
 /* Applied: origins of nodes that are no members any more are closed. */
 void replica_apply_members(struct replica *replica, const struct members *members);
+/* Ends the changes asked for here that this committed configuration shows as made. */
+void replica_settle_changes(struct replica *replica, const struct members *members);
 /* Asks about open changes once more. */
 void replica_tend_changes(struct replica *replica);
 uint64_t replica_changes_deadline_us(const struct replica *replica);

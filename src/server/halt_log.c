@@ -59,7 +59,8 @@ static void append_remedy(const struct server *server, const struct halt_status 
     case HALT_MEMBER_IS_UNSURE:
         buffer_append_format(
             out,
-            "Node %u may have applied it before a reboot, a repair or an upgrade. Remove the cause "
+            "Node %u may have applied it before a reboot, a repair, an upgrade or a forced skip. "
+            "Remove the cause "
             "and run RAFT RETRY %llu, or run RAFT SKIP %llu FORCE, which may lose an acknowledged "
             "write",
             status->node, index, index);

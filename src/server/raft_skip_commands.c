@@ -34,7 +34,7 @@ static bool is_decided(const struct server *server, const struct replica_operati
 
 static void refuse(struct command_call *call, const struct replica_answer *answer) {
     const char *text = raft_refusal_text(answer->refusal);
-    if (answer->refusal == RAFT_REFUSED_APPLIED || answer->refusal == RAFT_REFUSED_MAY_BE_APPLIED)
+    if (answer->index != 0)
         reply_error_format(call->reply, "ERR node %u %s", (uint32_t)answer->index, text);
     else
         reply_error_format(call->reply, "ERR %s", text);

@@ -152,6 +152,16 @@ static bool is_lost(const struct world *world, const struct node *asked, uint32_
            members_find(replica_members(asked->replica), id) == NULL;
 }
 
+static bool has_correct_member(const struct world *world, const struct node *asked) {
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        const struct replica *replica = world->nodes[id].replica;
+        if (!is_lost(world, asked, id) &&
+            (replica == NULL || replica_halt_status(replica).kind != HALT_DIVERGED))
+            return true;
+    }
+    return false;
+}
+
 static void restart(struct node *node) {
     node->doom = DOOM_KILL;
     node->doom_place = DOOM_ANYWHERE;
@@ -177,7 +187,7 @@ static void follow_advice(struct world *world, struct node *node, const struct h
         break;
     case HALT_NO_SOURCE:
         /* Where the only correct state is on a lost node, a replay helps if it starts in time. */
-        if (world->ailing == 0) break;
+        if (has_correct_member(world, node)) break;
         if (replica_snapshot_status(node->replica).position.index < index)
             restart(node);
         else

@@ -47,7 +47,8 @@ struct table {
     struct table_view *view; /* NULL: nobody reads what was; first, for table_view_of() */
     table_key_function *key;
     uint64_t hash_seed;
-    uint32_t span; /* filled positions and holes */
+    uint64_t entries_size; /* table_add_logical_size() */
+    uint32_t span;         /* filled positions and holes */
     uint32_t hole_count;
     uint32_t bucket_count;
     uint32_t bucket_mask;   /* 2^k - 1 with 2^k <= bucket_count < 2^(k+1) */
@@ -333,6 +334,19 @@ uint32_t table_size(const struct table *table) {
 
 uint64_t table_seed(const struct table *table) {
     return table->hash_seed;
+}
+
+void table_add_logical_size(struct table *table, int64_t bytes) {
+    table->entries_size += (uint64_t)bytes;
+}
+
+uint64_t table_entries_logical_size(const struct table *table) {
+    return table->entries_size;
+}
+
+uint64_t table_logical_size(const struct table *table) {
+    const uint64_t table_bytes = 256, position_bytes = 20;
+    return table_bytes + table->entries_size + table_size(table) * position_bytes;
 }
 
 uint32_t table_span(const struct table *table) {

@@ -39,6 +39,13 @@ void table_reserve(struct table *table, uint32_t entries);
 uint32_t table_size(const struct table *table);
 uint64_t table_seed(const struct table *table);
 
+/* The owner's running total of what its entries cost in bytes; the table only stores it. */
+void table_add_logical_size(struct table *table, int64_t bytes);
+uint64_t table_entries_logical_size(const struct table *table);
+/* That total plus a fixed cost for the table and for each entry's position. It depends neither on
+ * the hash seed nor on the table's history. */
+uint64_t table_logical_size(const struct table *table);
+
 /* The hash to hand to the _hashed calls: computed once per key. */
 uint64_t table_hash(const struct table *table, struct bytes key);
 /* Bring the cache lines of a coming look-up closer, without effect on any result. In this order

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/allowance.h"
 #include "storages/costs.h"
 #include "storages/record.h"
 #include "storages/state.h"
@@ -23,7 +24,7 @@ static bool read_text(struct command_call *call, struct bytes key,
 }
 
 /* The string under argument 1, to be written into from this offset on: at least `size` bytes long,
- * and "raw" from now on. `grew`: it was absent or shorter. False after WRONGTYPE. */
+ * and "raw" from now on. `grew`: it was absent or shorter. False after an error reply. */
 static bool open_text(struct command_call *call, size_t size, size_t from, struct bytes *text,
                       bool *grew) {
     bool wrong_type;
@@ -32,6 +33,7 @@ static bool open_text(struct command_call *call, size_t size, size_t from, struc
     char scratch[RECORD_SCRATCH_SIZE];
     size_t old_size = item == NULL ? 0 : record_bytes(item, scratch).size;
     *grew = size > old_size;
+    if (*grew && !allowance_require(call, size - old_size)) return false;
     if (item == NULL) item = keyspace_put_record(call, call->args[1], BYTES(""), false);
     char *data;
     struct text_range range = {from, size - from};
@@ -299,6 +301,7 @@ static void run_bitop(struct command_call *call) {
         if (text.size > size) size = text.size;
         combined += text.size;
     }
+    if (!allowance_require(call, size)) return;
     if (operation == BIT_AND) combined = (uint64_t)size * (call->count - FIRST_SOURCE);
     if (!work_try(call, 2 * COST_KEY + combined / 16 + size / 8)) return;
     char *result = memory_allocate_zeroed(size);
@@ -526,6 +529,7 @@ static const struct command commands[] = {
     {.id = 23,
      .name = "setbit",
      .run = run_setbit,
+     .growth = GROWTH_PADS,
      .arity = 4,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
@@ -588,6 +592,7 @@ static const struct command commands[] = {
     {.id = 27,
      .name = "bitop",
      .run = run_bitop,
+     .growth = GROWTH_COPIES,
      .arity = -4,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
@@ -603,6 +608,7 @@ static const struct command commands[] = {
     {.id = 28,
      .name = "bitfield",
      .run = run_bitfield,
+     .growth = GROWTH_PADS,
      .arity = -2,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,

@@ -59,6 +59,18 @@ enum command_flag {
  * LOCAL: on the client's node, when its turn among the client's replies has come (INFO, CONFIG). */
 enum command_place { COMMAND_LOG, COMMAND_READ, COMMAND_SESSION, COMMAND_LOCAL };
 
+/* How a write can use more memory than its arguments suggest (allowance.h, forecast.h). */
+enum command_growth {
+    GROWTH_BY_ARGUMENTS, /* it cannot */
+    GROWTH_COPIES,       /* it stores a result computed from keys that it only reads */
+    GROWTH_SORTS,        /* likewise, and patterns lead it to keys that it does not name */
+    GROWTH_PADS,         /* it fills a string with zeros up to an offset */
+    GROWTH_UNPACKS,      /* its argument may be compressed */
+    GROWTH_FIXED,        /* by one dense HyperLogLog at most */
+    GROWTH_DELIVERS,     /* it adds a pending entry for each stream entry that it returns */
+    GROWTH_MOVES,        /* it moves data between keys: later copies of them may be larger */
+};
+
 /* Key positions as in Redis's legacy triple: first 0 means no keys; last -1 the last argument.
  * numkeys_at: the position of a key count (ZUNION style), 0 if none.
  * behind: words, looked for from `list_from` on, each of which may have one more key behind it
@@ -175,6 +187,7 @@ struct command {
     /* The argument that names an element of the key's value (a field, a member), 0 if none does:
      * for prefetches; a wrong one costs nothing but time. */
     uint8_t element;
+    uint8_t growth;    /* enum command_growth */
     uint8_t blocks_on; /* LOG: its client may wait for keys of this enum item_type; 0: never */
     bool looks_only;   /* does not count as a use of its keys (access.h) */
     bool is_of_node;   /* what it answers is each node's own: not for scripts */

@@ -8,6 +8,8 @@
 #include "base/hash.h"
 #include "storages/costs.h"
 #include "storages/events.h"
+#include "storages/forecast.h"
+#include "storages/queue.h"
 #include "storages/storages.h"
 #include "storages/view.h"
 #include "storages/waiters.h"
@@ -85,6 +87,8 @@ static inline struct item *find(struct command_call *call, struct bytes key, boo
     bool may_change = call->command->place == COMMAND_LOG;
     uint32_t position = table_find_hashed(table, key, hash_key(call, key));
     struct item *item = position == TABLE_NONE ? NULL : table_at(table, position);
+    if (item == NULL && UNLIKELY(call->storages->meter.dry_run != NULL))
+        return forecast_find_original(call, key);
     if (item != NULL && !keyspace_item_is_live(call, item)) item = NULL;
     if (may_change && item != NULL) table_touch(table, position);
     if (item != NULL && !call->command->looks_only) access_note(&call->storages->access, item);
@@ -152,6 +156,25 @@ uint64_t keyspace_item_digest(const struct item *item) {
                            ? item_record_digest(item)
                            : storages_class(item_type_of(item))->digest(item_value(item));
     return hash_chain(keyspace_key_digest(item), content);
+}
+
+uint64_t keyspace_value_logical_size(const struct storages *storages, enum item_type type,
+                                     const void *value) {
+    const uint64_t block_bytes = 64;
+    uint64_t size = storages_class(type)->logical_size(value);
+    /* Nodes split a list into blocks differently, so the setting stands in for their number. */
+    int64_t block_items = storages->settings.list_max_listpack_size;
+    if (type != ITEM_QUEUE || block_items < 0) return size;
+    return size + queue_size(value) / (uint64_t)(block_items == 0 ? 1 : block_items) * block_bytes;
+}
+
+uint64_t keyspace_logical_size(const struct storages *storages, const struct item *item) {
+    const uint64_t item_bytes = 24, deadline_bytes = 24;
+    uint64_t size = item_bytes + item_key_span(item).size;
+    if (item->flags & ITEM_DEADLINE) size += deadline_bytes;
+    if (item_type_of(item) != ITEM_RECORD)
+        return size + keyspace_value_logical_size(storages, item_type_of(item), item_value(item));
+    return item->flags & ITEM_INTEGER ? size : size + item_text(item).size;
 }
 
 /* --- destroying ----------------------------------------------------------------------------- */

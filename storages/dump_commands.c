@@ -2,6 +2,7 @@
  * sealed (rdb_dump.h). */
 #include "storages/dump_commands.h"
 
+#include "storages/allowance.h"
 #include "storages/costs.h"
 #include "storages/expiry.h"
 #include "storages/rdb_codec.h"
@@ -95,7 +96,13 @@ static void run_restore(struct command_call *call) {
         reply_error(call->reply, "ERR DUMP payload version or checksum are wrong");
         return;
     }
-    struct item *item = rdb_read_value(call->storages, key, dump);
+    bool is_too_large;
+    struct item *item =
+        rdb_read_value_within(call->storages, key, dump, allowance_room(call), &is_too_large);
+    if (is_too_large) {
+        allowance_refuse(call);
+        return;
+    }
     if (item == NULL) {
         work_add(call->storages, dump.size);
         reply_error(call->reply, "ERR Bad data format");
@@ -148,6 +155,7 @@ static const struct command commands[] = {
     {.id = 135,
      .name = "restore",
      .run = run_restore,
+     .growth = GROWTH_UNPACKS,
      .arity = -4,
      .place = COMMAND_LOG,
      .level = LEVEL_OF_DATA,
@@ -163,6 +171,7 @@ static const struct command commands[] = {
     {.id = 136,
      .name = "restore-asking",
      .run = run_restore,
+     .growth = GROWTH_UNPACKS,
      .arity = -4,
      .place = COMMAND_LOG,
      .level = LEVEL_OF_ASKING,

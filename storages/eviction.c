@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/access.h"
+#include "storages/allowance.h"
 #include "storages/state.h"
 #include "storages/storages.h"
 
@@ -282,6 +283,8 @@ static bool evict(struct command_call *call, const char *name) {
     call->db = (uint8_t)name[0];
     call->storages->statistics.evicted_keys++;
     keyspace_changed(call, item_key_span(item), "evicted", 0);
+    struct meter *meter = &call->storages->meter; /* It cannot measure keys named by position. */
+    if (meter->is_active) meter->growth -= (int64_t)keyspace_logical_size(call->storages, item);
     keyspace_delete_item(call, item);
     return true;
 }

@@ -5,6 +5,7 @@
 #include "storages/keys.h"
 
 #include "base/number.h"
+#include "storages/allowance.h"
 #include "storages/costs.h"
 #include "storages/expiry.h"
 #include "storages/rdb_codec.h"
@@ -205,6 +206,7 @@ static void run_copy(struct command_call *call) {
     struct item *item = keyspace_find(call, call->args[1]);
     bool copies = item != NULL && (replace || keyspace_find(&there, call->args[2]) == NULL);
     if (copies) {
+        if (!allowance_require(call, keyspace_logical_size(call->storages, item))) return;
         keyspace_copy(call, item, db, call->args[2]);
         keyspace_changed(&there, call->args[2], "copy_to", 0);
     }
@@ -632,6 +634,7 @@ static const struct command commands[] = {
     {.id = 106,
      .name = "rename",
      .run = run_rename,
+     .growth = GROWTH_MOVES,
      .arity = 3,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE,
@@ -646,6 +649,7 @@ static const struct command commands[] = {
     {.id = 107,
      .name = "renamenx",
      .run = run_renamenx,
+     .growth = GROWTH_MOVES,
      .arity = 3,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_FAST,
@@ -977,9 +981,10 @@ static const struct command commands[] = {
      .since = "4.0.0",
      .complexity = "O(1)",
      .summary = "Show helpful text about the different subcommands"},
-    {.id = 131,
+    {.id = COMMAND_ID_COPY,
      .name = "copy",
      .run = run_copy,
+     .growth = GROWTH_COPIES,
      .arity = -3,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
@@ -992,9 +997,10 @@ static const struct command commands[] = {
                    "for string values.",
      .summary = "Copy a key",
      .arguments = "k:source#0 k:destination#1 i:destination-db=DB? t:replace=REPLACE?"},
-    {.id = 132,
+    {.id = COMMAND_ID_MOVE,
      .name = "move",
      .run = run_move,
+     .growth = GROWTH_MOVES,
      .arity = 3,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_FAST,
@@ -1006,9 +1012,10 @@ static const struct command commands[] = {
      .complexity = "O(1)",
      .summary = "Move a key to another database",
      .arguments = "k:key#0 i:db"},
-    {.id = 133,
+    {.id = COMMAND_ID_SWAPDB,
      .name = "swapdb",
      .run = run_swapdb,
+     .growth = GROWTH_MOVES,
      .arity = 3,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_FAST,

@@ -17,6 +17,9 @@
 /* Values of up to this many elements are freed at once, larger ones in pieces. */
 enum { KEYSPACE_FREE_AT_ONCE = 64 };
 
+/* The commands that reach keys outside of their own database. */
+enum { COMMAND_ID_COPY = 131, COMMAND_ID_MOVE = 132, COMMAND_ID_SWAPDB = 133 };
+
 struct block_view;
 struct table;
 struct item; /* one key with its value; see databases.c for the layout */
@@ -48,7 +51,11 @@ struct item_class {
     uint64_t (*digest)(const void *value);
     const char *(*encoding)(const void *value); /* OBJECT ENCODING */
     size_t (*memory)(const void *value);        /* MEMORY USAGE, bytes */
-    uint64_t (*effort)(const void *value);      /* elements: large ones are freed in pieces */
+    /* An estimate of the value's memory in bytes, in constant time. It is equal on all nodes,
+     * whether they loaded the value from a snapshot or replayed the log. The formulas belong to
+     * LEVEL_OF_LIMITS: they decide what the apply computes (allowance.h). */
+    uint64_t (*logical_size)(const void *value);
+    uint64_t (*effort)(const void *value); /* elements: large ones are freed in pieces */
     /* The table that finds an element by its hash, if there is one: for prefetches. NULL: never. */
     const struct table *(*elements)(const void *value);
     /* For types that are no tables but a row of blocks: block_view.h; NULL ends the view. */
@@ -91,6 +98,11 @@ struct bytes item_key(const struct item *item);
 struct deadline item_deadline(const struct item *item);
 /* The aggregate's value; requires a type other than ITEM_RECORD. */
 void *item_value(const struct item *item);
+
+/* See item_class.logical_size. The item's includes its key and its value. */
+uint64_t keyspace_logical_size(const struct storages *storages, const struct item *item);
+uint64_t keyspace_value_logical_size(const struct storages *storages, enum item_type type,
+                                     const void *value);
 
 /* --- changing (LOG commands only) ------------------------------------------------------------ */
 

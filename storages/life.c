@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/allowance.h"
 #include "storages/bitmap_commands.h"
 #include "storages/command_docs.h"
 #include "storages/dump_commands.h"
@@ -382,7 +383,7 @@ void storages_run(struct command_call *call) {
     }
     uint64_t began = storages->work.command_began = storages->work.done;
     size_t mark = call->reply->out == NULL ? 0 : call->reply->out->size;
-    call->command->run(call);
+    meter_run(&storages->meter, call);
     if (UNLIKELY(storages->work.is_refused)) work_reply_refusal(call, mark);
     if (call->command->place != COMMAND_LOG || call->only_reads) return;
     if (!call->in_group) storages_unit_end(storages);
@@ -579,6 +580,7 @@ uint64_t storages_digest_begin(const struct storages *storages) {
         digest = touches_digest(&storages->touches, digest);
         digest = pause_digest(&storages->pause, digest);
         digest = users_digest(&storages->users, digest);
+        digest = meter_digest(&storages->meter, digest);
     }
     digest = scripts_digest(&storages->scripts, digest);
     digest = libraries_digest(&storages->libraries, digest);

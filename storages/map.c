@@ -40,6 +40,10 @@ static size_t entry_block_size(size_t field_size, size_t value_size) {
     return memory_round_up(sizeof(struct map_entry) + field_size + value_size);
 }
 
+static int64_t entry_logical_size(const struct map_entry *entry) {
+    return 16 + (int64_t)entry->field_size + entry->value_size;
+}
+
 static void entry_set_value(struct map_entry *entry, struct bytes value) {
     entry->value_size = (uint32_t)value.size;
     if (value.size > 0) memcpy(entry->bytes + entry->field_size, value.data, value.size);
@@ -52,6 +56,11 @@ static struct map_entry *entry_create(struct bytes field, struct bytes value) {
     if (field.size > 0) memcpy(entry->bytes, field.data, field.size);
     entry_set_value(entry, value);
     return entry;
+}
+
+static void add_entry(struct table *table, struct map_entry *entry, uint64_t hash) {
+    table_add_hashed(table, entry, hash);
+    table_add_logical_size(table, entry_logical_size(entry));
 }
 
 struct map *map_create(struct names_pool *pool) {
@@ -89,7 +98,7 @@ static struct table *copy_to_table(const struct map *map, uint64_t hash_seed) {
     struct map_walk walk = map_walk(map);
     struct map_pair pair;
     while (map_walk_next(&walk, &pair))
-        table_add(table, entry_create(pair.field, pair.value));
+        add_entry(table, entry_create(pair.field, pair.value), table_hash(table, pair.field));
     return table;
 }
 
@@ -271,11 +280,12 @@ static bool set_table(struct map *map, struct bytes field, struct bytes value) {
     uint64_t hash = table_hash(map->table, field);
     uint32_t position = table_find_hashed(map->table, field, hash);
     if (position == TABLE_NONE) {
-        table_add_hashed(map->table, entry_create(field, value), hash);
+        add_entry(map->table, entry_create(field, value), hash);
         return true;
     }
     struct map_entry *entry = table_at(map->table, position);
     table_touch(map->table, position);
+    table_add_logical_size(map->table, (int64_t)value.size - entry->value_size);
     if (entry_block_size(field.size, entry->value_size) ==
         entry_block_size(field.size, value.size)) {
         entry_set_value(entry, value);
@@ -299,6 +309,7 @@ bool map_delete(struct map *map, struct bytes field, bool leave_hole) {
     if (map->packed != NULL) return delete_packed(map, field);
     uint32_t position = table_find(map->table, field);
     if (position == TABLE_NONE) return false;
+    table_add_logical_size(map->table, -entry_logical_size(table_at(map->table, position)));
     memory_release(leave_hole ? table_remove_leaving_hole(map->table, position)
                               : table_remove(map->table, position));
     return true;
@@ -419,6 +430,13 @@ static const char *class_encoding(const void *value) {
     return map_is_packed(value) ? "listpack" : "hashtable";
 }
 
+static uint64_t class_logical_size(const void *value) {
+    const struct map *map = value;
+    if (map->packed == NULL) return table_logical_size(map->table);
+    /* Nodes differ in which names they share, but the sum of both lists is the same. */
+    return 16 + (uint64_t)packed_size(map->packed) + packed_size(map->names->list);
+}
+
 static size_t class_memory(const void *value) {
     const struct map *map = value;
     size_t own = memory_usable_size(map);
@@ -442,6 +460,12 @@ void map_check(const struct map *map) {
         CHECK(own_entries(map) % 2 == 0 && map->names->users > 0);
     } else {
         table_check(map->table);
+        int64_t size = 0;
+        for (uint32_t i = 0; i < table_span(map->table); i++) {
+            const struct map_entry *entry = table_at(map->table, i);
+            if (entry != NULL) size += entry_logical_size(entry);
+        }
+        CHECK((uint64_t)size == table_entries_logical_size(map->table));
     }
     uint32_t pairs = 0;
     struct map_walk walk = map_walk(map);
@@ -469,6 +493,7 @@ const struct item_class map_class = {
     .digest = class_digest,
     .encoding = class_encoding,
     .memory = class_memory,
+    .logical_size = class_logical_size,
     .effort = class_effort,
     .elements = class_elements,
     .check = class_check,

@@ -1,6 +1,7 @@
 storages_sources = files(
   'access.c',
   'accounts.c',
+  'allowance.c',
   'aof_read.c',
   'bitmap_commands.c',
   'block_view.c',
@@ -17,6 +18,7 @@ storages_sources = files(
   'emitter_saved.c',
   'events.c',
   'eviction.c',
+  'forecast.c',
   'geo.c',
   'geo_commands.c',
   'geo_search_commands.c',

@@ -52,6 +52,7 @@ _Static_assert(LINKED_HEADER == 36, "blocks end where they always did");
 struct chain {
     struct queue_block *head, *tail;
     uint64_t size;
+    uint64_t bytes; /* of all items, as blocks hold them */
     uint64_t blocks;
     struct block_view *view; /* NULL: nobody reads what was */
 };
@@ -88,6 +89,10 @@ static struct block_view *view_of(const struct queue *queue) {
 /* Items have come or gone. */
 static void change_size(struct queue *queue, int64_t by) {
     if (is_chained(queue)) chain_of(queue)->size += (uint64_t)by;
+}
+
+static void change_bytes(struct queue *queue, int64_t by) {
+    if (is_chained(queue)) chain_of(queue)->bytes += (uint64_t)by;
 }
 
 struct limits {
@@ -242,7 +247,8 @@ static struct chain *make_chain(struct queue *queue) {
     if (is_chained(queue)) return chain_of(queue);
     struct queue_block *block = head_of(queue);
     struct chain *chain = memory_allocate(sizeof(*chain));
-    *chain = (struct chain){block, block, queue_size(queue), blocks_of(queue), NULL};
+    *chain =
+        (struct chain){block, block, queue_size(queue), queue_bytes(queue), blocks_of(queue), NULL};
     queue->word = (uintptr_t)chain | 1;
     if (block != NULL && !block->is_linked)
         block_reallocate(queue, block, exact_allocation(queue, block_used(block)), 0);
@@ -284,6 +290,7 @@ static void block_release(struct queue *queue, struct queue_block *block) {
         *(previous == NULL ? &chain->head : &previous->links->next) = next;
         *(next == NULL ? &chain->tail : &next->links->previous) = previous;
         chain->blocks -= 1;
+        chain->bytes -= block_used(block);
         drop_chain(queue);
     }
     memory_release(block);
@@ -404,6 +411,7 @@ static void add_between(struct queue *queue, struct queue_block *left, struct qu
     touch(queue, block);
     block_push(block, end, item, size);
     change_size(queue, 1);
+    change_bytes(queue, size);
 }
 
 /* Puts the item into a block that accepts it, at an offset between two of its items. */
@@ -423,6 +431,7 @@ static void add_inside(struct queue *queue, struct queue_block *block, uint32_t 
     block->end += size;
     block->count += 1;
     change_size(queue, 1);
+    change_bytes(queue, size);
 }
 
 static uint32_t items_from(const struct queue_block *block, uint32_t offset) {
@@ -482,6 +491,7 @@ struct queue *queue_copy(const struct queue *queue) {
         other->count = block->count;
         block_link(copy, other, tail_of(copy));
         change_size(copy, other->count);
+        change_bytes(copy, used);
     }
     return copy;
 }
@@ -505,6 +515,11 @@ bool queue_destroy_some(struct queue *queue, uint64_t *budget) {
 uint64_t queue_size(const struct queue *queue) {
     if (is_chained(queue)) return chain_of(queue)->size;
     return queue->word == 0 ? 0 : head_of(queue)->count;
+}
+
+uint64_t queue_bytes(const struct queue *queue) {
+    if (is_chained(queue)) return chain_of(queue)->bytes;
+    return queue->word == 0 ? 0 : block_used(head_of(queue));
 }
 
 uint64_t queue_blocks(const struct queue *queue) {
@@ -560,6 +575,7 @@ void queue_drop(struct queue *queue, enum queue_end end, uint64_t count) {
             continue;
         }
         touch(queue, block);
+        uint32_t used = block_used(block);
         block->count -= (uint32_t)count;
         for (; count > 0; count--) {
             if (end == QUEUE_HEAD)
@@ -567,6 +583,7 @@ void queue_drop(struct queue *queue, enum queue_end end, uint64_t count) {
             else
                 block->end = offset_before(block, block->end);
         }
+        change_bytes(queue, (int64_t)block_used(block) - used);
         if (blocks_of(queue) == 1) block_trim(queue, block);
     }
 }
@@ -643,6 +660,7 @@ static void block_cut(struct queue *queue, struct queue_block *block, uint32_t o
     }
     block->count -= 1;
     change_size(queue, -1);
+    change_bytes(queue, (int64_t)offset - behind);
 }
 
 void queue_replace(struct queue *queue, struct queue_cursor at, struct bytes item, int64_t limit) {
@@ -748,7 +766,7 @@ size_t queue_memory(const struct queue *queue) {
 
 void queue_check(const struct queue *queue) {
     const struct queue_block *previous = NULL;
-    uint64_t size = 0, blocks = 0;
+    uint64_t size = 0, bytes = 0, blocks = 0;
     for (const struct queue_block *block = head_of(queue); block != NULL; block = next_of(block)) {
         CHECK(previous_of(block) == previous);
         CHECK(block->is_linked || !is_chained(queue));
@@ -761,10 +779,12 @@ void queue_check(const struct queue *queue) {
             count += 1;
         CHECK(offset == block->start && count == block->count);
         size += block->count;
+        bytes += block_used(block);
         blocks += 1;
         previous = block;
     }
     CHECK(tail_of(queue) == previous);
+    CHECK(queue_bytes(queue) == bytes);
     CHECK(queue_size(queue) == size && blocks_of(queue) == blocks);
     CHECK(!is_chained(queue) || blocks > 1 || view_of(queue) != NULL);
 }

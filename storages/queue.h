@@ -29,6 +29,8 @@ void queue_destroy(struct queue *queue); /* NULL is allowed. */
 bool queue_destroy_some(struct queue *queue, uint64_t *budget);
 
 uint64_t queue_size(const struct queue *queue);
+/* Of all items with their length fields; independent of how they are split into blocks. */
+uint64_t queue_bytes(const struct queue *queue);
 uint64_t queue_blocks(const struct queue *queue); /* what destroying it costs */
 
 void queue_push(struct queue *queue, enum queue_end end, struct bytes item, int64_t limit);

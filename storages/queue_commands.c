@@ -374,6 +374,10 @@ static const char *class_encoding(const void *value) {
     return "quicklist";
 }
 
+static uint64_t class_logical_size(const void *value) {
+    return 48 + queue_bytes(value);
+}
+
 static size_t class_memory(const void *value) {
     return queue_memory(value);
 }
@@ -404,6 +408,7 @@ const struct item_class queue_class = {
     .digest = class_digest,
     .encoding = class_encoding,
     .memory = class_memory,
+    .logical_size = class_logical_size,
     .effort = class_effort,
     .view_blocks = class_view_blocks,
     .viewed_blocks = class_viewed_blocks,

@@ -124,7 +124,17 @@ void rdb_write_value(const struct storages *storages, const struct item *item, s
     if (own != NULL) storages_class(codec->type)->destroy(own);
 }
 
-struct item *rdb_read_value(struct storages *storages, struct bytes key, struct bytes bytes) {
+/* How many bytes of memory one decompressed byte may need within a single step. A packed form is
+ * surveyed and converted to a table at once; other elements are copied. */
+static uint64_t step_expansion(const struct rdb_codec *codec, const struct rdb_form *form) {
+    if (codec->type == ITEM_RECORD) return 1;
+    bool is_table = codec->type != ITEM_QUEUE && codec->type != ITEM_STREAM;
+    return is_table && form->element == NULL ? 16 : 2;
+}
+
+struct item *rdb_read_value_within(struct storages *storages, struct bytes key, struct bytes bytes,
+                                   uint64_t room, bool *is_too_large) {
+    *is_too_large = false;
     if (bytes.size == 0) return NULL;
     const struct rdb_form *form;
     const struct rdb_codec *codec = rdb_codec_reading((uint8_t)bytes.data[0], &form);
@@ -132,14 +142,25 @@ struct item *rdb_read_value(struct storages *storages, struct bytes key, struct 
     struct rdb_input input = {.at = bytes.data + 1, .end = bytes.data + bytes.size};
     struct rdb_loader loader = {.input = &input, .storages = storages};
     rdb_loader_begin(&loader, codec, form);
-    enum rdb_progress progress;
-    do
+    input.is_limited = true;
+    enum rdb_progress progress = RDB_GO_ON;
+    for (uint64_t size = 0; progress == RDB_GO_ON && !*is_too_large;) {
+        input.unpack_room = (room - size) / step_expansion(codec, form);
         progress = loader.step(&loader);
-    while (progress == RDB_GO_ON);
+        if (loader.value != NULL && progress != RDB_FAILED)
+            size = keyspace_value_logical_size(storages, codec->type, loader.value);
+        *is_too_large = size > room || (progress == RDB_FAILED && input.error == ERROR_FULL);
+    }
     struct item *item = NULL;
-    if (progress == RDB_DONE && input.at == input.end && !rdb_loader_is_empty(&loader))
+    if (progress == RDB_DONE && !*is_too_large && input.at == input.end &&
+        !rdb_loader_is_empty(&loader))
         item = rdb_loader_item(&loader, key, 0, ITEM_TEXT_ENCODED);
     rdb_loader_clear(&loader);
     rdb_input_clear(&input);
     return item;
+}
+
+struct item *rdb_read_value(struct storages *storages, struct bytes key, struct bytes bytes) {
+    bool is_too_large;
+    return rdb_read_value_within(storages, key, bytes, UINT64_MAX, &is_too_large);
 }

@@ -122,3 +122,6 @@ void rdb_write_value(const struct storages *storages, const struct item *item, s
 /* An item with this key and no deadline, which is the caller's. NULL if the bytes are anything else
  * than one value that is not empty. */
 struct item *rdb_read_value(struct storages *storages, struct bytes key, struct bytes bytes);
+/* The same; also NULL, with *is_too_large set, if reading would take more than `room` bytes. */
+struct item *rdb_read_value_within(struct storages *storages, struct bytes key, struct bytes bytes,
+                                   uint64_t room, bool *is_too_large);

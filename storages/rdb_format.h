@@ -103,6 +103,8 @@ enum {
 #define RDB_AUX_ROLLING_DIGEST "hamok-rolling-digest"
 #define RDB_AUX_SETTING "hamok-setting-"
 #define RDB_AUX_PAUSE "hamok-pause"
+#define RDB_AUX_GROWTH "hamok-growth"
+#define RDB_AUX_DEFERRED "hamok-deferred"
 #define RDB_AUX_TOUCHES "hamok-touches"
 #define RDB_AUX_USERS "hamok-users"
 #define RDB_AUX_WAITERS "hamok-waiters"

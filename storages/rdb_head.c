@@ -83,6 +83,10 @@ static bool put_head(struct rdb_head *head, struct rdb_output *output) {
         rdb_put_aux_number(output, RDB_AUX_LEVEL, storages->level);
         rdb_put_aux_number(output, RDB_AUX_OFFSET, storages->offset_ms);
         put_pause(head, output, &storages->pause);
+        const struct meter *meter = &storages->meter;
+        if (meter->growth != 0) rdb_put_aux_number(output, RDB_AUX_GROWTH, meter->growth);
+        if (meter->deferred_nodes != 0)
+            rdb_put_aux_number(output, RDB_AUX_DEFERRED, (int64_t)meter->deferred_nodes);
     }
     rdb_put_aux_digest(output, RDB_AUX_ROLLING_DIGEST, storages->rolling_digest);
     for (uint32_t i = 0; settings_name(i) != NULL; i++) {

@@ -108,6 +108,11 @@ static enum rdb_progress give_string(struct rdb_input *input, struct bytes bytes
     if (!input->string.is_compressed) return RDB_GO_ON;
     uint64_t size = input->string.unpacked;
     input->unpacked.size = 0;
+    if (input->is_limited && size / LZF_RATIO_MAX <= bytes.size) {
+        if (size > input->unpack_room)
+            return fail(input, ERROR_FULL, "a compressed string is too large");
+        input->unpack_room -= size;
+    }
     if (size == 0 || size / LZF_RATIO_MAX > bytes.size ||
         !lzf_decompress(bytes, buffer_reserve(&input->unpacked, size), size))
         return rdb_malformed(input, "a compressed string is damaged");

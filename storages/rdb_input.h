@@ -36,6 +36,11 @@ struct rdb_input {
     struct buffer *owner; /* of the string read last: `gathered`, `unpacked` or NULL */
     char number[NUMBER_TEXT_MAX];
 
+    /* With `is_limited`: how many more bytes compressed strings may expand to. Beyond that the
+     * error is ERROR_FULL. */
+    bool is_limited;
+    uint64_t unpack_room;
+
     enum error error; /* after RDB_FAILED: ERROR_MALFORMED, or ERROR_VERSION */
     const char *complaint;
 };

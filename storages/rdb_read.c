@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/access.h"
+#include "storages/allowance.h"
 #include "storages/emitter_internal.h"
 #include "storages/events.h"
 #include "storages/rdb_codec.h"
@@ -425,6 +426,11 @@ static bool take_head_field(struct rdb_reader *reader, struct bytes name, struct
         return number_parse_i64(value, &reader->storages->offset_ms);
     if (bytes_equal(name, BYTES(RDB_AUX_PAUSE)))
         return pause_parse(&reader->storages->pause, value);
+    if (bytes_equal(name, BYTES(RDB_AUX_GROWTH)))
+        return number_parse_i64(value, &reader->storages->meter.growth) &&
+               allowance_is_in_range(reader->storages->meter.growth);
+    if (bytes_equal(name, BYTES(RDB_AUX_DEFERRED)))
+        return number_parse_u64(value, &reader->storages->meter.deferred_nodes);
     if (bytes_equal(name, BYTES(RDB_AUX_TOUCHES)))
         return touches_load(&reader->storages->touches, value);
     if (bytes_equal(name, BYTES(RDB_AUX_USERS)))

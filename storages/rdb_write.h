@@ -11,6 +11,7 @@
  *   hamok-format        "1"; an unknown one is refused
  *   hamok-time-ms       log time
  *   hamok-rolling-digest
+ *   hamok-growth, hamok-deferred   the replicated part of struct meter (allowance.h), unless 0
  *   hamok-setting-NAME  the settings that are the same on every node
  *   hamok-emitter       subscriptions, in as many fields as it takes
  *   hamok-script        a script's text, one after the other

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/allowance.h"
 #include "storages/costs.h"
 #include "storages/expiry.h"
 #include "storages/state.h"
@@ -460,6 +461,7 @@ static void run_setrange(struct command_call *call) {
     }
     if (!size_is_allowed(call, (uint64_t)offset + part.size)) return;
     size_t end = (size_t)offset + part.size, size = end > old_size ? end : old_size;
+    if (!allowance_require(call, size - old_size)) return;
     if (item == NULL) item = keyspace_put_record(call, key, BYTES(""), false);
     char *text;
     keyspace_edit_text(call, item, size, (struct text_range){(size_t)offset, part.size}, &text);
@@ -942,6 +944,7 @@ static const struct command commands[] = {
     {.id = 21,
      .name = "setrange",
      .run = run_setrange,
+     .growth = GROWTH_PADS,
      .arity = 4,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,

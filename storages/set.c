@@ -31,6 +31,15 @@ static struct set_entry *entry_create(struct bytes member) {
     return entry;
 }
 
+static int64_t member_logical_size(struct bytes member) {
+    return 12 + (int64_t)member.size;
+}
+
+static void add_member(struct table *table, struct bytes member, uint64_t hash) {
+    table_add_hashed(table, entry_create(member), hash);
+    table_add_logical_size(table, member_logical_size(member));
+}
+
 struct set *set_create(uint64_t hash_seed) {
     struct set *set = memory_allocate(sizeof(*set));
     *set = (struct set){.integers = integers_create(), .hash_seed = hash_seed};
@@ -66,7 +75,7 @@ static struct table *copy_to_table(const struct set *set) {
     for (uint32_t i = 0; i < set_span(set); i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
-        if (set_at(set, i, &member, scratch)) table_add(table, entry_create(member));
+        if (set_at(set, i, &member, scratch)) add_member(table, member, table_hash(table, member));
     }
     return table;
 }
@@ -123,11 +132,13 @@ bool set_add(struct set *set, struct bytes member, int64_t integers_max) {
     }
     uint64_t hash = table_hash(set->table, member);
     if (table_find_hashed(set->table, member, hash) != TABLE_NONE) return false;
-    table_add_hashed(set->table, entry_create(member), hash);
+    add_member(set->table, member, hash);
     return true;
 }
 
 static void remove_from_table(struct set *set, uint32_t position, bool leave_hole) {
+    struct bytes member = entry_bytes(table_at(set->table, position));
+    table_add_logical_size(set->table, -member_logical_size(member));
     memory_release(leave_hole ? table_remove_leaving_hole(set->table, position)
                               : table_remove(set->table, position));
 }
@@ -210,6 +221,12 @@ static const char *class_encoding(const void *value) {
     return set_is_integers(value) ? "intset" : "hashtable";
 }
 
+static uint64_t class_logical_size(const void *value) {
+    const struct set *set = value;
+    if (set->table != NULL) return table_logical_size(set->table);
+    return 48 + (uint64_t)4 * integers_count(set->integers);
+}
+
 static size_t class_memory(const void *value) {
     const struct set *set = value;
     size_t own = memory_usable_size(set);
@@ -235,14 +252,17 @@ void set_check(const struct set *set) {
         table_check(set->table);
     }
     uint32_t members = 0;
+    int64_t size = 0;
     for (uint32_t i = 0; i < set_span(set); i++) {
         struct bytes member;
         char scratch[NUMBER_TEXT_MAX];
         if (!set_at(set, i, &member, scratch)) continue;
         CHECK(set_has(set, member));
         members++;
+        size += member_logical_size(member);
     }
     CHECK(members == set_size(set));
+    CHECK(set->table == NULL || (uint64_t)size == table_entries_logical_size(set->table));
 }
 
 static void class_check(const void *value) {
@@ -259,6 +279,7 @@ const struct item_class set_class = {
     .digest = class_digest,
     .encoding = class_encoding,
     .memory = class_memory,
+    .logical_size = class_logical_size,
     .effort = class_effort,
     .elements = class_elements,
     .check = class_check,

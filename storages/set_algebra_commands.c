@@ -1,6 +1,7 @@
 /* set_algebra_commands.c: the commands that combine sets. Each has a step that hands the members
  * of the result, one by one, to an outcome: a reply, a new set or a count. */
 #include "base/memory.h"
+#include "storages/allowance.h"
 #include "storages/costs.h"
 #include "storages/set.h"
 #include "storages/settings.h"
@@ -40,6 +41,7 @@ struct outcome {
     struct set *set;     /* or NULL */
     int64_t integers_max;
     uint64_t count, limit; /* limit 0: none */
+    uint64_t room;         /* the set stops growing once its logical size exceeds this */
 };
 
 /* False when no more members are wanted. */
@@ -48,6 +50,7 @@ static bool outcome_take(struct command_call *call, struct outcome *outcome, str
         !work_try(call, cost_of_set_change(outcome->set) + cost_of_new_bytes(member.size)))
         return false;
     if (outcome->reply != NULL) reply_bulk(outcome->reply, member);
+    if (outcome->set != NULL && set_class.logical_size(outcome->set) > outcome->room) return false;
     if (outcome->set != NULL && !set_add(outcome->set, member, outcome->integers_max)) return true;
     outcome->count++;
     return outcome->count != outcome->limit;
@@ -55,8 +58,16 @@ static bool outcome_take(struct command_call *call, struct outcome *outcome, str
 
 static struct outcome outcome_set(struct command_call *call) {
     return (struct outcome){.set = set_create(storages_hash_seed(call->storages)),
+                            .room = allowance_room(call),
                             .integers_max =
                                 storages_settings(call->storages)->set_max_intset_entries};
+}
+
+/* False after an error reply; the incomplete set is destroyed then. */
+static bool outcome_fits(struct command_call *call, struct outcome *outcome) {
+    if (allowance_require(call, set_class.logical_size(outcome->set))) return true;
+    set_destroy(outcome->set);
+    return false;
 }
 
 /* Whether operand `i` has the member. The answer means nothing if the command is refused. */
@@ -152,6 +163,8 @@ static void run_sunion(struct command_call *call) {
     if (!open_operands(call, 1, call->count - 1, &operands)) return;
     struct outcome outcome = outcome_set(call);
     unite(&operands, &outcome);
+    close_operands(&operands);
+    if (!outcome_fits(call, &outcome)) return;
     reply_set(call->reply, set_size(outcome.set));
     for (uint32_t i = 0; i < set_span(outcome.set); i++) {
         struct bytes member;
@@ -159,7 +172,6 @@ static void run_sunion(struct command_call *call) {
         if (set_at(outcome.set, i, &member, scratch)) reply_bulk(call->reply, member);
     }
     set_destroy(outcome.set);
-    close_operands(&operands);
 }
 
 /* --- storing ------------------------------------------------------------------------------- */
@@ -173,6 +185,7 @@ static void store_operation(struct command_call *call, set_operation *operation,
     struct outcome outcome = outcome_set(call);
     operation(&operands, &outcome);
     close_operands(&operands);
+    if (!outcome_fits(call, &outcome)) return;
 
     if (work_is_refused(call)) {
         set_destroy(outcome.set);
@@ -257,6 +270,7 @@ static const struct command commands[] = {
     {.id = 411,
      .name = "sinterstore",
      .run = run_sinterstore,
+     .growth = GROWTH_COPIES,
      .arity = -3,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
@@ -287,6 +301,7 @@ static const struct command commands[] = {
     {.id = 413,
      .name = "sunionstore",
      .run = run_sunionstore,
+     .growth = GROWTH_COPIES,
      .arity = -3,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
@@ -316,6 +331,7 @@ static const struct command commands[] = {
     {.id = 415,
      .name = "sdiffstore",
      .run = run_sdiffstore,
+     .growth = GROWTH_COPIES,
      .arity = -3,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/sort.h"
+#include "storages/allowance.h"
 #include "storages/costs.h"
 #include "storages/map.h"
 #include "storages/queue_commands.h"
@@ -301,10 +302,14 @@ static bool put_results(const struct sorting *sorting, uint32_t first, uint32_t 
                         struct queue *queue) {
     struct command_call *call = sorting->call;
     uint32_t results = sorting->gets.size == 0 ? 1 : count_gets(sorting);
+    uint64_t room_bytes = allowance_room(call);
     /* In the log, looking up keys publishes events: that must not depend on the reply. */
     bool is_read = call->only_reads || call->command->place == COMMAND_READ;
     for (uint64_t i = (uint64_t)first * results; i < (uint64_t)end * results; i++) {
         if (is_read && reply_is_discarded(call->reply)) break;
+        if (queue != NULL &&
+            keyspace_value_logical_size(call->storages, ITEM_QUEUE, queue) > room_bytes)
+            break; /* store_results() refuses it */
         uint32_t at = (uint32_t)(i / results);
         if (sorting->descends) at = sorting->count - 1 - at;
         struct bytes element = sorting->elements[at].text, result = element;
@@ -333,7 +338,8 @@ static void store_results(const struct sorting *sorting, uint32_t first, uint32_
     struct command_call *call = sorting->call;
     struct bytes key = call->args[sorting->store_at];
     struct queue *queue = queue_create();
-    if (!put_results(sorting, first, end, queue)) {
+    if (!put_results(sorting, first, end, queue) ||
+        !allowance_require(call, keyspace_value_logical_size(call->storages, ITEM_QUEUE, queue))) {
         queue_destroy(queue);
         return;
     }
@@ -361,6 +367,8 @@ static void sort_item(struct sorting *sorting, const struct item *item) {
         sorting->by = (struct bytes){0};
     }
     limit_range(sorting, size, &first, &end);
+    uint64_t taken = sorting->keeps_order ? end - first : size;
+    if (!allowance_require(sorting->call, taken * SORT_BYTES_PER_ELEMENT)) return;
     if (sorting->keeps_order) {
         take_elements(sorting, item, sorting->descends ? size - end : first, end - first);
         end -= first;
@@ -409,6 +417,7 @@ static const struct command commands[] = {
     {.id = 140,
      .name = "sort",
      .run = run_sort,
+     .growth = GROWTH_SORTS,
      .arity = -2,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,

@@ -28,6 +28,18 @@ static struct score_member *member_create(struct bytes bytes, double score) {
     return member;
 }
 
+/* Includes its place in the tree. */
+static int64_t member_logical_size(struct bytes member) {
+    return 44 + (int64_t)member.size;
+}
+
+static void add_member(struct table *table, struct score_tree *tree, struct score_member *member,
+                       uint64_t hash) {
+    table_add_hashed(table, member, hash);
+    table_add_logical_size(table, member_logical_size(score_member_bytes(member)));
+    score_tree_add(tree, member);
+}
+
 /* --- life ---------------------------------------------------------------------------------- */
 
 struct sorted_set *sorted_set_create(uint64_t hash_seed) {
@@ -63,9 +75,9 @@ struct sorted_set *sorted_set_copy(const struct sorted_set *set) {
     for (uint32_t i = 0; i < table_span(set->table); i++) {
         const struct score_member *member = table_at(set->table, i);
         if (member == NULL) continue;
-        struct score_member *other = member_create(score_member_bytes(member), member->score);
-        table_add(copy->table, other);
-        score_tree_add(copy->tree, other);
+        struct bytes bytes = score_member_bytes(member);
+        add_member(copy->table, copy->tree, member_create(bytes, member->score),
+                   table_hash(copy->table, bytes));
     }
     return copy;
 }
@@ -169,8 +181,7 @@ static void convert_to_table(struct sorted_set *set) {
     struct sorted_set_entry entry;
     while (sorted_set_walk_next(&walk, &entry)) {
         struct score_member *member = member_create(entry.member, entry.score);
-        table_add(table, member);
-        score_tree_add(tree, member);
+        add_member(table, tree, member, table_hash(table, entry.member));
     }
     packed_destroy(set->packed);
     set->packed = NULL;
@@ -227,9 +238,7 @@ static enum sorted_set_outcome put_large(struct sorted_set *set, struct bytes me
     uint32_t position = table_find_hashed(set->table, member, hash);
     if (position == TABLE_NONE) {
         if (rules & SORTED_SET_ONLY_OLD) return SORTED_SET_REFUSED;
-        struct score_member *added = member_create(member, *score);
-        table_add_hashed(set->table, added, hash);
-        score_tree_add(set->tree, added);
+        add_member(set->table, set->tree, member_create(member, *score), hash);
         return SORTED_SET_ADDED;
     }
     struct score_member *present = table_at(set->table, position);
@@ -273,6 +282,7 @@ enum sorted_set_outcome sorted_set_put(struct sorted_set *set, struct bytes memb
 static void remove_at(struct sorted_set *set, uint32_t position, bool leave_hole) {
     struct score_member *member = table_at(set->table, position);
     score_tree_remove(set->tree, member);
+    table_add_logical_size(set->table, -member_logical_size(score_member_bytes(member)));
     if (leave_hole)
         table_remove_leaving_hole(set->table, position);
     else
@@ -431,6 +441,12 @@ static const char *class_encoding(const void *value) {
     return sorted_set_is_packed(value) ? "listpack" : "skiplist";
 }
 
+static uint64_t class_logical_size(const void *value) {
+    const struct sorted_set *set = value;
+    if (set->packed == NULL) return table_logical_size(set->table);
+    return 32 + (uint64_t)packed_size(set->packed);
+}
+
 static size_t class_memory(const void *value) {
     const struct sorted_set *set = value;
     size_t own = memory_usable_size(set);
@@ -462,13 +478,16 @@ void sorted_set_check(const struct sorted_set *set) {
         CHECK(score_tree_size(set->tree) == table_size(set->table));
     }
     uint32_t size = 0, rank;
+    int64_t bytes = 0;
     double score;
     struct sorted_set_walk walk = sorted_set_walk(set, 0, false);
     struct sorted_set_entry entry;
     for (; sorted_set_walk_next(&walk, &entry); size++) {
         CHECK(sorted_set_find(set, entry.member, &score) && score == entry.score);
         CHECK(sorted_set_rank(set, entry.member, &rank) && rank == size); /* each member once */
+        bytes += member_logical_size(entry.member);
     }
+    CHECK(set->table == NULL || (uint64_t)bytes == table_entries_logical_size(set->table));
     CHECK(size == sorted_set_size(set));
 }
 
@@ -487,6 +506,7 @@ const struct item_class sorted_set_class = {
     .digest = class_digest,
     .encoding = class_encoding,
     .memory = class_memory,
+    .logical_size = class_logical_size,
     .effort = class_effort,
     .elements = class_elements,
     .check = class_check,

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include <stdlib.h>
 
+#include "storages/allowance.h"
 #include "storages/costs.h"
 #include "storages/set.h"
 #include "storages/work.h"
@@ -31,6 +32,7 @@ struct algebra {
     bool stores;
     bool with_scores;
     int64_t limit; /* of ZINTERCARD; 0: none */
+    uint64_t room; /* the result stops growing once its logical size exceeds this */
     struct source *sources;
     uint32_t count;
 };
@@ -187,13 +189,17 @@ static double aggregate_scores(enum aggregate aggregate, double a, double b) {
     return b > a ? b : a;
 }
 
+static bool is_too_large(const struct algebra *algebra, const struct sorted_set *result) {
+    return result != NULL && sorted_set_class.logical_size(result) > algebra->room;
+}
+
 static void unite(const struct algebra *algebra, struct sorted_set *result,
                   const struct sorted_set_limits *limits) {
     for (uint32_t i = 0; i < algebra->count; i++) {
         const struct source *source = &algebra->sources[i];
         struct source_walk walk = source_walk(source);
         struct sorted_set_entry entry;
-        while (source_walk_next(algebra->call, &walk, &entry)) {
+        while (!is_too_large(algebra, result) && source_walk_next(algebra->call, &walk, &entry)) {
             double score = zero_if_not_a_number(source->weight * entry.score), present;
             if (i > 0 && sorted_set_find(result, entry.member, &present)) {
                 score = aggregate_scores(algebra->aggregate, present, score);
@@ -223,7 +229,7 @@ static int64_t intersect(const struct algebra *algebra, struct sorted_set *resul
     struct source_walk walk = source_walk(first);
     struct sorted_set_entry entry;
     int64_t count = 0;
-    while (source_walk_next(algebra->call, &walk, &entry)) {
+    while (!is_too_large(algebra, result) && source_walk_next(algebra->call, &walk, &entry)) {
         double score = zero_if_not_a_number(first->weight * entry.score);
         if (!is_in_all(algebra, entry.member, &score)) continue;
         count += 1;
@@ -237,7 +243,7 @@ static void subtract(const struct algebra *algebra, struct sorted_set *result,
                      const struct sorted_set_limits *limits) {
     struct source_walk walk = source_walk(&algebra->sources[0]);
     struct sorted_set_entry entry;
-    while (source_walk_next(algebra->call, &walk, &entry)) {
+    while (!is_too_large(algebra, result) && source_walk_next(algebra->call, &walk, &entry)) {
         bool is_in_another = false;
         double score;
         for (uint32_t i = 1; i < algebra->count && !is_in_another; i++)
@@ -274,6 +280,7 @@ static void reply_result(struct command_call *call, const struct sorted_set *res
 
 static void run_algebra(struct command_call *call, struct algebra algebra) {
     algebra.call = call;
+    algebra.room = allowance_room(call);
     if (parse_algebra(call, algebra.stores ? 2 : 1, &algebra)) {
         if (algebra.operation != DIFFERENCE)
             qsort(algebra.sources, algebra.count, sizeof(*algebra.sources), compare_sources);
@@ -283,7 +290,8 @@ static void run_algebra(struct command_call *call, struct algebra algebra) {
             sorted_set_store(call, call->args[1], compute(call, &algebra), call->command->name);
         } else {
             struct sorted_set *result = compute(call, &algebra);
-            reply_result(call, result, algebra.with_scores);
+            if (allowance_require(call, sorted_set_class.logical_size(result)))
+                reply_result(call, result, algebra.with_scores);
             sorted_set_destroy(result);
         }
     }
@@ -372,6 +380,7 @@ static const struct command sorted_set_algebra_commands[] = {
     {.id = 527,
      .name = "zunionstore",
      .run = run_zunionstore,
+     .growth = GROWTH_COPIES,
      .arity = -4,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_MOVABLEKEYS,
@@ -388,6 +397,7 @@ static const struct command sorted_set_algebra_commands[] = {
     {.id = 528,
      .name = "zinterstore",
      .run = run_zinterstore,
+     .growth = GROWTH_COPIES,
      .arity = -4,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_MOVABLEKEYS,
@@ -405,6 +415,7 @@ static const struct command sorted_set_algebra_commands[] = {
     {.id = 529,
      .name = "zdiffstore",
      .run = run_zdiffstore,
+     .growth = GROWTH_COPIES,
      .arity = -4,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_MOVABLEKEYS,

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/allowance.h"
 #include "storages/costs.h"
 #include "storages/sample.h"
 #include "storages/scan.h"
@@ -55,7 +56,7 @@ void sorted_set_end_removal(struct command_call *call, const struct opened_sorte
 
 void sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
                       const char *event) {
-    if (work_is_refused(call)) {
+    if (work_is_refused(call) || !allowance_require(call, sorted_set_class.logical_size(result))) {
         sorted_set_destroy(result);
         return;
     }

@@ -499,6 +499,7 @@ static const struct command sorted_set_range_commands[] = {
     {.id = 523,
      .name = "zrangestore",
      .run = run_zrangestore,
+     .growth = GROWTH_COPIES,
      .arity = -5,
      .place = COMMAND_LOG,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,

@@ -6,6 +6,7 @@
 #include "storages/access.h"
 #include "storages/deadlines.h"
 #include "storages/libraries.h"
+#include "storages/meter.h"
 #include "storages/outbox.h"
 #include "storages/pause.h"
 #include "storages/scripts.h"
@@ -49,6 +50,7 @@ struct storages {
     uint32_t spanned, dated; /* a bit for each database that has ever had such deadlines */
     uint64_t rolling_digest;
     struct pause pause;
+    struct meter meter;
     struct waiters *waiters;   /* owned */
     struct waiters *followers; /* node-local: of XREAD with BLOCK; owned */
     bool is_waited_for;        /* by anybody, for anything */

@@ -15,6 +15,10 @@ static void touch(const struct stream *stream, struct block_record *record) {
     block_touch(stream->view, record->block, &record->place);
 }
 
+static uint64_t block_logical_size(const struct stream_block *block) {
+    return 96 + stream_block_listpack_size(block);
+}
+
 struct stream *stream_create(void) {
     struct stream *stream = memory_allocate_zeroed(sizeof(*stream));
     stream->blocks = id_tree_of(sizeof(struct block_record));
@@ -62,6 +66,7 @@ void stream_add_block(struct stream *stream, struct stream_id first, struct stre
     struct block_record *record = id_tree_add(&stream->blocks, first);
     record->block = block;
     stream->length += stream_block_living(block);
+    stream->blocks_size += block_logical_size(block);
 }
 
 void stream_add(struct stream *stream, struct stream_id id, const struct bytes *pairs,
@@ -74,9 +79,12 @@ void stream_add(struct stream *stream, struct stream_id id, const struct bytes *
     if (record == NULL || !has_room(record->block, limits, bytes)) {
         record = id_tree_add(&stream->blocks, id);
         record->block = stream_block_create(id, pairs, count);
+    } else {
+        stream->blocks_size -= block_logical_size(record->block);
     }
     touch(stream, record);
     stream_block_append(&record->block, id, pairs, count);
+    stream->blocks_size += block_logical_size(record->block);
     stream->last = id;
     stream->length += 1;
     stream->entries_added += 1;
@@ -107,8 +115,10 @@ static void delete_entry(struct stream *stream, struct block_record *record,
                          const struct stream_entry *entry) {
     touch(stream, record);
     stream->length -= 1;
+    stream->blocks_size -= block_logical_size(record->block);
     if (stream_block_living(record->block) > 1) {
         stream_entry_delete(&record->block, entry);
+        stream->blocks_size += block_logical_size(record->block);
         return;
     }
     stream_block_destroy(record->block);
@@ -140,6 +150,7 @@ uint64_t stream_trim(struct stream *stream, const struct stream_trim *trim) {
         bool whole = goes_whole(stream, trim, first->block);
         if (!whole && trim->is_rough) break;
         touch(stream, first);
+        stream->blocks_size -= block_logical_size(first->block);
         if (!trim->by_id) surplus = stream->length - trim->length;
         if (!whole)
             removed =
@@ -149,6 +160,8 @@ uint64_t stream_trim(struct stream *stream, const struct stream_trim *trim) {
         if (whole || stream_block_living(first->block) == 0) {
             stream_block_destroy(first->block);
             (void)id_tree_remove(&stream->blocks, first->first);
+        } else {
+            stream->blocks_size += block_logical_size(first->block);
         }
         if (!whole) break;
     }
@@ -289,6 +302,11 @@ static const char *class_encoding(const void *value) {
     return "stream";
 }
 
+static uint64_t class_logical_size(const void *value) {
+    const struct stream *stream = value;
+    return 256 + stream->blocks_size + stream_groups_logical_size(stream->groups);
+}
+
 static size_t class_memory(const void *value) {
     const struct stream *stream = value;
     size_t size = memory_usable_size(stream) + id_tree_memory(&stream->blocks) +
@@ -305,7 +323,7 @@ static uint64_t class_effort(const void *value) {
 }
 
 void stream_check(const struct stream *stream) {
-    uint64_t length = 0;
+    uint64_t length = 0, size = 0;
     struct stream_id last = stream_id_min;
     id_tree_check(&stream->blocks);
     for (struct id_cursor at = id_tree_first(&stream->blocks); id_cursor_record(at) != NULL;
@@ -315,7 +333,9 @@ void stream_check(const struct stream *stream) {
         CHECK(length == 0 || stream_id_compare(last, record->first) < 0);
         last = stream_block_top(record->block);
         length += stream_block_living(record->block);
+        size += block_logical_size(record->block);
     }
+    CHECK(size == stream->blocks_size);
     CHECK(length == stream->length && stream_id_compare(last, stream->last) <= 0);
     stream_groups_check(stream->groups);
 }
@@ -352,6 +372,7 @@ const struct item_class stream_class = {
     .digest = class_digest,
     .encoding = class_encoding,
     .memory = class_memory,
+    .logical_size = class_logical_size,
     .effort = class_effort,
     .view_blocks = class_view_blocks,
     .viewed_blocks = class_viewed_blocks,

@@ -16,6 +16,7 @@ struct stream {
     struct id_tree blocks; /* of struct block_record */
     uint64_t length;       /* entries */
     uint64_t entries_added;
+    uint64_t blocks_size;         /* the logical size of all blocks, bytes */
     struct stream_id last;        /* that was ever added, or set by XSETID */
     struct stream_id max_deleted; /* by XDEL; 0-0: none */
     struct stream_groups *groups; /* NULL: none; owned */

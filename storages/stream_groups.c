@@ -29,12 +29,29 @@ struct stream_group *stream_group_find(const struct stream_groups *groups, struc
     return is_there ? groups->at[at] : NULL;
 }
 
+static uint64_t consumer_logical_size(const struct stream_consumer *consumer) {
+    return STREAM_CONSUMER_BYTES + (uint64_t)consumer->name_size;
+}
+
+static uint64_t group_logical_size(const struct stream_group *group) {
+    uint64_t size = STREAM_GROUP_BYTES + (uint64_t)group->name_size;
+    for (uint32_t i = 0; i < group->consumer_count; i++)
+        size += consumer_logical_size(group->consumers[i]);
+    return size + group->pending.size * STREAM_PENDING_BYTES;
+}
+
 static void insert_group(struct stream_groups **groups, uint32_t at, struct stream_group *group) {
     uint32_t count = *groups == NULL ? 0 : (*groups)->count;
+    uint64_t size = stream_groups_logical_size(*groups) + group_logical_size(group);
+    uintptr_t old_address = (uintptr_t)*groups;
     *groups = memory_resize(*groups, sizeof(**groups) + sizeof(group) * (count + 1));
     memmove(&(*groups)->at[at + 1], &(*groups)->at[at], sizeof(group) * (count - at));
     (*groups)->at[at] = group;
     (*groups)->count = count + 1;
+    (*groups)->logical_size = size;
+    group->owner = *groups;
+    for (uint32_t i = 0; i <= count && (uintptr_t)*groups != old_address; i++)
+        (*groups)->at[i]->owner = *groups;
 }
 
 struct stream_group *stream_group_create(struct stream_groups **groups, struct bytes name,
@@ -58,6 +75,7 @@ struct stream_groups *stream_group_take(struct stream_groups **groups, struct by
     uint32_t at = find_group(*groups, name, &is_there);
     if (!is_there) return NULL;
     insert_group(&taken, 0, (*groups)->at[at]);
+    (*groups)->logical_size -= taken->logical_size;
     uint32_t behind = --(*groups)->count - at;
     memmove(&(*groups)->at[at], &(*groups)->at[at + 1], sizeof(taken->at[0]) * behind);
     if ((*groups)->count == 0) {
@@ -146,12 +164,14 @@ struct stream_consumer *stream_consumer_create(struct stream_group *group, struc
     memmove(&group->consumers[at + 1], &group->consumers[at], sizeof(consumer) * (count - at));
     group->consumers[at] = consumer;
     group->consumer_count = count + 1;
+    group->owner->logical_size += consumer_logical_size(consumer);
     return consumer;
 }
 
 uint64_t stream_consumer_delete(struct stream_group *group, struct stream_consumer *consumer) {
     bool is_there;
     uint64_t pending = consumer->pending.size;
+    group->owner->logical_size -= consumer_logical_size(consumer) + pending * STREAM_PENDING_BYTES;
     for (struct id_cursor at = id_tree_first(&consumer->pending); id_cursor_record(at) != NULL;
          id_cursor_next(&at))
         (void)id_tree_remove(&group->pending, *(const struct stream_id *)id_cursor_record(at));
@@ -172,11 +192,16 @@ struct stream_pending *stream_pending_find(const struct stream_group *group, str
     return id_tree_find(&group->pending, id);
 }
 
+static struct stream_pending *add_pending(struct stream_group *group, struct stream_id id) {
+    group->owner->logical_size += STREAM_PENDING_BYTES;
+    return id_tree_add(&group->pending, id);
+}
+
 struct stream_pending *stream_pending_give(struct stream_group *group,
                                            struct stream_consumer *consumer, struct stream_id id) {
     struct stream_pending *pending = stream_pending_find(group, id);
     if (pending == NULL)
-        pending = id_tree_add(&group->pending, id);
+        pending = add_pending(group, id);
     else if (pending->consumer == consumer->number)
         return pending;
     else
@@ -190,6 +215,7 @@ bool stream_pending_remove(struct stream_group *group, struct stream_id id) {
     const struct stream_pending *pending = stream_pending_find(group, id);
     if (pending == NULL) return false;
     (void)id_tree_remove(&group->numbered[pending->consumer]->pending, id);
+    group->owner->logical_size -= STREAM_PENDING_BYTES;
     return id_tree_remove(&group->pending, id);
 }
 
@@ -200,7 +226,7 @@ enum { NOBODY = UINT32_MAX };
 
 struct stream_pending *stream_pending_load(struct stream_group *group, struct stream_id id) {
     if (stream_pending_find(group, id) != NULL) return NULL;
-    struct stream_pending *pending = id_tree_add(&group->pending, id);
+    struct stream_pending *pending = add_pending(group, id);
     pending->consumer = NOBODY;
     return pending;
 }
@@ -335,8 +361,12 @@ static void check_group(const struct stream_group *group) {
 
 void stream_groups_check(const struct stream_groups *groups) {
     CHECK(groups == NULL || groups->count > 0);
+    uint64_t size = 0;
     for (uint32_t i = 0; groups != NULL && i < groups->count; i++) {
         CHECK(stream_group_find(groups, stream_group_name(groups->at[i])) == groups->at[i]);
+        CHECK(groups->at[i]->owner == groups);
         check_group(groups->at[i]);
+        size += group_logical_size(groups->at[i]);
     }
+    CHECK(size == stream_groups_logical_size(groups));
 }

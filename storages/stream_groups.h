@@ -28,7 +28,11 @@ struct stream_pending {
 
 enum { STREAM_READ_UNKNOWN = -1 };
 
+/* Logical sizes in bytes (keyspace.h), without names. */
+enum { STREAM_GROUP_BYTES = 256, STREAM_CONSUMER_BYTES = 192, STREAM_PENDING_BYTES = 56 };
+
 struct stream_group {
+    struct stream_groups *owner;
     struct stream_id last;  /* the last entry that was given to a consumer */
     int64_t entries_read;   /* since the stream's first one ever, or STREAM_READ_UNKNOWN */
     struct id_tree pending; /* of struct stream_pending */
@@ -40,12 +44,16 @@ struct stream_group {
 };
 
 struct stream_groups {
+    uint64_t logical_size;
     uint32_t count;
     struct stream_group *at[]; /* by name */
 };
 
 static inline uint32_t stream_groups_count(const struct stream_groups *groups) {
     return groups == NULL ? 0 : groups->count;
+}
+static inline uint64_t stream_groups_logical_size(const struct stream_groups *groups) {
+    return groups == NULL ? 0 : groups->logical_size;
 }
 static inline struct bytes stream_group_name(const struct stream_group *group) {
     return bytes_of(group->name, group->name_size);

@@ -5,6 +5,7 @@
  * group, and waits as part of the state. Whoever is served and finds nothing goes on waiting. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/allowance.h"
 #include "storages/costs.h"
 #include "storages/stream_commands.h"
 #include "storages/waiters.h"
@@ -15,6 +16,7 @@ struct reading {
     struct bytes group, consumer;
     int64_t block_ms, count; /* -1: it does not wait; 0: all */
     uint32_t first, streams; /* where the keys stand, and how many; as many IDs behind them */
+    uint64_t room_bytes;     /* left for what it delivers (allowance.h) */
 };
 
 /* What is wanted of one stream. */
@@ -189,11 +191,30 @@ static void advance(const struct stream *stream, struct stream_group *group, str
     group->last = id;
 }
 
-/* What no consumer had: it is pending from now on, unless nobody wants to acknowledge it. */
-static uint64_t reply_news(struct command_call *call, const struct reading *reading,
+/* False if there is no room for another entry after this one. Replies to blocked clients count too:
+ * all of them are held, and then copied, when the command that woke the clients ends. */
+static bool take_room(struct command_call *call, struct reading *reading,
+                      const struct stream_entry *entry) {
+    const uint64_t framing_bytes = 32;
+    uint64_t bytes = reading->no_ack ? 0 : STREAM_PENDING_BYTES;
+    if (call->serves != NULL) {
+        uint64_t reply_bytes = 2 * (framing_bytes + entry->end - entry->at);
+        allowance_charge(call, reply_bytes);
+        bytes += reply_bytes;
+    }
+    bool has_room = bytes == 0 || bytes < reading->room_bytes;
+    reading->room_bytes = has_room ? reading->room_bytes - bytes : 0;
+    return has_room;
+}
+
+/* What no consumer had: it is pending from now on, unless nobody wants to acknowledge it.
+ * When memory runs out it returns fewer entries, but at least one. */
+static uint64_t reply_news(struct command_call *call, struct reading *reading,
                            struct source *source, struct stream_consumer *consumer) {
     uint64_t replied = 0;
+    bool has_room;
     do {
+        has_room = take_room(call, reading, &source->walk.entry);
         struct stream_id id = source->walk.entry.id;
         stream_reply_entry(call->reply, &source->walk.entry);
         advance(source->stream, source->group, id);
@@ -204,7 +225,7 @@ static uint64_t reply_news(struct command_call *call, const struct reading *read
             pending->deliveries = 1;
         }
         replied += 1;
-    } while (replied != (uint64_t)reading->count && stream_walk_next(&source->walk));
+    } while (replied != (uint64_t)reading->count && has_room && stream_walk_next(&source->walk));
     return replied;
 }
 
@@ -236,7 +257,7 @@ static uint64_t reply_history(struct command_call *call, const struct reading *r
     return replied;
 }
 
-static void reply_source(struct command_call *call, const struct reading *reading,
+static void reply_source(struct command_call *call, struct reading *reading,
                          struct source *source) {
     if (call->reply->protocol == 2) reply_array(call->reply, 2);
     reply_bulk(call->reply, source->key);
@@ -273,7 +294,7 @@ static bool can_afford_histories(struct command_call *call, const struct reading
 }
 
 /* Returns how many had something; without a reply if none did. */
-static uint32_t reply_sources(struct command_call *call, const struct reading *reading,
+static uint32_t reply_sources(struct command_call *call, struct reading *reading,
                               struct source *sources) {
     if (!can_afford_histories(call, reading, sources)) return reading->streams;
     uint32_t replied = 0;
@@ -326,6 +347,10 @@ static void answer_without_news(struct command_call *call, const struct reading 
 static void run_xread(struct command_call *call) {
     struct reading reading;
     if (!parse(call, &reading)) return;
+    /* The consumer is created in every stream; the arguments account for its name once. */
+    uint64_t names = reading.consumer.size * (reading.streams - 1);
+    if (names > ALLOWANCE_MINIMUM_BYTES && !allowance_require(call, names)) return;
+    reading.room_bytes = allowance_room(call);
     struct source *sources = memory_allocate(reading.streams * sizeof(*sources));
     bool good = true;
     for (uint32_t i = 0; i < reading.streams && good; i++) {
@@ -376,6 +401,7 @@ static const struct command commands[] = {
     {.id = 908,
      .name = "xreadgroup",
      .run = run_xread,
+     .growth = GROWTH_DELIVERS,
      .arity = -7,
      .place = COMMAND_LOG,
      .level = LEVEL_OF_DATA,

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/table.h"
+#include "storages/allowance.h"
 #include "storages/state.h"
 #include "storages/storages.h"
 #include "storages/users.h"
@@ -466,7 +467,7 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
         .serves = &key,
         .undo = waiter->is_deaf ? &undo : NULL,
     };
-    waiter->command->run(&call);
+    meter_run(&waiters->storages->meter, &call);
     memory_release(args);
     if (call.is_parked) {
         buffer_clear(&text);

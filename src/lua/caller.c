@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/allowance.h"
 #include "storages/costs.h"
 #include "storages/settings.h"
 #include "storages/storages.h"
@@ -100,7 +101,7 @@ static bool is_open(const struct command *command) {
     return command->place == COMMAND_READ && !command->is_of_node;
 }
 
-const char caller_no_memory[] = "OOM command not allowed when used memory > 'maxmemory'.";
+const char caller_no_memory[] = REPLY_NO_MEMORY;
 
 /* Of XREAD and XREADGROUP: other commands that could wait take what is there. */
 static const char *why_not_waiting(const struct command *command, const struct bytes *args,
@@ -194,7 +195,8 @@ static void run_counted(struct caller *caller, struct command_call *call) {
     work->done += cost_of_keys(call);
     work->script_budget = caller->host.budget_left;
     work->refused_script = false;
-    storages_run(call);
+    if (UNLIKELY(!allowance_run_in_script(call)))
+        caller->host.gives_up = caller->exceeds_maxmemory = true;
     if (work->refused_script) work->done += caller->host.budget_left + 1;
     if ((call->command->flags & COMMAND_WRITE) != 0) {
         caller->host.has_changed |= storages_rolling_digest(storages) != caller->first_digest;

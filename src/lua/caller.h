@@ -14,6 +14,7 @@ struct caller {
     bool may_take_memory;         /* although there is none left (allow-oom) */
     uint64_t first_digest;        /* the rolling digest when the program began */
     uint64_t first_message_bytes; /* outbox.message_bytes then */
+    bool exceeds_maxmemory;       /* by so much that it was stopped, without a reply */
     uint32_t calls, errors; /* errors: that commands have answered, or why they were refused */
 };
 

@@ -4,6 +4,7 @@
 #include "src/lua/runner.h"
 #include "src/lua/script_commands.h"
 #include "src/lua/shebang.h"
+#include "storages/allowance.h"
 #include "storages/rdb_dump.h"
 #include "storages/scripts.h"
 #include "storages/storages.h"
@@ -174,6 +175,7 @@ struct restoring {
     struct functions functions;
     struct libraries all, restored;
     bool replaces;
+    uint64_t room_bytes; /* for the decompressed texts (allowance.h) */
 };
 
 /* False after an error reply. */
@@ -204,11 +206,16 @@ done:
 
 static bool restore_all(struct restoring *restoring, struct bytes dump, struct reply *reply) {
     struct dump_reader reader = {.input = {.at = dump.data, .end = dump.data + dump.size}};
+    reader.input.is_limited = true;
+    reader.input.unpack_room = restoring->room_bytes;
     struct bytes text;
     bool good = true;
     while (good && dump_next_library(&reader, &text))
         good = restore_library(restoring, text, reply);
-    if (good && reader.wrong != NULL) reply_error_format(reply, "ERR %s", reader.wrong);
+    if (reader.input.error == ERROR_FULL)
+        reply_error(reply, REPLY_TOO_LARGE);
+    else if (good && reader.wrong != NULL)
+        reply_error_format(reply, "ERR %s", reader.wrong);
     good = good && reader.wrong == NULL;
     dump_reader_clear(&reader);
     return good;
@@ -238,6 +245,7 @@ static void run_restore(struct command_call *call) {
     }
     struct runner *runner = runner_with_functions(call->storages);
     struct restoring restoring = {.engine = runner->engine, .replaces = policy == REPLACE};
+    restoring.room_bytes = allowance_room(call) / 4; /* each text is held four times meanwhile */
     const struct libraries *present = storages_libraries(call->storages);
     for (uint32_t i = 0; policy != FLUSH && i < libraries_count(present); i++)
         libraries_put(&restoring.all, library_name(libraries_at(present, i)),

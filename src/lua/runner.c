@@ -96,6 +96,9 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     struct work *work = storages_work(call->storages);
     uint64_t began = work->done;
     engine_run(runner_of(call->storages)->engine, &run);
+    if (UNLIKELY(caller.exceeds_maxmemory))
+        reply_error(call->reply, "OOM the script was stopped: its keys far exceed 'maxmemory'; "
+                                 "what it wrote stays");
     work->done = began + run.spent; /* which includes the work of its calls */
     if (!call->only_reads) work->unit_messages += caller_message_bytes(&caller);
     call->only_ran = storages_rolling_digest(call->storages) == caller.first_digest;

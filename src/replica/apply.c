@@ -3,6 +3,7 @@
  * One path on every node: a command that nobody waits for writes its reply to nowhere. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "src/replica/deferral.h"
 #include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 #include "src/replica/rights.h"
@@ -37,6 +38,9 @@ struct apply {
     struct replica *replica;
     const struct outbox *outbox; /* what clients are told when the unit has ended */
     struct apply_marker *marker;
+    const struct meter *meter;
+    struct bytes rest;             /* of the body, from the present record on */
+    enum unit_admission admission; /* of the present command or transaction */
     struct entry_header header;
     struct batch *own; /* the window's first, when it is this one; else NULL */
     uint32_t ordinal;  /* of the record */
@@ -106,7 +110,8 @@ static bool run_record(struct apply *apply, const struct command_record *record,
     call.seed = seed_of(apply);
     call.origin = apply->header.origin;
     call.in_group = in_group;
-    call.is_out_of_memory = (record->flags & RECORD_OUT_OF_MEMORY) != 0;
+    call.is_out_of_memory = (record->flags & RECORD_OUT_OF_MEMORY) != 0 ||
+                            apply->admission == ADMISSION_RUN_OUT_OF_MEMORY;
     struct buffer undo = {0};
     if (UNLIKELY(command->blocks_on != 0)) {
         bool is_deaf = session == NULL && apply->own != NULL && !in_group;
@@ -276,6 +281,17 @@ static bool is_omitted(struct apply *apply, struct session *session, struct repl
     return true;
 }
 
+/* Under an allowance (deferral.h). False: the batch stops in front of this record. */
+static bool admit(struct apply *apply, const struct command_record *record,
+                  struct batch_unit *unit) {
+    *unit = (struct batch_unit){.first = record,
+                                .behind = bytes_slice(apply->rest, record->size, SIZE_MAX),
+                                .entry_seed = apply->header.seed,
+                                .ordinal = apply->ordinal};
+    apply->admission = deferral_admit(apply->replica, unit);
+    return apply->admission != ADMISSION_DEFER;
+}
+
 static void apply_record(struct apply *apply, const struct command_record *record) {
     struct replica *replica = apply->replica;
     enum error error = command_record_validate(record, replica->config.registry, apply->group_left);
@@ -297,6 +313,13 @@ static void apply_record(struct apply *apply, const struct command_record *recor
             apply_in_group(apply, record);
         return;
     }
+    if (UNLIKELY(record->id == RECORD_ALLOWANCE)) {
+        deferral_begin(replica, record);
+        return;
+    }
+    struct batch_unit unit;
+    bool is_metered = UNLIKELY(apply->meter->is_active);
+    if (is_metered && !admit(apply, record, &unit)) return;
     struct session *session = slot_session(apply);
     struct reply reply = {.protocol = record->flags & RECORD_PROTOCOL};
     if (session != NULL)
@@ -304,10 +327,14 @@ static void apply_record(struct apply *apply, const struct command_record *recor
             session_begin_reply(replica, session, reply.protocol, record->flags & RECORD_SILENT);
 
     bool omitted = UNLIKELY(apply->has_skips) && is_omitted(apply, session, &reply);
-    if (record->flags & RECORD_GROUP) {
-        if (record->id == RECORD_CANCELLED) return;
+    if (record->id == RECORD_EXEC) { /* before its forecast, which runs commands too */
         apply->marker->command = ID_EXEC;
         apply->marker->running = apply->ordinal + 1;
+    }
+    if (is_metered && !omitted)
+        omitted = !deferral_confirm(replica, &unit, apply->admission, session, &reply);
+    if (record->flags & RECORD_GROUP) {
+        if (record->id == RECORD_CANCELLED) return;
         apply->group_is_guarded = (record->flags & RECORD_GUARDED) != 0;
         apply->group_waits_for_guard = apply->group_is_guarded && !omitted;
         apply->group_is_skipped = omitted;
@@ -413,9 +440,9 @@ static void ahead_step(struct replica *replica, struct ahead *ahead, uint32_t or
 /* A round to peers is worth waiting for company; the own disk alone is quicker than that. */
 static void note_answered(struct replica *replica, const struct batch *batch) {
     if (raft_members(replica->raft)->count == 1) return;
-    struct gather_group answered = {batch->count, batch->body_size}, waiting = {0};
+    struct gather_group answered = {batch_commands(batch), batch->body_size}, waiting = {0};
     if (replica->open != NULL)
-        waiting = (struct gather_group){replica->open->count, replica->open->body_size};
+        waiting = (struct gather_group){batch_commands(replica->open), replica->open->body_size};
     gather_note_applied(&replica->gather, answered, waiting, replica->now.now_us);
 }
 
@@ -441,6 +468,7 @@ static void apply_batch(struct replica *replica, const struct entry_header *head
     struct apply apply = {.replica = replica,
                           .outbox = storages_outbox(replica->storages),
                           .marker = replica->halt.marker,
+                          .meter = storages_meter(replica->storages),
                           .header = *header,
                           .has_skips =
                               skips_last_decision(&replica->halt.skips, header->index) != 0};
@@ -454,6 +482,13 @@ static void apply_batch(struct replica *replica, const struct entry_header *head
     }
     (void)storages_expire(replica->storages, EXPIRED_BY_BATCH);
     storages_mix_digest(replica->storages, header->body_hash);
+    if (UNLIKELY(apply.meter->deferred_nodes != 0) &&
+        deferral_skips_batch(replica, origin->node, header->flags)) {
+        CHECK(apply.own == NULL || apply.own->is_taken_back);
+        if (replica->leading && apply.own == NULL) replica->notify_nodes |= 1u << origin->node;
+        if (apply.own != NULL) window_pop(replica);
+        return;
+    }
     if (replica_postpones(replica, header->flags) && header->count > 0) {
         if (apply.own == NULL) return;
         replica_postpone_batch(replica, apply.own);
@@ -475,10 +510,16 @@ static void apply_batch(struct replica *replica, const struct entry_header *head
         }
         const struct ahead_key *key = &ahead.keys[apply.ordinal % AHEAD_SIZE];
         apply.key_hash = key->present ? key->hash : 0;
+        apply.rest = body;
         apply_record(&apply, &record);
+        if (UNLIKELY(apply.admission == ADMISSION_DEFER)) {
+            deferral_stop_batch(replica, origin->node, apply.own, apply.ordinal, body.size);
+            break;
+        }
         apply.ordinal++;
         body = bytes_slice(body, record.size, SIZE_MAX);
     }
+    if (apply.meter->is_active) allowance_end(replica->storages);
     if (apply.group_left > 0) fail_malformed(replica, header);
     replica->statistics.batches_applied++;
     if (replica->leading && origin->node != replica->config.raft.id) {

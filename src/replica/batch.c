@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/watches.h"
+#include "storages/allowance.h"
 #include "storages/storages.h"
 
 size_t command_record_size(const struct bytes *args, uint32_t count) {
@@ -91,6 +92,13 @@ static enum error validate_command(const struct command_record *record,
                                                                            : ERROR_MALFORMED;
 }
 
+static bool is_allowance(const struct command_record *record) {
+    if (record->count != 1 || load_u32(record->sizes) != ALLOWANCE_ARGUMENT_SIZE) return false;
+    int64_t overshoot = (int64_t)load_u64(record->bytes + 8);
+    return allowance_is_in_range((int64_t)load_u64(record->bytes)) && overshoot >= 0 &&
+           allowance_is_in_range(overshoot) && (uint8_t)record->bytes[16] <= ALLOWANCE_REFUSING;
+}
+
 enum error command_record_validate(const struct command_record *record,
                                    const struct command_registry *registry, uint32_t group_left) {
     bool in_group = group_left > 0, valid;
@@ -115,6 +123,9 @@ enum error command_record_validate(const struct command_record *record,
         break;
     case RECORD_CLIENT_GONE:
         valid = !in_group && !opens_group && record->count == 0;
+        break;
+    case RECORD_ALLOWANCE:
+        valid = !in_group && !opens_group && is_allowance(record);
         break;
     case RECORD_EXEC:
         valid = opens_group && record->count > 0;
@@ -201,6 +212,21 @@ static void batch_grow(struct batch *batch, size_t more) {
     batch->chunk = chunk;
     batch->image = chunk->data;
     batch->body_capacity = capacity - ENTRY_HEADER_SIZE;
+}
+
+void batch_reserve(struct batch *batch, size_t size) {
+    if (batch->body_capacity - batch->body_size < size) batch_grow(batch, size);
+}
+
+void batch_remove(struct batch *batch, uint32_t ordinal, size_t offset) {
+    CHECK(batch->number == 0 && ordinal < batch->count);
+    char *record = batch->image + ENTRY_HEADER_SIZE + offset;
+    size_t size = load_u32(record);
+    batch->body_size -= size;
+    batch->count--;
+    memmove(record, record + size, batch->body_size - offset);
+    memmove(&batch->slots[ordinal], &batch->slots[ordinal + 1],
+            (batch->count - ordinal) * sizeof(struct batch_slot));
 }
 
 void batch_note_record(struct batch *batch, size_t size, struct session *session) {

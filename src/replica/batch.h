@@ -64,7 +64,20 @@ enum command_record_id {
     RECORD_EXEC = 0xfff2,
     RECORD_GUARD = 0xfff3, /* first in a guarded group: if it does not hold nothing of it is done */
     RECORD_OWN = 0xfff4,   /* in a guarded group: a command that its client's node has, and runs */
+    RECORD_ALLOWANCE = 0xfff5, /* first in a batch, from LEVEL_OF_LIMITS on: deferral.h */
 };
+
+/* The one argument of RECORD_ALLOWANCE: i64 ceiling, i64 overshoot, u8 enum allowance_kind. */
+enum { ALLOWANCE_ARGUMENT_SIZE = 17 };
+enum allowance_kind {
+    ALLOWANCE_FIRST,    /* the commands are proposed for the first time */
+    ALLOWANCE_RETRY,    /* they were deferred, and their node has room now */
+    ALLOWANCE_REFUSING, /* they were deferred, and their node cannot make room */
+};
+
+/* In a batch's header flags, from LEVEL_OF_LIMITS on: an earlier batch of its origin was still in
+ * flight when it was sealed. */
+enum { BATCH_FOLLOWS = 1 << 16 };
 
 /* The user of a record that no client sent: neither memory nor rights refuse it. */
 static const uint32_t RECORD_OF_NOBODY = UINT32_MAX;
@@ -128,6 +141,8 @@ struct batch {
     bool header_used;      /* proposed in place: the image stands in the log */
     bool unknown;          /* its clients were told -UNKNOWN */
     bool found_no_room;    /* given up because the leader's disk was full */
+    bool has_allowance;    /* its first record is RECORD_ALLOWANCE */
+    bool is_taken_back;    /* its records were deferred and are in a later batch */
     struct chunk *instead; /* given up: the empty batch of the same number; NULL while it is not */
 };
 
@@ -135,6 +150,17 @@ struct batch {
  * reference. Only one open batch may use a chunk's rest at a time. */
 struct batch *batch_create(struct chunk *chunk, uint64_t now_us);
 void batch_destroy(struct batch *batch);
+
+/* Its records, not counting the allowance. */
+static inline uint32_t batch_commands(const struct batch *batch) {
+    return batch->count - batch->has_allowance;
+}
+
+/* Makes room for `size` more bytes of records. */
+void batch_reserve(struct batch *batch, size_t size);
+/* Removes record `ordinal`, which begins `offset` bytes into the body, from an open batch. Its
+ * session passes to the caller. */
+void batch_remove(struct batch *batch, uint32_t ordinal, size_t offset);
 
 /* Appends a record (count from fields) for `session`. */
 void batch_append(struct batch *batch, const struct command_record *fields,

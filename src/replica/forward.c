@@ -65,6 +65,7 @@ void replica_packet_destroy(struct replica_packet *packet) {
 struct batch *replica_open_batch(struct replica *replica) {
     if (replica->open == NULL) {
         replica->open = batch_create(replica->chunk, replica->now.now_us);
+        deferral_open_batch(replica, replica->open);
     }
     return replica->open;
 }
@@ -118,6 +119,7 @@ static bool open_batch_may_go(const struct replica *replica) {
     if (replica->open == NULL || replica->open->count == 0 || !replica_can_seal(replica)) {
         return false;
     }
+    if (UNLIKELY(replica->deferral.is_holding)) return deferral_may_retry(replica);
     return replica->window_count < SEAL_SMALL_WINDOW ||
            replica->open->body_size >= SEAL_LARGE_BYTES;
 }
@@ -127,7 +129,7 @@ bool replica_wants_to_seal(const struct replica *replica) {
         return false;
     const struct batch *open = replica->open;
     if (open->body_size >= SEAL_LARGE_BYTES) return true;
-    switch (gather_judge(&replica->gather, open->count, replica->now.now_us)) {
+    switch (gather_judge(&replica->gather, batch_commands(open), replica->now.now_us)) {
     case GATHER_COMPLETE:
         return true;
     case GATHER_WAITS:
@@ -142,20 +144,21 @@ uint64_t replica_seal_deadline_us(const struct replica *replica) {
     if (!open_batch_may_go(replica)) return UINT64_MAX;
     uint64_t throttled_us = disk_space_seal_us(replica);
     if (replica->now.now_us < throttled_us) return throttled_us;
-    bool waits =
-        gather_judge(&replica->gather, replica->open->count, replica->now.now_us) == GATHER_WAITS &&
-        replica->open->body_size < SEAL_LARGE_BYTES;
+    bool waits = gather_judge(&replica->gather, batch_commands(replica->open),
+                              replica->now.now_us) == GATHER_WAITS &&
+                 replica->open->body_size < SEAL_LARGE_BYTES;
     return waits ? replica->gather.until_us : 0;
 }
 
 bool replica_is_full(const struct replica *replica) {
     /* Reads behind postponed writes wait for the end of the pause, so they must not keep CLIENT
      * UNPAUSE out. */
-    size_t bytes = replica->window_bytes;
-    if (LIKELY(replica->postponed == NULL)) bytes += replica->waiting_bytes;
-    if (replica->open != NULL) bytes += replica->open->body_size;
+    size_t writes = replica->window_bytes + (replica->open == NULL ? 0 : replica->open->body_size);
+    size_t bytes = writes + (LIKELY(replica->postponed == NULL) ? replica->waiting_bytes : 0);
     return bytes >= replica->config.inflight_bytes_max ||
-           bytes - replica->waiting_bytes >= replica->disk_space.budget.batch_bytes ||
+           writes >= replica->disk_space.budget.batch_bytes ||
+           /* A deferral makes one batch of all of them. */
+           (writes >= OPEN_BATCH_FULL_BYTES && replica->deferral.is_limited) ||
            (replica->open != NULL && replica->open->body_size >= OPEN_BATCH_FULL_BYTES) ||
            (replica->window_count >= replica->config.inflight_batches_max &&
             replica->open != NULL && replica->open->body_size >= CHUNK_SIZE / 4);
@@ -244,14 +247,22 @@ void replica_seal(struct replica *replica) {
     if (batch == NULL) return;
     if (batch->count == 0) return;
     replica->open = NULL;
-    gather_note_sealed(&replica->gather, batch->count, batch->opened_us);
-    release_attachments(batch);
-    batch_seal(batch, replica->origin, replica->next_number++, replica_batch_flags(replica),
-               replica->now.now_us);
+    gather_note_sealed(&replica->gather, batch_commands(batch), batch->opened_us);
+    deferral_seal_batch(replica, batch);
+    replica->deferral.is_holding = false;
     if (batch->chunk != replica->chunk && batch->chunk->capacity <= CHUNK_REUSED_MAX) {
         chunk_release(replica->chunk);
         replica->chunk = chunk_hold(batch->chunk);
     }
+    replica_seal_batch(replica, batch);
+}
+
+void replica_seal_batch(struct replica *replica, struct batch *batch) {
+    release_attachments(batch);
+    uint32_t flags = replica_batch_flags(replica);
+    if (replica->window_count > 0 && storages_level(replica->storages) >= LEVEL_OF_LIMITS)
+        flags |= BATCH_FOLLOWS;
+    batch_seal(batch, replica->origin, replica->next_number++, flags, replica->now.now_us);
     batch->next = NULL;
     if (replica->window_last == NULL) {
         replica->window_first = batch;

@@ -7,6 +7,7 @@
 #include "src/replica/output.h"
 #include "src/replica/replica_internal.h"
 #include "src/replica/rights.h"
+#include "storages/eviction.h"
 
 /* At the node's bound a client is read from while what it has begun is no larger. */
 enum { PARTIAL_AT_BOUND = 64 << 10 };
@@ -395,8 +396,8 @@ static bool needs_no_room(struct replica *replica, struct session *session) {
     if (session->in_multi || is_multi_command(session, command->id)) return false;
     switch (
         command_place_of(command, replica->storages, session->parser.args, session->parser.count)) {
-    case COMMAND_LOG:
-        break;
+    case COMMAND_LOG: /* Deferred commands may be waiting for it. */
+        return command->id == COMMAND_ID_RAFT_EVICT && replica->deferral.is_holding;
     case COMMAND_READ:
         return read_needs_no_room(replica);
     case COMMAND_SESSION:

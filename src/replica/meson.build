@@ -7,6 +7,7 @@ replica_sources = files(
   'broadcasts.c',
   'changes.c',
   'compare.c',
+  'deferral.c',
   'deliveries.c',
   'disk_budget.c',
   'disk_space.c',

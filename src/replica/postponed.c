@@ -91,6 +91,10 @@ static void take_apart(struct replica *replica, struct batch *batch, bool was_se
     for (uint32_t at = 0; at < batch->count; at += records) {
         struct session *session = batch->slots[at].session;
         bool stopped = is_stopped(replica, body, &records);
+        if (at == 0 && batch->has_allowance) { /* The next batch has its own. */
+            body = bytes_slice(body, load_u32(body.data), SIZE_MAX);
+            continue;
+        }
         if (session != NULL && was_sealed) reopen_pending(session);
         if (session != NULL) session->is_postponed |= stopped;
         bool waits = session == NULL ? stopped : session->is_postponed;

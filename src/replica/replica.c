@@ -1277,6 +1277,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     begin_event(replica, moment);
     if (replica->state == REPLICA_RUNNING) {
         if (replica->paused.count > 0) replica_resume_paused(replica);
+        if (UNLIKELY(replica->deferral.is_holding)) deferral_pass_eviction(replica);
         if (replica_wants_to_seal(replica)) replica_seal(replica);
         replica->turn_had_input = false;
         replica->more_to_free = storages_free_some(replica->storages, FREED_BY_TURN);
@@ -1332,6 +1333,7 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (followers < deadline) deadline = followers;
     bool is_asked = replica->readers.count > 0 || replica->asking.count > 0;
     uint64_t soon = replica->ticked_us + (is_asked ? 2000 : READ_RETRY_US);
+    if (replica->deferral.is_holding) soon = replica->ticked_us + 1000; /* for the next report */
     bool busy = replica->window_first != NULL || replica->open != NULL || is_asked ||
                 replica->origin == 0 || replica->paused.count > 0 || replica->halt.is_blocked;
     if (busy && soon < deadline) deadline = soon;

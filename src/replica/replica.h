@@ -507,6 +507,16 @@ uint32_t replica_origin_count(const struct replica *replica); /* open in the who
 bool replica_serves(const struct replica *replica);           /* leader known and origin open */
 /* No room for the log's next segment on this node's disk. */
 bool replica_disk_is_full(const struct replica *replica);
+
+/* This node's memory as the driver has just measured it (deferral.h). */
+struct replica_memory {
+    int64_t room_bytes;      /* until writes have to wait or be refused; negative above that */
+    int64_t overshoot_bytes; /* how far one command, transaction or script may go beyond that */
+    bool evicts;             /* eviction will make room, so writes wait instead of being refused */
+    bool has_eviction;       /* this node has sent RAFT EVICT and awaits the reply */
+};
+/* NULL: there is no limit. With one, report again every millisecond while the replica is busy. */
+void replica_report_memory(struct replica *replica, const struct replica_memory *memory);
 /* The error for what needs the log, where no node that could lead has room for it, or this one has
  * none left to follow; else NULL. */
 const char *replica_write_refusal(const struct replica *replica);
@@ -557,6 +567,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(batches_given_up)                                                                            \
     X(batches_throttled)                                                                           \
     X(batches_revoked)                                                                             \
+    X(batches_deferred)                                                                            \
     X(given_back)                                                                                  \
     X(commands_applied)                                                                            \
     X(commands_skipped)                                                                            \

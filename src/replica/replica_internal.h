@@ -344,6 +344,17 @@ struct tracking {
     struct buffer text;         /* scratch */
 };
 
+/* What this node knows of its own memory limit (deferral.h); not replicated. */
+struct deferral {
+    bool is_limited; /* the driver has reported a maxmemory */
+    bool evicts;     /* eviction will make room */
+    bool is_full;    /* memory was above the limit */
+    bool is_settled; /* nothing was in flight or waited to be freed: `is_full` can be trusted */
+    bool has_eviction;
+    bool is_holding; /* deferred commands are in the open batch, which waits */
+    int64_t ceiling, overshoot;
+};
+
 struct replica {
     struct replica_config config;
     struct replica_moment now;   /* of the event being handled */
@@ -413,6 +424,7 @@ struct replica {
     size_t window_bytes;
     uint64_t expected_number, expected_us; /* the leader's newest wish, and when it came */
     struct gather gather;
+    struct deferral deferral;
     uint64_t waiting_bytes; /* of all sessions' waiting reads and replies */
 
     /* Leadership. */
@@ -837,6 +849,16 @@ static inline const char *replica_closed_to(const struct replica *replica,
     return replica_why_closed(replica, command);
 }
 
+/* --- deferral.c ------------------------------------------------------------------------------- */
+/* For a new open batch: reserves its first record, if this node has a limit. */
+void deferral_open_batch(struct replica *replica, struct batch *batch);
+/* Fills that record in, just before the batch is sealed. */
+void deferral_seal_batch(struct replica *replica, struct batch *batch);
+/* With `is_holding`: whether the open batch may be sealed now. */
+bool deferral_may_retry(const struct replica *replica);
+/* With `is_holding`, at the end of a turn: lets RAFT EVICT overtake the commands that wait. */
+void deferral_pass_eviction(struct replica *replica);
+
 /* --- subscriptions.c -------------------------------------------------------------------------- */
 /* Notes what the client will be subscribed to when this command is done. */
 void session_plan_topics(struct replica *replica, struct session *session,
@@ -891,6 +913,8 @@ enum replica_obstacle replica_obstacle(const struct replica *replica);
 bool replica_wants_to_seal(const struct replica *replica);
 uint64_t replica_seal_deadline_us(const struct replica *replica);
 void replica_seal(struct replica *replica);
+/* Seals and sends a batch other than the open one. */
+void replica_seal_batch(struct replica *replica, struct batch *batch);
 /* Sends all batches of the window from this number on to the leader (or proposes them). */
 void replica_resend(struct replica *replica, uint64_t from_number);
 /* The leader says that it wants this batch next. */

@@ -7,6 +7,7 @@
 #include "src/server/crash.h"
 #include "src/server/credentials.h"
 #include "src/server/daemon.h"
+#include "src/server/evictor.h"
 #include "src/server/listener.h"
 #include "src/server/memory_usage.h"
 #include "src/server/observer.h"
@@ -239,6 +240,7 @@ bool server_reconfigure(struct server *server, const struct config *wanted, enum
         config_copy(&server->config, wanted);
         if (renews) credentials_use(server, &contexts);
         server_look_at_memory(server);
+        evictor_report(server->evictor);
         server_tell_unfit(server);
         return true;
     }

@@ -5,6 +5,7 @@
 #include "src/server/saver.h"
 #include "src/server/server_state.h"
 #include "storages/access.h"
+#include "storages/allowance.h"
 #include "storages/eviction.h"
 #include "storages/storages.h"
 
@@ -13,12 +14,22 @@ static const uint64_t look_again_us = 100 * 1000;
 
 enum { FREE_FIRST = 16384 }; /* elements at a look: less than a millisecond */
 
+/* Bytes, at least: how far writes may run ahead of eviction (otherwise an eighth of maxmemory), and
+ * how far one command or script may exceed that (otherwise maxmemory once more). */
+static const int64_t margin_min = 4 << 20, overshoot_min = 64 << 20;
+
+/* How long writes wait for eviction that does not lower this node's memory. */
+static const uint64_t patience_us = 1000 * 1000;
+
 struct evictor {
     struct server *server;
     struct eviction eviction;
     struct session *asks;            /* through which RAFT EVICT is under way; NULL: none is */
     uint64_t rests_until_us;         /* it does not look for keys before that */
     uint64_t full_since_us, full_us; /* since when; 0: not now. Before that, in all */
+    int64_t tolerated;               /* bytes above maxmemory that eviction did not remove */
+    int64_t least_surplus;           /* since writes began to wait */
+    uint64_t progress_us;            /* when that last fell; 0: writes do not wait */
 };
 
 struct evictor *evictor_create(struct server *server) {
@@ -91,7 +102,43 @@ struct evictor_excess evictor_excess(const struct evictor *evictor, uint64_t now
     return (struct evictor_excess){evictor->full_us + present_us, present_us};
 }
 
-void evictor_look(struct evictor *evictor) {
+/* Only the leader evicts, and only for its own memory. A follower that uses more, for its clients'
+ * buffers for example, would wait forever: so it accepts a surplus that does not fall. */
+static int64_t room_with_eviction(struct evictor *evictor, int64_t max, int64_t surplus) {
+    int64_t margin = max / 8 > margin_min ? max / 8 : margin_min;
+    uint64_t now_us = clock_us();
+    if (surplus < evictor->tolerated) evictor->tolerated = surplus > 0 ? surplus : 0;
+    if (surplus <= evictor->tolerated + margin) {
+        evictor->progress_us = 0;
+    } else if (evictor->progress_us == 0 || surplus < evictor->least_surplus) {
+        evictor->least_surplus = surplus;
+        evictor->progress_us = now_us;
+    } else if (now_us - evictor->progress_us >= patience_us) {
+        evictor->tolerated = surplus;
+    }
+    return evictor->tolerated + margin - surplus;
+}
+
+void evictor_report(struct evictor *evictor) {
+    struct server *server = evictor->server;
+    int64_t max = CONFIG_NUMBER(&server->config, MAXMEMORY);
+    if (max == 0) {
+        replica_report_memory(server->replica, NULL);
+        return;
+    }
+    if (max > ALLOWANCE_BYTES_MAX) max = ALLOWANCE_BYTES_MAX;
+    struct replica_memory memory = {
+        .room_bytes = max - (int64_t)server_counted_memory(server),
+        .overshoot_bytes = max > overshoot_min ? max : overshoot_min,
+        .evicts = server->room_is_made,
+        .has_eviction = evictor->asks != NULL,
+    };
+    if (memory.evicts)
+        memory.room_bytes = room_with_eviction(evictor, max, (int64_t)counted_memory(server) - max);
+    replica_report_memory(server->replica, &memory);
+}
+
+static void make_room(struct evictor *evictor) {
     struct server *server = evictor->server;
     uint64_t max = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY), now_us = clock_us();
     uint64_t used = counted_memory(server);
@@ -106,6 +153,11 @@ void evictor_look(struct evictor *evictor) {
     /* What is deleted and takes long to free comes first: that may be enough. */
     if (!storages_free_some(replica_storages(server->replica), FREE_FIRST))
         choose(evictor, used - max, now_us);
+}
+
+void evictor_look(struct evictor *evictor) {
+    make_room(evictor);
+    evictor_report(evictor);
 }
 
 bool evictor_take_reply(struct evictor *evictor, struct session *session) {

@@ -1,7 +1,7 @@
 /* evictor.h: keeps the leader's memory below maxmemory by what storages/eviction.h chooses.
  *
- * One RAFT EVICT is under way at a time. Writes go on meanwhile; each node refuses those of its
- * clients if the policy lets too little go. */
+ * One RAFT EVICT is under way at a time. Writes go on meanwhile, up to a margin above maxmemory;
+ * then they wait. Each node refuses those of its clients if the policy lets too little go. */
 #pragma once
 
 #include <stdbool.h>
@@ -18,6 +18,9 @@ void evictor_destroy(struct evictor *evictor); /* NULL is allowed. */
 /* The allocator was asked. Says whether room is made (server->room_is_made), and makes it. To be
  * called outside of the replica's work. */
 void evictor_look(struct evictor *evictor);
+/* The allocator was asked: tells the replica how much room its next batches have. Part of
+ * evictor_look(), and may also be called during the replica's work. */
+void evictor_report(struct evictor *evictor);
 /* For how long memory has been above maxmemory: in all, and this time (0: it is not). */
 struct evictor_excess {
     uint64_t total_us, present_us;

@@ -20,6 +20,20 @@ static uint64_t read_resident_set(void) {
 #ifdef HAMOK_JEMALLOC
 #include <jemalloc/jemalloc.h>
 
+/* jemalloc keeps the addresses of pages that it returns to the system, which is faster. But they
+ * count against RLIMIT_DATA, so under that limit a node could fail with most of its memory free. */
+const char *malloc_conf;
+
+static void configure_allocator(void) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
+        malloc_conf = "retain:false";
+}
+
+/* jemalloc reads its options in a constructor of its library; this section runs before those. */
+__attribute__((section(".preinit_array"),
+               used)) static void (*const before_allocator)(void) = configure_allocator;
+
 static uint64_t jemalloc_figure(const char *name) {
     size_t value = 0, size = sizeof(value);
     return mallctl(name, &value, &size, NULL, 0) == 0 ? value : 0;
@@ -57,6 +71,12 @@ void memory_give_back(void) {
     mallctl(name, NULL, NULL, NULL, 0);
 }
 
+void memory_trim(uint64_t expected_bytes) {
+    uint64_t resident = jemalloc_figure("stats.resident"), slack = expected_bytes / 2;
+    if (resident > expected_bytes + slack && resident > jemalloc_figure("stats.active") + slack)
+        memory_give_back();
+}
+
 static void append_report(void *out, const char *text) {
     buffer_append_bytes(out, bytes_of_text(text));
 }
@@ -79,6 +99,10 @@ void memory_give_back_in_background(bool on) {
 }
 
 /* A sanitizer's allocator does not tell; the kernel does. */
+void memory_trim(uint64_t expected_bytes) {
+    (void)expected_bytes;
+}
+
 uint64_t memory_used(void) {
     return read_resident_set();
 }

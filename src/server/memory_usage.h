@@ -12,6 +12,9 @@ struct memory_usage {
 };
 
 uint64_t memory_used(void); /* allocated, as cheaply as it can be had */
+/* Call after memory_used(). Returns freed pages to the system at once, instead of within ten
+ * seconds, if they raise the resident size far above `expected_bytes`. */
+void memory_trim(uint64_t expected_bytes);
 void memory_usage_read(struct memory_usage *usage);
 uint64_t memory_of_system(void);
 /* The least of that, the limits of this process's control groups, and RLIMIT_DATA. */

@@ -13,6 +13,7 @@
 #include "src/server/stop.h"
 #include "src/server/version.h"
 #include "src/server/watchdog.h"
+#include "storages/allowance.h"
 #include "storages/settings_commands.h"
 
 /* --- shared ---------------------------------------------------------------------------------- */
@@ -114,7 +115,7 @@ const char *commands_admit(struct session *session, const struct command *comman
         client->session->monitors)
         return "ERR Replica can't interact with the keyspace"; /* Redis's words for a monitor */
     if (UNLIKELY(server->over_memory) && (command->flags & COMMAND_DENYOOM) != 0)
-        return "OOM command not allowed when used memory > 'maxmemory'.";
+        return REPLY_NO_MEMORY;
     if (UNLIKELY(server->write_refusal != NULL) && needs_log(command)) return server->write_refusal;
     bool sets = command->id == COMMAND_ID_RAFT_SET && client != NULL;
     if (UNLIKELY(sets) && cluster_settings_are_held_back(server)) return cluster_settings_older;

@@ -69,12 +69,17 @@ uint64_t server_counted_memory(const struct server *server) {
     return used > LOG_UNCOUNTED_BYTES ? used - LOG_UNCOUNTED_BYTES : 0;
 }
 
+/* Pages freed after one overshoot of maxmemory must not add to the next one. Below this size they
+ * are not worth the system calls. */
+enum { TRIM_FROM_BYTES = 64 << 20 };
+
 void server_look_at_memory(struct server *server) {
     uint64_t max = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY);
     server->used_memory = memory_used();
     if (server->used_memory > server->peak_memory) server->peak_memory = server->used_memory;
     if (max != 0 && server_counted_memory(server) > max && shorten_tail(server))
         server->used_memory = memory_used();
+    if (max != 0) memory_trim(max > TRIM_FROM_BYTES ? max : TRIM_FROM_BYTES);
     server->over_memory = max != 0 && server_counted_memory(server) > max && !server->room_is_made;
 }
 

@@ -69,6 +69,12 @@ program = executable('test_cluster_volume', 'test_volume.c', dependencies: harne
 test('cluster_volume', run_criterion, args: [program, '--jobs', '2'], suite: ['cluster', 'once'], timeout: 200,
   is_parallel: false, depends: hamok_server)
 
+# With a cap on each process's memory, which a sanitizer would exceed.
+if get_option('b_sanitize') == 'none'
+  test('maxmemory', find_program('test-maxmemory'), suite: ['cluster', 'once'], timeout: 400, args: [hamok_server],
+    is_parallel: false)
+endif
+
 # What people use, while the leader is killed and comes back. Skipped, loudly, without npm. Its own suite, too: it
 # reaches no other threads of the server than the tests above.
 libraries_too = ['cluster', 'libraries']

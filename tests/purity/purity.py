@@ -68,6 +68,8 @@ PURE_FUNCTIONS_OF = {
     "storages/sorted_set_algebra.c": {"qsort"},
     "storages/eviction.c": {"qsort"},
     "src/replica/broadcasts.c": {"qsort"},
+    # Only to find duplicates among numbers: equal ones cannot be told apart.
+    "storages/allowance.c": {"qsort"},
 }
 
 # What a whole folder may call besides: Lua has no state but what lies in its lua_State, and results

@@ -69,6 +69,7 @@ static void add_statistics(struct world *world, struct node *node) {
     figures->batches_duplicate += statistics->batches_duplicate;
     figures->batches_given_up += statistics->batches_given_up;
     figures->batches_revoked += statistics->batches_revoked;
+    figures->batches_deferred += statistics->batches_deferred;
     figures->reads_lease += statistics->reads_lease;
     figures->reads_index += statistics->reads_index;
     figures->reads_in_batch += statistics->reads_in_batch;
@@ -457,6 +458,18 @@ static void operate(struct world *world, struct node *node) {
 
 /* --- running -------------------------------------------------------------------------------- */
 
+/* With a third of the seeds, nodes keep running out of memory and evict, so commands are deferred
+ * but never refused. Runs with an injected bug are left alone: their seeds are chosen to find it.
+ */
+static void report_memory(struct world *world, struct node *node) {
+    const struct world_options *options = world->options;
+    if (options->seed % 3 != 0 || (options->planted_raft | options->planted_replica) != 0) return;
+    struct replica_memory memory = {.room_bytes = world_chance(world, 100) ? -(1 << 20) : 0,
+                                    .overshoot_bytes = 1 << 30,
+                                    .evicts = true};
+    replica_report_memory(node->replica, &memory);
+}
+
 static void step(struct world *world, struct node *node) {
     switch (node->phase) {
     case PHASE_IDLE:
@@ -480,6 +493,7 @@ static void step(struct world *world, struct node *node) {
         if (!carry_out_one(world, node, EARLY_EFFECTS)) node->phase = PHASE_TURN_END;
         break;
     case PHASE_TURN_END:
+        report_memory(world, node);
         replica_turn_end(node->replica, node_moment(world, node));
         checks_node(world, node);
         node->phase = PHASE_EFFECTS;

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/allowance.h"
 #include "storages/emitter.h"
 #include "storages/event_classes.h"
 #include "storages/events.h"
@@ -433,6 +434,11 @@ static const char *run_instruction(struct fixture *fixture, const char *line) {
     } else if (strncmp(line, "%level", word) == 0) {
         for (unsigned i = 0; i < STORAGES_COUNT; i++)
             storages_raise_level(fixture->storages[i], (uint32_t)number);
+    } else if (strncmp(line, "%room", word) == 0) {
+        for (unsigned i = 0; i < STORAGES_COUNT; i++) {
+            int64_t growth = storages_meter(fixture->storages[i])->growth;
+            allowance_begin(fixture->storages[i], &(struct allowance){.ceiling = growth + number});
+        }
     } else if (strncmp(line, "%protocol", word) == 0) {
         fixture->protocol = (uint8_t)number;
     } else if (strncmp(line, "%db", word) == 0) {

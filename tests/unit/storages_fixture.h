@@ -13,7 +13,7 @@
  * or as said. A message for a subscriber follows the answer: " 12<[message, …]"; so does what a
  * client of origin 1 that had to wait is answered at last. "%silent 1" and "%heard 1" say that of
  * origin 1. "%deaf" says that the client does not hear that any more: " undo …" then tells what
- * gives back what it was served.
+ * gives back what it was served. "%room 1000" begins an allowance of 1000 bytes (allowance.h).
  *
  * Each fixture has two storages with different hash seeds, the second without anyone who listens
  * and with a prefetch of what the line names.

@@ -195,7 +195,7 @@ uint64_t cost_of_dump(const struct item *item) {
     enum { BASE = 350, BYTES_PER_UNIT = 6, PACKED_ELEMENT = 14 };
     struct extent extent = extent_of(item);
     return BASE + extent.bytes / BYTES_PER_UNIT + extent.packed * PACKED_ELEMENT +
-           extent.inserts / 2;
+           extent.inserts / 3;
 }
 
 uint64_t cost_of_restore(const struct item *item, size_t dump_size) {

@@ -113,7 +113,8 @@ static struct span span_of_ranks(const struct sorted_set *set, const struct rang
 
 static struct span span_of(struct command_call *call, const struct sorted_set *set,
                            const struct range *range) {
-    work_add(call->storages, cost_of_sorted_set_seek(set) * (range->by == BY_RANK ? 1 : 4) / 2);
+    work_add(call->storages,
+             cost_of_sorted_set_seek(set) * (range->by == BY_RANK || range->to_top ? 1 : 4) / 2);
     if (range->by == BY_RANK) return span_of_ranks(set, range);
     if (range->from_top || range->to_bottom) return (struct span){0, 0};
 

@@ -241,9 +241,11 @@ static void tell_witness(const struct caller *caller, const struct command *comm
     struct command_call call = {.command = command, .args = args, .count = count, .db = caller->db};
     /* Only the client's node has a witness, so nothing that it does may be charged. */
     struct work *work = storages_work(caller->outer->storages);
-    uint64_t done = work->done;
+    struct outbox *outbox = storages_outbox(caller->outer->storages);
+    uint64_t done = work->done, message_bytes = outbox->message_bytes;
     witness->saw(witness, &call, errors, was_refused);
     work->done = done;
+    outbox->message_bytes = message_bytes;
 }
 
 static void call_if_allowed(struct caller *caller, const struct bytes *args, uint32_t count,

@@ -69,7 +69,7 @@ static void on_count(lua_State *lua, lua_Debug *activation) {
     struct engine *engine = engine_of(lua);
     uint64_t toll = engine->heap->toll;
     engine->heap->toll = 0;
-    charge(engine, toll + (uint64_t)lua_gethookcount(lua) * prices_instruction(engine));
+    charge(engine, toll + prices_instructions(engine, (uint64_t)lua_gethookcount(lua)));
 }
 
 uint32_t library_level(lua_State *lua) {

@@ -78,7 +78,7 @@ struct engine_run {
     const struct bytes *keys, *args;
     uint32_t key_count, arg_count;
     uint64_t seed;         /* of math.random */
-    uint64_t budget;       /* units of about 2.5 ns: an instruction of Lua costs one */
+    uint64_t budget;       /* units of about 2.5 ns: somewhat less than an instruction of Lua */
     uint64_t write_budget; /* from LEVEL_OF_LIMITS on: replaces what is left at the first write */
     struct engine_host *host;
     struct reply *reply; /* gets one reply, whatever the outcome */

@@ -79,8 +79,8 @@ int sandbox_build(lua_State *lua);
 
 /* --- prices.c --- */
 void prices_begin(struct engine *engine); /* a run */
-/* Units for an instruction: it may look up a key at the end of the longest list. */
-uint64_t prices_instruction(const struct engine *engine);
+/* Units for so many instructions. */
+uint64_t prices_instructions(const struct engine *engine, uint64_t count);
 /* How many keys the table at this index has room for, beside its array. */
 uint64_t prices_table_room(lua_State *lua, int at);
 

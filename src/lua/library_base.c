@@ -458,7 +458,8 @@ static int resume_wrapped(lua_State *lua) {
 
 static int coroutine_create(lua_State *lua) {
     bool has_limits = engine_has_limits(engine_of(lua));
-    library_charge(lua, has_limits ? COROUTINE_HOOK_EVERY : COROUTINE_UNITS);
+    library_charge(lua, has_limits ? prices_instructions(engine_of(lua), COROUTINE_HOOK_EVERY)
+                                   : COROUTINE_UNITS);
     luaL_argcheck(lua, lua_isfunction(lua, 1) && !lua_iscfunction(lua, 1), 1,
                   "Lua function expected");
     lua_State *other = lua_newthread(lua);

@@ -9,6 +9,7 @@
 #include "src/lua/library_arguments.h"
 #include "src/lua/library_functions.h"
 #include "src/lua/library_text.h"
+#include "storages/storages.h"
 
 enum {
     UNITS_PER_VALUE = 4,
@@ -252,7 +253,9 @@ static int table_sort(lua_State *lua) {
     for (;;) {
         bool is_done = first >= last;
         if (!is_done) {
-            charge_values(lua, last - first + 1); /* each is looked at about once */
+            /* Each is compared about once. */
+            charge_values(lua, ((int64_t)last - first + 1) *
+                                   (library_level(lua) < LEVEL_OF_LIMITS ? 1 : 2));
             int middle = first + (last - first) / 2;
             put_in_order(lua, first, last);
             is_done = last - first == 1;

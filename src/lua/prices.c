@@ -23,11 +23,11 @@ void prices_begin(struct engine *engine) {
 }
 
 /* Strings that share a list here do so in each table whose keys they are. */
-uint64_t prices_instruction(const struct engine *engine) {
-    if (engine->heap->counts_steps) return 1;
+uint64_t prices_instructions(const struct engine *engine, uint64_t count) {
+    if (engine->heap->counts_steps) return count * 3 / 2;
     uint64_t longest = engine->longest_list;
-    if (engine->config.level < LEVEL_OF_LISTS) return 1 + longest * longest / 4096;
-    return longest <= SHORT_LIST ? 1 : longest - SHORT_LIST;
+    if (engine->config.level < LEVEL_OF_LISTS) return count * (1 + longest * longest / 4096);
+    return count * (longest <= SHORT_LIST ? 1 : longest - SHORT_LIST);
 }
 
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker's names
@@ -74,7 +74,7 @@ int __wrap_strcoll(const char *one, const char *other) {
     size_t at = 0;
     while (one[at] == other[at] && one[at] != '\0')
         at++;
-    heap->toll += heap->counts_steps ? 2 + at / 6 : at / 2;
+    heap->toll += heap->counts_steps ? 10 + at / 4 : at / 2;
     return (int)(unsigned char)one[at] - (int)(unsigned char)other[at];
 }
 
@@ -202,7 +202,7 @@ int luaK_codeABx(struct compiler_head *compiler, int opcode, int a, unsigned bx)
 void __real_luaK_posfix(struct compiler_head *compiler, int operation, int *result, void *right);
 void __wrap_luaK_posfix(struct compiler_head *compiler, int operation, int *result, void *right);
 void __wrap_luaK_posfix(struct compiler_head *compiler, int operation, int *result, void *right) {
-    enum { POWER_JUMPS = 16 };
+    enum { POWER_JUMPS = 12 };
     __real_luaK_posfix(compiler, operation, result, right);
     if (operation != OPERATION_POWER || *result == EXPRESSION_CONSTANT) return;
     for (int i = 0; i < POWER_JUMPS && heap_of(compiler->constants)->counts_steps; i++)

@@ -64,8 +64,8 @@ uint64_t cost_of_sorted_set_lookup(const struct sorted_set *set) {
 uint64_t cost_of_sorted_set_seek(const struct sorted_set *set) {
     if (set == NULL) return 0;
     uint64_t size = sorted_set_size(set);
-    return sorted_set_is_packed(set) ? 4 + size * COST_STEP
-                                     : bits_of(size) + cost_of_table_lookup(size);
+    return sorted_set_is_packed(set) ? 4 + 3 * size / 2
+                                     : bits_of(size) + 3 * cost_of_table_lookup(size) / 2;
 }
 
 uint64_t cost_of_set_change(const struct set *set) {
@@ -192,10 +192,10 @@ uint64_t cost_of_copy(const struct item *item) {
 }
 
 uint64_t cost_of_dump(const struct item *item) {
-    enum { BASE = 350, BYTES_PER_UNIT = 6, PACKED_ELEMENT = 14 };
+    enum { BASE = 450, BYTES_PER_UNIT = 4, PACKED_ELEMENT = 16 };
     struct extent extent = extent_of(item);
     return BASE + extent.bytes / BYTES_PER_UNIT + extent.packed * PACKED_ELEMENT +
-           extent.inserts / 3;
+           extent.inserts / 4;
 }
 
 uint64_t cost_of_restore(const struct item *item, size_t dump_size) {

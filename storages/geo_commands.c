@@ -48,7 +48,7 @@ void geo_reply_distance(struct command_call *call, double distance) {
 
 void geo_reply_place(struct command_call *call, struct place place) {
     reply_array(call->reply, 2);
-    work_add(call->storages, 2 * COST_PRINT_FLOAT);
+    work_add(call->storages, 3 * COST_PRINT_FLOAT);
     reply_long_double(call->reply, place.longitude);
     reply_long_double(call->reply, place.latitude);
 }

@@ -113,7 +113,8 @@ static struct queue_cursor seek(struct command_call *call, const struct queue *q
 /* Compares the cursor's item with an argument, and adds the work to *units. */
 static bool is_at(const struct queue_cursor *cursor, struct bytes wanted, uint64_t *units) {
     struct bytes item = queue_cursor_item(cursor);
-    *units += COST_STEP + (item.size == wanted.size ? COST_VISIT + cost_of_bytes(item.size) : 0);
+    *units +=
+        2 * COST_STEP + (item.size == wanted.size ? COST_VISIT + cost_of_bytes(item.size) : 0);
     return bytes_equal(item, wanted);
 }
 
@@ -279,7 +280,9 @@ static void run_ltrim(struct command_call *call) {
     if (!queue_open(call, call->args[1], &opened)) return;
     if (opened.item != NULL) {
         struct range kept = range_of(opened.queue, first, last);
-        work_add(call->storages, (queue_size(opened.queue) - kept.count) * COST_STEP / 4);
+        /* Whole blocks are dropped at once; the items of the last one are stepped over. */
+        uint64_t dropped = queue_size(opened.queue) - kept.count;
+        work_add(call->storages, (dropped < 256 ? dropped : 256) * COST_STEP + dropped / 16);
         queue_drop(opened.queue, QUEUE_HEAD, kept.start);
         queue_drop(opened.queue, QUEUE_TAIL, queue_size(opened.queue) - kept.count);
         queue_note_change(call, &opened, "ltrim", BYTES(""));

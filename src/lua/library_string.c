@@ -179,7 +179,7 @@ static const char *find_plain(lua_State *lua, struct bytes in, struct bytes want
     size_t searched = found == NULL ? in.size : (size_t)(found - in.data);
     /* A single byte is found by memchr(), which is much faster. */
     if (!pays_for_all)
-        library_charge(lua, (wanted.size == 1 ? searched / 8 : searched + wanted.size) /
+        library_charge(lua, (wanted.size == 1 ? searched / 16 : searched + wanted.size) /
                                 SEARCHED_PER_UNIT);
     return found;
 }

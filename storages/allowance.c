@@ -94,8 +94,8 @@ static uint64_t size_of_keys(const struct command_call *call, struct bytes posit
     if (call->command->id != COMMAND_ID_COPY && call->command->id != COMMAND_ID_MOVE)
         return size_in_database(call, call->db, positions);
     uint64_t size = 0;
-    for (uint8_t db = 0; db < STORAGES_DATABASES_MAX; db++)
-        size += size_in_database(call, db, positions);
+    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++)
+        size += size_in_database(call, (uint8_t)db, positions);
     return size;
 }
 

@@ -167,10 +167,10 @@ static void copy_key(struct dry_run *run, struct name *name) {
     if (name->is_copied) return;
     name->is_copied = true;
     struct command_call call = {.storages = run->scratch};
-    for (uint8_t db = 0; db < STORAGES_DATABASES_MAX; db++) {
-        const struct item *item = keyspace_physical(run->original, db, name->key);
-        if (item != NULL && keyspace_physical(run->scratch, db, name->key) == NULL)
-            keyspace_copy(&call, item, db, name->key);
+    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+        const struct item *item = keyspace_physical(run->original, (uint8_t)db, name->key);
+        if (item != NULL && keyspace_physical(run->scratch, (uint8_t)db, name->key) == NULL)
+            keyspace_copy(&call, item, (uint8_t)db, name->key);
     }
 }
 

@@ -77,14 +77,13 @@ uint64_t cost_of_sorted_set_change(const struct sorted_set *set) {
     return 2 * COST_INSERT + cost_of_sorted_set_lookup(set) + cost_of_sorted_set_seek(set);
 }
 
-/* The real blocks differ between nodes. This assumes full blocks of elements like the first. */
+/* The real blocks differ between nodes. This assumes full blocks of elements of average size. */
 uint64_t cost_of_queue_seek(const struct queue *queue, uint64_t index, int64_t limit) {
     enum { BLOCK_BYTES = 8192, BLOCK_HOP = 2 };
-    struct bytes first;
     uint64_t size = queue_size(queue);
-    if (index >= size || !queue_peek(queue, QUEUE_HEAD, &first)) return 0;
+    if (index >= size) return 0;
     uint64_t distance = index < size / 2 ? index : size - index;
-    uint64_t per_block = 1 + BLOCK_BYTES / (first.size + 2);
+    uint64_t per_block = 1 + BLOCK_BYTES * size / queue_bytes(queue);
     if (limit > 0 && per_block > (uint64_t)limit) per_block = (uint64_t)limit;
     uint64_t steps = distance < per_block / 4 ? distance : per_block / 4;
     return distance / per_block * BLOCK_HOP + steps * COST_STEP;
@@ -107,11 +106,7 @@ struct extent {
 };
 
 static struct extent queue_extent(const struct queue *queue) {
-    struct extent extent = {.packed = queue_size(queue)};
-    for (const struct queue_block *block = queue_next_block(queue, NULL); block != NULL;
-         block = queue_next_block(queue, block))
-        extent.bytes += queue_block_items(block).size;
-    return extent;
+    return (struct extent){.bytes = queue_bytes(queue), .packed = queue_size(queue)};
 }
 
 static struct extent set_extent(const struct set *set) {

@@ -18,31 +18,21 @@ enum { STEP_UNITS_MAX = 6, EPISODE_UNITS = 50, KEYS_MAX = 200, UNPAUSES_MAX = 10
 /* For all four replicas together. Strings are limited to 1.2 MB here. */
 static const struct usage step_limits = {.bytes = 256 << 20, .cpu_us = 60 * 1000 * 1000};
 
-/* In the units of storages/work.h: just enough for PFSELFTEST. */
-#define BUDGET 3000000
-#define TEXT(number) #number
-#define TEXT_OF(number) TEXT(number)
-/* A script has two budgets, and its last call may add work that is proportional to the data. */
-static const uint64_t command_work_max = (uint64_t)3 * BUDGET;
+/* Three of the budgets below: a script has two, and its last call may add work that is proportional
+ * to the data. */
+static const uint64_t command_work_max = 9000000;
 
-/* Restores what generated commands may have changed. The user u0 has rules that are checked but
- * allow nearly everything. */
+/* Restores what generated commands may have changed. The budgets are just enough for PFSELFTEST.
+ * The user u0 has rules that are checked but allow nearly everything. */
 static const char setup_commands[] =
-    "raft set proto-max-bulk-len 1200000 lua-budget " TEXT_OF(BUDGET) " lua-write-budget " TEXT_OF(
-        BUDGET) " command-budget " TEXT_OF(BUDGET) " lua-memory 4000000 hash-max-listpack-entries "
-                                                   "512 "
-                                                   "hash-max-listpack-value 64 "
-                                                   "set-max-intset-entries 512 "
-                                                   "zset-max-listpack-entries 128 "
-                                                   "zset-max-listpack-value 64 "
-                                                   "hll-sparse-max-bytes 3000 maxmemory-policy {d} "
-                                                   "notify-keyspace-events {n}{d};"
-                                                   "raft user default allchannels reset on nopass "
-                                                   "~* &* +@all;"
-                                                   "raft user u0 allchannels reset on nopass ~* &* "
-                                                   "+@all -debug;"
-                                                   "raft user u1 resetchannels reset on nopass ~k? "
-                                                   "%R~k1* &c0 +@all -@{category}";
+    "raft set lua-budget 3000000 lua-write-budget 3000000 command-budget 3000000 "
+    "lua-memory 4000000 proto-max-bulk-len 1200000 hash-max-listpack-entries 512 "
+    "hash-max-listpack-value 64 set-max-intset-entries 512 zset-max-listpack-entries 128 "
+    "zset-max-listpack-value 64 hll-sparse-max-bytes 3000 maxmemory-policy {d} "
+    "notify-keyspace-events {n}{d};"
+    "raft user default allchannels reset on nopass ~* &* +@all;"
+    "raft user u0 allchannels reset on nopass ~* &* +@all -debug;"
+    "raft user u1 resetchannels reset on nopass ~k? %R~k1* &c0 +@all -@{category}";
 
 /* Small blocks make even short lists and streams span many of them. */
 static const char block_sizes[] =
@@ -75,6 +65,7 @@ struct run {
     uint32_t node;
     struct sent sent[STEP_UNITS_MAX];
     uint32_t sent_count;
+    uint64_t sent_bytes;
 };
 
 /* The observer and the row filter have no context. */
@@ -352,10 +343,43 @@ static void send_plan(struct run *run, const struct unit_plan *plan, uint32_t co
     *sent = (struct sent){*plan, unit_generate(run->generator, plan), session, selected.db};
     run->needs_setup |= sent->unit.changes_setup;
     run->report->units++;
+    run->sent_bytes += sent->unit.requests.size;
     send_unit(run, client, selected, &sent->unit);
     if (coverage_can_run(plan->command, plan->mode)) return;
     struct occasion refusal = {.plan = plan, .conditions = present_conditions(run, session)};
     coverage_note(run->coverage, &refusal);
+}
+
+static void send_plans(struct run *run, const struct unit_plan *plans, const uint32_t *conditions,
+                       uint32_t count) {
+    run->sent_bytes = 0;
+    for (uint32_t i = 0; i < count; i++)
+        send_plan(run, &plans[i], conditions[i]);
+    finish_requests(run);
+    run->sent_count = 0;
+}
+
+/* The limit rests on estimates; this checks it against the bytes that are really allocated. Data
+ * that arrives in the requests is allowed on top, with the overhead of small elements. */
+static void send_under_maxmemory(struct run *run, const struct unit_plan *plans,
+                                 const uint32_t *conditions, uint32_t count) {
+    enum { OVERSHOOT = 128 << 10, GRACE = 512 << 10, ESTIMATE_FACTOR = 2, REQUEST_FACTOR = 16 };
+    int64_t room = ((int64_t)1 << generator_below(run->generator, 17)) - 100;
+    char label[HISTORY_LABEL_SIZE];
+    snprintf(label, sizeof(label), "this batch has %lld bytes left below maxmemory",
+             (long long)room);
+    record(run, label, (struct bytes){0});
+    twins_synchronize(&run->twins);
+    int64_t before = (int64_t)twins_data_bytes(&run->twins, run->node);
+    twins_limit_memory(&run->twins, room, OVERSHOOT);
+    send_plans(run, plans, conditions, count);
+    twins_unlimit_memory(&run->twins);
+    int64_t grown = (int64_t)twins_data_bytes(&run->twins, run->node) - before;
+    int64_t allowed =
+        ESTIMATE_FACTOR * (room + OVERSHOOT + GRACE) + REQUEST_FACTOR * (int64_t)run->sent_bytes;
+    if (grown > allowed)
+        fail("the data has grown by %lld bytes under maxmemory; the limit is %lld",
+             (long long)grown, (long long)allowed);
 }
 
 /* False if there was nothing left to send. */
@@ -369,10 +393,13 @@ static bool step(struct run *run) {
     run->generator->wall_ms = (int64_t)replica_box_moment(&run->twins.boxes[0], run->node).wall_ms;
     for (; count < wanted && next_plan(run, &plans[count], &conditions[count]); count++)
         prepare(run, &plans[count], conditions[count]);
+    bool is_greedy = false;
     for (uint32_t i = 0; i < count; i++)
-        send_plan(run, &plans[i], conditions[i]);
-    finish_requests(run);
-    run->sent_count = 0;
+        is_greedy |= plans[i].is_greedy;
+    if (generator_one_in(run->generator, is_greedy ? 2 : 8))
+        send_under_maxmemory(run, plans, conditions, count);
+    else
+        send_plans(run, plans, conditions, count);
     return count > 0;
 }
 

@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "resp/parse_reply.h"
+#include "storages/allowance.h"
+#include "storages/state.h"
 #include "tests/generator/limits.h"
 
 enum { SEGMENT_SIZE = 256 << 10, TAIL_SIZE = 1 << 20, ROUND_US = 1000, ROUNDS_MAX = 5000 };
@@ -100,6 +102,47 @@ void twins_send(struct twins *twins, struct twin_client *client, struct twin_ses
     }
 }
 
+/* --- memory ----------------------------------------------------------------------------------- */
+
+/* A server measures its heap. Here the replicated estimate stands in for that, because both
+ * clusters have to decide alike. */
+static void report_memory(struct twins *twins) {
+    for (int i = 0; i < TWINS * TWIN_NODES; i++) {
+        struct replica *replica = twins->boxes[i / TWIN_NODES].replicas[1 + i % TWIN_NODES];
+        struct replica_memory memory = {
+            .room_bytes = twins->growth_max - storages_meter(replica_storages(replica))->growth,
+            .overshoot_bytes = twins->overshoot_bytes};
+        replica_report_memory(replica, twins->has_memory_limit ? &memory : NULL);
+    }
+}
+
+void twins_limit_memory(struct twins *twins, int64_t room_bytes, int64_t overshoot_bytes) {
+    twins->has_memory_limit = true;
+    twins->growth_max = storages_meter(twins_storages(twins, 1))->growth + room_bytes;
+    twins->overshoot_bytes = overshoot_bytes;
+    report_memory(twins);
+}
+
+void twins_unlimit_memory(struct twins *twins) {
+    twins->has_memory_limit = false;
+    report_memory(twins);
+}
+
+uint64_t twins_data_bytes(struct twins *twins, uint32_t node) {
+    const struct storages *storages = twins_storages(twins, node);
+    uint64_t bytes = storages_memory(storages);
+    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+        const struct table *table = storages->databases[db].table;
+        for (uint32_t i = 0; i < table_size(table); i++) {
+            const struct item *item = table_at(table, i);
+            bytes += item_memory(item);
+            if (item_type(item) != ITEM_RECORD)
+                bytes += storages_class(item_type(item))->memory(item_value(item));
+        }
+    }
+    return bytes;
+}
+
 /* --- comparing -------------------------------------------------------------------------------- */
 
 static void print_bytes(const char *label, struct bytes bytes, FILE *out) {
@@ -167,6 +210,7 @@ static void compare_digests(struct twins *twins, uint64_t (*digest_of)(const str
 }
 
 void twins_run(struct twins *twins, uint64_t us) {
+    report_memory(twins);
     for (int side = 0; side < TWINS; side++) {
         struct replica_box *box = &twins->boxes[side];
         for (int i = 0; i < TWIN_CLIENTS; i++) {
@@ -203,13 +247,17 @@ bool twins_finish_requests(struct twins *twins) {
     fail("a client that is not blocked gets no reply");
 }
 
-void twins_compare_states(struct twins *twins) {
+void twins_synchronize(struct twins *twins) {
     struct replica **replicas = twins->boxes[0].replicas;
     for (int round = 0; replica_applied_index(replicas[1]) != replica_applied_index(replicas[2]);
          round++) {
         if (round == ROUNDS_MAX) fail("a node does not catch up");
         twins_run(twins, ROUND_US);
     }
+}
+
+void twins_compare_states(struct twins *twins) {
+    twins_synchronize(twins);
     compare_digests(twins, replica_full_digest, "full");
     for (uint32_t node = 1; node <= TWIN_NODES; node++)
         storages_check(twins_storages(twins, node));

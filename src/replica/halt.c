@@ -169,7 +169,6 @@ static void halt_if_diverged(struct replica *replica) {
 
 static enum halt_kind kind_after_crashes(const struct replica *replica, uint64_t index) {
     const struct apply_marker *marker = replica->halt.marker;
-    if (replica->config.planted & REPLICA_PLANTED_FORGET_COMPLETED) return HALT_PENDING;
     if (marker->completed_index >= index) return HALT_COMPLETED;
     return marker->is_exact ? HALT_PENDING : HALT_UNSURE;
 }

@@ -47,7 +47,6 @@ enum replica_planted {
     REPLICA_PLANTED_FORBID_EARLY = 1 << 8,  /* a node forbids by what it happens to have applied */
     REPLICA_PLANTED_WAIT_FREELY = 1 << 9,   /* nobody knows whose user waits for a key */
     REPLICA_PLANTED_SKIP_BY_MAJORITY = 1 << 10, /* SAFETY 31: silent members count as promised */
-    REPLICA_PLANTED_FORGET_COMPLETED = 1 << 11, /* a node promises about an entry it has applied */
     REPLICA_PLANTED_KEEP_DIVERGED = 1 << 12,    /* a node that applied a skipped command goes on */
     REPLICA_PLANTED_APPLY_TWICE = 1 << 16,      /* a resent batch is not recognised */
     REPLICA_PLANTED_STALE_LEASE = 1 << 17, /* the lease is checked with the turn's first moment */

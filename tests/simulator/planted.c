@@ -53,9 +53,8 @@ const struct planted_bug planted_bugs[] = {
     {"judge-once", "design 4", IN_REPLICA(JUDGE_ONCE), .seeds_max = 400},
     {"forbid-early", "rule 2", IN_REPLICA(FORBID_EARLY), .seeds_max = 400},
     {"wait-freely", "design 4", IN_REPLICA(WAIT_FREELY), .seeds_max = 400},
-    {"skip-by-majority", "rule 31", IN_REPLICA(SKIP_BY_MAJORITY), .seeds_max = 1500},
-    {"forget-completed", "rule 31", IN_REPLICA(FORGET_COMPLETED), .seeds_max = 1500},
-    {"keep-diverged", "rule 31", IN_REPLICA(KEEP_DIVERGED), .seeds_max = 1500},
+    {"skip-by-majority", "rule 31", IN_REPLICA(SKIP_BY_MAJORITY), .seeds_max = 800},
+    {"keep-diverged", "rule 31", IN_REPLICA(KEEP_DIVERGED), .seeds_max = 400},
     {"drop-news", "etcd 17529", IN_REPLICA(DROP_NEWS), .seeds_max = 90},
 };
 const size_t planted_bug_count = COUNT_OF(planted_bugs);

@@ -193,6 +193,16 @@ Test(halt, a_marker_that_is_older_than_the_log_is_not_trusted, .fini = end) {
     expect_skipped(1);
 }
 
+Test(halt, a_node_that_completed_the_entry_prevents_a_skip, .fini = end) {
+    poison_all(3);
+    markers[3].completed_index = poison.index;
+    replica_box_boot_all(&box);
+    replica_box_run(&box, 3 * SECOND_US);
+    expect_halt(1, HALT_PROMISED, HALT_MEMBER_COMPLETED, 3);
+    expect_halt(3, HALT_COMPLETED, HALT_MEMBER_COMPLETED, 3);
+    cr_expect_eq(decide(1, REPLICA_SKIP_FORCE), RAFT_REFUSED_APPLIED);
+}
+
 Test(halt, a_removed_member_may_have_applied_it, .fini = end) {
     poison_all(3);
     replica_box_boot(&box, 1);

@@ -173,7 +173,9 @@ static void follow_advice(struct world *world, struct node *node, const struct h
     uint64_t index = halt->position.index;
     switch (halt->wait) {
     case HALT_WAITS_FOR_MEMBER:
-        if (is_lost(world, node, halt->node)) ask(world, node, REPLICA_SKIP_FORCE, index);
+        /* Once ids are reused, it may wait for a removed node that had this id. */
+        if (is_lost(world, node, halt->node) || world->member_plan.next_uuid > NODES_MAX)
+            ask(world, node, REPLICA_SKIP_FORCE, index);
         break;
     case HALT_MEMBER_IS_UNSURE:
         ask(world, node, REPLICA_SKIP_FORCE, index);

@@ -2,8 +2,9 @@
  * no key expires. Part of the replicated state; its end is a moment of log time.
  *
  * A pause outlives restarts, so there must be a way to end it. It never stops the admin socket, nor
- * the rows with COMMAND_IGNORES_PAUSE: UNPAUSE, the commands with which clients set up a
- * connection, and the changes of settings and password that a node proposes itself.
+ * the rows with COMMAND_IGNORES_PAUSE: UNPAUSE, RAFT STATUS, SKIP and RETRY, the commands with
+ * which clients set up a connection, and the changes of settings and password that a node proposes
+ * itself.
  *
  * A node that has applied the pause stops such commands before they come into the log. What was on
  * its way comes too late, and the replica keeps it until the end (src/replica/postponed.c). */

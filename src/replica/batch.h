@@ -116,7 +116,7 @@ enum error batch_validate(struct bytes body, uint32_t count,
 /* A command outside of a transaction, or a transaction's first record. */
 static inline bool command_record_begins_unit(const struct command_record *record) {
     return record->id != RECORD_CANCELLED && record->id != RECORD_CLIENT_GONE &&
-           (record->flags & RECORD_IN_GROUP) == 0;
+           record->id != RECORD_ALLOWANCE && (record->flags & RECORD_IN_GROUP) == 0;
 }
 /* Record `ordinal` of an entry, if it is such a one. */
 bool batch_find_command(const char *image, uint32_t ordinal, struct command_record *record);

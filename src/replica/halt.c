@@ -163,6 +163,10 @@ static void halt_if_diverged(struct replica *replica) {
         const struct skip *skip = &halt->skips.at[i];
         if (!is_between(replica, skip) || skip->is_done) continue;
         if (halt->kind != HALT_DIVERGED) halt_at(replica, HALT_DIVERGED, skip->position);
+        /* What it completed from there on says nothing about the correct state. */
+        if (halt->marker->completed_index >= skip->position.index)
+            halt->marker->completed_index = skip->position.index - 1;
+        halt->marker->is_exact = false;
         if (skip->decided_index > halt->needed_index) halt->needed_index = skip->decided_index;
     }
 }
@@ -214,10 +218,22 @@ bool replica_may_apply(struct replica *replica, const char *image) {
     return !halt->is_blocked;
 }
 
+static void drop_promises(struct halt *halt, uint64_t up_to_index) {
+    for (uint32_t i = halt->skips.count; i-- > 0;) {
+        const struct skip *skip = &halt->skips.at[i];
+        if (skip->kind != SKIP_PROMISE || skip->position.index > up_to_index) continue;
+        apply_marker_forget(halt->marker, skip->position.index);
+        skips_remove(&halt->skips, i);
+        halt->is_dirty = true;
+    }
+}
+
 bool replica_may_replay(struct replica *replica, const char *image) {
     struct halt *halt = &replica->halt;
-    /* The log records an index as committed only after this node has applied it. */
+    /* The log records an index as committed only after this node has applied it. If marker or
+     * promise say otherwise, an older version has run, which knows neither. */
     if (entry_index(image) > halt->marker->completed_index) halt->marker->is_exact = false;
+    drop_promises(halt, entry_index(image));
     struct skip decision;
     if (skip_of_entry(image, &decision)) replica_learn_decision(replica, &decision);
     halt->replay_stopped = halt->replay_stopped || !replica_may_apply(replica, image);
@@ -308,31 +324,25 @@ bool replica_halt_allows_snapshot(const struct replica *replica) {
 
 /* --- each turn ------------------------------------------------------------------------------- */
 
-static void give_promise(struct replica *replica) {
+bool replica_give_promise(struct replica *replica, struct apply_position position) {
     struct halt *halt = &replica->halt;
-    if (!halt->marker->is_exact) {
-        halt->kind = HALT_UNSURE;
-        return;
-    }
-    struct skip promise = {.position = halt->position,
+    if (!halt->marker->is_exact || halt->marker->completed_index >= position.index) return false;
+    if (skips_find_promise(&halt->skips, position.index) != NULL) return true;
+    struct skip promise = {.position = position,
                            .kind = SKIP_PROMISE,
-                           .decided_index =
-                               skips_last_decision(&halt->skips, halt->position.index)};
-    (void)skips_add(&halt->skips, &promise);
-    halt->is_dirty = true;
-    halt->kind = HALT_PROMISED;
+                           .decided_index = skips_last_decision(&halt->skips, position.index)};
+    halt->is_dirty |= skips_add(&halt->skips, &promise);
+    return true;
 }
 
-/* A snapshot has taken the node past them. */
-static void drop_old_promises(struct replica *replica) {
-    struct halt *halt = &replica->halt;
-    for (uint32_t i = halt->skips.count; i-- > 0;) {
+struct skip replica_last_promise(const struct replica *replica) {
+    const struct halt *halt = &replica->halt;
+    struct skip last = {0};
+    for (uint32_t i = 0; i < halt->skips.count && file_is_current(halt); i++) {
         const struct skip *skip = &halt->skips.at[i];
-        if (skip->kind != SKIP_PROMISE || skip->position.index > replica->applied_index) continue;
-        apply_marker_forget(halt->marker, skip->position.index);
-        skips_remove(&halt->skips, i);
-        halt->is_dirty = true;
+        if (skip->kind == SKIP_PROMISE && skip->position.index > last.position.index) last = *skip;
     }
+    return last;
 }
 
 void replica_tend_halt(struct replica *replica) {
@@ -342,8 +352,9 @@ void replica_tend_halt(struct replica *replica) {
         halt->marker->is_exact = false;
     if (LIKELY(halt->kind == HALT_NONE && halt->skips.count == 0 && !halt->is_dirty)) return;
     if (replica->stopping) return;
-    drop_old_promises(replica);
-    if (halt->kind == HALT_PENDING) give_promise(replica);
+    drop_promises(halt, replica->applied_index); /* A snapshot has taken the node past them. */
+    if (halt->kind == HALT_PENDING)
+        halt->kind = replica_give_promise(replica, halt->position) ? HALT_PROMISED : HALT_UNSURE;
     if (halt->is_dirty) write_file(replica);
     if (halt->kind == HALT_NONE) return;
     /* The outcome of this node's batches in flight cannot be learned from the log any more. */

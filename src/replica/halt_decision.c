@@ -5,15 +5,15 @@
  * a halted leader finds out whether the command can be skipped.
  *
  * PACKET_HALT, little-endian: the sender's id (4 bytes) and uuid (16), then the fields of struct
- * halt_report from applied_index to cannot_save (kind and source 4 bytes, cannot_save 1, the others
- * 8), then a checksum (8). */
+ * halt_report from applied_index to cannot_save: four indexes (8 each), the promise (SKIP_SIZE),
+ * kind and source (4 each), two flags (1 each); then a checksum (8). */
 #include "base/hash.h"
 #include "src/replica/replica_internal.h"
 
 enum {
     REPORT_US = 100 * 1000,
     REPORT_FRESH_US = 1000 * 1000, /* at least; a slow network gets two election time-outs */
-    REPORT_SIZE = 4 + MEMBER_UUID_SIZE + 6 * 8 + 2 * 4 + 1,
+    REPORT_SIZE = 4 + MEMBER_UUID_SIZE + 4 * 8 + SKIP_SIZE + 2 * 4 + 2,
     CHECKSUM_SIZE = 8,
 };
 
@@ -23,16 +23,15 @@ static struct halt_report own_report(const struct replica *replica) {
     const struct halt *halt = &replica->halt;
     struct halt_report report = {.applied_index = replica->applied_index,
                                  .snapshot_index = replica->snapshots.position.index,
+                                 .completed_index = halt->marker->completed_index,
+                                 .needed_index = halt->needed_index,
+                                 .promise = replica_last_promise(replica),
                                  .kind = replica_halt_kind(replica),
+                                 .source = halt->source,
+                                 .is_exact = halt->marker->is_exact,
                                  .cannot_save = replica->snapshots.last_error != ERROR_NONE,
                                  .received_us = replica->now.now_us};
     memcpy(report.uuid, replica->config.node_uuid, sizeof(report.uuid));
-    if (report.kind == HALT_NONE) return report;
-    report.index = halt->position.index;
-    report.hash = halt->position.hash;
-    report.decided_index = skips_last_decision(&halt->skips, report.index);
-    report.needed_index = halt->needed_index;
-    report.source = halt->source;
     return report;
 }
 
@@ -44,12 +43,12 @@ static void send_report(struct replica *replica, uint32_t to) {
     buffer_append(out, report.uuid, sizeof(report.uuid));
     buffer_append_u64(out, report.applied_index);
     buffer_append_u64(out, report.snapshot_index);
-    buffer_append_u32(out, report.kind);
-    buffer_append_u64(out, report.index);
-    buffer_append_u64(out, report.hash);
-    buffer_append_u64(out, report.decided_index);
+    buffer_append_u64(out, report.completed_index);
     buffer_append_u64(out, report.needed_index);
+    skip_write(&report.promise, out);
+    buffer_append_u32(out, report.kind);
     buffer_append_u32(out, report.source);
+    buffer_append_byte(out, report.is_exact);
     buffer_append_byte(out, report.cannot_save);
     skips_seal(out, 1, replica_halt_key(replica));
     replica_send(replica, packet, 0);
@@ -61,20 +60,21 @@ static enum error read_report(const struct replica *replica, uint32_t from, stru
     uint64_t checksum = hash_bytes(bytes_slice(body, 0, REPORT_SIZE), replica_halt_key(replica));
     if (checksum != load_u64(body.data + REPORT_SIZE)) return ERROR_CHECKSUM;
     if (load_u32(body.data) != from) return ERROR_FOREIGN;
-    const char *at = body.data + 4 + MEMBER_UUID_SIZE;
-    if (load_u32(at + 16) >= HALT_KINDS) return ERROR_MALFORMED;
-    *report = (struct halt_report){.applied_index = load_u64(at),
-                                   .snapshot_index = load_u64(at + 8),
-                                   .kind = (enum halt_kind)load_u32(at + 16),
-                                   .index = load_u64(at + 20),
-                                   .hash = load_u64(at + 28),
-                                   .decided_index = load_u64(at + 36),
-                                   .needed_index = load_u64(at + 44),
-                                   .source = load_u32(at + 52),
-                                   .cannot_save = at[56] != 0,
+    const char *indexes = body.data + 4 + MEMBER_UUID_SIZE, *promise = indexes + 32;
+    const char *rest = promise + SKIP_SIZE;
+    if (load_u32(rest) >= HALT_KINDS) return ERROR_MALFORMED;
+    *report = (struct halt_report){.applied_index = load_u64(indexes),
+                                   .snapshot_index = load_u64(indexes + 8),
+                                   .completed_index = load_u64(indexes + 16),
+                                   .needed_index = load_u64(indexes + 24),
+                                   .kind = (enum halt_kind)load_u32(rest),
+                                   .source = load_u32(rest + 4),
+                                   .is_exact = rest[8] != 0,
+                                   .cannot_save = rest[9] != 0,
                                    .received_us = replica->now.now_us};
     memcpy(report->uuid, body.data + 4, sizeof(report->uuid));
-    return ERROR_NONE;
+    if (load_u64(promise) == 0) return ERROR_NONE;
+    return skip_read(bytes_of(promise, SKIP_SIZE), &report->promise);
 }
 
 static bool is_fresh(const struct replica *replica, const struct halt_report *report) {
@@ -157,19 +157,29 @@ struct obstacle {
     uint32_t node;
 };
 
+/* It would stop at a decision. Of an unreachable member that is not known. */
+static bool is_older(const struct replica *replica, uint32_t id) {
+    bool is_limited = replica->config.protocol < LEVEL_OF_SKIPS;
+    if (id == replica->config.raft.id) return is_limited && raft_members(replica->raft)->count > 1;
+    return !is_limited && replica->link_up[id] && replica->speaks[id] != 0 &&
+           replica->speaks[id] < LEVEL_OF_SKIPS;
+}
+
 static enum halt_wait judge_member(const struct replica *replica, const struct member *member) {
-    struct halt_report own = own_report(replica), report = report_of(replica, member);
-    bool is_here = report.kind != HALT_NONE && report.index == own.index && report.hash == own.hash;
-    if (is_here && report.kind == HALT_PROMISED && report.decided_index == own.decided_index)
+    const struct halt *halt = &replica->halt;
+    uint64_t index = halt->position.index;
+    struct halt_report report = report_of(replica, member);
+    if (is_older(replica, member->id)) return HALT_MEMBER_IS_OLDER;
+    if (!is_fresh(replica, &report))
+        return replica->config.planted & REPLICA_PLANTED_SKIP_BY_MAJORITY ? HALT_WAITS_FOR_DECISION
+                                                                          : HALT_WAITS_FOR_MEMBER;
+    if (report.completed_index >= index) return HALT_MEMBER_COMPLETED;
+    const struct skip *promise = &report.promise;
+    if (promise->position.index == index && promise->position.hash == halt->position.hash &&
+        promise->decided_index == skips_last_decision(&halt->skips, index))
         return HALT_WAITS_FOR_DECISION;
-    if ((replica->config.planted & REPLICA_PLANTED_SKIP_BY_MAJORITY) && !is_fresh(replica, &report))
-        return HALT_WAITS_FOR_DECISION;
-    /* It has diverged, and the snapshot that it needs cannot be made before this decision. */
-    if (report.kind == HALT_DIVERGED && report.needed_index > own.applied_index)
-        return HALT_MEMBER_IS_UNSURE;
-    if (!is_here || !is_fresh(replica, &report)) return HALT_WAITS_FOR_MEMBER;
-    if (report.kind == HALT_COMPLETED) return HALT_MEMBER_COMPLETED;
-    return report.kind == HALT_UNSURE ? HALT_MEMBER_IS_UNSURE : HALT_WAITS_FOR_MEMBER;
+    return report.kind != HALT_NONE && !report.is_exact ? HALT_MEMBER_IS_UNSURE
+                                                        : HALT_WAITS_FOR_PROMISE;
 }
 
 /* Keeps the obstacle that is hardest to remove. */
@@ -208,7 +218,10 @@ struct halt_status replica_halt_status(const struct replica *replica) {
     const struct halt *halt = &replica->halt;
     if (!replica_is_halted(replica)) return (struct halt_status){0};
     struct obstacle obstacle = {HALT_WAITS_FOR_SNAPSHOT, halt->source};
-    if (halt->source == 0 && halt->kind == HALT_DIVERGED)
+    const struct halt_report *source = &halt->reports[halt->source];
+    if (source->cannot_save && source->snapshot_index < halt->needed_index)
+        obstacle.wait = HALT_SOURCE_FAILS;
+    else if (halt->source == 0 && halt->kind == HALT_DIVERGED)
         obstacle.wait = HALT_NO_SOURCE;
     else if (halt->source == 0)
         obstacle = find_obstacle(replica);
@@ -256,11 +269,25 @@ static void skip_if_certain(struct replica *replica) {
     if (is_certain && !find_open_decision(replica, &open)) (void)propose(replica, SKIP_AUTOMATIC);
 }
 
+/* This node cannot reach the entry at which its leader is halted, and may not get a snapshot soon:
+ * the usual cause, too little memory, prevents snapshots too. The leader need not wait for that. */
+static void promise_ahead(struct replica *replica) {
+    const struct halt_report *leader = &replica->halt.reports[replica->known_leader];
+    if (!replica->leading && is_fresh(replica, leader) && leader->kind == HALT_PROMISED &&
+        leader->promise.position.index == leader->needed_index &&
+        leader->needed_index > replica->halt.needed_index &&
+        raft_commit_index(replica->raft) >= leader->needed_index &&
+        skips_last_decision(&replica->halt.skips, leader->needed_index) ==
+            leader->promise.decided_index)
+        (void)replica_give_promise(replica, leader->promise.position);
+}
+
 void replica_tend_decision(struct replica *replica) {
     struct halt *halt = &replica->halt;
     if (halt->reported_us != 0 && replica->now.now_us - halt->reported_us < REPORT_US) return;
     halt->reported_us = replica->now.now_us;
     halt->source = choose_source(replica);
+    promise_ahead(replica);
     const struct members *members = raft_members(replica->raft);
     for (uint32_t i = 0; i < members->count; i++)
         if (members->at[i].id != replica->config.raft.id) send_report(replica, members->at[i].id);
@@ -268,15 +295,6 @@ void replica_tend_decision(struct replica *replica) {
         fetch_snapshot(replica);
     else
         skip_if_certain(replica);
-}
-
-/* A member that is known to run an older version would stop at the decision. One that has not been
- * reachable is left to the operator. */
-static uint32_t find_older_member(const struct replica *replica) {
-    uint32_t older = replica_older_members(replica, LEVEL_OF_SKIPS);
-    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
-        if ((older & 1u << id) != 0 && replica->speaks[id] != 0 && replica->link_up[id]) return id;
-    return 0;
 }
 
 /* A member that answers heartbeats may be about to report that it has applied the entry. */
@@ -296,15 +314,20 @@ static uint32_t find_unreported_member(const struct replica *replica) {
 static enum raft_refusal judge_request(const struct replica *replica, enum skip_kind kind,
                                        uint32_t *node) {
     if (replica_is_handing_over(replica)) return RAFT_REFUSED_HANDING_OVER;
-    if (find_older_member(replica) != 0) return RAFT_REFUSED_OLDER_MEMBERS;
+    for (*node = 1; *node <= RAFT_NODES_MAX; ++*node)
+        if (members_find(raft_members(replica->raft), *node) != NULL && is_older(replica, *node))
+            return RAFT_REFUSED_OLDER_NODE;
     if (kind == SKIP_RETRY) return RAFT_REFUSED_NONE;
     struct halt_status status = replica_halt_status(replica);
     *node = status.node;
     switch (status.wait) {
     case HALT_WAITS_FOR_SNAPSHOT:
+    case HALT_SOURCE_FAILS:
     case HALT_MEMBER_COMPLETED:
         return RAFT_REFUSED_APPLIED;
+    case HALT_WAITS_FOR_PROMISE:
     case HALT_WAITS_FOR_MEMBER:
+    case HALT_MEMBER_IS_OLDER: /* one that was removed */
     case HALT_MEMBER_IS_UNSURE:
         if (kind != SKIP_FORCED) return RAFT_REFUSED_MAY_BE_APPLIED;
         *node = find_unreported_member(replica);

@@ -12,13 +12,14 @@ struct replica_operation;
 struct halt_report {
     char uuid[MEMBER_UUID_SIZE];
     uint64_t applied_index, snapshot_index;
+    uint64_t completed_index; /* of its marker, as is_exact */
+    uint64_t needed_index;    /* halted: a snapshot that reaches this far would let it go on */
+    struct skip promise;      /* its highest durable one; index 0: none */
     enum halt_kind kind;
-    uint64_t index, hash;   /* of the entry that it is halted at */
-    uint64_t decided_index; /* the last decision about that entry that it knows */
-    uint64_t needed_index;  /* a snapshot that reaches this far would let it go on */
-    uint32_t source;        /* the node that it wants that snapshot from; 0: none */
-    bool cannot_save;       /* its last snapshot failed */
-    uint64_t received_us;   /* 0: there is no report */
+    uint32_t source; /* the node that it wants that snapshot from; 0: none */
+    bool is_exact;
+    bool cannot_save;     /* its last snapshot failed */
+    uint64_t received_us; /* 0: there is no report */
 };
 
 struct halt {
@@ -77,6 +78,10 @@ void replica_tend_halt(struct replica *replica);
  * may have sent its digests for that range, so states are not compared there. */
 bool replica_state_is_settled(const struct replica *replica);
 bool replica_halt_allows_snapshot(const struct replica *replica);
+/* Promises not to apply this entry until the log decides. False: it may have applied it. */
+bool replica_give_promise(struct replica *replica, struct apply_position position);
+/* The durable promise with the highest index; zeros: none. */
+struct skip replica_last_promise(const struct replica *replica);
 /* It can go on only with a snapshot, so it should not lead. */
 bool replica_halt_needs_snapshot(const struct replica *replica);
 /* As peers and drivers see it. */

@@ -112,7 +112,11 @@ static void send_operation(struct replica *replica, struct open_operation *open)
     uint32_t spoken = replica->speaks[replica->known_leader];
     bool is_decision = operation->kind >= REPLICA_SKIP;
     if (is_decision && spoken != 0 && spoken < LEVEL_OF_SKIPS) {
-        note_answer(open, &(struct replica_answer){.refusal = RAFT_REFUSED_OLDER_MEMBERS});
+        note_answer(open,
+                    &(struct replica_answer){.refusal = RAFT_REFUSED_OLDER_NODE,
+                                             .index = replica->config.protocol < LEVEL_OF_SKIPS
+                                                          ? replica->config.raft.id
+                                                          : replica->known_leader});
         return;
     }
     struct replica_packet *packet = packet_create(replica->known_leader, true, PACKET_OPERATION);

@@ -49,12 +49,26 @@ static void append_remedy(const struct server *server, const struct halt_status 
         buffer_append_format(out, "Node %u got past it: this node continues from its snapshot",
                              status->node);
         break;
+    case HALT_SOURCE_FAILS:
+        buffer_append_format(out,
+                             "Node %u got past it, but cannot write the snapshot that this node "
+                             "needs. Give that node more memory or disk space: its log says which",
+                             status->node);
+        break;
+    case HALT_WAITS_FOR_PROMISE:
+        buffer_append_format(out, "It is skipped automatically when every member has halted there");
+        if (!is_own) buffer_append_format(out, "; node %u has not yet", status->node);
+        break;
     case HALT_WAITS_FOR_MEMBER:
-        buffer_append_format(
-            out,
-            "It is skipped automatically when every member has halted there; waiting for node %u. "
-            "If that node is lost, run RAFT SKIP %llu FORCE, which may lose an acknowledged write",
-            status->node, index);
+        buffer_append_format(out,
+                             "It is skipped automatically when every member has halted there; "
+                             "waiting for node %u. Only if that node is lost permanently, run RAFT "
+                             "SKIP %llu FORCE, which may lose an acknowledged write",
+                             status->node, index);
+        break;
+    case HALT_MEMBER_IS_OLDER:
+        buffer_append_format(out, "Node %u %s", status->node,
+                             raft_refusal_text(RAFT_REFUSED_OLDER_NODE));
         break;
     case HALT_MEMBER_IS_UNSURE:
         buffer_append_format(
@@ -68,7 +82,8 @@ static void append_remedy(const struct server *server, const struct halt_status 
     case HALT_MEMBER_COMPLETED:
         buffer_append_format(out,
                              "Node %u applied it earlier, so it may be acknowledged and is never "
-                             "skipped. Restart %s node with the memory and the version it had then",
+                             "skipped. Restart %s node with more memory, or with the version that "
+                             "applied it",
                              status->node, is_own ? "this" : "that");
         break;
     case HALT_TOO_MANY_SKIPS:

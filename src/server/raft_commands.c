@@ -672,7 +672,7 @@ static const struct command raft_commands[] = {
      .run = run_status,
      .arity = 2,
      COMMANDS_RAFT_ROW,
-     .flags = RAFT_FLAGS | COMMAND_LOADING | COMMAND_STALE,
+     .flags = RAFT_FLAGS | COMMAND_LOADING | COMMAND_STALE | COMMAND_IGNORES_PAUSE,
      .tips = "nondeterministic_output",
      .complexity = "O(N) where N is the number of entries that the slowest node lacks",
      .summary = "Return what this node knows of itself and of the other nodes"},

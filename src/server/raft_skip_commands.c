@@ -79,9 +79,10 @@ static void run_retry(struct command_call *call) {
 
 /* They have no `level`: the entry that raises the level may come after the one that crashes. */
 #define DECISION_ROW                                                                               \
-    COMMANDS_RAFT_ROW, .waits = true, .script_level = LEVEL_OF_SKIPS,                              \
-                       .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NO_MULTI,               \
-                       .complexity = "O(1)"
+    COMMANDS_RAFT_ROW,                                                                             \
+        .waits = true, .script_level = LEVEL_OF_SKIPS,                                             \
+        .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NO_MULTI | COMMAND_IGNORES_PAUSE,      \
+        .complexity = "O(1)"
 
 static const struct command commands[] = {
     {.id = 678,

@@ -258,9 +258,13 @@ static bool is_held_by_save(struct command_call *call, bool force) {
     const struct saver_figures *figures = saver_figures(server->saver);
     bool stops = session->wait_number != 0 || server->stop_phase != STOP_NONE;
     bool has_state = replica_state(server->replica) == REPLICA_RUNNING &&
-                     !replica_is_halted(server->replica) &&
                      replica_applied_index(server->replica) > 0;
     if (stops || !has_state) return false;
+    if (replica_is_halted(server->replica)) {
+        if (!force)
+            reply_error(call->reply, "ERR a halted node cannot save: add FORCE or use NOSAVE");
+        return !force;
+    }
     if (session->wait_save == 0 && !saver_is_saving(server->saver)) {
         saver_save(server->saver, false);
         session->wait_save = figures->saves_finished + 1;

@@ -172,6 +172,7 @@ static void restart(struct node *node) {
 static void follow_advice(struct world *world, struct node *node, const struct halt_status *halt) {
     uint64_t index = halt->position.index;
     switch (halt->wait) {
+    case HALT_WAITS_FOR_PROMISE:
     case HALT_WAITS_FOR_MEMBER:
         /* Once ids are reused, it may wait for a removed node that had this id. */
         if (is_lost(world, node, halt->node) || world->member_plan.next_uuid > NODES_MAX)
@@ -239,8 +240,8 @@ void crashing_tend(struct world *world, struct node *node) {
         send_poison(world, node);
     if (halt.kind == HALT_NONE || world->now_us < crashing->next_look_us) return;
     /* The only state with the command may be on a node that cannot save or send it. */
-    if (halt.wait == HALT_WAITS_FOR_SNAPSHOT && halt.node == world->ailing)
-        world->is_hopeless = true;
+    bool awaits_snapshot = halt.wait == HALT_WAITS_FOR_SNAPSHOT || halt.wait == HALT_SOURCE_FAILS;
+    if (awaits_snapshot && halt.node == world->ailing) world->is_hopeless = true;
     if (world->healed && node->id != world_leader(world)) return;
     crashing->next_look_us = world->now_us + ANSWER_US;
     if (world->healed)

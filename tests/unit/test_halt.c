@@ -203,6 +203,60 @@ Test(halt, a_node_that_completed_the_entry_prevents_a_skip, .fini = end) {
     cr_expect_eq(decide(1, REPLICA_SKIP_FORCE), RAFT_REFUSED_APPLIED);
 }
 
+/* After a rollback: the older version ignores promise and marker, and applies the entry. */
+Test(halt, a_promise_is_void_if_the_log_shows_the_entry_applied, .fini = end) {
+    poison_all(3);
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    replica_box_run(&box, 3 * SECOND_US);
+    for (uint32_t node = 1; node <= 2; node++) {
+        expect_halt(node, HALT_PROMISED, HALT_WAITS_FOR_MEMBER, 3);
+        journal_commit(replica_journal(box.replicas[node]), poison.index);
+    }
+    (void)replica_propose(box.replicas[replica_box_leader(&box)], REPLICA_ENTRY_TICK, BYTES(""));
+    replica_box_run(&box, SECOND_US);
+    replica_box_kill(&box, 1);
+    replica_box_kill(&box, 2);
+    replica_box_boot_all(&box);
+    replica_box_run(&box, 3 * SECOND_US);
+    expect_reply(1, "GET poisoned\r\n", "$1\r\n1\r\n");
+    cr_expect_eq(replica_halt_status(box.replicas[3]).wait, HALT_WAITS_FOR_SNAPSHOT);
+}
+
+/* Memory that fills gradually ends at different commands. The box writes no snapshots. */
+Test(halt, a_node_halted_earlier_promises_the_leaders_entry, .fini = end) {
+    begin_with(3);
+    commit_unapplied("SET early 1\r\nSET early 2\r\n");
+    uint32_t behind = replica_box_leader(&box) % 3 + 1;
+    crash(behind, HALT_AFTER_CRASHES);
+    replica_box_boot(&box, behind);
+    for (uint32_t node = 1; node <= 3; node++)
+        replica_hold(box.replicas[node], false);
+    replica_box_run(&box, SECOND_US);
+    cr_assert(replica_is_halted(box.replicas[behind]));
+    commit_unapplied("SET before 1\r\nSET poisoned 1\r\nSET after 1\r\n");
+    replica_hold(box.replicas[behind], false);
+    for (uint32_t node = 1; node <= 3; node++) {
+        if (node == behind) continue;
+        crash(node, HALT_AFTER_CRASHES);
+        replica_box_boot(&box, node);
+    }
+    replica_box_run(&box, 5 * SECOND_US);
+    expect_skipped(behind % 3 + 1);
+    cr_expect_eq(replica_halt_status(box.replicas[behind]).wait, HALT_WAITS_FOR_SNAPSHOT);
+}
+
+Test(halt, an_older_member_prevents_any_decision, .fini = end) {
+    poison_all(3);
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    for (uint32_t node = 1; node <= 2; node++)
+        replica_peer_speaks(box.replicas[node], 3, LEVEL_OF_SKIPS - 1);
+    replica_box_run(&box, 3 * SECOND_US);
+    expect_halt(1, HALT_PROMISED, HALT_MEMBER_IS_OLDER, 3);
+    cr_expect_eq(decide(1, REPLICA_SKIP_FORCE), RAFT_REFUSED_OLDER_NODE);
+}
+
 Test(halt, a_removed_member_may_have_applied_it, .fini = end) {
     poison_all(3);
     replica_box_boot(&box, 1);
@@ -273,7 +327,7 @@ Test(halt, a_retry_ends_the_promises, .fini = end) {
 
 Test(halt, foreign_packets_are_refused, .fini = end) {
     begin_with(3);
-    static const char zeros[85];
+    static const char zeros[102];
     const struct {
         size_t size;
         enum error halt, skips;

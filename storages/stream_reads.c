@@ -282,7 +282,8 @@ static bool can_afford_histories(struct command_call *call, const struct reading
                                  const struct source *sources) {
     uint64_t entries = 0;
     for (uint32_t i = 0; reading->by_group && i < reading->streams; i++) {
-        if (sources[i].is_news) continue;
+        /* A blocked client opens only the stream that it is served from. */
+        if (sources[i].is_news || sources[i].group == NULL) continue;
         const struct stream_consumer *consumer =
             stream_consumer_find(sources[i].group, reading->consumer);
         uint64_t pending = consumer == NULL ? 0 : consumer->pending.size;

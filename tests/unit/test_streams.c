@@ -158,6 +158,17 @@ Test(streams, consumers_that_wait_are_served_in_turn) {
     RUN_CASES(cases);
 }
 
+Test(streams, a_consumer_blocked_on_two_streams_is_served_from_one) {
+    static const struct fixture_case cases[] = {
+        {"XGROUP CREATE s g $ MKSTREAM", "+OK"},
+        {"XGROUP CREATE t g $ MKSTREAM", "+OK"},
+        {"XREADGROUP GROUP g one BLOCK 0 STREAMS s t > >", "(waits)"},
+        {"%client 12", "+"},
+        {"XADD t 1-1 a 1", "\"1-1\" 11<[[\"t\", [[\"1-1\", [\"a\", \"1\"]]]]]"},
+    };
+    RUN_CASES(cases);
+}
+
 /* Of redis-server 7.0.15: five entries, the second deleted, two groups, two consumers. */
 static const unsigned char redis_stream[] = {
     0x13, 0x01, 0x10, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00, 0x00, 0x00,

@@ -446,6 +446,7 @@ static void between_steps(struct run *run) {
 static bool limited_step(struct run *run) {
     limits_begin(step_limits);
     bool has_sent = step(run);
+    between_steps(run);
     struct usage used = limits_end(), *largest = &run->report->largest;
     if (used.bytes > largest->bytes) largest->bytes = used.bytes;
     if (used.cpu_us > largest->cpu_us) largest->cpu_us = used.cpu_us;
@@ -467,7 +468,7 @@ void run_seed(const struct run_options *options, struct run_report *report) {
     report->goals = coverage_goal_count(run->coverage);
     set_up(run);
     while (limited_step(run))
-        between_steps(run);
+        continue;
     finish_snapshot(run);
     twins_compare_states(&run->twins);
     uint32_t missing = coverage_print_missing(run->coverage, stderr);

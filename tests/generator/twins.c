@@ -292,11 +292,12 @@ static void check_file(struct bytes file, uint64_t digest) {
 bool twins_continue_snapshot(struct twins *twins, size_t bytes) {
     struct twin_snapshot *snapshot = &twins->snapshot;
     if (snapshot->node == 0) return false;
+    /* Both go at the same pace. A snapshot delays the freeing of the values that it still needs,
+     * and freeing takes event-loop iterations, so the clusters' timing would differ otherwise. */
     bool is_complete = snapshot_writer_next(snapshot->writers[0], &snapshot->files[0], bytes);
+    if (snapshot_writer_next(snapshot->writers[1], &snapshot->files[1], bytes) != is_complete)
+        fail("the snapshots of the two clusters end at different times");
     if (!is_complete) return false;
-    /* The second cluster's snapshot is read only now, after all the changes. */
-    while (!snapshot_writer_next(snapshot->writers[1], &snapshot->files[1], 1 << 20))
-        continue;
     struct bytes file = buffer_bytes(&snapshot->files[0]);
     if (!bytes_equal(file, buffer_bytes(&snapshot->files[1])))
         fail("the snapshots of the two clusters differ");

@@ -9,7 +9,7 @@
 #include "tests/generator/limits.h"
 
 enum { SEGMENT_SIZE = 256 << 10, TAIL_SIZE = 1 << 20, ROUND_US = 1000, ROUNDS_MAX = 5000 };
-enum { OUTPUT_MAX = 8 << 20, PAUSED_ROUNDS = 5, PRINTED_REPLY_MAX = 600 };
+enum { EXCHANGES_MAX = 50, OUTPUT_MAX = 8 << 20, PAUSED_ROUNDS = 5, PRINTED_REPLY_MAX = 600 };
 
 /* replica_box's hook has no context. */
 static struct {
@@ -36,6 +36,7 @@ void twins_start(struct twins *twins, const struct command_registry *registry,
         struct replica_box *box = &twins->boxes[side];
         replica_box_init(box, TWIN_NODES);
         box->segment_size = SEGMENT_SIZE;
+        box->rounds_max = EXCHANGES_MAX;
         box->configure = configure;
         replica_box_start(box);
     }

@@ -210,12 +210,9 @@ static bool carry_out(struct replica_box *box, uint32_t node) {
     return any;
 }
 
-/* Packets take no time here. Nodes that repeat a request until a disk completes would exchange them
- * forever, so time moves on after a number of rounds. */
 static void go_round(struct replica_box *box) {
-    enum { ROUNDS_MAX = 10000 };
     bool any = true;
-    for (int round = 0; any && round < ROUNDS_MAX; round++) {
+    for (uint32_t round = 0; any && (box->rounds_max == 0 || round < box->rounds_max); round++) {
         any = false;
         for (uint32_t node = 1; node <= box->count; node++) {
             if (box->replicas[node] != NULL) any |= carry_out(box, node);

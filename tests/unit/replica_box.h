@@ -30,6 +30,9 @@ struct replica_box {
     enum journal_sync sync;                         /* while a node is alone */
     uint32_t planted;
     uint32_t protocol; /* that its nodes speak */
+    /* Packets take no time, so a node that repeats a refused request at once would stop the clock.
+     * Time moves on after this many exchanges; 0: no limit. */
+    uint32_t rounds_max;
     /* For nodes booted from now on: */
     size_t inflight_bytes_max; /* 0: the default */
     uint32_t segment_size;     /* of the log, each; 0: the default. Then none of it is retained */

@@ -133,17 +133,33 @@ void crashing_hear(struct world *world, struct node *node, struct session *sessi
 
 /* --- the operator ---------------------------------------------------------------------------- */
 
-static void ask(struct world *world, struct node *node, enum replica_operation_kind kind,
-                uint64_t index) {
-    world_trace(world, index, "n%u is asked for operation %d on entry %llu", node->id, kind,
-                (unsigned long long)index);
-    (void)replica_operate(node->replica, &(struct replica_operation){.kind = kind, .index = index});
-}
-
 /* As by more memory, or by a version without the bug. */
 static void remove_cause(struct crashing *crashing, uint64_t index) {
     for (uint32_t i = 0; i < crashing->count; i++)
         if (crashing->poisons[i].index == index) crashing->poisons[i].victims = 0;
+}
+
+static bool may_be_applied(const struct crashing *crashing, uint64_t index) {
+    for (uint32_t i = 0; i < crashing->count; i++) {
+        const struct poison *poison = &crashing->poisons[i];
+        if (poison->index == index && (poison->victims != UINT32_MAX || poison->only_in_replay))
+            return true;
+    }
+    return false;
+}
+
+static void ask(struct world *world, struct node *node, enum replica_operation_kind kind,
+                uint64_t index) {
+    /* Without the command, a later batch may be deferred at another record than its node saw, and
+     * then loses or repeats writes. FORCE admits that, but the judges would not. */
+    if (kind == REPLICA_SKIP_FORCE && world_defers(world) &&
+        may_be_applied(world->crashing, index)) {
+        remove_cause(world->crashing, index);
+        kind = REPLICA_RETRY;
+    }
+    world_trace(world, index, "n%u is asked for operation %d on entry %llu", node->id, kind,
+                (unsigned long long)index);
+    (void)replica_operate(node->replica, &(struct replica_operation){.kind = kind, .index = index});
 }
 
 /* A node that is well has to come to its promise without anybody's help. */

@@ -461,9 +461,13 @@ static void operate(struct world *world, struct node *node) {
 /* With a third of the seeds, nodes keep running out of memory and evict, so commands are deferred
  * but never refused. Runs with an injected bug are left alone: their seeds are chosen to find it.
  */
-static void report_memory(struct world *world, struct node *node) {
+bool world_defers(const struct world *world) {
     const struct world_options *options = world->options;
-    if (options->seed % 3 != 0 || (options->planted_raft | options->planted_replica) != 0) return;
+    return options->seed % 3 == 0 && (options->planted_raft | options->planted_replica) == 0;
+}
+
+static void report_memory(struct world *world, struct node *node) {
+    if (!world_defers(world)) return;
     struct replica_memory memory = {.room_bytes = world_chance(world, 100) ? -(1 << 20) : 0,
                                     .overshoot_bytes = 1 << 30,
                                     .evicts = true};

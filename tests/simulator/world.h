@@ -409,6 +409,7 @@ bool members_may_leave(const struct world *world, uint32_t node);
 void members_describe(const struct world *world, struct buffer *out);
 
 /* node.c */
+bool world_defers(const struct world *world); /* Nodes run out of memory in this seed. */
 void node_start(struct world *world, struct node *node);
 void node_kill(struct world *world, struct node *node, bool power_loss);
 void world_black_out(struct world *world); /* The power is gone everywhere at once. */

@@ -12,6 +12,8 @@
 
 /* Keys that one entry may expire: the rest waits for the next entry. */
 enum { EXPIRED_BY_BATCH = 64, EXPIRED_BY_TICK = 4096, FREED_BY_ENTRY = 4096 };
+/* No freed element takes less memory. */
+enum { ELEMENT_BYTES_MIN = 32 };
 
 /* The keys of the records ahead: while some commands run, the memory that the next ones will touch
  * is on its way, in stages: three for the key and, if the command names an element of its value,
@@ -589,6 +591,7 @@ static void apply_entry(struct replica *replica, const char *image) {
                      (unsigned long long)header.index);
         return;
     }
+    int64_t growth_before = storages_meter(replica->storages)->growth;
     switch (header.flags & 0xff) {
     case REPLICA_ENTRY_BATCH:
         apply_batch(replica, &header, image);
@@ -622,7 +625,11 @@ static void apply_entry(struct replica *replica, const char *image) {
                      (unsigned long long)header.index);
         return;
     }
-    (void)storages_free_some(replica->storages, FREED_BY_ENTRY);
+    /* Under maxmemory a node that catches up frees deleted values as fast as it adds new ones. */
+    int64_t growth = storages_meter(replica->storages)->growth - growth_before;
+    (void)storages_free_some(replica->storages,
+                             FREED_BY_ENTRY +
+                                 (growth > 0 ? (uint64_t)growth / ELEMENT_BYTES_MIN : 0));
 }
 
 void replica_apply_entry(struct replica *replica, const char *image) {

@@ -48,6 +48,7 @@ struct apply_marker *replay_marker(struct replay *replay) {
 
 const char *replay_apply(struct replay *replay, const char *image) {
     if (replica_trouble(replay->replica) == NULL) replica_apply_entry(replay->replica, image);
+    (void)storages_free_some(replay->replica->storages, UINT64_MAX);
     return replica_trouble(replay->replica);
 }
 

@@ -25,6 +25,7 @@ enum {
     GIVE_UP_FULL_US = 1000 * 1000, /* what was sealed, where no disk has room */
     RESEND_BYTES_PER_US = 10,      /* more time for a large window: a slow way is not a lost one */
     RECOVERED_PER_CALL = 4096,
+    RECOVERY_NS_PER_CALL = 2000 * 1000, /* then the driver looks at its memory and its clients */
     FREED_BY_TURN = 4096, /* elements of what UNLINK and FLUSHALL left, also without entries */
     HELD_MAX = 16384,     /* packets that wait for the disk */
     ARGS_KEPT = 4096,     /* room for arguments from one turn to the next */
@@ -748,7 +749,10 @@ static void restore_entry(struct replica *replica, struct entry entry, bool comm
     /* What is not applied now stays in memory, as if it were not known to be committed. */
     bool applies = committed && replica_may_replay(replica, entry.image);
     raft_restore(replica->raft, entry, applies);
-    if (applies) replica_apply_entry(replica, entry.image);
+    if (!applies) return;
+    replica_apply_entry(replica, entry.image);
+    /* The node had time to free this before the next entry came. A replay must not need more. */
+    (void)storages_free_some(replica->storages, UINT64_MAX);
 }
 
 /* A node that ended between the renaming of a received snapshot and the restart of its log: what
@@ -798,13 +802,16 @@ static void go_on_recovering(struct replica *replica) {
     struct entry entry;
     bool committed;
     uint32_t count = 0;
-    while (count < RECOVERED_PER_CALL && replica->state == REPLICA_RECOVERING &&
+    uint64_t began_ns = observe_begin(replica);
+    bool is_long = false;
+    while (!is_long && replica->state == REPLICA_RECOVERING &&
            journal_recovered(replica->journal, &entry, &committed)) {
         if (replica->raft == NULL) replica_create_raft(replica);
         restore_entry(replica, entry, committed);
-        count++;
+        is_long = ++count == RECOVERED_PER_CALL ||
+                  observe_begin(replica) - began_ns > RECOVERY_NS_PER_CALL;
     }
-    replica->more_recovered = count == RECOVERED_PER_CALL;
+    replica->more_recovered = is_long;
     if (replica->more_recovered || replica->state != REPLICA_RECOVERING) return;
     switch (journal_state(replica->journal)) {
     case JOURNAL_READY:

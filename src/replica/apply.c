@@ -33,6 +33,7 @@ struct ahead {
     struct bytes rest;                 /* records not yet looked at */
     uint32_t next;                     /* the number of the first of them */
     uint32_t group;                    /* AHEAD_GROUP, or all records of a smaller batch */
+    unsigned first_stage; /* 3 until a record names an element: the others begin there */
 };
 
 /* What one batch's apply carries from command to command. */
@@ -401,6 +402,7 @@ static void ahead_take_next(struct replica *replica, struct ahead *ahead) {
         return;
     }
     ahead_look(replica, key, ahead->rest);
+    if (key->has_element) ahead->first_stage = 0;
     ahead->rest = bytes_slice(ahead->rest, size, SIZE_MAX);
 }
 
@@ -421,7 +423,8 @@ static void ahead_advance(struct replica *replica, struct ahead *ahead) {
     uint32_t first = ahead->next;
     for (uint32_t i = 0; i < ahead->group; i++)
         ahead_take_next(replica, ahead);
-    for (unsigned stage = 0; stage < AHEAD_STAGES && first >= ahead->group * stage; stage++) {
+    for (unsigned stage = ahead->first_stage; stage < AHEAD_STAGES && first >= ahead->group * stage;
+         stage++) {
         uint32_t from = first - ahead->group * stage;
         for (uint32_t i = 0; i < ahead->group; i++)
             ahead_prefetch(replica, &ahead->keys[(from + i) % AHEAD_SIZE], stage);
@@ -501,6 +504,7 @@ static void apply_batch(struct replica *replica, const struct entry_header *head
     struct ahead ahead; /* The ring's 3 KiB are written before they are read: not here. */
     ahead.rest = body;
     ahead.next = 0;
+    ahead.first_stage = 3;
     ahead.group = header->count > 0 && header->count < AHEAD_GROUP ? header->count : AHEAD_GROUP;
     while (body.size > 0 && replica->state != REPLICA_DAMAGED) {
         ahead_step(replica, &ahead, apply.ordinal);

@@ -40,7 +40,6 @@ void replica_unload(struct replica *replica) {
     storages_unload(replica->storages);
     replica->more_to_free = true;
     raft_shorten_tail(replica->raft, 0);
-    replica_lose_tracked(replica);
 }
 
 void replica_replace_state(struct replica *replica, struct applied_state state) {

@@ -624,7 +624,7 @@ static void crash_life(struct node *node, struct random *random, struct crash_to
 Test(journal, loses_nothing_that_was_acknowledged_in_any_crash, .timeout = 120) {
     struct crash_totals totals = {0};
     uint64_t compactions = 0, restarts = 0, fetches = 0;
-    for (uint64_t seed = 1; seed <= 150; seed++) {
+    for (uint64_t seed = 1; seed <= 190; seed++) {
         struct random random;
         random_init(&random, seed);
         struct node *node = node_create(seed);

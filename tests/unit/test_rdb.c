@@ -566,6 +566,7 @@ static void box_run(struct box *box, uint8_t db, uint64_t client, uint64_t seed,
     storages_run(&call);
     struct letter letter;
     while (outbox_take(storages_outbox(box->storages), &letter)) {
+        if (letter.kind == LETTER_USERS) continue; /* for the node, not for a client */
         buffer_append_format(&box->reply, "%llu.%llu ", (unsigned long long)letter.origin,
                              (unsigned long long)letter.client);
         letter_reply(&reply, &letter);

@@ -195,6 +195,7 @@ bool acceptor_takes_hello(struct link *link, struct bytes body) {
     }
     link->is_outsider =
         is_unknown && link->peers->handlers.is_in_touch(link->peers->handlers.context, hello.id);
+    link->members_index = link->peers->members_index;
     link->purpose = (uint8_t)hello.purpose;
     link->position = hello.id;
     memcpy(link->other_uuid, hello.node, IDENTITY_ID_SIZE);
@@ -212,7 +213,7 @@ bool acceptor_takes_proof(struct link *link, struct bytes body) {
     }
     if (link->is_outsider) {
         struct buffer text = {0};
-        handshake_put_removal(link->peers->members_index, &text);
+        handshake_put_removal(link->members_index, &text);
         buffer_append_byte(&text, '\0');
         refuse(link, text.data);
         buffer_clear(&text);

@@ -34,6 +34,8 @@ struct link {
     char other_uuid[IDENTITY_ID_SIZE]; /* acceptor: the dialler's */
     bool is_outsider;                  /* acceptor: no member any more, and to be told so */
     bool is_trusted; /* acceptor: without a secret only who shows a certificate for its address */
+    /* acceptor: the configuration that is_outsider is about. A later one may list the dialler. */
+    uint64_t members_index;
 
     struct frame_queue out;
     struct chunk *in; /* bytes in_start .. in->used are not yet taken in */

@@ -34,7 +34,7 @@ struct twins {
     bool prints_replies;
 };
 
-/* The registry outlives the twins. `observer` is told what runs in either cluster. */
+/* The registry outlives the twins. `observer` receives every command that either twin runs. */
 void twins_start(struct twins *twins, const struct command_registry *registry,
                  const struct replica_observer *observer, uint64_t seed);
 void twins_stop(struct twins *twins);

@@ -33,7 +33,8 @@ enum storages_level {
     LEVEL_OF_CELLS = 6,    /* the log's files are used again (raft/cells.h) */
     LEVEL_OF_LIMITS = 7,   /* the memory and the work of each entry are limited */
     LEVEL_OF_SKIPS = 7,    /* a command that crashes the apply can be skipped */
-    LEVEL_NEWEST = LEVEL_OF_LIMITS,
+    LEVEL_OF_PARITY = 8,   /* scripts, databases and commands accept what Redis 7.0 accepts */
+    LEVEL_NEWEST = LEVEL_OF_PARITY,
 };
 uint32_t storages_level(const struct storages *storages);
 /* Requires a level above the present one. */

@@ -8,7 +8,8 @@ test('versions_interface', find_program('test-interface'), suite: ['cluster', 'v
   args: [hamok_server], is_parallel: false)
 # From the newest release of each level. The first run in a build folder compiles the released server. Under
 # sanitizers the longest way is enough.
-foreach release, suites : {'28c461f': [], '93116a8': ['once'], 'ce756e5': ['once'], 'a82b1c9': ['once']}
+foreach release, suites : {'28c461f': [], '93116a8': ['once'], 'ce756e5': ['once'], 'a82b1c9': ['once'],
+  '1dfb75a': ['once']}
   test('versions_upgrade_' + release, find_program('test-upgrade'),
     suite: ['cluster', 'versions'] + suites, timeout: 900,
     args: [hamok_server, meson.project_build_root() / 'released', release], is_parallel: false)

@@ -1,8 +1,9 @@
-/* libraries.c: see libraries.h. They are few, so they are looked for one after the other. */
+/* libraries.c: see libraries.h. */
 #include "storages/libraries.h"
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/table.h"
 #include "resp/request.h"
 
 /* --- the first line -----------------------------------------------------------------------------
@@ -82,24 +83,27 @@ const struct library *libraries_at(const struct libraries *libraries, uint32_t p
     return places(libraries)[position];
 }
 
-/* libraries_count() if there is none. */
-static uint32_t position_of(const struct libraries *libraries, struct bytes name) {
+static struct bytes key_of(const void *entry) {
+    return library_name(entry);
+}
+
+static uint32_t position_of(const struct libraries *libraries, const struct library *library) {
     uint32_t at = 0;
-    while (at < libraries_count(libraries) &&
-           !bytes_equal(library_name(places(libraries)[at]), name))
+    while (libraries_at(libraries, at) != library)
         at++;
     return at;
 }
 
 const struct library *libraries_find(const struct libraries *libraries, struct bytes name) {
-    uint32_t at = position_of(libraries, name);
-    return at == libraries_count(libraries) ? NULL : places(libraries)[at];
+    return libraries->by_name == NULL ? NULL : table_get(libraries->by_name, name);
 }
 
 void libraries_clear(struct libraries *libraries) {
     for (uint32_t i = 0; i < libraries_count(libraries); i++)
         memory_release(places(libraries)[i]);
     buffer_clear(&libraries->list);
+    table_destroy(libraries->by_name);
+    libraries->by_name = NULL;
     libraries->size = 0;
     libraries->changes++;
 }
@@ -116,12 +120,15 @@ void libraries_put(struct libraries *libraries, struct bytes name, struct bytes 
     library->name_size = (uint32_t)name.size;
     memcpy(library->name_and_text, name.data, name.size);
     memcpy(library->name_and_text + name.size, text.data, text.size);
-    uint32_t at = position_of(libraries, name);
-    if (at < libraries_count(libraries)) {
-        libraries->size -= places(libraries)[at]->size;
-        memory_release(places(libraries)[at]);
-        places(libraries)[at] = library;
+    if (libraries->by_name == NULL) libraries->by_name = table_create(key_of, 0);
+    uint32_t found = table_find(libraries->by_name, name);
+    if (found != TABLE_NONE) {
+        struct library *old = table_replace(libraries->by_name, found, library);
+        places(libraries)[position_of(libraries, old)] = library;
+        libraries->size -= old->size;
+        memory_release(old);
     } else {
+        (void)table_add(libraries->by_name, library);
         buffer_append(&libraries->list, &library, sizeof(library));
     }
     libraries->size += text.size;
@@ -129,8 +136,10 @@ void libraries_put(struct libraries *libraries, struct bytes name, struct bytes 
 }
 
 bool libraries_remove(struct libraries *libraries, struct bytes name) {
-    uint32_t at = position_of(libraries, name), count = libraries_count(libraries);
-    if (at == count) return false;
+    const struct library *library = libraries_find(libraries, name);
+    if (library == NULL) return false;
+    uint32_t at = position_of(libraries, library), count = libraries_count(libraries);
+    (void)table_remove(libraries->by_name, table_find(libraries->by_name, name));
     struct library **place = &places(libraries)[at];
     libraries->size -= (*place)->size;
     libraries->changes++;

@@ -8,6 +8,7 @@
 #include "base/buffer.h"
 
 struct storages;
+struct table;
 
 struct library {
     uint64_t size; /* of the text */
@@ -15,10 +16,11 @@ struct library {
     char name_and_text[];
 };
 
-struct libraries {      /* zeroed: none */
-    struct buffer list; /* of struct library *, in the order in which their names came */
-    uint64_t size;      /* bytes of all texts */
-    uint64_t changes;   /* node-local: grows with each, for whoever keeps what follows from them */
+struct libraries {         /* zeroed: none */
+    struct buffer list;    /* of struct library *, in the order in which their names came */
+    struct table *by_name; /* the same libraries; NULL until the first one */
+    uint64_t size;         /* bytes of all texts */
+    uint64_t changes; /* node-local: grows with each, for whoever keeps what follows from them */
 };
 
 static inline struct bytes library_name(const struct library *library) {

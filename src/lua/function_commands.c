@@ -278,13 +278,12 @@ static void reply_flags(struct reply *reply, uint32_t flags) {
 
 static void reply_functions(struct reply *reply, const struct functions *functions,
                             struct bytes library) {
+    const struct function *first = functions_first_of(functions, library);
     uint32_t count = 0;
-    for (uint32_t i = 0; i < functions_count(functions); i++)
-        count += bytes_equal(functions_at(functions, i)->library, library);
+    for (const struct function *function = first; function != NULL; function = function->next)
+        count++;
     reply_array(reply, count);
-    for (uint32_t i = 0; i < functions_count(functions); i++) {
-        const struct function *function = functions_at(functions, i);
-        if (!bytes_equal(function->library, library)) continue;
+    for (const struct function *function = first; function != NULL; function = function->next) {
         reply_map(reply, 3);
         reply_bulk_text(reply, "name");
         reply_bulk(reply, function->name);

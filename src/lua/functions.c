@@ -9,11 +9,17 @@ static struct bytes key_of(const void *entry) {
     return function->key;
 }
 
+static struct bytes library_of(const void *entry) {
+    const struct function *function = entry;
+    return function->library;
+}
+
 void functions_clear(struct functions *functions) {
     if (functions->table == NULL) return;
     for (uint32_t i = 0; i < table_size(functions->table); i++)
         memory_release(table_at(functions->table, i));
     table_destroy(functions->table);
+    table_destroy(functions->by_library);
     *functions = (struct functions){0};
 }
 
@@ -21,8 +27,8 @@ uint32_t functions_count(const struct functions *functions) {
     return functions->table == NULL ? 0 : table_size(functions->table);
 }
 
-const struct function *functions_at(const struct functions *functions, uint32_t position) {
-    return table_at(functions->table, position);
+const struct function *functions_first_of(const struct functions *functions, struct bytes library) {
+    return functions->table == NULL ? NULL : table_get(functions->by_library, library);
 }
 
 const struct function *functions_find(const struct functions *functions, struct bytes name) {
@@ -119,10 +125,14 @@ void functions_release(struct buffer *found) {
  */
 
 void functions_remove(struct functions *functions, struct bytes library) {
-    for (uint32_t i = functions_count(functions); i > 0; i--) {
-        struct function *function = table_at(functions->table, i - 1);
-        if (!bytes_equal(function->library, library)) continue;
-        table_remove(functions->table, i - 1);
+    if (functions_first_of(functions, library) == NULL) return;
+    struct function *next =
+        table_remove(functions->by_library, table_find(functions->by_library, library));
+    while (next != NULL) {
+        struct function *function = next;
+        next = function->next;
+        uint64_t hash = table_hash(functions->table, function->key);
+        (void)table_remove(functions->table, table_position(functions->table, function, hash));
         if (function == functions->recent) functions->recent = NULL;
         memory_release(function);
     }
@@ -130,9 +140,16 @@ void functions_remove(struct functions *functions, struct bytes library) {
 
 void functions_add(struct functions *functions, struct bytes library, struct buffer *found) {
     functions_remove(functions, library);
-    if (functions->table == NULL) functions->table = table_create(key_of, 0);
-    for (size_t i = 0; i < found->size / sizeof(struct function *); i++)
+    if (functions->table == NULL) {
+        functions->table = table_create(key_of, 0);
+        functions->by_library = table_create(library_of, 0);
+    }
+    size_t count = found->size / sizeof(struct function *);
+    for (size_t i = 0; i < count; i++) {
+        places(found)[i]->next = i + 1 < count ? places(found)[i + 1] : NULL;
         (void)table_add(functions->table, places(found)[i]);
+    }
+    if (count > 0) (void)table_add(functions->by_library, places(found)[0]);
     buffer_clear(found);
 }
 

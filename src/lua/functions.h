@@ -14,18 +14,21 @@ struct function {
     struct habit habit;
     char program[SHA1_TEXT_SIZE]; /* the name of its library's image */
     struct bytes key;             /* the name in lower case */
+    struct function *next;        /* of the same library, in the order of registration */
     char texts[];
 };
 
 struct functions {                 /* zeroed: of no libraries */
     struct table *table;           /* NULL: there never was one */
+    struct table *by_library;      /* the first function of each library; exists with `table` */
     uint64_t changes;              /* of the libraries that it follows */
     const struct function *recent; /* which ran last, or NULL: most likely the next one */
 };
 
 void functions_clear(struct functions *functions);
 uint32_t functions_count(const struct functions *functions);
-const struct function *functions_at(const struct functions *functions, uint32_t position);
+/* NULL if the library has no functions. */
+const struct function *functions_first_of(const struct functions *functions, struct bytes library);
 const struct function *functions_find(const struct functions *functions, struct bytes name);
 
 /* The image's name and the text, as the engine wants them: `digest` is lent, and filled. */

@@ -120,8 +120,9 @@ static void run_library(struct bytes text) {
     struct reply nowhere = {.protocol = 2};
     if (!functions_load(engine, BYTES("fuzz"), text, &found, &nowhere)) return;
     functions_add(&functions, BYTES("fuzz"), &found);
-    for (uint32_t i = 0; i < functions_count(&functions) && i < 4; i++)
-        run_twice(&program, functions_at(&functions, i)->name);
+    const struct function *function = functions_first_of(&functions, BYTES("fuzz"));
+    for (uint32_t i = 0; function != NULL && i < 4; i++, function = function->next)
+        run_twice(&program, function->name);
     functions_clear(&functions);
 }
 

@@ -16,6 +16,12 @@ struct step {
 };
 
 #define LOAD "FUNCTION LOAD REPLACE \"#!lua name=x\\nredis.register_function('f', "
+/* A library with two functions that return its name. */
+#define TWO(name, first, second)                                                                   \
+    "FUNCTION LOAD REPLACE \"#!lua name=" name "\\nlocal function f() return '" name "' end "      \
+    "redis.register_function('" first "', f) redis.register_function('" second "', f)\"\r\n"
+#define LISTED(name)                                                                               \
+    "*6\r\n$4\r\nname\r\n$2\r\n" name "\r\n$11\r\ndescription\r\n$-1\r\n$5\r\nflags\r\n*0\r\n"
 
 static const struct {
     const char *name;
@@ -30,6 +36,17 @@ static const struct {
     {"a text that only read on one node is too",
      {{'b', "EVAL_RO \"return 2\" 0\r\n", ":2\r\n"},
       {'a', "SCRIPT EXISTS 7f923f79fe76194c868d7e1d0820de36700eb649\r\n", "*1\r\n:1\r\n"}}},
+    {"deleting and replacing a library leaves the others' functions",
+     {{'a', TWO("p", "p1", "p2") TWO("q", "q1", "q2") TWO("r", "r1", "r2"),
+       "$1\r\np\r\n$1\r\nq\r\n$1\r\nr\r\n"},
+      {'b', "FUNCTION DELETE p\r\n" TWO("r", "p1", "r2"), "+OK\r\n$1\r\nr\r\n"},
+      {'a', "FCALL p2 0\r\nFCALL r1 0\r\n",
+       "-ERR Function not found\r\n-ERR Function not found\r\n"},
+      {'a', "FCALL p1 0\r\nFCALL q2 0\r\n", "$1\r\nr\r\n$1\r\nq\r\n"},
+      {'b', "FUNCTION DELETE q\r\nFUNCTION DELETE q\r\n", "+OK\r\n-ERR Library not found\r\n"},
+      {'a', "FUNCTION LIST\r\n",
+       "*1\r\n*6\r\n$12\r\nlibrary_name\r\n$1\r\nr\r\n$6\r\nengine\r\n$3\r\nLUA\r\n"
+       "$9\r\nfunctions\r\n*2\r\n" LISTED("p1") LISTED("r2")}}},
     {"a function is called anywhere",
      {{'a', LOAD "function(k) return redis.call('incr', k[1]) end)\"\r\n", "$1\r\nx\r\n"},
       {'b', "FCALL f 1 n\r\n", ":1\r\n"},

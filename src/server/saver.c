@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "src/server/dumper.h"
 #include "src/server/memory_usage.h"
+#include "src/server/thread.h"
 #include "src/server/version.h"
 
 struct saver {
@@ -276,6 +277,7 @@ void saver_destroy(struct saver *saver) {
         scribe_destroy(saver->scribe);
         unlink(saver->name);
     }
+    thread_join_released();
     ev_async_stop(saver->server->loop, &saver->watcher);
     memory_release(saver);
 }

@@ -197,8 +197,10 @@ static void *run(void *argument) {
     if (scribe->spill_fd >= 0) close(scribe->spill_fd);
     rdb_encoder_destroy(scribe->encoder);
     buffer_clear(&scribe->out);
-    atomic_store(&scribe->has_ended, true);
-    ev_async_send(scribe->options.loop, scribe->options.watcher);
+    struct ev_loop *loop = scribe->options.loop;
+    struct ev_async *watcher = scribe->options.watcher;
+    atomic_store(&scribe->has_ended, true); /* The loop may free `scribe` from here on. */
+    ev_async_send(loop, watcher);
     return NULL;
 }
 
@@ -310,7 +312,10 @@ void scribe_give_up(struct scribe *scribe) {
 void scribe_destroy(struct scribe *scribe) {
     if (scribe == NULL) return;
     scribe_give_up(scribe);
-    if (scribe->has_thread) pthread_join(scribe->thread, NULL);
+    if (atomic_load(&scribe->has_ended))
+        thread_release(scribe->thread);
+    else if (scribe->has_thread)
+        pthread_join(scribe->thread, NULL);
     for (uint32_t i = 0; i < PIECES; i++)
         buffer_clear(&scribe->pieces[i]);
     sem_destroy(&scribe->waiting);

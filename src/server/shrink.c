@@ -2,6 +2,7 @@
 #include "src/server/shrink.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -33,6 +34,8 @@ int shrink_open(int directory, const char *name) {
 bool shrink_is_alone(int fd, unsigned names) {
     struct stat status;
     if (fstat(fd, &status) != 0 || status.st_nlink != names) return false;
+    /* An open() during the lease signals us. SIGIO would end the process; SIGURG is ignored. */
+    if (fcntl(fd, F_SETSIG, SIGURG) != 0) return false;
     return fcntl(fd, F_SETLEASE, F_WRLCK) == 0 && fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
 }
 

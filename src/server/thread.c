@@ -3,6 +3,11 @@
 
 #include <signal.h>
 
+enum { RELEASED_MAX = 16 };
+
+static pthread_t released[RELEASED_MAX];
+static unsigned released_count;
+
 const int thread_faults[THREAD_FAULTS] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP};
 
 bool thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *argument) {
@@ -15,4 +20,16 @@ bool thread_start(pthread_t *thread, const char *name, void *(*run)(void *), voi
     if (started) (void)pthread_setname_np(*thread, name);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return started;
+}
+
+void thread_release(pthread_t thread) {
+    if (released_count == RELEASED_MAX) pthread_join(released[--released_count], NULL);
+    released[released_count++] = thread;
+    for (unsigned i = released_count; i-- > 0;)
+        if (pthread_tryjoin_np(released[i], NULL) == 0) released[i] = released[--released_count];
+}
+
+void thread_join_released(void) {
+    while (released_count > 0)
+        pthread_join(released[--released_count], NULL);
 }

@@ -14,3 +14,10 @@ extern const int thread_faults[THREAD_FAULTS];
 /* `name`: of 15 characters at most. False: there is none. */
 bool thread_start(pthread_t *thread, const char *name, void *(*run)(void *),
                   void *argument) MUST_USE;
+
+/* Joins a thread that has done its work, without waiting for it: a thread of idle priority may not
+ * get the CPU for its last instructions for a long time. If it has not exited yet, a later call
+ * joins it. Event loop only. */
+void thread_release(pthread_t thread);
+/* Waits for all released threads. Call it before freeing a watcher that they may still signal. */
+void thread_join_released(void);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "src/server/saver.h"
 #include "src/server/scribe.h"
+#include "src/server/thread.h"
 
 struct verifier {
     struct server *server;
@@ -72,6 +73,7 @@ struct verifier *verifier_create(struct server *server) {
 void verifier_destroy(struct verifier *verifier) {
     if (verifier == NULL) return;
     scribe_destroy(verifier->scribe);
+    thread_join_released();
     ev_async_stop(verifier->server->loop, &verifier->watcher);
     memory_release(verifier);
 }

@@ -3,6 +3,8 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sched.h>
+#include <semaphore.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -15,6 +17,7 @@
 #include "raft/record.h"
 #include "src/server/disk.h"
 #include "src/server/shrink.h"
+#include "src/server/thread.h"
 
 static const struct log quiet = {.least = LOG_LEVEL_WARNING};
 
@@ -174,6 +177,60 @@ Test(disk, a_file_that_is_read_stays_whole_when_its_name_goes) {
     }
     close(directory);
     place_clear(&place);
+}
+
+struct opener {
+    int directory;
+    _Atomic bool has_met_lease;
+};
+
+/* A non-blocking open() fails during a lease, and signals the lease's holder. */
+static void *open_until_lease(void *argument) {
+    struct opener *opener = argument;
+    int fd;
+    while ((fd = openat(opener->directory, "file", O_RDONLY | O_NONBLOCK)) >= 0) {
+        close(fd);
+        sched_yield();
+    }
+    opener->has_met_lease = true;
+    return NULL;
+}
+
+Test(disk, opening_a_file_during_our_lease_does_not_end_the_process) {
+    struct place place;
+    place_init(&place);
+    struct opener opener = {.directory = open(place.path, O_RDONLY | O_DIRECTORY)};
+    int fd = openat(opener.directory, "file", O_WRONLY | O_CREAT, 0600);
+    if (!shrink_is_alone(fd, 1)) {
+        place_clear(&place);
+        cr_skip_test("this file system has no leases");
+    }
+    pthread_t thread;
+    cr_assert(thread_start(&thread, "opener", open_until_lease, &opener));
+    while (!opener.has_met_lease)
+        if (!shrink_is_alone(fd, 1)) sched_yield();
+    pthread_join(thread, NULL);
+    cr_expect(shrink_is_alone(fd, 1));
+    close(fd);
+    close(opener.directory);
+    place_clear(&place);
+}
+
+static void *wait_for(void *semaphore) {
+    sem_wait(semaphore);
+    return NULL;
+}
+
+Test(disk, releasing_a_thread_does_not_wait_for_its_exit) {
+    sem_t may_exit;
+    sem_init(&may_exit, 0, 0);
+    pthread_t thread;
+    cr_assert(thread_start(&thread, "slow", wait_for, &may_exit));
+    thread_release(thread);
+    sem_post(&may_exit);
+    thread_join_released();
+    cr_expect_eq(sem_trywait(&may_exit), -1, "the thread has run to its end");
+    sem_destroy(&may_exit);
 }
 
 Test(disk, a_file_that_nobody_has_is_given_back_in_steps) {

@@ -3,8 +3,7 @@
 
 enum {
     HEARD_US = 5 * 1000 * 1000, /* older news of a clock does not count */
-    TOLERANCE_MS = 100,
-    WRONG_US = 1000 * 1000, /* wall time moves when it has been wrong for so long */
+    WRONG_US = 1000 * 1000,     /* wall time moves when it has been wrong for so long */
 };
 /* 2020: a clock that shows less has not been set since its machine's start. */
 static const uint64_t WALL_MIN_MS = 1577836800000;
@@ -64,15 +63,19 @@ bool log_clock_wants_offset(struct log_clock *clock, uint32_t voters, uint64_t n
     int64_t log_ms = (int64_t)log_clock_ms(clock, now_us);
     int64_t present_ms = log_ms + *offset_ms, right_ms = present_ms;
     if (count > (uint32_t)__builtin_popcount(voters) / 2) {
-        if (present_ms + TOLERANCE_MS < (int64_t)range.first_ms) right_ms = (int64_t)range.first_ms;
-        if (present_ms - TOLERANCE_MS > (int64_t)range.last_ms) right_ms = (int64_t)range.last_ms;
+        if (present_ms + LOG_CLOCK_TOLERANCE_MS < (int64_t)range.first_ms)
+            right_ms = (int64_t)range.first_ms;
+        if (present_ms - LOG_CLOCK_TOLERANCE_MS > (int64_t)range.last_ms)
+            right_ms = (int64_t)range.last_ms;
     }
     if (right_ms == present_ms) {
         clock->wrong_since_us = 0;
         return false;
     }
     if (clock->wrong_since_us == 0) clock->wrong_since_us = now_us;
-    if (now_us - clock->wrong_since_us < WRONG_US) return false;
+    /* The delay lets the voters' clocks be compared. A single voter has nothing to wait for. */
+    bool is_single = __builtin_popcount(voters) == 1;
+    if (!is_single && now_us - clock->wrong_since_us < WRONG_US) return false;
     *offset_ms = right_ms - log_ms;
     return true;
 }

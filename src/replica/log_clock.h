@@ -12,6 +12,9 @@
 #include "base/bytes.h"
 #include "raft/members.h"
 
+/* Wall time is corrected only when it is further than this from the clocks. */
+enum { LOG_CLOCK_TOLERANCE_MS = 100 };
+
 struct log_clock {
     bool is_known;
     uint64_t log_us; /* log time, in microseconds lest fractions get lost, */

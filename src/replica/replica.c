@@ -1283,6 +1283,7 @@ void replica_tick(struct replica *replica, struct replica_moment moment) {
 void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     begin_event(replica, moment);
     if (replica->state == REPLICA_RUNNING) {
+        replica_follow_own_clock(replica);
         if (replica->paused.count > 0) replica_resume_paused(replica);
         if (UNLIKELY(replica->deferral.is_holding)) deferral_pass_eviction(replica);
         if (replica_wants_to_seal(replica)) replica_seal(replica);

@@ -606,6 +606,9 @@ void replica_follow_stamp(struct replica *replica, uint64_t stamp_ms, bool is_pr
 void replica_notice_pause(struct replica *replica);
 /* This node leads from now on; `offset_ms` as the newest CLOCK in its log has it. */
 void replica_begin_clock(struct replica *replica, int64_t offset_ms);
+/* A single voter corrects wall time at once. Called before a batch is proposed, so that absolute
+ * expiry times in the batch are compared with the new time. */
+void replica_follow_own_clock(struct replica *replica);
 /* The others hear this node's clocks; the leader looks whether wall time has to move. */
 void replica_tend_clock(struct replica *replica);
 uint64_t replica_clock_deadline_us(const struct replica *replica);

@@ -168,6 +168,14 @@ static void move_wall_time(struct replica *replica) {
         replica_propose(replica, REPLICA_ENTRY_CLOCK, bytes_of(body, sizeof(body)));
 }
 
+void replica_follow_own_clock(struct replica *replica) {
+    int64_t error_ms = replica_clock_error_ms(replica);
+    if (LIKELY(error_ms >= -LOG_CLOCK_TOLERANCE_MS && error_ms <= LOG_CLOCK_TOLERANCE_MS)) return;
+    if (!replica->leading || voters_of(replica) != 1u << replica->config.raft.id) return;
+    hear_own_clock(replica);
+    move_wall_time(replica);
+}
+
 void replica_tend_clock(struct replica *replica) {
     if (replica->now.now_us < replica_clock_deadline_us(replica)) return;
     const struct members *members = raft_members(replica->raft);

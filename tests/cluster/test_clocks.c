@@ -49,6 +49,14 @@ static long long time_left(int node, const char *key) {
     return left;
 }
 
+static long long shown_time(redisContext *client) {
+    redisReply *reply = redisCommand(client, "TIME");
+    cr_assert(reply != NULL && reply->elements == 2);
+    long long seconds = strtoll(reply->element[0]->str, NULL, 10);
+    freeReplyObject(reply);
+    return seconds;
+}
+
 static bool is_about(long long value, long long wanted) {
     return value <= wanted + 5 && value >= wanted - 60; /* a busy machine takes its time */
 }
@@ -84,6 +92,20 @@ static void expect_right_times(int nodes) {
 
 Test(clocks, one_nodes_are_put_right, .fini = end) {
     expect_right_times(1);
+}
+
+Test(clocks, a_single_node_follows_its_clock_at_once, .fini = end) {
+    begin(1);
+    redisContext *client = node_connect(cluster, 0);
+    for (long long step = -HOUR; step >= -3 * HOUR; step -= HOUR) {
+        cr_expect(ask_is(client, "OK", "SET key v"));
+        step_clocks(step);
+        long long now = time(NULL) + step;
+        AWAIT(is_about(shown_time(client), now + 5));
+        cr_expect_eq(ask_integer(client, "EXPIREAT key %lld", now + 1000), 1);
+        cr_expect(is_about(time_left(0, "key"), 1000), "%lld s", time_left(0, "key"));
+    }
+    redisFree(client);
 }
 
 Test(clocks, three_nodes_are_put_right, .fini = end) {

@@ -58,7 +58,8 @@ Test(time, wall_time_is_what_a_majority_of_the_clocks_shows) {
         for (uint64_t now_us = 0; now_us <= 2 * SECOND && !wants; now_us += SECOND / 4) {
             hear(&clock, clock_cases[i].ahead_ms, now_us);
             wants = log_clock_wants_offset(&clock, voters, now_us, &offset_ms);
-            cr_expect(!wants || now_us >= SECOND, "%s: too early", clock_cases[i].name);
+            bool is_in_time = clock_cases[i].voters == 1 ? now_us == 0 : now_us >= SECOND;
+            cr_expect(!wants || is_in_time, "%s: too early or too late", clock_cases[i].name);
         }
         cr_expect_eq(offset_ms, clock_cases[i].wanted_ms, "%s: %lld", clock_cases[i].name,
                      (long long)offset_ms);

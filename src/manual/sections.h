@@ -190,6 +190,9 @@
         "How much the log has to grow before a snapshot is due.")                                  \
     DIRECTIVE(RAFT_SNAPSHOT_LOG_RATIO,                                                             \
         "The same, as a percentage of the last snapshot: both have to be exceeded.")               \
+    DIRECTIVE(RAFT_SNAPSHOT_REPLAY_TIME,                                                           \
+        "A snapshot is also due when a restart would replay scripts and other expensive commands " \
+        "for this many milliseconds. 0 turns this off.")                                           \
     DIRECTIVE(RAFT_SNAPSHOT_MEMORY,                                                                \
         "How much memory a snapshot may take for what changes while it is made.")                  \
     DIRECTIVE(RAFT_LOG_RETAIN, "How much of the log stays on the disk for nodes that are behind.") \

@@ -9,6 +9,7 @@
 #include "src/replica/rights.h"
 #include "src/replica/tracking.h"
 #include "storages/waiters.h"
+#include "storages/work.h"
 
 /* Keys that one entry may expire: the rest waits for the next entry. */
 enum { EXPIRED_BY_BATCH = 64, EXPIRED_BY_TICK = 4096, FREED_BY_ENTRY = 4096 };
@@ -639,6 +640,7 @@ static void apply_entry(struct replica *replica, const char *image) {
 void replica_apply_entry(struct replica *replica, const char *image) {
     struct apply_marker *marker = replica->halt.marker;
     uint64_t changing_before = replica->statistics.commands_changing;
+    uint64_t work_before = work_done(replica->storages);
     apply_entry(replica, image);
     if (replica->applied_index > marker->completed_index) {
         marker->completed_index = replica->applied_index;
@@ -647,7 +649,7 @@ void replica_apply_entry(struct replica *replica, const char *image) {
     }
     if (UNLIKELY(storages_outbox(replica->storages)->count > 0)) replica_deliver(replica);
     if (replica_pause_is_open(replica)) replica_tend_pause(replica);
-    replica_snapshots_note_entry(replica, image);
+    replica_snapshots_note_entry(replica, image, work_done(replica->storages) - work_before);
     if (replica->watches.count > 0) watches_catch_up(&replica->watches, replica->storages);
     if (compare_is_due(replica->applied_index)) replica_compare(replica);
 }

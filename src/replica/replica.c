@@ -734,7 +734,7 @@ static void compare_end(struct replica *replica, struct raft_position end, bool 
 /* What the snapshot covers is the log's tail for slow followers. */
 static void restore_covered(struct replica *replica, struct entry entry, bool committed) {
     raft_restore(replica->raft, entry, true);
-    replica_snapshots_note_entry(replica, entry.image);
+    replica_snapshots_note_entry(replica, entry.image, 0);
     struct raft_position end = {entry_index(entry.image), entry_term(entry.image),
                                 entry_hash(entry.image)};
     compare_end(replica, end, committed);

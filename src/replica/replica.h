@@ -103,6 +103,9 @@ struct replica_observer {
  * of log at least, for followers that are behind. */
 struct replica_snapshot_limits {
     uint64_t log_min, log_ratio, log_retain;
+    /* A snapshot is also due when replaying the log would take longer than this, and longer than
+     * loading the last snapshot twice. 0: never. */
+    uint64_t replay_ms;
 };
 
 /* A command that a client's user may not run: what ACL LOG tells. */

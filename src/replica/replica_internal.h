@@ -140,7 +140,9 @@ struct snapshots {
     char next_name[DISK_NAME_SIZE];
     uint64_t log_bytes;      /* of the entries applied so far */
     uint64_t snapshot_bytes; /* of log_bytes the snapshot covers */
-    bool asked_for;          /* by an operator: at once, but */
+    uint64_t log_work;       /* of the entries applied so far, in the units of storages/work.h */
+    uint64_t snapshot_work, next_work; /* log_work when the present and the next snapshot began */
+    bool asked_for;                    /* by an operator: at once, but */
     uint64_t asked_barrier;  /* with all that was committed then: behind this one (0: not begun), */
     uint64_t asked_until_us; /* or without it from then on, where no leader answers */
     bool is_wanted;          /* for what was found out, until there is one; see retry_us */
@@ -1082,7 +1084,7 @@ void replica_receiver_read_back(struct replica *replica, uint32_t at, const char
                                 uint64_t offset, uint64_t size);
 bool replica_receiver_reads_back(const struct replica *replica);
 /* An entry was recovered or applied. */
-void replica_snapshots_note_entry(struct replica *replica, const char *image);
+void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t work);
 
 /* --- reload.c --------------------------------------------------------------------------------- */
 /* False on a leader, while the state is read for a snapshot or digest, and during a reload. */

@@ -371,11 +371,13 @@ static void on_loaded(struct replica *replica, uint32_t slot,
 /* --- making -------------------------------------------------------------------------------------
  */
 
-void replica_snapshots_note_entry(struct replica *replica, const char *image) {
+void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t work) {
     struct snapshots *snapshots = &replica->snapshots;
     snapshots->log_bytes += entry_size(image);
-    if (entry_index(image) <= snapshots->position.index)
-        snapshots->snapshot_bytes = snapshots->log_bytes;
+    snapshots->log_work += work;
+    if (entry_index(image) > snapshots->position.index) return;
+    snapshots->snapshot_bytes = snapshots->log_bytes;
+    snapshots->snapshot_work = snapshots->log_work;
 }
 
 /* The nodes' logs grow together. So that their snapshots don't come together, too, the first one
@@ -402,6 +404,20 @@ static bool log_exceeds(const struct replica *replica, double share) {
     return (double)grown > (double)limit * share;
 }
 
+/* Whether replaying the log would take more than this share of the time limit. Scripts and searches
+ * take time that their bytes do not show. Both times are estimates, because the replica has no
+ * clock within an entry. */
+static bool replay_exceeds(const struct replica *replica, double share) {
+    static const double work_unit_ns = 2.5, load_byte_ns = 3;
+    const struct snapshots *snapshots = &replica->snapshots;
+    if (replica->config.snapshot.replay_ms == 0) return false;
+    double replay_ns = (double)(snapshots->log_work - snapshots->snapshot_work) * work_unit_ns;
+    double limit_ns = (double)replica->config.snapshot.replay_ms * 1e6;
+    double load_ns = (double)snapshots->size * load_byte_ns;
+    if (limit_ns < 2 * load_ns) limit_ns = 2 * load_ns;
+    return replay_ns > limit_ns * share;
+}
+
 static bool log_has_grown(const struct replica *replica) {
     const struct disk_space *space = &replica->disk_space;
     /* The snapshot may need the space that is about to be released. */
@@ -409,11 +425,13 @@ static bool log_has_grown(const struct replica *replica) {
     if (space->wants_snapshot) return true;
     /* A transfer that had to begin anew with each new snapshot might never end. */
     if (replica_sender_is_busy(replica) && !journal_is_full(replica->journal)) return false;
-    return log_exceeds(replica, part_of_limit(replica));
+    double share = part_of_limit(replica);
+    return log_exceeds(replica, share) || replay_exceeds(replica, share);
 }
 
 bool replica_snapshot_is_late(const struct replica *replica) {
-    return log_exceeds(replica, 1.5) || replica->disk_space.needs_compaction;
+    return log_exceeds(replica, 1.5) || replay_exceeds(replica, 1.5) ||
+           replica->disk_space.needs_compaction;
 }
 
 void replica_set_snapshot_limits(struct replica *replica, struct replica_snapshot_limits limits) {
@@ -500,6 +518,7 @@ struct snapshot_writer *replica_snapshot_begin(struct replica *replica,
     snapshots->next = (struct raft_position){replica->applied_index, replica->applied_term,
                                              replica->applied_hash};
     snapshots->next_bytes = snapshots->log_bytes;
+    snapshots->next_work = snapshots->log_work;
     snapshot_temporary_name(snapshots->next_name, replica->config.node_uuid, snapshots->next.index);
     replica_snapshots_reclaim(replica, snapshots->next_name);
     memcpy(name, snapshots->next_name, DISK_NAME_SIZE);
@@ -627,6 +646,7 @@ static void take_over(struct replica *replica) {
     snapshots->position = snapshots->next;
     snapshots->size = snapshots->next_size;
     snapshots->snapshot_bytes = snapshots->next_bytes;
+    snapshots->snapshot_work = snapshots->next_work;
     snapshots->phase = REPLICA_SNAPSHOT_IDLE;
     snapshots->is_known = snapshots->is_wanted = false;
     if (snapshots->next_is_received) {
@@ -704,6 +724,7 @@ void replica_snapshots_adopt(struct replica *replica) {
     snapshots->next_is_received = snapshots->is_out_of_step = true;
     snapshots->next_size = receiver->file.size;
     snapshots->next_bytes = snapshots->log_bytes;
+    snapshots->next_work = snapshots->log_work;
     memcpy(snapshots->next_name, receiver->name, DISK_NAME_SIZE);
     rename_next(replica);
 }

@@ -430,6 +430,8 @@
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1024, INT64_MAX))                                     \
     X(RAFT_SNAPSHOT_LOG_RATIO, "raft-snapshot-log-ratio", NULL, "100",                             \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1000000))                                         \
+    X(RAFT_SNAPSHOT_REPLAY_TIME, "raft-snapshot-replay-time", NULL, "2000",                        \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 86400000))                                        \
     X(RAFT_SNAPSHOT_MEMORY, "raft-snapshot-memory", NULL, "32mb",                                  \
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(64 * 1024, INT64_MAX))                                \
     X(RAFT_LOG_RETAIN, "raft-log-retain", NULL, "256mb",                                           \

@@ -137,6 +137,7 @@ struct replica_snapshot_limits server_snapshot_limits(const struct config *confi
         .log_min = (uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_LOG_MIN),
         .log_ratio = (uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_LOG_RATIO),
         .log_retain = (uint64_t)CONFIG_NUMBER(config, RAFT_LOG_RETAIN),
+        .replay_ms = (uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_REPLAY_TIME),
     };
 }
 
@@ -171,6 +172,7 @@ static const struct {
     {CONFIG_TRACKING_TABLE_MAX_KEYS_ROW, apply_tracking_limit},
     {CONFIG_RAFT_SNAPSHOT_LOG_MIN_ROW, apply_snapshot_limits},
     {CONFIG_RAFT_SNAPSHOT_LOG_RATIO_ROW, apply_snapshot_limits},
+    {CONFIG_RAFT_SNAPSHOT_REPLAY_TIME_ROW, apply_snapshot_limits},
     {CONFIG_RAFT_LOG_RETAIN_ROW, apply_snapshot_limits},
     {CONFIG_BIND_ROW, apply_listen},
     {CONFIG_PORT_ROW, apply_listen},

@@ -365,6 +365,30 @@ Test(snapshots, the_logs_growth_and_the_save_directive_ask_for_one, .fini = end)
     node_await_log(cluster, 0, "100 changes in 1 seconds. Saving...");
 }
 
+/* Each call is a few bytes of log, and some milliseconds of work. */
+static void run_expensive_scripts(int count) {
+    for (int i = 0; i < count; i++)
+        cr_assert_gt(ask_integer(client, "EVAL %s 0",
+                                 "redis.call('incr', 'runs') for i = 1, 1e6 do end return 1"),
+                     0);
+}
+
+Test(snapshots, one_is_due_when_scripts_would_make_a_restart_slow, .fini = end) {
+    begin(OPTIONS("--raft-snapshot-log-min", "1gb", "--raft-snapshot-replay-time", "0"));
+    run_expensive_scripts(40);
+    cr_expect_eq(shown("rdb_saves") + shown("rdb_bgsave_in_progress"), 0);
+    cr_expect(ask_is(client, "OK", "CONFIG SET raft-snapshot-replay-time 50"));
+    AWAIT(shown("rdb_saves") == 1 && shown("rdb_bgsave_in_progress") == 0);
+    fill(200);
+    cr_expect_eq(shown("rdb_saves") + shown("rdb_bgsave_in_progress"), 1, "the count restarts");
+    run_expensive_scripts(40);
+    AWAIT(shown("rdb_saves") > 1);
+    node_signal(cluster, 0, SIGKILL);
+    AWAIT(!port_is_taken());
+    start_again();
+    cr_expect(ask_is(client, "80", "GET runs"));
+}
+
 /* What was changed in the file is found before any of it counts; the log has all of it still. */
 Test(snapshots, a_damaged_one_is_named_and_the_log_read_instead, .fini = end) {
     begin(NULL);

@@ -445,6 +445,11 @@ static void run_object_refcount(struct command_call *call) {
     "some "                                                                                        \
     "time to adjust."
 
+/* A script in the log may store a reply, so it gets a substitute for what differs between nodes. */
+static bool needs_equal_reply(const struct command_call *call) {
+    return call->in_script && !call->only_reads;
+}
+
 static void run_object_idletime(struct command_call *call) {
     const struct access *access = &call->storages->access;
     const struct item *item = find_object(call);
@@ -454,15 +459,17 @@ static void run_object_idletime(struct command_call *call) {
             call->reply,
             "ERR An LFU maxmemory policy is selected, idle time not tracked." WHEN_SWITCHING);
     else
-        reply_integer(call->reply, access_idle_s(access, item));
+        reply_integer(call->reply, needs_equal_reply(call) ? 0 : access_idle_s(access, item));
 }
 
 static void run_object_freq(struct command_call *call) {
+    enum { FREQUENCY_IN_LOG = 5 }; /* that of a new key */
     const struct access *access = &call->storages->access;
     const struct item *item = find_object(call);
     if (item == NULL) return;
     if (access->by_frequency)
-        reply_integer(call->reply, access_frequency(access, item));
+        reply_integer(call->reply,
+                      needs_equal_reply(call) ? FREQUENCY_IN_LOG : access_frequency(access, item));
     else
         reply_error(call->reply,
                     "ERR An LFU maxmemory policy is not selected, access frequency not "
@@ -507,9 +514,16 @@ static void run_memory_usage(struct command_call *call) {
     if (!memory_options_fit(call)) return;
     struct item *item = find_object(call);
     if (item == NULL) return;
-    size_t size = item_memory(item) + TABLE_BYTES_PER_KEY;
-    if (item_type(item) != ITEM_RECORD)
-        size += storages_class(item_type(item))->memory(item_value(item));
+    uint64_t size = TABLE_BYTES_PER_KEY;
+    if (needs_equal_reply(call)) {
+        size += keyspace_logical_size(call->storages, item);
+    } else {
+        size += item_memory(item);
+        if (item_type(item) != ITEM_RECORD)
+            size += storages_class(item_type(item))->memory(item_value(item));
+        /* Measuring a large value may visit all of its blocks. */
+        if (call->in_script) work_add(call->storages, size / 1024);
+    }
     reply_integer(call->reply, (int64_t)size);
 }
 

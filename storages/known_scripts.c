@@ -12,19 +12,35 @@ const struct script *storages_find_script(const struct storages *storages, struc
     return scripts_find(&storages->scripts, name);
 }
 
-bool storages_load_script(struct storages *storages, struct bytes text) {
+bool storages_load_script(struct storages *storages, struct bytes text, bool is_evictable) {
     char name[SHA1_TEXT_SIZE];
     sha1_text(text, name);
-    return scripts_add(&storages->scripts, name, text, storages->hash_seed) != NULL;
+    return scripts_add(&storages->scripts, name, text, is_evictable, storages->hash_seed) != NULL;
 }
 
 const struct script *storages_add_script(struct storages *storages,
-                                         const char name[static SHA1_TEXT_SIZE],
-                                         struct bytes text) {
-    const struct script *script = scripts_add(&storages->scripts, name, text, storages->hash_seed);
+                                         const char name[static SHA1_TEXT_SIZE], struct bytes text,
+                                         bool is_evictable) {
+    const struct script *script =
+        scripts_add(&storages->scripts, name, text, is_evictable, storages->hash_seed);
     if (script != NULL)
-        storages_mix_digest(storages, hash_bytes(bytes_of(name, SHA1_TEXT_SIZE), 0));
+        storages_mix_digest(storages, hash_bytes(bytes_of(name, SHA1_TEXT_SIZE), is_evictable));
     return script;
+}
+
+void storages_touch_script(struct storages *storages, const struct script *script) {
+    scripts_touch(&storages->scripts, script);
+}
+
+void storages_keep_script(struct storages *storages, const struct script *script) {
+    scripts_make_permanent(&storages->scripts, script);
+    storages_mix_digest(storages, hash_bytes(bytes_of(script->name, SHA1_TEXT_SIZE), 0));
+}
+
+bool storages_evict_script(struct storages *storages, char name[static SHA1_TEXT_SIZE]) {
+    if (!scripts_evict(&storages->scripts, name)) return false;
+    storages_mix_digest(storages, hash_bytes(bytes_of(name, SHA1_TEXT_SIZE), 0));
+    return true;
 }
 
 void storages_flush_scripts(struct storages *storages) {

@@ -20,6 +20,7 @@
 #include "storages/names.h"
 #include "storages/queue_commands.h"
 #include "storages/record.h"
+#include "storages/script_clock.h"
 #include "storages/set.h"
 #include "storages/settings_commands.h"
 #include "storages/sort_commands.h"
@@ -286,8 +287,10 @@ bool storages_set_offset(struct storages *storages, int64_t offset_ms, uint64_t 
     (void)storages_expire(storages, max);
     bool may_fall = storages->pause.mode == PAUSE_NONE &&
                     storages_next_deadline_ms(storages) > storages->now_ms;
-    if (offset_ms < storages->offset_ms && !may_fall) return false;
+    bool falls = offset_ms < storages->offset_ms;
+    if (falls && !may_fall) return false;
     storages->offset_ms = offset_ms;
+    if (falls) script_clock_follow_step_back(storages);
     storages_mix_digest(storages, (uint64_t)offset_ms);
     return true;
 }
@@ -582,6 +585,8 @@ uint64_t storages_digest_begin(const struct storages *storages) {
         digest = users_digest(&storages->users, digest);
         digest = meter_digest(&storages->meter, digest);
     }
+    if (storages->script_time_us != 0)
+        digest = hash_chain(digest, (uint64_t)storages->script_time_us);
     digest = scripts_digest(&storages->scripts, digest);
     digest = libraries_digest(&storages->libraries, digest);
     return hash_chain(digest, (uint64_t)storages->now_ms);

@@ -110,6 +110,8 @@ enum {
 #define RDB_AUX_WAITERS "hamok-waiters"
 #define RDB_AUX_EMITTER "hamok-emitter"
 #define RDB_AUX_SCRIPT "hamok-script"
+#define RDB_AUX_EVAL_SCRIPT "hamok-eval-script"
+#define RDB_AUX_SCRIPT_TIME "hamok-script-time-us"
 #define RDB_AUX_FORMS "hamok-forms"
 #define RDB_AUX_DIGEST "hamok-digest"
 #define RDB_OUR_FORMAT "1"

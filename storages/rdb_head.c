@@ -19,6 +19,7 @@ struct rdb_head {
     uint32_t section, step; /* the present section, and how many of its steps are done */
     struct emitter_walk emitter;
     struct waiters_walk waiters;
+    const struct script *script; /* the last one written */
     /* The output may borrow it until the next step, so a step fills it at most once. */
     struct buffer scratch;
 };
@@ -88,6 +89,8 @@ static bool put_head(struct rdb_head *head, struct rdb_output *output) {
         if (meter->deferred_nodes != 0)
             rdb_put_aux_number(output, RDB_AUX_DEFERRED, (int64_t)meter->deferred_nodes);
     }
+    if (storages->script_time_us != 0)
+        rdb_put_aux_number(output, RDB_AUX_SCRIPT_TIME, storages->script_time_us);
     rdb_put_aux_digest(output, RDB_AUX_ROLLING_DIGEST, storages->rolling_digest);
     for (uint32_t i = 0; settings_name(i) != NULL; i++) {
         if (settings_is_left_out(&storages->settings, i)) continue;
@@ -119,8 +122,10 @@ static bool put_emitter(struct rdb_head *head, struct rdb_output *output) {
 /* One a step: a long text is copied piece by piece. */
 static bool put_scripts(struct rdb_head *head, struct rdb_output *output) {
     const struct scripts *scripts = &head->storages->scripts;
-    if (head->step == scripts_count(scripts)) return true;
-    rdb_put_aux(output, BYTES(RDB_AUX_SCRIPT), script_text(scripts_at(scripts, head->step)));
+    const struct script *script = head->script = scripts_next(scripts, head->step, head->script);
+    if (script == NULL) return true;
+    rdb_put_aux(output, script->is_evictable ? BYTES(RDB_AUX_EVAL_SCRIPT) : BYTES(RDB_AUX_SCRIPT),
+                script_text(script));
     return false;
 }
 

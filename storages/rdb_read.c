@@ -446,7 +446,11 @@ static bool take_head_field(struct rdb_reader *reader, struct bytes name, struct
         return emitter_load(reader->storages->emitter, value);
     }
     if (bytes_equal(name, BYTES(RDB_AUX_SCRIPT)))
-        return storages_load_script(reader->storages, value);
+        return storages_load_script(reader->storages, value, false);
+    if (bytes_equal(name, BYTES(RDB_AUX_EVAL_SCRIPT)))
+        return storages_load_script(reader->storages, value, true);
+    if (bytes_equal(name, BYTES(RDB_AUX_SCRIPT_TIME)))
+        return number_parse_i64(value, &reader->storages->script_time_us);
     *known = false;
     return true;
 }

@@ -2,6 +2,9 @@
  * works on every node and after any change of leader. What runs them stands above this folder
  * (src/lua); the storages only keep its engine, which is this node's own.
  *
+ * From LEVEL_OF_PARITY on, a script that came only by EVAL is evictable: as in Redis 7.4, the 500
+ * most recently used ones are kept. Only runs in the log count as uses, so all nodes evict alike.
+ *
  * Pure; owned by struct storages. */
 #pragma once
 
@@ -28,30 +31,43 @@ static inline void habit_note(struct habit *habit, bool may_have_written) {
         habit->reads++;
 }
 
+enum { SCRIPTS_EVICTABLE_MAX = 500 };
+
 struct script {
+    struct script *newer, *older; /* if it is evictable: in the order of use */
     char name[SHA1_TEXT_SIZE];
     struct habit habit;
+    bool is_evictable;
     uint64_t size; /* of the text */
     char text[];
 };
 
-struct scripts {                 /* zeroed: none */
-    struct table *table;         /* NULL: there never was one */
-    uint64_t size;               /* bytes of all texts */
+struct scripts {                         /* zeroed: none */
+    struct table *permanent, *evictable; /* NULL until the first script of the kind */
+    struct script *newest, *oldest;      /* of the evictable ones */
+    uint64_t size;                       /* bytes of all texts */
     const struct script *recent; /* which ran last, or NULL: most likely the next one; not kept */
 };
 
 void scripts_clear(struct scripts *scripts);
 uint32_t scripts_count(const struct scripts *scripts);
-const struct script *scripts_at(const struct scripts *scripts, uint32_t position);
-/* In the order in which they came; without any it is the chain as it was. */
+/* Iterates from position 0 until it returns NULL: the permanent scripts in the order in which they
+ * were added, then the evictable ones, oldest first. `previous` is the result for position - 1. */
+const struct script *scripts_next(const struct scripts *scripts, uint32_t position,
+                                  const struct script *previous);
+/* In that order; without any it is the chain as it was. */
 uint64_t scripts_digest(const struct scripts *scripts, uint64_t chain);
 
 /* NULL: there is none of this name. */
 const struct script *scripts_find(const struct scripts *scripts, struct bytes name);
 /* `name`: the text's SHA-1. NULL: it is there already. */
 const struct script *scripts_add(struct scripts *scripts, const char name[static SHA1_TEXT_SIZE],
-                                 struct bytes text, uint64_t hash_seed);
+                                 struct bytes text, bool is_evictable, uint64_t hash_seed);
+void scripts_touch(struct scripts *scripts, const struct script *script);
+/* Requires an evictable script. */
+void scripts_make_permanent(struct scripts *scripts, const struct script *script);
+/* Removes the least recently used script if there are too many, and copies its name. */
+bool scripts_evict(struct scripts *scripts, char name[static SHA1_TEXT_SIZE]);
 
 static inline struct bytes script_text(const struct script *script) {
     return bytes_of(script->text, script->size);
@@ -68,10 +84,15 @@ void storages_note_run(struct storages *storages, const struct script *script,
                        bool may_have_written);
 /* By a log entry only. `name`: the text's SHA-1. NULL: it is there already. */
 const struct script *storages_add_script(struct storages *storages,
-                                         const char name[static SHA1_TEXT_SIZE], struct bytes text);
+                                         const char name[static SHA1_TEXT_SIZE], struct bytes text,
+                                         bool is_evictable);
+/* By a log entry only: scripts_touch(), scripts_make_permanent() and scripts_evict(). */
+void storages_touch_script(struct storages *storages, const struct script *script);
+void storages_keep_script(struct storages *storages, const struct script *script);
+bool storages_evict_script(struct storages *storages, char name[static SHA1_TEXT_SIZE]);
 void storages_flush_scripts(struct storages *storages);
 /* For files: notes nothing in the rolling digest. False: it is there already. */
-bool storages_load_script(struct storages *storages, struct bytes text);
+bool storages_load_script(struct storages *storages, struct bytes text, bool is_evictable);
 
 /* Address space for programs (base/region.h), lent by the node: NULL until it is set. */
 void *storages_region(const struct storages *storages);

@@ -68,6 +68,7 @@ struct storages {
     struct outbox outbox;      /* what they are told when the unit ends */
     struct touches touches;
     struct scripts scripts;
+    int64_t script_time_us; /* script_clock.h: the last time that a script saw in the log, or 0 */
     struct libraries libraries;
     struct users users;
     void *region; /* for the engine; lent */

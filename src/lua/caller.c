@@ -1,14 +1,17 @@
 /* caller.c: redis.call: which commands a program may call, and how they run.
  *
  * What runs inside of a log entry has to come to the same on every node. So only commands on keys
- * and channels are open to programs, and some small ones that are rewritten here; what tells of a
- * node or of a connection is not. */
+ * and channels are open to programs, and some small ones that are rewritten here. Of the commands
+ * that describe a node, INFO, MEMORY USAGE and OBJECT are open: in the log they return substitutes
+ * that are computed from the replicated state. */
 #include "src/lua/caller.h"
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "src/lua/script_info.h"
 #include "storages/allowance.h"
 #include "storages/costs.h"
+#include "storages/script_clock.h"
 #include "storages/settings.h"
 #include "storages/storages.h"
 #include "storages/users.h"
@@ -49,11 +52,30 @@ static void run_select(struct caller *caller, const struct bytes *args, uint32_t
     }
 }
 
+/* Only the log can give each run its own microsecond, so a script that needs one is not tried as a
+ * read (command_call.is_trial). */
+static void reply_unique_time(struct caller *caller, struct reply *reply) {
+    caller->may_have_written = true;
+    if (caller->outer->is_trial) {
+        caller->host.gives_up = caller->outer->has_failed = true;
+        return;
+    }
+    if (!caller->has_time) caller->time_us = script_clock_read(caller->outer);
+    caller->has_time = true;
+    reply_array(reply, 2);
+    reply_bulk_integer(reply, caller->time_us / 1000000);
+    reply_bulk_integer(reply, caller->time_us % 1000000);
+}
+
 /* The time stands still while a program runs. */
 static void run_time(struct caller *caller, const struct bytes *args, uint32_t count,
                      struct reply *reply) {
     (void)args;
     (void)count;
+    if (storages_level(caller->outer->storages) >= LEVEL_OF_PARITY) {
+        reply_unique_time(caller, reply);
+        return;
+    }
     int64_t ms = storages_wall_ms(caller->outer->storages,
                                   (struct deadline){.at_ms = caller->outer->present_ms});
     reply_array(reply, 2);
@@ -77,28 +99,72 @@ static void run_debug(struct caller *caller, const struct bytes *args, uint32_t 
     call.command->run(&call);
 }
 
+/* For a command that runs on the client's node when a client sends it. */
+static struct command_call local_call(const struct caller *caller, const struct bytes *args,
+                                      uint32_t count, struct reply *reply) {
+    const struct command_call *outer = caller->outer;
+    return (struct command_call){
+        .command = command_lookup(outer->registry, args, count),
+        .storages = outer->storages,
+        .args = args,
+        .count = count,
+        .reply = reply,
+        .present_ms = outer->present_ms,
+        .session = outer->session,
+        .registry = outer->registry,
+    };
+}
+
+static void run_info(struct caller *caller, const struct bytes *args, uint32_t count,
+                     struct reply *reply) {
+    enum { COST_NODE_INFO = 100 * 1000 };
+    struct command_call call = local_call(caller, args, count, reply);
+    if (caller->outer->only_reads) {
+        work_add(call.storages, COST_NODE_INFO + (uint64_t)count * COST_KEY);
+        call.command->run(&call);
+    } else {
+        script_info_reply(&call);
+    }
+}
+
+static void run_help(struct caller *caller, const struct bytes *args, uint32_t count,
+                     struct reply *reply) {
+    struct command_call call = local_call(caller, args, count, reply);
+    call.command->run(&call);
+}
+
 static const struct own_command {
     const char *name;
     void (*run)(struct caller *caller, const struct bytes *args, uint32_t count,
                 struct reply *reply);
+    uint32_t level; /* refused below it */
 } own_commands[] = {
-    {"ping", run_ping}, {"echo", run_echo},   {"select", run_select},
-    {"time", run_time}, {"debug", run_debug},
+    {"ping", run_ping, 0},
+    {"echo", run_echo, 0},
+    {"select", run_select, 0},
+    {"time", run_time, 0},
+    {"debug", run_debug, 0},
+    {"info", run_info, LEVEL_OF_PARITY},
+    {"object|help", run_help, LEVEL_OF_PARITY},
 };
 
-static const struct own_command *find_own(const struct command *command) {
+static const struct own_command *find_own(const struct caller *caller,
+                                          const struct command *command) {
+    uint32_t level = storages_level(caller->outer->storages);
     for (size_t i = 0; i < COUNT_OF(own_commands); i++)
-        if (strcmp(command->name, own_commands[i].name) == 0) return &own_commands[i];
+        if (strcmp(command->name, own_commands[i].name) == 0 && own_commands[i].level <= level)
+            return &own_commands[i];
     return NULL;
 }
 
 /* --- all others ---------------------------------------------------------------------------------
  */
 
-static bool is_open(const struct command *command) {
+static bool is_open(const struct caller *caller, const struct command *command) {
     if ((command->flags & COMMAND_NOSCRIPT) != 0) return false;
     if (command->place == COMMAND_LOG) return true;
-    return command->place == COMMAND_READ && !command->is_of_node;
+    if (command->place != COMMAND_READ) return false;
+    return !command->is_of_node || storages_level(caller->outer->storages) >= LEVEL_OF_PARITY;
 }
 
 const char caller_no_memory[] = REPLY_NO_MEMORY;
@@ -151,7 +217,7 @@ static const char *why_refused(const struct caller *caller, const struct command
     if (!is_known(caller, command)) return "ERR Unknown Redis command called from script";
     if (!command_arity_fits(command, count))
         return "ERR Wrong number of args calling Redis command from script";
-    if (!is_open(command) && find_own(command) == NULL) return not_allowed;
+    if (!is_open(caller, command) && find_own(caller, command) == NULL) return not_allowed;
     enum judgement verdict = judge(caller, command, args, count);
     if (UNLIKELY(verdict != VERDICT_ALLOWED)) return forbidden[verdict];
     if (caller->is_read_only && may_write(command))
@@ -265,11 +331,12 @@ static void call_if_allowed(struct caller *caller, const struct bytes *args, uin
         return;
     }
     caller->has_written |= (command->flags & COMMAND_WRITE) != 0;
-    const struct own_command *own = is_open(command) ? NULL : find_own(command);
+    const struct own_command *own = is_open(caller, command) ? NULL : find_own(caller, command);
     if (own != NULL)
         own->run(caller, args, count, reply);
     else
         run_command(caller, command, args, count, reply);
+    if (UNLIKELY(caller->outer->has_failed)) return;
     caller->errors += reply->errors;
     tell_witness(caller, command, args, count, reply->errors, false);
 }

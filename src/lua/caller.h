@@ -15,6 +15,8 @@ struct caller {
     uint64_t first_digest;        /* the rolling digest when the program began */
     uint64_t first_message_bytes; /* outbox.message_bytes then */
     bool exceeds_maxmemory;       /* by so much that it was stopped, without a reply */
+    bool has_time;                /* it has called TIME, from LEVEL_OF_PARITY on */
+    int64_t time_us;              /* what TIME returns for the rest of the run */
     uint32_t calls, errors; /* errors: that commands have answered, or why they were refused */
 };
 

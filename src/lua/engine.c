@@ -206,6 +206,14 @@ void engine_drop_images(struct engine *engine) {
     images_clear(engine->images);
 }
 
+void engine_drop_image(struct engine *engine, struct bytes name) {
+    images_remove(engine->images, name);
+}
+
+void engine_shrink_images(struct engine *engine, uint64_t size) {
+    images_shrink(engine->images, size);
+}
+
 /* --- images of programs -------------------------------------------------------------------------
  */
 

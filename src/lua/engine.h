@@ -99,3 +99,6 @@ uint64_t engine_size(const struct engine *engine);
 /* Bytes of the images that are kept. */
 uint64_t engine_images_size(const struct engine *engine);
 void engine_drop_images(struct engine *engine);
+void engine_drop_image(struct engine *engine, struct bytes name); /* if it is there */
+/* Keeps the most recently used images that fit into `size` bytes. */
+void engine_shrink_images(struct engine *engine, uint64_t size);

@@ -79,17 +79,26 @@ static void link_newest(struct images *images, struct image *image) {
     images->newest = image;
 }
 
-static void drop_oldest(struct images *images) {
-    struct image *image = images->oldest;
+static void drop(struct images *images, struct image *image) {
     unlink_image(images, image);
     table_remove(images->table, table_find(images->table, name_of(image)));
     images->size -= image->held;
     memory_release(image);
 }
 
+void images_remove(struct images *images, struct bytes name) {
+    struct image *image = table_get(images->table, name);
+    if (image != NULL) drop(images, image);
+}
+
+void images_shrink(struct images *images, uint64_t size) {
+    while (images->size > size)
+        drop(images, images->oldest);
+}
+
 void images_clear(struct images *images) {
     while (images->oldest != NULL)
-        drop_oldest(images);
+        drop(images, images->oldest);
 }
 
 void images_destroy(struct images *images) {
@@ -118,7 +127,7 @@ void images_add(struct images *images, struct bytes name, struct image *image) {
     images->size += image->held;
     /* The new one stays, however large it is. */
     while (images->size > images->size_max && images->oldest != image)
-        drop_oldest(images);
+        drop(images, images->oldest);
 }
 
 uint64_t images_size(const struct images *images) {

@@ -5,7 +5,7 @@
  * nobody's.
  *
  * Ownership: images_add() takes the image over; what images_find() lends is valid until the next
- * call of images_add() or images_clear(). */
+ * call that adds or drops an image. */
 #pragma once
 
 #include "base/bytes.h"
@@ -35,5 +35,8 @@ void images_destroy(struct images *images);      /* NULL is allowed. */
 const struct image *images_find(struct images *images, struct bytes name); /* or NULL */
 /* Its name must not be there. */
 void images_add(struct images *images, struct bytes name, struct image *image);
+void images_remove(struct images *images, struct bytes name); /* if it is there */
+/* Drops the least recently used images until at most `size` bytes are left. */
+void images_shrink(struct images *images, uint64_t size);
 void images_clear(struct images *images);
 uint64_t images_size(const struct images *images);

@@ -37,6 +37,7 @@ engine_sources = files(
   'runner.c',
   'sandbox.c',
   'script_commands.c',
+  'script_info.c',
   'shebang.c',
   'values.c',
 )

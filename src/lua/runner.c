@@ -95,7 +95,10 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     };
     struct work *work = storages_work(call->storages);
     uint64_t began = work->done;
-    engine_run(runner_of(call->storages)->engine, &run);
+    struct runner *runner = runner_of(call->storages);
+    runner->is_running = true;
+    engine_run(runner->engine, &run);
+    runner->is_running = false;
     if (UNLIKELY(caller.exceeds_maxmemory))
         reply_error(call->reply, "OOM the script was stopped: its keys far exceed 'maxmemory'; "
                                  "what it wrote stays");
@@ -106,13 +109,26 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     /* Whatever could differ between nodes would show here. */
     if (!call->only_reads)
         storages_mix_digest(call->storages, hash_chain(run.budget_left, run.memory_reached));
+    if (!call->only_reads && caller.has_time)
+        storages_mix_digest(call->storages, (uint64_t)caller.time_us);
     return caller.may_have_written;
+}
+
+uint64_t runner_images_size(const struct storages *storages) {
+    const struct runner *runner = storages_engine(storages);
+    return runner == NULL ? 0 : engine_images_size(runner->engine);
+}
+
+void runner_shrink_images(struct storages *storages, uint64_t size) {
+    struct runner *runner = storages_engine(storages);
+    if (runner != NULL) engine_shrink_images(runner->engine, size);
 }
 
 struct runner_figures runner_look(struct storages *storages) {
     bool has_libraries = libraries_count(storages_libraries(storages)) > 0;
-    const struct runner *runner =
-        has_libraries ? runner_with_functions(storages) : storages_engine(storages);
+    const struct runner *runner = storages_engine(storages);
+    if (has_libraries && (runner == NULL || !runner->is_running))
+        runner = runner_with_functions(storages);
     if (runner == NULL) return (struct runner_figures){0};
     return (struct runner_figures){
         .size = engine_size(runner->engine),

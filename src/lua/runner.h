@@ -9,6 +9,7 @@
 struct runner {
     struct engine *engine;
     struct functions functions;
+    bool is_running; /* a program occupies the engine, so no library can be loaded */
 };
 
 struct runner *runner_of(struct storages *storages);
@@ -23,7 +24,12 @@ bool runner_read_key_count(struct command_call *call, const char *text, uint32_t
 bool runner_run(struct command_call *call, const struct engine_program *program,
                 struct bytes function, uint32_t key_count, const struct shebang *shebang);
 
-/* For INFO. */
+/* Bytes of compiled images. They are a cache of this node: dropping them changes no result. */
+uint64_t runner_images_size(const struct storages *storages);
+/* Keeps the most recently used images that fit into `size` bytes. */
+void runner_shrink_images(struct storages *storages, uint64_t size);
+
+/* For INFO, which a running script may call too. */
 struct runner_figures {
     uint64_t size, images; /* bytes: of Lua, and of the images of programs */
     uint32_t functions;

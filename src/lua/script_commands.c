@@ -34,6 +34,7 @@ static bool read_key_count(struct command_call *call, uint32_t *count) {
 static void run_source(struct command_call *call, const struct source *source, uint32_t key_count,
                        const struct script *script) {
     struct engine_program program = program_of(source);
+    if (script != NULL && !call->only_reads) storages_touch_script(call->storages, script);
     bool may_have_written =
         runner_run(call, &program, (struct bytes){0}, key_count, &source->shebang);
     if (script != NULL) storages_note_run(call->storages, script, may_have_written);
@@ -49,18 +50,23 @@ static bool read_text(struct bytes text, struct source *source, struct reply *re
 }
 
 /* What can't be compiled is not remembered: false after an error reply. A read finds the text gone
- * only if it was flushed just now: then it is none, and runs in the log once more; *script is NULL.
+ * only if it was flushed or evicted just now: then it runs in the log once more; *script is NULL.
  */
-static bool remember(struct command_call *call, const struct source *source,
+static bool remember(struct command_call *call, const struct source *source, bool is_evictable,
                      const struct script **script) {
     *script = storages_find_script(call->storages, bytes_of(source->name, sizeof(source->name)));
     if (*script != NULL) return true;
     struct engine_program program = program_of(source);
-    if (!engine_compile(runner_of(call->storages)->engine, &program, call->reply)) return false;
-    if (call->only_reads)
+    struct engine *engine = runner_of(call->storages)->engine;
+    if (!engine_compile(engine, &program, call->reply)) return false;
+    if (call->only_reads) {
         call->to_be_logged = true;
-    else
-        *script = storages_add_script(call->storages, source->name, source->text);
+        return true;
+    }
+    *script = storages_add_script(call->storages, source->name, source->text, is_evictable);
+    char evicted[SHA1_TEXT_SIZE];
+    if (storages_evict_script(call->storages, evicted))
+        engine_drop_image(engine, bytes_of(evicted, sizeof(evicted)));
     return true;
 }
 
@@ -68,8 +74,9 @@ static void run_eval(struct command_call *call) {
     struct source source;
     const struct script *script;
     uint32_t key_count;
+    bool is_evictable = storages_level(call->storages) >= LEVEL_OF_PARITY;
     if (read_key_count(call, &key_count) && read_text(call->args[1], &source, call->reply) &&
-        remember(call, &source, &script))
+        remember(call, &source, is_evictable, &script))
         run_source(call, &source, key_count, script);
 }
 
@@ -173,8 +180,10 @@ static bool name_only_reads(struct storages *storages, struct bytes name) {
 static void run_load(struct command_call *call) {
     struct source source;
     const struct script *script;
-    if (read_text(call->args[2], &source, call->reply) && remember(call, &source, &script))
-        reply_bulk(call->reply, bytes_of(source.name, sizeof(source.name)));
+    if (!read_text(call->args[2], &source, call->reply) || !remember(call, &source, false, &script))
+        return;
+    if (script->is_evictable) storages_keep_script(call->storages, script);
+    reply_bulk(call->reply, bytes_of(source.name, sizeof(source.name)));
 }
 
 static void run_exists(struct command_call *call) {
@@ -192,6 +201,7 @@ static void run_flush(struct command_call *call) {
         return;
     }
     storages_flush_scripts(call->storages);
+    runner_shrink_images(call->storages, 0);
     reply_ok(call->reply);
 }
 

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/chunk.h"
+#include "src/lua/runner.h"
 #include "src/server/memory_usage.h"
 
 /* --- clocks -------------------------------------------------------------------------------------
@@ -64,9 +65,29 @@ static bool shorten_tail(const struct server *server) {
     return true;
 }
 
+/* Compiled scripts give way to data too. The most recently used ones stay and are not counted:
+ * a cache is always full, and would otherwise compile its scripts for every call. */
+static uint64_t image_reserve(const struct server *server) {
+    enum { RESERVE_MIN_BYTES = 1 << 20, SHARE_OF_MAXMEMORY = 32 };
+    uint64_t share = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY) / SHARE_OF_MAXMEMORY;
+    return share > RESERVE_MIN_BYTES ? share : RESERVE_MIN_BYTES;
+}
+
+static uint64_t images_size(const struct server *server) {
+    return server->replica == NULL ? 0 : runner_images_size(replica_storages(server->replica));
+}
+
+static bool shrink_images(const struct server *server) {
+    if (images_size(server) <= image_reserve(server)) return false;
+    runner_shrink_images(replica_storages(server->replica), image_reserve(server));
+    return true;
+}
+
 uint64_t server_counted_memory(const struct server *server) {
-    uint64_t used = server->used_memory;
-    return used > LOG_UNCOUNTED_BYTES ? used - LOG_UNCOUNTED_BYTES : 0;
+    uint64_t used = server->used_memory, images = images_size(server);
+    uint64_t reserve = image_reserve(server);
+    uint64_t uncounted = LOG_UNCOUNTED_BYTES + (images < reserve ? images : reserve);
+    return used > uncounted ? used - uncounted : 0;
 }
 
 /* Pages freed after one overshoot of maxmemory must not add to the next one. Below this size they
@@ -78,6 +99,8 @@ void server_look_at_memory(struct server *server) {
     server->used_memory = memory_used();
     if (server->used_memory > server->peak_memory) server->peak_memory = server->used_memory;
     if (max != 0 && server_counted_memory(server) > max && shorten_tail(server))
+        server->used_memory = memory_used();
+    if (max != 0 && server_counted_memory(server) > max && shrink_images(server))
         server->used_memory = memory_used();
     if (max != 0) memory_trim(max > TRIM_FROM_BYTES ? max : TRIM_FROM_BYTES);
     server->over_memory = max != 0 && server_counted_memory(server) > max && !server->room_is_made;

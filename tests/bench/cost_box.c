@@ -50,6 +50,7 @@ static const struct command session_commands[] = {
      .arity = 2,
      .place = COMMAND_SESSION},
     {.id = 703, .name = "time", .run = command_run_container, .arity = 1, .place = COMMAND_SESSION},
+    {.id = 704, .name = "info", .run = command_run_container, .arity = -1, .place = COMMAND_LOCAL},
 };
 static const struct command_family session_family = {session_commands, COUNT_OF(session_commands)};
 

@@ -83,6 +83,12 @@ const struct cost_case command_cases[] = {
     {"persist $m"},
     {"object encoding hash"},
     {"object refcount str"},
+    {"object idletime str"},
+    {"object freq missing"},
+    {"object help"},
+    {"memory usage text"},
+    {"memory usage list"},
+    {"memory usage hash"},
 
     {"copy text w REPLACE"},
     {"copy list w REPLACE"},
@@ -256,6 +262,8 @@ const struct cost_case command_cases[] = {
     {"ping"},
     {"echo v"},
     {"time"},
+    {"info"},
+    {"info keyspace"},
 
     {"restore w 0 $dump REPLACE", "dump = redis.call('dump', 'text')"},
     {"restore w 0 $dump REPLACE", "dump = redis.call('dump', 'list')"},

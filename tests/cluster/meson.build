@@ -98,7 +98,11 @@ test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args
 test('tls', find_program('test-tls'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('workers', find_program('test-workers'), suite: libraries_too, timeout: 200, args: [hamok_server], is_parallel: false)
 test('crashes', find_program('test-crashes'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
-# These two measure or limit memory, which a sanitizer would distort.
+test('script_values', find_program('test-script-values'), suite: 'cluster', timeout: 120, args: [hamok_server],
+  is_parallel: false)
+# These measure or limit memory, which a sanitizer would distort.
+test('script_cache', find_program('test-script-cache'), suite: ['cluster', 'once'], timeout: 120,
+  args: [hamok_server], is_parallel: false)
 test('script_limits', find_program('test-script-limits'), suite: ['cluster', 'once'], timeout: 300,
   args: [hamok_server], is_parallel: false)
 test('replies', find_program('test-replies'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server],

@@ -49,7 +49,7 @@ static bool uses_state(const struct command *command) {
 bool coverage_can_run(const struct command *command, enum unit_mode mode) {
     if (mode == UNIT_MULTI) return (command->flags & COMMAND_NO_MULTI) == 0;
     if (mode == UNIT_ALONE) return true;
-    return uses_state(command) && !command->is_of_node && (command->flags & COMMAND_NOSCRIPT) == 0;
+    return uses_state(command) && (command->flags & COMMAND_NOSCRIPT) == 0;
 }
 
 static void add_goals(struct buffer *goals, const struct command *command) {

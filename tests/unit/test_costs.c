@@ -88,8 +88,7 @@ Test(costs, every_command_of_scripts_has_a_case) {
         (void)cost_box_repeat(&box, &command_cases[i], true, 1);
     for (uint32_t i = 0; i < command_registry_count(box.registry); i++) {
         const struct command *row = command_registry_at(box.registry, i);
-        bool is_open =
-            row->place == COMMAND_LOG || (row->place == COMMAND_READ && !row->is_of_node);
+        bool is_open = row->place == COMMAND_LOG || row->place == COMMAND_READ;
         if (!is_open || row->flags & COMMAND_NOSCRIPT || command_is_container(box.registry, row))
             continue;
         cr_expect(box.called[row->id], "tests/bench/cost_cases.c lacks %s", row->name);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "storages/scripts.h"
 #include "tests/unit/replica_box.h"
 
 enum { SECOND = 1000 * 1000, STEPS_MAX = 8 };
@@ -110,6 +111,24 @@ Test(scripted, stands_in_the_snapshot) {
     boot_again(&box, 1);
     expect(&box, 1, "FCALL f 0\r\nEVALSHA 7f923f79fe76194c868d7e1d0820de36700eb649 0\r\n",
            ":5\r\n:2\r\n");
+    replica_box_clear(&box);
+}
+
+/* Older nodes, and the logs that they wrote, know neither eviction of scripts nor MEMORY USAGE. */
+Test(scripted, keeps_the_rules_of_level_7) {
+    struct replica_box box;
+    replica_box_init(&box, 1);
+    box.protocol = LEVEL_OF_LIMITS;
+    replica_box_start(&box);
+    for (uint32_t i = 0; i <= SCRIPTS_EVICTABLE_MAX; i++) {
+        char eval[64];
+        snprintf(eval, sizeof(eval), "EVAL \"return 1 -- %u\" 0\r\n", i);
+        expect(&box, 1, eval, ":1\r\n");
+    }
+    cr_expect_eq(scripts_count(storages_scripts(replica_storages(box.replicas[1]))),
+                 SCRIPTS_EVICTABLE_MAX + 1);
+    expect(&box, 1, "EVAL \"return redis.pcall('memory', 'usage', 'k')\" 0\r\n",
+           "-ERR This Redis command is not allowed from script\r\n");
     replica_box_clear(&box);
 }
 

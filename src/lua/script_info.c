@@ -1,0 +1,102 @@
+/* script_info.c: see script_info.h. */
+#include "src/lua/script_info.h"
+
+#include "storages/access.h"
+#include "storages/size_estimate.h"
+#include "storages/storages.h"
+#include "storages/work.h"
+
+enum {
+    COST_LINE = 100,
+    EMPTY_SERVER_BYTES = 1 << 20, /* used_memory without keys: scripts divide by it */
+};
+
+static void print_size(struct buffer *out, const char *name, uint64_t bytes) {
+    static const char units[] = "MGT";
+    uint64_t unit_bytes = 1 << 20;
+    size_t unit = 0;
+    for (; units[unit + 1] != '\0' && bytes / unit_bytes >= 1024; unit++)
+        unit_bytes *= 1024;
+    buffer_append_format(out, "%s:%llu\r\n%s_human:%llu.%02llu%c\r\n", name,
+                         (unsigned long long)bytes, name, (unsigned long long)(bytes / unit_bytes),
+                         (unsigned long long)(bytes % unit_bytes * 100 / unit_bytes), units[unit]);
+}
+
+static void print_memory(struct command_call *call, struct buffer *out) {
+    static const char *const policies[] = {
+        [EVICT_VOLATILE_LRU] = "volatile-lru",
+        [EVICT_VOLATILE_LFU] = "volatile-lfu",
+        [EVICT_VOLATILE_RANDOM] = "volatile-random",
+        [EVICT_VOLATILE_TTL] = "volatile-ttl",
+        [EVICT_ALL_LRU] = "allkeys-lru",
+        [EVICT_ALL_LFU] = "allkeys-lfu",
+        [EVICT_ALL_RANDOM] = "allkeys-random",
+        [EVICT_NOTHING] = "noeviction",
+    };
+    uint64_t used = EMPTY_SERVER_BYTES + size_estimate_of_keys(call->storages);
+    print_size(out, "used_memory", used);
+    print_size(out, "used_memory_rss", used);
+    print_size(out, "used_memory_peak", used);
+    /* Each node has its own maxmemory. */
+    buffer_append_format(out,
+                         "maxmemory:0\r\nmaxmemory_human:0B\r\nmaxmemory_policy:%s\r\n"
+                         "mem_fragmentation_ratio:1.00\r\n",
+                         policies[storages_settings(call->storages)->maxmemory_policy]);
+    work_add(call->storages, 10 * COST_LINE);
+}
+
+static void print_keyspace(struct command_call *call, struct buffer *out) {
+    struct storages *storages = call->storages;
+    int64_t databases = storages_settings(storages)->databases;
+    work_add(storages, (uint64_t)databases);
+    for (int64_t number = 0; number < databases; number++) {
+        uint8_t db = (uint8_t)number;
+        uint64_t keys = storages_db_size(storages, db);
+        if (keys == 0) continue;
+        buffer_append_format(out, "db%u:keys=%llu,expires=%llu,avg_ttl=%lld\r\n", db,
+                             (unsigned long long)keys,
+                             (unsigned long long)storages_db_expires(storages, db),
+                             (long long)storages_db_average_ttl_ms(storages, db, call->present_ms));
+        work_add(storages, COST_LINE);
+    }
+}
+
+static const struct section {
+    const char *name;
+    const char *constants;
+    void (*print)(struct command_call *call, struct buffer *out); /* or NULL */
+} sections[] = {
+    {"Server",
+     "redis_version:7.0.15\r\nserver_name:hamok\r\nredis_mode:standalone\r\narch_bits:64\r\n"
+     "uptime_in_seconds:0\r\nuptime_in_days:0\r\n",
+     NULL},
+    {"Clients", "connected_clients:1\r\nblocked_clients:0\r\n", NULL},
+    {"Memory", "", print_memory},
+    {"Persistence", "loading:0\r\n", NULL},
+    {"Replication", "role:master\r\nconnected_slaves:0\r\n", NULL},
+    {"Cluster", "cluster_enabled:0\r\n", NULL},
+    {"Keyspace", "", print_keyspace},
+};
+
+static bool is_wanted(const struct command_call *call, const struct section *section) {
+    for (uint32_t i = 1; i < call->count; i++)
+        if (command_option(call, i, section->name) || command_option(call, i, "default") ||
+            command_option(call, i, "all") || command_option(call, i, "everything"))
+            return true;
+    return call->count == 1;
+}
+
+void script_info_reply(struct command_call *call) {
+    struct buffer text = {0};
+    work_add(call->storages, (uint64_t)call->count * COST_LINE);
+    for (size_t i = 0; i < COUNT_OF(sections); i++) {
+        const struct section *section = &sections[i];
+        if (!is_wanted(call, section)) continue;
+        buffer_append_format(&text, "%s# %s\r\n%s", text.size > 0 ? "\r\n" : "", section->name,
+                             section->constants);
+        work_add(call->storages, COST_LINE);
+        if (section->print != NULL) section->print(call, &text);
+    }
+    reply_verbatim(call->reply, "txt", buffer_bytes(&text));
+    buffer_clear(&text);
+}

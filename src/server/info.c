@@ -114,6 +114,10 @@ static void print_system(const struct facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s %s %s", facts->system.sysname, facts->system.release,
                          facts->system.machine);
 }
+static void print_commit(const struct facts *facts, struct buffer *out) {
+    (void)facts;
+    buffer_append_format(out, "%s", version_commit());
+}
 static void print_run_id(const struct facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s", facts->server->run_id);
 }
@@ -145,6 +149,7 @@ static const struct field server_fields[] = {
              "the version whose commands these are; first: tools take the first \"version:\""),
     CONSTANT("server_name", "hamok", "what this is"),
     CONSTANT("hamok_version", HAMOK_VERSION, "the build's"),
+    TEXT("hamok_commit", print_commit),
     CONSTANT("redis_git_sha1", "00000000", "not built from Redis's repository"),
     CONSTANT("redis_git_dirty", "0", "not built from Redis's repository"),
     CONSTANT("redis_mode", "standalone", "neither Sentinel nor Redis Cluster is spoken here"),

@@ -22,8 +22,8 @@
 #include "src/server/version.h"
 
 static int print_version(void) {
-    printf("Hamok server v=%s redis=%s malloc=%s bits=64\n", HAMOK_VERSION, REDIS_VERSION,
-           memory_allocator());
+    printf("Hamok server v=%s redis=%s malloc=%s bits=64 commit=%s\n", HAMOK_VERSION, REDIS_VERSION,
+           memory_allocator(), version_commit());
     return 0;
 }
 

@@ -42,6 +42,20 @@ if get_option('b_sanitize') == 'none' and not get_option('fuzzing')
   server_dependencies += meson.get_compiler('c').find_library('jemalloc')
 endif
 
+# Git's reflog changes with every commit and checkout.
+reflog = []
+if import('fs').exists(meson.project_source_root() / '.git') and find_program('git', required: false).found()
+  path = run_command('git', '-C', meson.project_source_root(), 'rev-parse', '--path-format=absolute', '--git-path',
+    'logs/HEAD', check: false).stdout().strip()
+  if path != '' and import('fs').is_file(path)
+    reflog += path
+  endif
+endif
+commit_header = custom_target(output: 'commit.h', capture: true, depend_files: reflog,
+  command: [find_program('write-commit'), meson.project_source_root()])
+version_lib = static_library('version', 'version.c', commit_header, include_directories: root,
+  c_args: '-DHAMOK_VERSION_MINOR=' + meson.project_version().split('.')[1])
+
 server_sources = files(
   'acl_commands.c',
   'acl_log.c',
@@ -128,7 +142,7 @@ server_sources = files(
   'visits.c',
   'watchdog.c',
 )
-server_lib = static_library('server', server_sources, include_directories: root,
+server_lib = static_library('server', server_sources, include_directories: root, link_with: version_lib,
   dependencies: server_dependencies, c_args: server_arguments)
 server = declare_dependency(link_with: server_lib, include_directories: root,
   dependencies: server_dependencies, compile_args: server_arguments)

@@ -2,3 +2,6 @@
 #pragma once
 
 #define REDIS_VERSION "7.0.15"
+
+/* The abbreviated commit that this program was built from, or "unknown". */
+const char *version_commit(void);

@@ -35,6 +35,25 @@ static int spoken(struct cluster *cluster, int node, int other) {
     return at == NULL ? -1 : atoi(at + strlen("protocol="));
 }
 
+Test(versions, info_and_the_command_line_show_version_and_commit) {
+    struct cluster *cluster = cluster_create_running(1, NULL);
+    char version[64], commit[64], expected[128], line[256] = "";
+    node_info_text(cluster, 0, "server", "hamok_version", version, sizeof(version));
+    node_info_text(cluster, 0, "server", "hamok_commit", commit, sizeof(commit));
+    cluster_destroy(cluster);
+    snprintf(expected, sizeof(expected), "0.%d.", NEWEST);
+    cr_expect(strncmp(version, expected, strlen(expected)) == 0, "%s", version);
+    cr_expect(strspn(commit, "0123456789abcdef") >= 7 || strcmp(commit, "unknown") == 0);
+
+    FILE *output = popen("'" HAMOK_SERVER_BUILT "' --version", "r");
+    cr_assert(output != NULL && fgets(line, sizeof(line), output) != NULL);
+    cr_expect_eq(pclose(output), 0);
+    snprintf(expected, sizeof(expected), " v=%s ", version);
+    cr_expect_not_null(strstr(line, expected), "%s", line);
+    snprintf(expected, sizeof(expected), " commit=%s\n", commit);
+    cr_expect_not_null(strstr(line, expected), "%s", line);
+}
+
 static void write_and_read_everywhere(struct cluster *cluster, int round) {
     for (int i = 0; i < NODES; i++) {
         if (!node_runs(cluster, i)) continue;

@@ -4,6 +4,7 @@ what is not meant are left alone. Ends with a line "N passed, N failed"."""
 import importlib.machinery
 import json
 import os
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -31,6 +32,10 @@ PLANTED = [
      "struct row **f(size_t count) { return malloc(count * sizeof(struct row *)); }\n", None),
     ("scripts/unused", "#!/usr/bin/env python3\nimport os\n", "'os' imported but unused"),
     ("scripts/unused.py", "import os\n", "'os' imported but unused"),
+    ("scripts/untyped", "#!/usr/bin/env python3\ndef f(a):\n    return a\n", "missing a type annotation"),
+    ("scripts/mistyped.py", "def f(a: int) -> str:\n    return a\n", "Incompatible return value"),
+    ("scripts/typed.py", "def f(a: int) -> int:\n    return a\n", None),
+    ("tests/untyped.py", "def f(a):\n    return a\n", None),
     ("scripts/words", "#!/bin/bash\nrm $1\n", "SC2086"),
     ("scripts/debian/postinst", "#!/bin/sh -e\nrm $1\n", "SC2086"),
     ("scripts/quoted", "#!/bin/sh\nrm \"$1\"\n", None),
@@ -68,6 +73,16 @@ class Lint(unittest.TestCase):
             else:
                 self.assertIn(part, said[path] or "", path)
         self.assertEqual(len(said), len(PLANTED))
+
+    def test_only_changed_files_are_chosen_unless_git_cannot_tell(self):
+        paths = ["same", "committed", "edited", "untracked"]
+        with tempfile.TemporaryDirectory() as root:
+            subprocess.run(["sh", "-ec", """
+                git init -q; commit='git -c user.name=test -c user.email=test@localhost commit -qam.'
+                touch same committed edited; git add .; $commit; git tag release
+                echo >committed; $commit; echo >edited; touch untracked"""], cwd=root, check=True)
+            self.assertEqual(lint.changed_since(root, "release", paths), paths[1:])
+            self.assertEqual(lint.changed_since(root, "missing", paths), paths)
 
     def test_the_list_of_released_files_is_closed(self):
         with open(os.path.join(ROOT, lint.RELEASED), encoding="utf-8") as file:

@@ -11,6 +11,8 @@ NAMES = ("redis", "ioredis", "bullmq", "bull", "redlock", "rate-limiter-flexible
 
 
 def skip(reason):
+    if os.environ.get("HAMOK_REQUIRE_CLIENTS"):
+        sys.exit(f"FAILED: a client library is missing: {reason}")
     print(f"*** SKIPPED, NOT TESTED: {reason} ***")
     sys.exit(SKIPPED)
 

@@ -17,8 +17,8 @@ sys.dont_write_bytecode = True
 TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
 tally = importlib.machinery.SourceFileLoader("tally", os.path.join(TESTS, "tally")).load_module()
 
-# A program whose n-th run ends as the n-th letter of its plan says: p passes, f fails, c fails and
-# tells of a crash; the last letter stands for all later runs. It keeps the arguments of each run.
+# A program whose n-th run ends as the n-th letter of its plan says: p passes, s skips, f fails, c fails
+# and tells of a crash; the last letter stands for all later runs. It keeps the arguments of each run.
 PROGRAM = r"""#!/bin/sh
 plan=$1 name=$2
 shift 2
@@ -28,6 +28,7 @@ letter=$(echo "$plan" | cut -c"$count")
 letter=${letter:-${plan#"${plan%?}"}}
 echo "run $count of $name"
 [ "$letter" = p ] && exit
+[ "$letter" = s ] && echo "*** SKIPPED, NOT TESTED: no npm ***" && exit 77
 [ "$letter" = f ] || echo "1:signal-handler (1) Hamok crashed by signal 6 (SIGABRT): raised by this process"
 echo "  again: --seed 7; files: none"
 exit 1
@@ -50,9 +51,10 @@ program = os.path.join(os.path.dirname(__file__), "program")
 all_well, rows = True, []
 for name, plan in tests:
     if wanted in (None, "s/" + name):
-        well = subprocess.run([program, plan, name]).returncode == 0
+        well = plan == "s" or subprocess.run([program, plan, name]).returncode == 0
         all_well &= well
         status = 'PASSED"' if well else 'FAILED",\n          "messages": ["x.c:1: it said "no", }"]'
+        status = 'SKIPPED"' if plan == "s" else status
         rows.append('        {\n          "name": "%s",\n          "assertions": 1,\n'
                     '          "status": %s\n        }' % (name, '"' + status))
 with open(report, "w") as file:
@@ -67,6 +69,9 @@ CASES = {
     "all is well": (
         [("'unit'", "a0", "p"), ("'cluster'", "b0", "p"), ("'cluster'", "c0", {"d0": "p", "e0": "p"})],
         (4, 0), [], {"a0": 1, "b0": 1, "d0": 1, "e0": 1}),
+    "skipped tests neither pass nor fail": (
+        [("'cluster'", "whole", "s"), ("'unit'", "cases", {"runs": "p", "skips": "s"})],
+        (1, 0), [], {"runs": 1}),
     "a whole program is shaky": (
         [("'unit'", "a1", "p"), ("'cluster'", "b1", "fpp"), ("['long', 'torture']", "c1", "fpp")],
         (3, 0), ["b1", "c1"], {"a1": 1, "b1": 3, "c1": 3}),
@@ -169,6 +174,15 @@ class Tally(unittest.TestCase):
             with self.subTest(what):
                 self.run_case(what)
         self.assertEqual(self.project.runs("b1"), ["", "--seed 7", "--seed 7"])
+
+    def test_skipped_and_slow_tests_are_named(self):
+        with tempfile.TemporaryDirectory() as run:
+            self.project.add_up(["whole", "cases"], run)
+            with mock.patch.object(tally, "SLOWEST_SHOWN", 1):
+                said = run_tally("end", run)[1]
+        self.assertRegex(said, r"Slowest tests:\n +[0-9.]+ s  (whole|cases) \(build, testlog\)\n\n2 skipped:\n")
+        self.assertIn("  whole: no npm (build, testlog)\n", said)
+        self.assertIn("  cases: s::skips (build, testlog)\n", said)
 
     def test_a_run_without_tests_fails(self):
         with tempfile.TemporaryDirectory() as root:

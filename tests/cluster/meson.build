@@ -27,6 +27,9 @@ cluster_tests = {
   'transfer': [],
 }
 
+# These exercise the server's threads, so scripts/test --full runs them under TSan.
+threaded = ['backups', 'busy', 'disk', 'names', 'snapshots', 'transfer']
+
 server_built = '-DHAMOK_SERVER_BUILT="@0@"'.format(hamok_server.full_path())
 harness_uses = [base, criterion, hiredis, dependency('threads')]
 harness_lib = static_library('harness', 'harness.c', include_directories: root, dependencies: harness_uses,
@@ -40,8 +43,8 @@ quickly = ['optimization=1']
 foreach name, libraries : cluster_tests
   program = executable('test_cluster_' + name, 'test_' + name + '.c', dependencies: libraries + [harness],
     override_options: quickly)
-  test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], suite: 'cluster', timeout: 120,
-    is_parallel: false, depends: hamok_server)
+  test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 120,
+    suite: ['cluster'] + (name in threaded ? ['threaded'] : []), is_parallel: false, depends: hamok_server)
 endforeach
 
 # With a library in front of libc, which notes the moments of system calls or lets them fail; a
@@ -51,8 +54,8 @@ if get_option('b_sanitize') == 'none'
     library = shared_library(library_name, library_name + '.c')
     program = executable('test_cluster_' + name, 'test_' + name + '.c', dependencies: harness,
       c_args: '-DHAMOK_@0@="@1@"'.format(library_name.to_upper(), library.full_path()), override_options: quickly)
-    test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], suite: 'cluster', timeout: 120,
-      is_parallel: false, depends: [hamok_server, library])
+    test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 120,
+      suite: ['cluster'] + (name in threaded ? ['threaded'] : []), is_parallel: false, depends: [hamok_server, library])
   endforeach
 endif
 
@@ -66,20 +69,21 @@ endif
 
 # On small volumes. They write gigabytes, so only the release build runs them.
 program = executable('test_cluster_volume', 'test_volume.c', dependencies: harness, override_options: quickly)
-test('cluster_volume', run_criterion, args: [program, '--jobs', '2'], suite: ['cluster', 'once'], timeout: 200,
-  is_parallel: false, depends: hamok_server)
+test('cluster_volume', run_criterion, args: [program, '--jobs', '2'], suite: ['cluster', 'once', 'full'],
+  timeout: 200, is_parallel: false, depends: hamok_server)
 
 # With a cap on each process's memory, which a sanitizer would exceed.
 if get_option('b_sanitize') == 'none'
-  test('maxmemory', find_program('test-maxmemory'), suite: ['cluster', 'once'], timeout: 400, args: [hamok_server],
-    is_parallel: false)
+  test('maxmemory', find_program('test-maxmemory'), suite: ['cluster', 'once', 'full'], timeout: 400,
+    args: [hamok_server], is_parallel: false)
 endif
 
 # What people use, while the leader is killed and comes back. Skipped, loudly, without npm. Its own suite, too: it
 # reaches no other threads of the server than the tests above.
-libraries_too = ['cluster', 'libraries']
+libraries_too = ['cluster', 'libraries', 'full']
 foreach library : ['python', 'redis', 'ioredis']
-  test('clients_' + library, find_program('test-clients'), suite: libraries_too, timeout: 300,
+  test('clients_' + library, find_program('test-clients'), timeout: 300,
+    suite: library == 'python' ? ['cluster', 'libraries'] : libraries_too,
     args: [hamok_server, library, meson.project_build_root() / 'npm'], is_parallel: false)
 endforeach
 test('bullmq', find_program('test-bullmq'), suite: libraries_too, timeout: 300,
@@ -95,7 +99,8 @@ test('secrets', find_program('test-secrets'), suite: ['cluster', 'users'], timeo
 test('logins', find_program('test-logins'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
 test('user_files', find_program('test-user-files'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
-test('tls', find_program('test-tls'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
+test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server],
+  is_parallel: false)
 test('workers', find_program('test-workers'), suite: libraries_too, timeout: 200, args: [hamok_server], is_parallel: false)
 test('crashes', find_program('test-crashes'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('script_values', find_program('test-script-values'), suite: 'cluster', timeout: 120, args: [hamok_server],
@@ -108,7 +113,7 @@ test('script_limits', find_program('test-script-limits'), suite: ['cluster', 'on
 test('replies', find_program('test-replies'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server],
   is_parallel: false)
 test('skips', find_program('test-skips'), suite: 'cluster', timeout: 300, args: [hamok_server], is_parallel: false)
-test('migrate', find_program('test-migrate'), suite: 'cluster', timeout: 200, args: [hamok_server],
+test('migrate', find_program('test-migrate'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server],
   is_parallel: false)
 
 # What Redis answers (tests/corpus), asked of one node and of a follower of three: one command after

@@ -33,5 +33,5 @@ test('simulate', simulate, suite: 'simulator', timeout: 300,
   args: ['--seeds', '80', '--regressions', files('regressions.txt')])
 
 # The planted mistakes that few seeds find; the others: docs/testing.md.
-test('simulate-planted', simulate, suite: ['simulator', 'planted'], timeout: 600,
+test('simulate-planted', simulate, suite: ['simulator', 'planted', 'full'], timeout: 600,
   args: ['--find-planted', '--cheap'])

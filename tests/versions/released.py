@@ -2,7 +2,7 @@
 history of this checkout, once for a build folder.
 
 usage: python3 tests/versions/released.py FOLDER
-builds there those that the tests upgrade, if they aren't there yet"""
+builds there those that scripts/test --full needs, if they aren't there yet"""
 import fcntl
 import os
 import shutil
@@ -21,8 +21,8 @@ RELEASES = (
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)
-# The newest of each level, which stands for the others of that level in the upgrade tests.
-UPGRADED = tuple({level: name for name, level in LEVELS.items()}.values())
+# The oldest, the newest, and the one that test-crashed-logs needs. A test builds any other itself.
+PREBUILT = (NAMES[0], "a82b1c9", NAMES[-1])
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SERVER = "src/server/hamok-server"
 FETCH_SECONDS = 120
@@ -115,5 +115,5 @@ def server(name, folder):
 
 
 if __name__ == "__main__":
-    for release in UPGRADED:
+    for release in PREBUILT:
         print(server(release, sys.argv[1]))

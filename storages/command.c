@@ -268,8 +268,8 @@ static bool has_word(const char *words, const struct bytes *args, uint32_t count
     return false;
 }
 
-bool command_may_follow(const struct command *command, const struct bytes *args, uint32_t count) {
-    return UNLIKELY(command->waits_with != NULL) && has_word(command->waits_with, args, count);
+bool command_may_block(const struct command *command, const struct bytes *args, uint32_t count) {
+    return command->waits_with == NULL || has_word(command->waits_with, args, count);
 }
 
 static bool may_write(const struct command *command, const struct storages *storages,

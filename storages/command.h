@@ -173,8 +173,8 @@ struct command {
     /* With `writes_with`: says so in its place, where words can't tell. By what the node has
      * applied: whatever is logged or read wrongly for that must still come out right. */
     bool (*may_write)(const struct storages *storages, const struct bytes *args, uint32_t count);
-    /* LOG, where it runs as a READ: the word among its arguments with which it may wait for keys,
-     * on its client's node alone (waiters.h). NULL: none. */
+    /* With COMMAND_BLOCKING: the option without which the command never blocks. NULL: it may always
+     * block. Where it runs as a READ, it blocks on its client's node alone (waiters.h). */
     const char *waits_with;
     /* LOG, or NULL: says that it has only read so far. Then it is tried as a READ first where
      * nobody has to wait for that (command_call.is_trial). */
@@ -239,8 +239,8 @@ const struct command *command_resolve(const struct command_registry *registry,
                                       const struct bytes *args, uint32_t count,
                                       struct reply *reply);
 bool command_arity_fits(const struct command *command, uint32_t count);
-/* Whether these arguments have the word of `waits_with`. */
-bool command_may_follow(const struct command *command, const struct bytes *args, uint32_t count);
+/* Whether a command with COMMAND_BLOCKING may block with these arguments: see `waits_with`. */
+bool command_may_block(const struct command *command, const struct bytes *args, uint32_t count);
 /* Where the command runs with these arguments: a row's place, but see `writes_with`. */
 enum command_place command_place_of(const struct command *command, const struct storages *storages,
                                     const struct bytes *args, uint32_t count);

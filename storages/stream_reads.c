@@ -405,6 +405,7 @@ static const struct command commands[] = {
      .growth = GROWTH_DELIVERS,
      .arity = -7,
      .place = COMMAND_LOG,
+     .waits_with = "BLOCK",
      .level = LEVEL_OF_DATA,
      .blocks_on = ITEM_STREAM,
      .flags = COMMAND_WRITE | COMMAND_BLOCKING | COMMAND_MOVABLEKEYS | COMMAND_NEEDS_KEY,

@@ -15,6 +15,11 @@ enum { PARTIAL_AT_BOUND = 64 << 10 };
 /* --- writes ------------------------------------------------------------------------------------
  */
 
+static bool may_block(const struct request *request) {
+    return UNLIKELY((request->command->flags & COMMAND_BLOCKING) != 0) &&
+           command_may_block(request->command, request->args, request->count);
+}
+
 void session_write(struct replica *replica, struct session *session,
                    const struct request *request) {
     struct command_record fields = {
@@ -26,11 +31,10 @@ void session_write(struct replica *replica, struct session *session,
         .count = request->count - 1,
     };
     fields.flags |= session_memory_flag(session, request->command);
-    session_push_write(replica, session, request->silent);
+    session_push_write(replica, session, request);
     if (UNLIKELY(request->is_tracked)) session_track_last(session);
     /* What was sent behind a command that may have no answer for long must not overtake it. */
-    bool holds = (request->command->flags & COMMAND_BLOCKING) != 0 &&
-                 !(replica->config.planted & REPLICA_PLANTED_PARSE_ON);
+    bool holds = may_block(request) && !(replica->config.planted & REPLICA_PLANTED_PARSE_ON);
     if (UNLIKELY(holds)) session_wait_for_last(session);
     struct batch *batch = replica_open_batch(replica);
     if (session->arrival != NULL && arrival_append(session, batch, &fields, request->args + 1))
@@ -146,8 +150,7 @@ void session_read(struct replica *replica, struct session *session, const struct
     pending->is_tracked = request->is_tracked;
     session_wait_with(replica, session, pending, request);
     read_window_enter(replica, session, pending, request);
-    if (command_may_follow(request->command, request->args, request->count))
-        session_wait_for_last(session);
+    if (may_block(request)) session_wait_for_last(session);
     if (session->unsealed_writes > 0) {
         pending->attached = true;
         return;

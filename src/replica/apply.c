@@ -46,10 +46,11 @@ struct apply {
     struct bytes rest;             /* of the body, from the present record on */
     enum unit_admission admission; /* of the present command or transaction */
     struct entry_header header;
-    struct batch *own; /* the window's first, when it is this one; else NULL */
-    uint32_t ordinal;  /* of the record */
-    uint64_t key_hash; /* of its first argument; 0: unknown */
-    uint64_t began_ns; /* the observer's clock, if nothing was done since the last command */
+    struct batch *own;  /* the window's first, when it is this one; else NULL */
+    uint32_t ordinal;   /* of the record */
+    uint64_t key_hash;  /* of its first argument; 0: unknown */
+    uint64_t began_ns;  /* the observer's clock, if nothing was done since the last command */
+    uint64_t name_case; /* of the session's record, or of its group's EXEC */
     /* Inside a group: */
     uint32_t group_left;
     struct session *group_session;
@@ -91,6 +92,14 @@ static bool note_refusal(struct apply *apply, const struct command *command,
     return true;
 }
 
+static uint64_t name_case_of_record(const struct apply *apply, const struct session *session,
+                                    bool in_group) {
+    if (LIKELY(!in_group) || session == NULL) return apply->name_case;
+    struct bytes cases = buffer_bytes(&session->group_cases);
+    size_t from_end = (apply->group_left + (size_t)1) * sizeof(uint64_t);
+    return from_end > cases.size ? 0 : load_u64(cases.data + cases.size - from_end);
+}
+
 /* `session`: of the client that waits for the reply, or NULL. False: there is no reply yet. */
 static bool run_record(struct apply *apply, const struct command_record *record,
                        const struct command *command, struct session *session, struct reply *reply,
@@ -102,6 +111,7 @@ static bool run_record(struct apply *apply, const struct command_record *record,
     command_record_arguments(record, args + 1);
     struct request request = {.command = command,
                               .args = args,
+                              .name_case = name_case_of_record(apply, session, in_group),
                               .count = record->count + 1,
                               .db = record->db,
                               .in_group = in_group};
@@ -130,7 +140,7 @@ static bool run_record(struct apply *apply, const struct command_record *record,
     if (session != NULL && apply->began_ns == 0) apply->began_ns = observe_begin(replica);
     struct replica_witness witness;
     if (UNLIKELY((command->flags & COMMAND_SCRIPTED) != 0))
-        replica_lend_witness(replica, session, &call, apply->began_ns, &witness);
+        replica_lend_witness(replica, session, &call, request.name_case, apply->began_ns, &witness);
     uint32_t errors_before = reply->errors;
     uint64_t digest_before = storages_rolling_digest(replica->storages);
     if (UNLIKELY(session != NULL && session->tracking != 0))
@@ -164,6 +174,7 @@ static void observe_exec(struct apply *apply) {
     const struct bytes args[] = {BYTES("exec")};
     struct request request = {.command = command_find(replica->config.registry, args[0]),
                               .args = args,
+                              .name_case = apply->name_case,
                               .count = COUNT_OF(args),
                               .db = apply->group_session->db};
     replica_observe_request(replica, apply->group_session, &request, 0, &apply->group_began_ns);
@@ -239,6 +250,8 @@ static void apply_in_group(struct apply *apply, const struct command_record *rec
         replica->statistics.error_replies += reply->errors;
         session_end_reply(replica, apply->group_session, reply);
         observe_exec(apply);
+        apply->group_session->group_cases.size = 0;
+        buffer_trim(&apply->group_session->group_cases);
         session_drop_own(apply->group_session);
         if (apply->group_is_guarded) apply->group_session->tracking &= (uint8_t)~TRACKING_CHOSEN;
         session_pump(replica, apply->group_session);
@@ -261,7 +274,7 @@ static struct session *slot_session(struct apply *apply) {
     }
     session_pump_to_write(apply->replica, session);
     apply->is_tracked = session->tracking != 0 && session_tracks_first(session);
-    session_pop_write(apply->replica, session);
+    apply->name_case = session_pop_write(apply->replica, session);
     return session;
 }
 

@@ -295,7 +295,7 @@ static void run_early(struct replica *replica, struct session *session,
     struct buffer own = {0};
     struct command_call call = replica_call(replica, session->id, request, &immediate.reply);
     call.session = session;
-    session_run_call(replica, &call, &own);
+    session_run_call(replica, &call, request->name_case, &own);
     buffer_append_bytes(immediate.out, buffer_bytes(&own));
     buffer_clear(&own);
     immediate_end(replica, session, &immediate);

@@ -31,7 +31,9 @@ void multi_queue(struct replica *replica, struct session *session, const struct 
         session->multi_failed = true;
         reply_error(&immediate.reply, "ERR Command not allowed inside a transaction");
     } else {
-        struct command_record fields = {.id = request->command->id, .count = request->count - 1};
+        struct command_record fields = {.id = request->command->id,
+                                        .client = request_name_case(request),
+                                        .count = request->count - 1};
         size_t size = command_record_size(request->args + 1, fields.count);
         command_record_write(buffer_reserve(&session->multi, size), &fields, request->args + 1);
         session->multi.size += size;
@@ -111,6 +113,7 @@ static bool multi_next(const struct replica *replica, const struct session *sess
     *queued = (struct queued){
         .request = {.command = command,
                     .args = args,
+                    .name_case = record.client,
                     .count = record.count + 1,
                     .db = session->db,
                     .protocol = session->protocol,
@@ -154,7 +157,7 @@ static void append_literal(struct replica *replica, struct session *session,
                           .limit_bytes = session_output_limit(replica, session)};
     struct command_call call = call_in_group(replica, session, request, &reply);
     if (replica_allows(replica, session->user, session, request, &reply))
-        session_run_call(replica, &call, NULL);
+        session_run_call(replica, &call, request->name_case, NULL);
     replica->statistics.error_replies += reply.errors;
     if (call.instead != NULL) {
         struct request instead = *request;
@@ -248,7 +251,8 @@ static void append_group(struct replica *replica, struct session *session,
         .user = session->user,
         .count = session->multi_count + is_guarded,
     };
-    session_push_write(replica, session, exec->silent);
+    session_push_write(replica, session, exec);
+    session_keep_group_cases(replica, session);
     if (UNLIKELY(exec->is_tracked)) session_track_last(session);
     batch_append(replica_open_batch(replica), &group, NULL, session);
     if (is_guarded) {
@@ -283,7 +287,7 @@ static void run_early(struct replica *replica, struct session *session, bool sil
             call_in_group(replica, session, &queued.request, &immediate.reply);
         call.is_alone = true;
         if (!queued.is_local) session_plan(replica, session, &queued.request);
-        session_run_call(replica, &call, queued.is_local ? NULL : &own);
+        session_run_call(replica, &call, queued.request.name_case, queued.is_local ? NULL : &own);
         if (call.instead != NULL)
             reply_error(&immediate.reply, replica_closed_to(replica, call.instead));
         memory_release(queued.args);

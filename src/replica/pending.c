@@ -29,6 +29,7 @@ void session_let_go(struct session *session) {
     buffer_clear(&session->input);
     buffer_clear(&session->output);
     buffer_clear(&session->multi);
+    buffer_clear(&session->group_cases);
     buffer_clear(&session->own);
     buffer_clear(&session->waiting);
     session_forget_plans(session);
@@ -109,11 +110,25 @@ bool session_tracks_first(struct session *session) {
     return session_pending_at(session, 0)->is_tracked;
 }
 
-void session_push_write(struct replica *replica, struct session *session, bool silent) {
-    struct pending *pending = session_push(replica, session, PENDING_WRITE, silent);
+void session_push_write(struct replica *replica, struct session *session,
+                        const struct request *request) {
+    struct pending *pending = session_push(replica, session, PENDING_WRITE, request->silent);
+    pending->name_case = request_name_case(request);
     pending->unsealed = true;
     session->unsealed_writes++;
     session_hold(session);
+}
+
+void session_keep_group_cases(struct replica *replica, struct session *session) {
+    struct pending *exec = session_pending_at(session, session->pending_count - 1);
+    struct command_record record;
+    for (struct bytes rest = buffer_bytes(&session->multi);
+         command_record_read(rest, &record) == ERROR_NONE;
+         rest = bytes_slice(rest, record.size, SIZE_MAX)) {
+        buffer_append_u64(&session->waiting, record.client);
+        exec->size += sizeof(uint64_t);
+    }
+    replica->waiting_bytes += exec->size;
 }
 
 void session_wait_with(struct replica *replica, struct session *session, struct pending *pending,
@@ -129,6 +144,7 @@ void session_wait_with(struct replica *replica, struct session *session, struct 
     command_record_write(buffer_reserve(&session->waiting, size), &fields, request->args + 1);
     session->waiting.size += size;
     pending->size = (uint32_t)size;
+    pending->name_case = request_name_case(request);
     replica->waiting_bytes += size;
 }
 
@@ -157,10 +173,18 @@ static void session_pop(struct replica *replica, struct session *session, size_t
     }
 }
 
-void session_pop_write(struct replica *replica, struct session *session) {
+uint64_t session_pop_write(struct replica *replica, struct session *session) {
     CHECK(session->pending_count > 0);
-    CHECK(session_pending_at(session, 0)->kind == PENDING_WRITE);
+    const struct pending *write = session_pending_at(session, 0);
+    CHECK(write->kind == PENDING_WRITE);
+    uint64_t name_case = write->name_case;
+    if (UNLIKELY(write->size > 0)) {
+        session->group_cases.size = 0;
+        buffer_append(&session->group_cases, session->waiting.data + session->waiting_consumed,
+                      write->size);
+    }
     session_pop(replica, session, 0);
+    return name_case;
 }
 
 void session_pop_parked(struct replica *replica, struct session *session) {
@@ -217,9 +241,13 @@ void immediate_end(struct replica *replica, struct session *session, struct imme
     }
 }
 
-void session_run_call(struct replica *replica, struct command_call *call, struct buffer *own) {
-    struct request request = {
-        .command = call->command, .args = call->args, .count = call->count, .db = call->db};
+void session_run_call(struct replica *replica, struct command_call *call, uint64_t name_case,
+                      struct buffer *own) {
+    struct request request = {.command = call->command,
+                              .args = call->args,
+                              .name_case = name_case,
+                              .count = call->count,
+                              .db = call->db};
     uint32_t errors_before = call->reply->errors;
     uint64_t began_ns = observe_begin(replica);
     if (own == NULL)
@@ -268,7 +296,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     uint64_t began_ns = observe_begin(replica);
     struct replica_witness witness;
     if (UNLIKELY((command->flags & COMMAND_SCRIPTED) != 0))
-        replica_lend_witness(replica, session, &call, began_ns, &witness);
+        replica_lend_witness(replica, session, &call, request->name_case, began_ns, &witness);
     storages_run(&call);
     CHECK(!call.later || command->waits);
     if (call.later) return false;
@@ -317,6 +345,7 @@ static bool session_run_first(struct replica *replica, struct session *session,
     CHECK(error == ERROR_NONE);
     struct request request = {
         .command = command_by_id(replica->config.registry, record.id),
+        .name_case = pending->name_case,
         .count = record.count + 1,
         .db = record.db,
         .protocol = record.flags & RECORD_PROTOCOL,

@@ -921,13 +921,16 @@ static void saw(struct command_witness *witness, const struct command_call *call
 }
 
 void replica_lend_witness(const struct replica *replica, struct session *session,
-                          struct command_call *call, uint64_t began_ns,
+                          struct command_call *call, uint64_t name_case, uint64_t began_ns,
                           struct replica_witness *witness) {
     if (session == NULL || replica->config.observer == NULL) return;
     *witness = (struct replica_witness){{saw}, replica, session, began_ns};
     call->witness = &witness->witness;
-    struct replica_observed observed = {
-        .command = call->command, .args = call->args, .count = call->count, .db = call->db};
+    struct replica_observed observed = {.command = call->command,
+                                        .args = call->args,
+                                        .name_case = name_case,
+                                        .count = call->count,
+                                        .db = call->db};
     if (replica->config.observer->begins != NULL)
         replica->config.observer->begins(session, &observed);
 }

@@ -77,6 +77,7 @@ enum replica_planted {
 struct replica_observed {
     const struct command *command;
     const struct bytes *args; /* the name first: as typed, or the row's */
+    uint64_t name_case; /* how the client typed the name, if args has the row's: name_case.h */
     uint32_t count;
     uint8_t db;
     bool in_script;   /* a script has called it */

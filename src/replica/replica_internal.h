@@ -38,6 +38,7 @@
 #include "src/replica/gather.h"
 #include "src/replica/halt_state.h"
 #include "src/replica/log_clock.h"
+#include "src/replica/name_case.h"
 #include "src/replica/origins.h"
 #include "src/replica/replica.h"
 #include "src/replica/snapshot.h"
@@ -543,7 +544,7 @@ struct replica_witness {
 };
 /* `began_ns`: as the program begins, by observe_begin(). */
 void replica_lend_witness(const struct replica *replica, struct session *session,
-                          struct command_call *call, uint64_t began_ns,
+                          struct command_call *call, uint64_t name_case, uint64_t began_ns,
                           struct replica_witness *witness);
 
 /* --- requests ----------------------------------------------------------------------------------
@@ -552,6 +553,7 @@ void replica_lend_witness(const struct replica *replica, struct session *session
 struct request {
     const struct command *command;
     const struct bytes *args; /* lent; args[0] is its name */
+    uint64_t name_case;       /* how the client typed the name, if args has the row's */
     uint32_t count;           /* of args */
     uint8_t db, protocol;
     bool silent; /* CLIENT REPLY OFF or SKIP */
@@ -559,6 +561,10 @@ struct request {
     bool is_tracked; /* what it reads is noted (tracking.h), if it reads */
     bool is_trial;   /* command_call.is_trial */
 };
+
+static inline uint64_t request_name_case(const struct request *request) {
+    return request->name_case | name_case_of(request->args[0]);
+}
 
 /* Every call of a command begins so; what else it needs, the caller adds. */
 static inline struct command_call replica_call(const struct replica *replica, uint64_t client,
@@ -583,6 +589,7 @@ static inline void replica_observe_request(const struct replica *replica, struct
                                            uint64_t *began_ns) {
     if (replica->config.observer == NULL) return;
     struct replica_observed observed = {.command = request->command,
+                                        .name_case = request->name_case,
                                         .args = request->args,
                                         .count = request->count,
                                         .db = request->db,
@@ -673,7 +680,10 @@ void session_mark_dirty(struct replica *replica, struct session *session);
 struct pending *session_push(struct replica *replica, struct session *session,
                              enum pending_kind kind, bool silent);
 /* Of a write that stands in the open batch now. */
-void session_push_write(struct replica *replica, struct session *session, bool silent);
+void session_push_write(struct replica *replica, struct session *session,
+                        const struct request *request);
+/* Attaches the name cases of the queued commands to the EXEC that was just pushed. */
+void session_keep_group_cases(struct replica *replica, struct session *session);
 /* Nothing more is parsed until what was pushed last is answered. */
 void session_wait_for_last(struct session *session);
 /* What that reads is noted. */
@@ -695,7 +705,8 @@ void session_pump(struct replica *replica, struct session *session);
 /* Before the client's next write is applied: the reads before it run now, whatever their index. */
 void session_pump_to_write(struct replica *replica, struct session *session);
 /* Takes the write that was just answered off the FIFO; or the command that had been parked. */
-void session_pop_write(struct replica *replica, struct session *session);
+/* Returns the write's name case. Those of a transaction's commands move to `group_cases`. */
+uint64_t session_pop_write(struct replica *replica, struct session *session);
 void session_pop_parked(struct replica *replica, struct session *session);
 /* The client's next write was certainly not executed: says so in its turn, by `kind`. */
 void session_refuse_write(struct replica *replica, struct session *session, enum pending_kind kind);
@@ -710,7 +721,8 @@ bool session_run(struct replica *replica, struct session *session, const struct 
                  bool may_need_tick, uint64_t waited_us);
 /* Runs a call that has its reply's place, told to the observer. `own`, if not NULL: it publishes or
  * subscribes while the log is read, and what the client hears by it goes there. */
-void session_run_call(struct replica *replica, struct command_call *call, struct buffer *own);
+void session_run_call(struct replica *replica, struct command_call *call, uint64_t name_case,
+                      struct buffer *own);
 void replica_add_reader(struct replica *replica, struct session *session);
 /* Asks for a read index beside those that this turn's reads may want; returns its context: passed
  * as a barrier is (replica_barrier_is_passed). */

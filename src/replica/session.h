@@ -58,6 +58,7 @@ struct pending {
     uint32_t size;     /* bytes in `waiting` */
     uint64_t context;  /* READ: the read-index request it may run at, or a later one */
     uint64_t since_us;
+    uint64_t name_case; /* name_case.h */
 };
 
 struct session {
@@ -89,7 +90,8 @@ struct session {
     /* MULTI: (replica) */
     bool in_multi, multi_failed;
     uint32_t multi_count;
-    struct buffer multi; /* encoded commands, see batch.h */
+    struct buffer multi; /* encoded commands, see batch.h; the client field holds the name's case */
+    struct buffer group_cases; /* u64 name_case of each command of the transaction being applied */
 
     /* WATCH: (replica) */
     struct watch *watches; /* watches.h; NULL: none */

@@ -45,7 +45,9 @@ void session_run_watch(struct command_call *call) {
  */
 
 void session_keep_own(struct session *session, const struct request *request) {
-    struct command_record fields = {.id = request->command->id, .count = request->count - 1};
+    struct command_record fields = {.id = request->command->id,
+                                    .client = request_name_case(request),
+                                    .count = request->count - 1};
     size_t size = command_record_size(request->args + 1, fields.count);
     command_record_write(buffer_reserve(&session->own, size), &fields, request->args + 1);
     session->own.size += size;
@@ -68,7 +70,7 @@ void session_run_own(struct replica *replica, struct session *session, struct re
     call.session = session;
     call.in_group = request.in_group = call.is_alone = true;
     if (replica_allows(replica, session->user, session, &request, reply))
-        session_run_call(replica, &call, NULL);
+        session_run_call(replica, &call, record.client, NULL);
     if (call.instead != NULL)
         reply_error(reply, "ERR a setting of the whole cluster can't be changed in a transaction "
                            "that watches keys");

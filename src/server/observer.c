@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/memory.h"
+#include "src/replica/name_case.h"
 #include "src/server/client.h"
 #include "src/server/commands.h"
 #include "src/server/config_text.h"
@@ -18,6 +19,7 @@ struct observer {
     uint64_t slow_count, next_slow_id;
     struct latency_samples latencies[LATENCY_EVENTS];
     struct buffer script; /* for monitors: the script that runs, and what it has called */
+    struct buffer name;   /* scratch space of shown_name() */
 };
 
 /* --- life ------------------------------------------------------------------------------------ */
@@ -34,6 +36,7 @@ void observer_destroy(struct observer *observer) {
     observer_reset(observer);
     observer_forget_slow(observer);
     buffer_clear(&observer->script);
+    buffer_clear(&observer->name);
     memory_release(observer);
 }
 
@@ -85,8 +88,8 @@ static struct secret secret_of(const struct replica_observed *observed) {
 
 /* As its client called it; of what has waited meanwhile only the row's name is known. A
  * subcommand's row has that of its container, too. */
-static struct bytes shown_name(const struct command_registry *registry,
-                               const struct replica_observed *observed) {
+static struct bytes called_name(const struct command_registry *registry,
+                                const struct replica_observed *observed) {
     struct bytes arg = observed->args[0];
     const char *own = observed->command->name, *bar = memchr(arg.data, '|', arg.size);
     struct bytes name = bar == NULL ? arg : bytes_of(arg.data, (size_t)(bar - arg.data));
@@ -96,10 +99,19 @@ static struct bytes shown_name(const struct command_registry *registry,
     return called.size > 0 ? called : name;
 }
 
+/* The name in the letter case in which the client typed it. Valid until the next call. */
+static struct bytes shown_name(struct server *server, const struct replica_observed *observed) {
+    struct buffer *name = &server->observer->name;
+    name->size = 0;
+    buffer_append_bytes(name, called_name(server->registry, observed));
+    name_case_apply(observed->name_case | name_case_of(observed->args[0]), name->data, name->size);
+    return buffer_bytes(name);
+}
+
 /* The argument as people may see it. */
-static struct bytes shown_argument(const struct command_registry *registry,
-                                   const struct replica_observed *observed, uint32_t at) {
-    if (at == 0) return shown_name(registry, observed);
+static struct bytes shown_argument(struct server *server, const struct replica_observed *observed,
+                                   uint32_t at) {
+    if (at == 0) return shown_name(server, observed);
     struct bytes arg = observed->args[at];
     struct secret secret = secret_of(observed);
     bool is_value = strcmp(observed->command->name, "config|set") == 0 && at >= 3 && at % 2 == 1;
@@ -133,7 +145,7 @@ static void keep_slow(struct observer *observer, uint64_t count) {
     }
 }
 
-static void copy_arguments(const struct command_registry *registry, struct slow_command *slow,
+static void copy_arguments(struct server *server, struct slow_command *slow,
                            const struct replica_observed *observed) {
     bool cut = observed->count > SLOW_ARGS_MAX;
     slow->count = cut ? SLOW_ARGS_MAX : observed->count;
@@ -145,7 +157,7 @@ static void copy_arguments(const struct command_registry *registry, struct slow_
                                  observed->count - SLOW_ARGS_MAX + 1);
             continue;
         }
-        struct bytes arg = shown_argument(registry, observed, i);
+        struct bytes arg = shown_argument(server, observed, i);
         buffer_append_bytes(out, bytes_slice(arg, 0, SLOW_ARG_BYTES));
         if (arg.size > SLOW_ARG_BYTES)
             buffer_append_format(out, "... (%zu more bytes)", arg.size - SLOW_ARG_BYTES);
@@ -160,7 +172,7 @@ static void note_slow(struct server *server, const struct session *session,
     slow->id = observer->next_slow_id++;
     slow->took_us = observed->took_ns / 1000;
     slow->time_s = wall_clock_ms() / 1000;
-    copy_arguments(server->registry, slow, observed);
+    copy_arguments(server, slow, observed);
     client_peer_address(session->owner, address);
     buffer_append_bytes(&slow->address, bytes_of_text(address));
     buffer_append_bytes(&slow->name, buffer_bytes(&session->name));
@@ -229,7 +241,7 @@ static void print_monitored(const struct session *session, const struct replica_
         buffer_append_format(line, "%s]", address);
     for (uint32_t i = 0; i < observed->count; i++) {
         buffer_append_byte(line, ' ');
-        config_print_quoted(line, shown_argument(client->server->registry, observed, i));
+        config_print_quoted(line, shown_argument(client->server, observed, i));
     }
     buffer_append(line, "\r\n", 2);
 }

@@ -644,7 +644,7 @@ Test(shown, remembers_slow_commands, .fini = end) {
     cr_assert(ask_is(client, "OK", "SET a %0200d", 1));
     reply = ask(client, "SLOWLOG GET -1");
     cr_assert_eq(reply->elements, 3);
-    cr_expect_str_eq(reply->element[0]->element[3]->element[0]->str, "set");
+    cr_expect_str_eq(reply->element[0]->element[3]->element[0]->str, "SET");
     const char *value = reply->element[0]->element[3]->element[2]->str;
     cr_expect_str_eq(value + 128, "... (72 more bytes)");
     cr_expect_str_eq(reply->element[1]->element[3]->element[2]->str, "(redacted)");
@@ -681,18 +681,18 @@ Test(shown, shows_commands_to_monitors, .init = begin, .fini = end) {
     freeReplyObject(ask(client, "MULTI"));
     freeReplyObject(ask(client, "INCR n"));
     freeReplyObject(ask(client, "EXEC"));
-    expect_monitored(monitor, "\"set\" \"a b\" \"x\\n\\\"\\\\\\x01\"");
+    expect_monitored(monitor, "\"SET\" \"a b\" \"x\\n\\\"\\\\\\x01\"");
     expect_monitored(monitor, "\"AUTH\" \"(redacted)\" \"(redacted)\"");
     expect_monitored(monitor, "\"MULTI\"");
-    expect_monitored(monitor, "\"incr\" \"n\"");
-    expect_monitored(monitor, "\"exec\"");
+    expect_monitored(monitor, "\"INCR\" \"n\"");
+    expect_monitored(monitor, "\"EXEC\"");
     /* A script goes before what it calls, whether it writes or not. */
     cr_assert(ask_is(client, "OK", "EVAL %s 0", "return redis.call('set', 'k', 'v')"));
     cr_assert(ask_is(client, "v", "EVAL %s 0", "return redis.call('get', 'k')"));
     cr_assert(ask_is(client, "v", "EVAL_RO %s 0", "return redis.call('get', 'k')"));
-    expect_monitored(monitor, "\"eval\" \"return redis.call('set', 'k', 'v')\" \"0\"");
+    expect_monitored(monitor, "\"EVAL\" \"return redis.call('set', 'k', 'v')\" \"0\"");
     expect_monitored(monitor, "\"set\" \"k\" \"v\"");
-    expect_monitored(monitor, "\"eval\" \"return redis.call('get', 'k')\" \"0\"");
+    expect_monitored(monitor, "\"EVAL\" \"return redis.call('get', 'k')\" \"0\"");
     expect_monitored(monitor, "\"get\" \"k\"");
     expect_monitored(monitor, "\"EVAL_RO\" \"return redis.call('get', 'k')\" \"0\"");
     expect_monitored(monitor, "\"get\" \"k\"");

@@ -71,6 +71,8 @@ static int compare_addresses(const void *one, const void *other) {
 /* A key that is named twice counts once. */
 static uint64_t size_in_database(const struct command_call *call, uint8_t db,
                                  struct bytes positions) {
+    const struct table *table = call->storages->databases[db].table;
+    if (table_size(table) == 0) return table_logical_size(table);
     struct buffer items = {0};
     for (size_t at = 0; at < positions.size; at += sizeof(uint32_t)) {
         struct bytes key = call->args[load_u32(positions.data + at)];
@@ -79,7 +81,7 @@ static uint64_t size_in_database(const struct command_call *call, uint8_t db,
     }
     size_t count = items.size / sizeof(uint64_t);
     if (count > 1) qsort(items.data, count, sizeof(uint64_t), compare_addresses);
-    uint64_t size = table_logical_size(call->storages->databases[db].table), previous = 0;
+    uint64_t size = table_logical_size(table), previous = 0;
     for (size_t i = 0; i < count; i++) {
         uint64_t address = load_u64(items.data + i * sizeof(uint64_t));
         if (address != previous)
@@ -94,7 +96,7 @@ static uint64_t size_of_keys(const struct command_call *call, struct bytes posit
     if (call->command->id != COMMAND_ID_COPY && call->command->id != COMMAND_ID_MOVE)
         return size_in_database(call, call->db, positions);
     uint64_t size = 0;
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++)
+    for (unsigned db = 0; db < storages_database_count(call->storages); db++)
         size += size_in_database(call, (uint8_t)db, positions);
     return size;
 }

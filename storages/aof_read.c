@@ -215,6 +215,8 @@ bool aof_reader_feed(struct aof_reader *reader, struct bytes bytes) {
     if (reader->input.size < MAGIC_SIZE && reader->input.size > 0 && reader->input.data[0] == 'R')
         return true;
     reader->has_begun = true;
+    /* MOVE, COPY, SWAPDB and scripts may name any database that Redis had. */
+    storages_include_database(reader->storages, STORAGES_DATABASES_MAX - 1);
     if (reader->input.size < MAGIC_SIZE || memcmp(reader->input.data, magic, MAGIC_SIZE) != 0)
         return run_input(reader);
     reader->rdb = rdb_reader_create(&(struct rdb_read_options){
@@ -226,6 +228,13 @@ bool aof_reader_feed(struct aof_reader *reader, struct bytes bytes) {
     return good;
 }
 
+static void drop_unused_databases(struct storages *storages) {
+    int64_t *databases = &storages->settings.databases;
+    while (*databases > STORAGES_DATABASES_DEFAULT &&
+           !storages_has_keys_from(storages, *databases - 1))
+        (*databases)--;
+}
+
 bool aof_reader_end_file(struct aof_reader *reader, uint64_t *torn) {
     *torn = reader->input.size;
     if (reader->rdb != NULL) return fail(reader, "the RDB part ends too early", (struct bytes){0});
@@ -234,6 +243,7 @@ bool aof_reader_end_file(struct aof_reader *reader, uint64_t *torn) {
     reader->in_group = reader->has_begun = false;
     reader->offset = 0;
     reader->db = 0;
+    drop_unused_databases(reader->storages);
     request_clear(&reader->parser);
     return true;
 }

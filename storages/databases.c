@@ -213,7 +213,7 @@ static void drop_from_deadlines(struct database *database, struct item *item) {
 
 static void add_to_deadlines(struct storages *storages, uint8_t db, struct item *item) {
     deadlines_add(database_deadlines(&storages->databases[db], item), item);
-    *(item_expiry(item)->is_date ? &storages->dated : &storages->spanned) |= 1u << db;
+    database_set_add(item_expiry(item)->is_date ? &storages->dated : &storages->spanned, db);
 }
 
 /* The value goes, whatever comes in its place: some who wait for a stream want to know. */
@@ -232,7 +232,7 @@ static void unlink_item(struct storages *storages, uint8_t db, struct item *item
     note_loss(storages, db, item);
     drop_from_deadlines(database, item);
     table_remove_leaving_hole(database->table, position);
-    storages->unit_databases |= 1u << db;
+    database_set_add(&storages->unit_databases, db);
     storages->unit_holes++;
     storages->work.done += COST_INSERT;
     mix_change(storages, change, db, position);
@@ -522,17 +522,23 @@ void keyspace_restore(struct command_call *call, struct item *item, struct deadl
     put_with_deadline(call->storages, call->db, item, deadline);
 }
 
+static void detach_database(struct storages *storages, uint8_t db) {
+    struct database *database = &storages->databases[db];
+    struct garbage garbage = {.database = *database, .remaining = table_span(database->table)};
+    if (storages->view == NULL || !view_keeps_database(&garbage))
+        storages_add_garbage(storages, &garbage);
+    *database = (struct database){.table = storages_create_table(storages)};
+    database_set_remove(&storages->dated, db);
+    database_set_remove(&storages->spanned, db);
+}
+
 void keyspace_flush(struct command_call *call, uint8_t db) {
     struct storages *storages = call->storages;
     struct database *database = &storages->databases[db];
     work_add(storages, COST_FLUSH);
     mix_change(storages, CHANGE_FLUSH, db, table_size(database->table));
     if (storages->level >= LEVEL_OF_TOUCHES) touches_note_flush(&storages->touches, db);
-    struct garbage garbage = {.database = *database, .remaining = table_span(database->table)};
-    if (storages->view == NULL || !view_keeps_database(&garbage))
-        storages_add_garbage(storages, &garbage);
-    *database = (struct database){0};
-    database->table = storages_create_table(storages);
+    if (database->table != storages->no_keys) detach_database(storages, db);
     if (UNLIKELY(storages->is_waited_for)) waiters_note_database(storages, db);
 }
 
@@ -548,11 +554,9 @@ void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b) {
     struct database swapped = storages->databases[a];
     storages->databases[a] = storages->databases[b];
     storages->databases[b] = swapped;
-    uint32_t both = 1u << a | 1u << b;
-    if (storages->dated & both) storages->dated |= both;
-    if (storages->spanned & both) storages->spanned |= both;
-    uint32_t bit_a = storages->unit_databases >> a & 1, bit_b = storages->unit_databases >> b & 1;
-    if (bit_a != bit_b) storages->unit_databases ^= both;
+    database_set_swap(&storages->dated, a, b);
+    database_set_swap(&storages->spanned, a, b);
+    database_set_swap(&storages->unit_databases, a, b);
     swap_noted(storages, a, b);
     mix_change(storages, CHANGE_SWAP, a, b);
     if (storages->level >= LEVEL_OF_TOUCHES) touches_note_swap(&storages->touches, a, b);

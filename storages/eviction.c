@@ -131,7 +131,7 @@ static uint64_t size_of(const struct storages *storages, const struct victim *vi
 
 static uint64_t all_candidates(const struct storages *storages) {
     uint64_t all = 0;
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++)
+    for (unsigned db = 0; db < storages_database_count(storages); db++)
         all += candidates_of(storages, db);
     return all;
 }
@@ -146,7 +146,7 @@ static void draw_for(struct eviction *eviction, struct storages *storages, uint3
         eviction->victims =
             memory_resize(eviction->victims, eviction->capacity * sizeof(*eviction->victims));
     }
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    for (unsigned db = 0; db < storages_database_count(storages); db++) {
         uint64_t candidates = candidates_of(storages, db);
         if (candidates > 0)
             add_draws(eviction, storages, db, (uint32_t)(draws * candidates / all) + 1);
@@ -233,7 +233,6 @@ void eviction_note_answers(struct eviction *eviction) {
 static struct item *find_named(const struct storages *storages, const char *name) {
     uint8_t db = (uint8_t)name[0];
     uint32_t position = load_u32(name + 1);
-    if (db >= STORAGES_DATABASES_MAX) return NULL;
     const struct table *table = storages->databases[db].table;
     struct item *item = position < table_span(table) ? table_at(table, position) : NULL;
     return item != NULL && name_hash(item) == load_u32(name + 5) ? item : NULL;

@@ -167,7 +167,8 @@ static void copy_key(struct dry_run *run, struct name *name) {
     if (name->is_copied) return;
     name->is_copied = true;
     struct command_call call = {.storages = run->scratch};
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    for (unsigned db = 0; db < storages_database_count(run->original); db++) {
+        if (storages_db_size(run->original, (uint8_t)db) == 0) continue;
         const struct item *item = keyspace_physical(run->original, (uint8_t)db, name->key);
         if (item != NULL && keyspace_physical(run->scratch, (uint8_t)db, name->key) == NULL)
             keyspace_copy(&call, item, (uint8_t)db, name->key);
@@ -204,6 +205,7 @@ static bool prepare(struct dry_run *run, const struct forecast_command *queued,
 static struct storages *create_scratch(struct dry_run *run) {
     const struct storages *original = run->original;
     struct storages *scratch = storages_create(original->hash_seed);
+    storages_include_database(scratch, (uint8_t)(storages_database_count(original) - 1));
     scratch->settings = original->settings;
     scratch->level = original->level;
     scratch->now_ms = original->now_ms;

@@ -213,27 +213,27 @@ static void run_copy(struct command_call *call) {
     reply_integer(call->reply, copies);
 }
 
-static bool parse_swapped(struct command_call *call, uint32_t at, const char *error, uint8_t *db) {
+static bool parse_swapped(struct command_call *call, uint32_t at, const char *error, int *db) {
     int64_t number;
     if (!number_parse_i64(call->args[at], &number) || number < INT32_MIN || number > INT32_MAX) {
         reply_error(call->reply, error);
         return false;
     }
-    /* 255 stands for all that are out of range: an error that both numbers have to reach. */
+    /* -1 stands for all that are out of range: an error that both numbers have to reach. */
     bool in_range = number >= 0 && number < storages_settings(call->storages)->databases;
-    *db = in_range ? (uint8_t)number : UINT8_MAX;
+    *db = in_range ? (int)number : -1;
     return true;
 }
 
 static void run_swapdb(struct command_call *call) {
-    uint8_t a, b;
+    int a, b;
     if (!parse_swapped(call, 1, "ERR invalid first DB index", &a)) return;
     if (!parse_swapped(call, 2, "ERR invalid second DB index", &b)) return;
-    if (a == UINT8_MAX || b == UINT8_MAX) {
+    if (a < 0 || b < 0) {
         reply_error(call->reply, bad_database);
         return;
     }
-    if (a != b) keyspace_swap(call, a, b);
+    if (a != b) keyspace_swap(call, (uint8_t)a, (uint8_t)b);
     reply_ok(call->reply);
 }
 
@@ -255,8 +255,10 @@ static void run_flushdb(struct command_call *call) {
 
 static void run_flushall(struct command_call *call) {
     if (!flush_options_fit(call)) return;
-    for (uint8_t db = 0; db < STORAGES_DATABASES_MAX; db++)
-        keyspace_flush(call, db);
+    /* The default databases enter the digest even if they are empty, as at every older level. */
+    for (unsigned db = 0; db < storages_database_count(call->storages); db++)
+        if (db < STORAGES_DATABASES_DEFAULT || storages_db_size(call->storages, (uint8_t)db) > 0)
+            keyspace_flush(call, (uint8_t)db);
     keyspace_tell_flushed(call);
     reply_ok(call->reply);
 }

@@ -1,4 +1,4 @@
-/* keyspace.h: the 16 databases of keys and values: what commands open, create, change and delete.
+/* keyspace.h: the databases of keys and values: what commands open, create, change and delete.
  *
  * Each database is a dense table (base/table.h) of items. An item is one allocation: an 8-byte
  * header, an optional deadline, the key, then a small value itself or a pointer to a larger one.

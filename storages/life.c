@@ -101,7 +101,7 @@ static const struct storages_settings default_settings = {
     .zset_max_listpack_entries = 128,
     .zset_max_listpack_value = 64,
     .list_max_listpack_size = -2,
-    .databases = STORAGES_DATABASES_MAX,
+    .databases = STORAGES_DATABASES_DEFAULT,
     .proto_max_bulk_len = 512ll * 1024 * 1024,
     .stream_node_max_bytes = STREAM_NODE_MAX_BYTES,
     .stream_node_max_entries = STREAM_NODE_MAX_ENTRIES,
@@ -123,9 +123,30 @@ struct table *storages_create_table(const struct storages *storages) {
     return table_create(table_key, storages->hash_seed);
 }
 
+unsigned storages_database_count(const struct storages *storages) {
+    int64_t databases = storages->settings.databases;
+    return databases > STORAGES_DATABASES_DEFAULT ? (unsigned)databases
+                                                  : STORAGES_DATABASES_DEFAULT;
+}
+
+bool storages_has_keys_from(const struct storages *storages, int64_t db) {
+    for (; db < storages_database_count(storages); db++)
+        if (table_size(storages->databases[db].table) > 0) return true;
+    return false;
+}
+
+void storages_include_database(struct storages *storages, uint8_t db) {
+    if (db < storages->settings.databases) return;
+    storages->settings.databases = db + 1;
+    storages_follow_settings(storages);
+}
+
 void storages_follow_settings(struct storages *storages) {
     const struct storages_settings *settings = &storages->settings;
     struct access *access = &storages->access;
+    while (storages->databases_allocated < storages_database_count(storages))
+        storages->databases[storages->databases_allocated++].table =
+            storages_create_table(storages);
     events_follow_setting(storages);
     access->by_frequency = eviction_by_frequency(settings->maxmemory_policy);
     access->log_factor = settings->lfu_log_factor;
@@ -147,8 +168,9 @@ struct storages *storages_create(uint64_t hash_seed) {
     storages->level = LEVEL_RELEASED;
     random_init(&storages->access.random, hash_seed);
     storages_follow_settings(storages);
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++)
-        storages->databases[db].table = storages_create_table(storages);
+    storages->no_keys = storages_create_table(storages);
+    for (unsigned db = storages->databases_allocated; db < STORAGES_DATABASES_MAX; db++)
+        storages->databases[db].table = storages->no_keys;
     storages->emitter = emitter_create(storages, hash_seed);
     storages->waiters = waiters_create(storages);
     storages->followers = waiters_create(storages);
@@ -158,7 +180,7 @@ struct storages *storages_create(uint64_t hash_seed) {
 void storages_destroy(struct storages *storages) {
     if (storages == NULL) return;
     view_lose(storages->view);
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    for (unsigned db = 0; db < storages->databases_allocated; db++) {
         struct database *database = &storages->databases[db];
         for (uint32_t i = 0; i < table_span(database->table); i++) {
             struct item *item = table_at(database->table, i);
@@ -168,6 +190,7 @@ void storages_destroy(struct storages *storages) {
         deadlines_clear(&database->spans);
         deadlines_clear(&database->dates);
     }
+    table_destroy(storages->no_keys);
     storages_free_some(storages, UINT64_MAX);
     names_pool_destroy(storages->names);
     emitter_destroy(storages->emitter);
@@ -295,20 +318,19 @@ bool storages_set_offset(struct storages *storages, int64_t offset_ms, uint64_t 
     return true;
 }
 
-/* Of the databases whose bit is set: the first key to expire of that one whose deadline is the
+/* Of the databases in the set: the first key to expire of that one whose deadline is the
  * earliest, the lowest of several; or NULL. */
-static struct item *first_to_expire(const struct storages *storages, uint32_t databases,
+static struct item *first_to_expire(const struct storages *storages, struct database_set databases,
                                     bool is_date, uint8_t *of) {
     struct item *first = NULL;
-    for (; databases != 0; databases &= databases - 1) {
-        unsigned db = (unsigned)__builtin_ctz(databases);
+    for (uint8_t db; database_set_pop(&databases, &db);) {
         const struct database *database = &storages->databases[db];
         struct item *item = deadlines_first(is_date ? &database->dates : &database->spans);
         if (item == NULL) continue;
         if (first != NULL && item_expiry(item)->deadline_ms >= item_expiry(first)->deadline_ms)
             continue;
         first = item;
-        *of = (uint8_t)db;
+        *of = db;
     }
     return first;
 }
@@ -420,8 +442,9 @@ static void fill_noted_holes(struct storages *storages) {
 static inline void fill_holes(struct storages *storages) {
     storages->unit_holes = 0;
     if (UNLIKELY(storages->unit_noted.size > 0)) fill_noted_holes(storages);
-    for (; storages->unit_databases != 0; storages->unit_databases &= storages->unit_databases - 1)
-        table_fill_holes(storages->databases[__builtin_ctz(storages->unit_databases)].table);
+    if (LIKELY(database_set_is_empty(&storages->unit_databases))) return;
+    for (uint8_t db; database_set_pop(&storages->unit_databases, &db);)
+        table_fill_holes(storages->databases[db].table);
 }
 
 void storages_unit_end(struct storages *storages) {
@@ -529,7 +552,7 @@ uint64_t storages_garbage(const struct storages *storages) {
 
 /* The databases of `from` become garbage of `storages`, which may be the same. */
 static void detach_databases(struct storages *storages, struct storages *from) {
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    for (unsigned db = 0; db < from->databases_allocated; db++) {
         struct database *database = &from->databases[db];
         struct garbage garbage = {.database = *database, .remaining = table_span(database->table)};
         buffer_append(&storages->garbage, &garbage, sizeof(garbage));
@@ -603,7 +626,7 @@ uint64_t storages_digest_end(const struct storages *storages, uint64_t digest) {
 
 uint64_t storages_digest(const struct storages *storages) {
     uint64_t digest = storages_digest_begin(storages);
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    for (unsigned db = 0; db < storages_database_count(storages); db++) {
         const struct table *table = storages->databases[db].table;
         digest = hash_chain(digest, table_size(table));
         for (uint32_t i = 0; i < table_span(table); i++) {
@@ -649,7 +672,7 @@ bool storages_has_view(const struct storages *storages) {
 
 size_t storages_memory(const struct storages *storages) {
     size_t size = sizeof(*storages);
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    for (unsigned db = 0; db < storages->databases_allocated; db++) {
         size += table_memory(storages->databases[db].table);
         size += deadlines_memory(&storages->databases[db].spans);
         size += deadlines_memory(&storages->databases[db].dates);
@@ -669,17 +692,18 @@ static void check_item(const struct item *item) {
 }
 
 void storages_check(struct storages *storages) {
-    CHECK(storages->unit_databases == 0);
+    CHECK(database_set_is_empty(&storages->unit_databases));
+    CHECK(table_span(storages->no_keys) == 0);
     emitter_check(storages->emitter);
     waiters_check(storages->waiters);
     waiters_check(storages->followers);
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    for (unsigned db = 0; db < storages->databases_allocated; db++) {
         const struct database *database = &storages->databases[db];
         table_check(database->table);
         deadlines_check(&database->spans);
         deadlines_check(&database->dates);
-        CHECK(database->dates.count == 0 || storages->dated >> db & 1);
-        CHECK(database->spans.count == 0 || storages->spanned >> db & 1);
+        CHECK(database->dates.count == 0 || database_set_has(&storages->dated, (uint8_t)db));
+        CHECK(database->spans.count == 0 || database_set_has(&storages->spanned, (uint8_t)db));
         CHECK(table_size(database->table) == table_span(database->table));
         uint32_t with_deadline = 0;
         for (uint32_t i = 0; i < table_size(database->table); i++) {

@@ -246,7 +246,7 @@ static void mix_item(struct rdb_reader *reader, const struct item *item) {
 /* The file's digest tells that they were in log time. */
 static void take_deliveries(const struct rdb_reader *reader) {
     const struct storages *storages = reader->storages;
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    for (unsigned db = 0; db < storages_database_count(storages); db++) {
         const struct table *table = storages->databases[db].table;
         for (uint32_t i = 0; i < table_size(table); i++)
             stream_groups_move_deliveries(doubtful_groups(reader, table_at(table, i)),
@@ -530,7 +530,9 @@ static enum rdb_progress finish_databases(struct rdb_reader *reader, unsigned db
 }
 
 static enum rdb_progress select_database(struct rdb_reader *reader, uint64_t db) {
-    uint64_t databases = (uint64_t)reader->storages->settings.databases;
+    uint64_t databases = reader->options.mode == RDB_LITERAL
+                             ? (uint64_t)reader->storages->settings.databases
+                             : STORAGES_DATABASES_MAX;
     if (put_all(reader) != RDB_GO_ON) return RDB_FAILED;
     if (db >= databases)
         return fail(reader, ERROR_MALFORMED, "database %llu, and there are only %llu here",
@@ -541,6 +543,7 @@ static enum rdb_progress select_database(struct rdb_reader *reader, uint64_t db)
         if (db < reader->databases_digested) return malformed(reader, "a database comes twice");
     }
     reader->db = (uint8_t)db;
+    storages_include_database(reader->storages, reader->db);
     reader->forms_at = RDB_FORMS_KEYS;
     return RDB_GO_ON;
 }
@@ -571,7 +574,8 @@ static enum rdb_progress resize_database(struct rdb_reader *reader, uint64_t siz
 static enum rdb_progress check_digest(struct rdb_reader *reader) {
     if (!reader->is_ours || !reader->has_digest)
         return fail(reader, ERROR_FOREIGN, "not written by Hamok");
-    enum rdb_progress progress = finish_databases(reader, STORAGES_DATABASES_MAX);
+    enum rdb_progress progress =
+        finish_databases(reader, storages_database_count(reader->storages));
     if (progress != RDB_GO_ON) return progress;
     if (!emitter_load_end(reader->storages->emitter))
         return fail(reader, ERROR_DAMAGED, "the subscriptions contradict each other");

@@ -16,7 +16,7 @@ struct rdb_writer {
     const struct storages *storages;
     struct rdb_output *output;
     struct rdb_head *head;
-    uint8_t db;
+    unsigned db;
     uint32_t position;             /* of the next item in the database */
     uint32_t keys_written;         /* of the database; less than `position` behind a hole */
     const struct rdb_codec *codec; /* of the value that is being written; NULL between keys */
@@ -52,11 +52,11 @@ static bool put_databases(struct rdb_writer *writer) {
             writer->codec = NULL;
         return true;
     }
-    if (writer->db == STORAGES_DATABASES_MAX) return false;
+    if (writer->db == storages_database_count(writer->storages)) return false;
     const struct table *table = writer->storages->databases[writer->db].table;
     if (writer->position == 0)
-        rdb_put_database(writer->output, writer->db, table_size(table),
-                         storages_db_expires(writer->storages, writer->db));
+        rdb_put_database(writer->output, (uint8_t)writer->db, table_size(table),
+                         storages_db_expires(writer->storages, (uint8_t)writer->db));
     if (writer->keys_written == table_size(table)) {
         writer->db++;
         writer->position = writer->keys_written = 0;

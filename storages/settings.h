@@ -7,7 +7,9 @@
 struct names_pool;
 struct storages;
 
-enum { STORAGES_DATABASES_MAX = 16 };
+/* A database number is one byte in the Raft log, so every value of that byte is valid. The default
+ * is also the maximum below LEVEL_OF_PARITY. */
+enum { STORAGES_DATABASES_DEFAULT = 16, STORAGES_DATABASES_MAX = UINT8_MAX + 1 };
 
 /* What some settings are until the log says something: files of older versions don't have them. */
 enum { STREAM_NODE_MAX_BYTES = 4096, STREAM_NODE_MAX_ENTRIES = 100, HLL_SPARSE_MAX_BYTES = 3000 };
@@ -48,6 +50,12 @@ struct storages_statistics { /* node-local, outside digest: INFO */
 /* Lent; changed by log entries only. */
 struct storages_settings *storages_settings(struct storages *storages);
 struct storages_statistics *storages_statistics(struct storages *storages);
+
+/* How many databases digests, snapshots and FLUSHALL cover: the `databases` setting, but at least
+ * the default, as in the releases that had no more. All higher databases are empty. */
+unsigned storages_database_count(const struct storages *storages);
+/* Whether any database from number `db` on holds keys. */
+bool storages_has_keys_from(const struct storages *storages, int64_t db);
 
 /* The seed for the tables of values: node-local, so nothing a command shows may depend on it. */
 uint64_t storages_hash_seed(const struct storages *storages);

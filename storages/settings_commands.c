@@ -94,6 +94,10 @@ uint32_t settings_protocol(struct bytes name) {
     return setting == NULL ? 0 : setting->protocol;
 }
 
+uint32_t settings_level_of_databases(int64_t databases) {
+    return databases > STORAGES_DATABASES_DEFAULT ? LEVEL_OF_PARITY : LEVEL_RELEASED;
+}
+
 bool settings_is_left_out(const struct storages_settings *all, uint32_t index) {
     return settings[index].protocol > LEVEL_RELEASED &&
            settings_value(all, index) == settings[index].usual;
@@ -117,13 +121,14 @@ bool settings_put(struct storages_settings *all, uint32_t index, int64_t value) 
     return true;
 }
 
+static bool is_databases(const struct setting *setting) {
+    return setting->offset == offsetof(struct storages_settings, databases);
+}
+
 /* Databases that hold keys can't be taken away. */
 static bool hides_keys(const struct storages *storages, const struct setting *setting,
                        int64_t value) {
-    if (setting->offset != offsetof(struct storages_settings, databases)) return false;
-    for (int64_t db = value; db < STORAGES_DATABASES_MAX; db++)
-        if (storages_db_size(storages, (uint8_t)db) > 0) return true;
-    return false;
+    return is_databases(setting) && storages_has_keys_from(storages, value);
 }
 
 /* The pair at `at`; false after an error reply. */
@@ -145,6 +150,14 @@ static bool read_pair(struct command_call *call, uint32_t at, const struct setti
         reply_error_format(call->reply, "ERR %s must be between %lld and %lld inclusive",
                            (*setting)->name, (long long)(*setting)->minimum,
                            (long long)(*setting)->maximum);
+        return false;
+    }
+    if (is_databases(*setting) &&
+        settings_level_of_databases(*value) > storages_level(call->storages)) {
+        reply_error_format(
+            call->reply,
+            "ERR more than %d databases require feature level %d: upgrade all nodes first",
+            STORAGES_DATABASES_DEFAULT, LEVEL_OF_PARITY);
         return false;
     }
     if (hides_keys(call->storages, *setting, *value)) {
@@ -169,7 +182,10 @@ static uint32_t first_pair(const struct command_call *call) {
     return only_if_untold(call) ? 3 : 2;
 }
 
-static bool is_passed_over(const struct command_call *call, const struct setting *setting) {
+static bool is_passed_over(const struct command_call *call, const struct setting *setting,
+                           int64_t value) {
+    /* NX may raise `databases` above the default, but never lowers it. */
+    if (is_databases(setting) && value > storages_database_count(call->storages)) return false;
     return only_if_untold(call) &&
            settings_is_told(storages_settings(call->storages), bytes_of_text(setting->name));
 }
@@ -181,7 +197,7 @@ static bool check_pairs(struct command_call *call) {
     int64_t value;
     for (uint32_t at = first_pair(call); at < call->count; at += 2) {
         if (!read_pair(call, at, &setting, &value)) return false;
-        if (!is_passed_over(call, setting)) *field_of(&wanted, setting) = value;
+        if (!is_passed_over(call, setting, value)) *field_of(&wanted, setting) = value;
     }
     if (fit_together(&wanted)) return true;
     reply_error(call->reply, "ERR raft-election-timeout has to be twice raft-heartbeat-interval at "
@@ -207,7 +223,7 @@ static void run_set(struct command_call *call) {
     for (uint32_t at = first_pair(call); at < call->count; at += 2) {
         bool read = read_pair(call, at, &setting, &value);
         CHECK(read);
-        if (is_passed_over(call, setting)) continue;
+        if (is_passed_over(call, setting, value)) continue;
         *field_of(storages_settings(call->storages), setting) = value;
         storages_mix_digest(call->storages, hash_bytes(bytes_of_text(setting->name), 0));
         storages_mix_digest(call->storages, (uint64_t)value);

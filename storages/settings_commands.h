@@ -31,3 +31,6 @@ int64_t settings_value(const struct storages_settings *settings, uint32_t index)
 uint64_t settings_digest(const struct storages_settings *settings, uint64_t digest);
 /* False if it may not have this value. */
 bool settings_put(struct storages_settings *settings, uint32_t index, int64_t value) MUST_USE;
+
+/* The feature level from which `databases` may have this value. */
+uint32_t settings_level_of_databases(int64_t databases);

@@ -4,6 +4,7 @@
 
 #include "base/table.h"
 #include "storages/access.h"
+#include "storages/database_set.h"
 #include "storages/deadlines.h"
 #include "storages/libraries.h"
 #include "storages/meter.h"
@@ -43,26 +44,25 @@ struct noted_key {
 
 struct storages {
     struct view *view; /* NULL: nobody reads what was; its owner's */
-    struct database databases[STORAGES_DATABASES_MAX];
     int64_t now_ms;
     int64_t offset_ms; /* wall time less log time */
     uint32_t level;
-    uint32_t spanned, dated; /* a bit for each database that has ever had such deadlines */
+    struct database_set spanned, dated; /* databases that may have such deadlines */
     uint64_t rolling_digest;
     struct pause pause;
     struct meter meter;
-    struct waiters *waiters;   /* owned */
-    struct waiters *followers; /* node-local: of XREAD with BLOCK; owned */
-    bool is_waited_for;        /* by anybody, for anything */
-    bool tells_changes;        /* node-local: letters say which keys change */
-    bool unit_serves;          /* something has come to be that somebody waits for */
-    bool listening;            /* somebody may want to hear of changed keys: events.h */
-    uint32_t unit_databases;   /* a bit for each whose table may have holes */
-    struct buffer unit_noted;  /* struct noted_key with bytes, one behind the other */
-    uint64_t unit_holes;       /* left in tables since the holes were last filled */
-    struct buffer garbage;     /* of struct garbage, a stack */
-    uint64_t hash_seed;        /* node-local */
-    struct names_pool *names;  /* of maps; node-local; owned */
+    struct waiters *waiters;            /* owned */
+    struct waiters *followers;          /* node-local: of XREAD with BLOCK; owned */
+    bool is_waited_for;                 /* by anybody, for anything */
+    bool tells_changes;                 /* node-local: letters say which keys change */
+    bool unit_serves;                   /* something has come to be that somebody waits for */
+    bool listening;                     /* somebody may want to hear of changed keys: events.h */
+    struct database_set unit_databases; /* whose tables may have holes */
+    struct buffer unit_noted;           /* struct noted_key with bytes, one behind the other */
+    uint64_t unit_holes;                /* left in tables since the holes were last filled */
+    struct buffer garbage;              /* of struct garbage, a stack */
+    uint64_t hash_seed;                 /* node-local */
+    struct names_pool *names;           /* of maps; node-local; owned */
     struct buffer other_names; /* of struct names_pool *: maps among the garbage still have them */
     struct emitter *emitter;   /* subscribers; owned */
     struct outbox outbox;      /* what they are told when the unit ends */
@@ -78,10 +78,17 @@ struct storages {
     struct storages_settings settings;
     struct access access;
     struct storages_statistics statistics; /* node-local */
+    /* The first `databases_allocated` (node-local; never decreases) own a table. The others share
+     * `no_keys`, which stays empty because storages_run() refuses to put keys there. */
+    unsigned databases_allocated;
+    struct table *no_keys;
+    struct database databases[STORAGES_DATABASES_MAX];
 };
 
 /* Settings that stand in other places too have changed. */
 void storages_follow_settings(struct storages *storages);
+/* For imports: raises the `databases` setting, if necessary, so that database `db` exists. */
+void storages_include_database(struct storages *storages, uint8_t db);
 /* An empty table for a database. */
 struct table *storages_create_table(const struct storages *storages);
 void storages_add_garbage(struct storages *storages, const struct garbage *garbage);

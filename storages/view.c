@@ -62,7 +62,8 @@ struct view {
     struct rdb_output *output; /* records into `piece` */
     struct buffer piece;
     struct rdb_tail tail;
-    struct database_view databases[STORAGES_DATABASES_MAX];
+    struct database_view *databases;
+    unsigned database_count;
     unsigned db;         /* the present one */
     uint32_t forms_next; /* its keys below this have their forms told */
     bool db_has_begun, has_ended;
@@ -507,7 +508,7 @@ static void put_head(struct view *view, const struct rdb_write_options *options)
 }
 
 struct view *view_begin(struct storages *storages, const struct rdb_write_options *options) {
-    CHECK(storages->view == NULL && storages->unit_databases == 0);
+    CHECK(storages->view == NULL && database_set_is_empty(&storages->unit_databases));
     struct view *view = memory_allocate_zeroed(sizeof(*view));
     view->storages = storages;
     view->output = rdb_output_create(false);
@@ -516,7 +517,9 @@ struct view *view_begin(struct storages *storages, const struct rdb_write_option
     view->output->offset_ms = storages->offset_ms;
     view->tail = rdb_tail(storages);
     put_head(view, options);
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    view->database_count = storages_database_count(storages);
+    view->databases = memory_allocate(view->database_count * sizeof(*view->databases));
+    for (unsigned db = 0; db < view->database_count; db++) {
         struct database_view *database = &view->databases[db];
         *database =
             (struct database_view){.table = {.keep = keep_item},
@@ -536,7 +539,7 @@ void view_lose(struct view *view) {
     if (view->present != NULL) close_value(view->present);
     while (view->values.count > 0)
         close_value(heap_pop(&view->values));
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++)
+    for (unsigned db = 0; db < view->database_count; db++)
         close_database(&view->databases[db]);
     view->present = NULL;
     view->storages->view = NULL;
@@ -550,6 +553,7 @@ bool view_is_lost(const struct view *view) {
 void view_end(struct view *view) {
     if (view == NULL) return;
     view_lose(view);
+    memory_release(view->databases);
     memory_release(view->values.at);
     memory_release(view->forms.at);
     buffer_clear(&view->texts);
@@ -564,7 +568,7 @@ bool view_take(struct view *view, size_t bytes_max, struct buffer *piece) {
     while (!view->has_ended && view->piece.size < until) {
         if (view->present != NULL) {
             if (take_elements(view, until)) end_value(view);
-        } else if (view->db < STORAGES_DATABASES_MAX) {
+        } else if (view->db < view->database_count) {
             take_databases(view, until);
         } else {
             take_end(view);
@@ -580,7 +584,7 @@ bool view_take(struct view *view, size_t bytes_max, struct buffer *piece) {
 
 struct view_figures view_figures(const struct view *view) {
     struct view_figures figures = view->figures;
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++)
+    for (unsigned db = 0; db < view->database_count; db++)
         if (view->databases[db].of != NULL && view->databases[db].is_kept)
             figures.kept_keys += view->databases[db].table.size;
     return figures;

@@ -703,8 +703,8 @@ static bool fields_are_sound(const struct waiter *fields) {
     uint64_t end = (uint64_t)fields->first + fields->keys;
     return fields->command != NULL && fields->command->blocks_on != 0 &&
            command_arity_fits(fields->command, fields->count + 1) && fields->first >= 1 &&
-           fields->keys >= 1 && end <= (uint64_t)fields->count + 1 &&
-           fields->db < STORAGES_DATABASES_MAX && fields->protocol >= 2 && fields->protocol <= 3;
+           fields->keys >= 1 && end <= (uint64_t)fields->count + 1 && fields->protocol >= 2 &&
+           fields->protocol <= 3;
 }
 
 static bool load_silent(struct waiters *waiters, struct bytes saved) {

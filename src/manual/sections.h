@@ -127,7 +127,8 @@
     DIRECTIVE(JEMALLOC_BG_THREAD,                                                                  \
         "Give memory that is not used any more back to the system, by a thread of its own.")       \
     SECTION("The data")                                                                            \
-    DIRECTIVE(DATABASES, "How many databases SELECT knows.")                                       \
+    DIRECTIVE(DATABASES,                                                                           \
+        "The number of databases. A value above 16 also raises that of an existing cluster.")      \
     DIRECTIVE(MAXMEMORY,                                                                           \
         "How much memory the data may take before keys are evicted, or writes refused. 0: any.")   \
     DIRECTIVE(MAXMEMORY_POLICY,                                                                    \

@@ -390,7 +390,6 @@ static void ahead_look(struct replica *replica, struct ahead_key *key, struct by
     struct command_record record;
     if (command_record_read(bytes, &record) != ERROR_NONE) return; /* The apply will say so. */
     if ((record.flags & RECORD_GROUP) || record.count == 0) return;
-    if (record.db >= STORAGES_DATABASES_MAX) return;
     size_t key_size = load_u32(record.sizes);
     key->hash = storages_key_hash(replica->storages, bytes_of(record.bytes, key_size));
     key->db = record.db;

@@ -88,8 +88,7 @@ static enum error validate_command(const struct command_record *record,
     bool placed = command->place == COMMAND_LOG || (in_group && command->place == COMMAND_READ);
     bool fits = command->run != NULL && command_arity_fits(command, record->count + 1);
     bool spoken = (record->flags & RECORD_PROTOCOL) >= 2;
-    return placed && fits && spoken && record->db < STORAGES_DATABASES_MAX ? ERROR_NONE
-                                                                           : ERROR_MALFORMED;
+    return placed && fits && spoken ? ERROR_NONE : ERROR_MALFORMED;
 }
 
 static bool is_allowance(const struct command_record *record) {

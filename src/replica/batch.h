@@ -103,8 +103,8 @@ char *command_record_write_head(char *at, const struct command_record *fields,
 enum error command_record_read(struct bytes body, struct command_record *record) MUST_USE;
 /* Its arguments into args[0 .. count - 1]. */
 void command_record_arguments(const struct command_record *record, struct bytes *args);
-/* Whether the record may be applied where it stands: a command of the log with arguments and a
- * database that it can have, or one of the special ids in its form. `group_left`: how many records
+/* Whether the record may be applied where it stands: a command of the log with arguments
+ * that it can have, or one of the special ids in its form. `group_left`: how many records
  * the group before it still has. An unknown command gives ERROR_VERSION. */
 enum error command_record_validate(const struct command_record *record,
                                    const struct command_registry *registry,

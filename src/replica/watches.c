@@ -143,10 +143,8 @@ uint32_t guard_write(const struct session *session, const struct storages *stora
 
 bool guard_is_sound(const struct bytes *args, uint32_t count) {
     if (count < 2 || args[0].size != 8) return false;
-    for (uint32_t i = 1; i < count; i++) {
-        bool fits = args[i].size >= GUARD_HEAD && (uint8_t)args[i].data[0] < STORAGES_DATABASES_MAX;
-        if (!fits) return false;
-    }
+    for (uint32_t i = 1; i < count; i++)
+        if (args[i].size < GUARD_HEAD) return false;
     return true;
 }
 

@@ -121,9 +121,16 @@ static bool has_begun(const struct server *server) {
            storages_settings(replica_storages(server->replica))->raft_heartbeat_interval != 0;
 }
 
+/* Above the default, `databases` is raised by more_databases.c or by an import. */
+static bool is_more_databases(enum config_id id, int64_t value) {
+    return id == CONFIG_DATABASES_ROW && value > STORAGES_DATABASES_DEFAULT;
+}
+
 static bool is_wanted(struct server *server, enum config_id id) {
     const int64_t *field = field_of(server, id);
     if (field == NULL || server->settings_of_file[id] == *field) return false;
+    if (is_more_databases(id, server->settings_of_file[id]) || is_more_databases(id, *field))
+        return false;
     const struct storages_settings *settings = storages_settings(replica_storages(server->replica));
     bool is_open = protocol_of(id) == 0
                        ? !has_begun(server)
@@ -145,11 +152,13 @@ static void note_without_effect(struct server *server) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         int64_t wanted = server->settings_of_file[id];
         if (field_of(server, id) == NULL || wanted == value_in_force(server, id)) continue;
+        if (is_more_databases(id, wanted) && wanted > value_in_force(server, id)) continue;
         struct buffer value = {0};
         config_print_number(id, wanted, &value);
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "Without effect: %s %.*s (the cluster's value counts; CONFIG SET changes it)",
-                 config_rows[id].name, (int)value.size, value.data);
+                 "Without effect: %s %.*s (the cluster's value counts; %s SET changes it)",
+                 config_rows[id].name, (int)value.size, value.data,
+                 id == CONFIG_DATABASES_ROW ? "RAFT" : "CONFIG");
         buffer_clear(&value);
     }
 }
@@ -210,7 +219,8 @@ static bool is_untold(struct server *server) {
     bool is_usual = true;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const int64_t *field = field_of(server, id);
-        if (field != NULL && protocol_of(id) == 0) is_usual &= *field == usual.values[id].number;
+        if (field != NULL && protocol_of(id) == 0 && !is_more_databases(id, *field))
+            is_usual &= *field == usual.values[id].number;
     }
     config_clear(&usual);
     return is_usual;

@@ -134,7 +134,7 @@
       0, CONFIG_NOTE_MODULES, CONFIG_CHOICE_OF(protection))                                        \
     /* keyspace */                                                                                 \
     X(DATABASES, "databases", NULL, "16",                                                          \
-      CONFIG_CLUSTER | CONFIG_CUT, NULL, CONFIG_INTEGER_OF(1, 16))                                 \
+      CONFIG_CLUSTER | CONFIG_CUT, NULL, CONFIG_INTEGER_OF(1, 256))                                \
     X(MAXMEMORY, "maxmemory", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))     \
     X(MAXMEMORY_POLICY, "maxmemory-policy", NULL, "noeviction",                                    \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(eviction))             \

@@ -29,11 +29,24 @@ static void run_echo(struct command_call *call) {
     reply_bulk(call->reply, call->args[1]);
 }
 
+/* The node's file has database `db`, but the setting has not been applied here yet. Clients send
+ * SELECT right after connecting, and would take "out of range" as final. False: reply with that. */
+static bool await_database(struct command_call *call, int64_t db) {
+    const uint64_t wait_max_us = 5 * 1000 * 1000;
+    const struct server *server = call_server(call);
+    if (db < 0 || db >= server->more_databases.wanted || call->in_group) return false;
+    call->later = call->waited_us < wait_max_us;
+    if (call->later) return true;
+    if (replica_serves(server->replica)) return false;
+    reply_error(call->reply, "LOADING the cluster's number of databases is not known yet");
+    return true;
+}
+
 static void run_select(struct command_call *call) {
     int64_t db;
     if (!command_int(call, 1, &db)) return;
     if (db < 0 || db >= storages_settings(call->storages)->databases) {
-        reply_error(call->reply, "ERR DB index is out of range");
+        if (!await_database(call, db)) reply_error(call->reply, "ERR DB index is out of range");
         return;
     }
     call_session(call)->db = (uint8_t)db;
@@ -234,6 +247,7 @@ static const struct command connection_commands[] = {
     {.id = 702,
      .name = "select",
      .run = run_select,
+     .waits = true,
      .arity = 2,
      .place = COMMAND_SESSION,
      .flags =

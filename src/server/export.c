@@ -252,7 +252,7 @@ static bool apply_log(struct exporter *exporter) {
 static void print_result(const struct exporter *exporter) {
     const struct storages *storages = replay_storages(exporter->replay);
     uint64_t keys = 0;
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++)
+    for (unsigned db = 0; db < storages_database_count(storages); db++)
         keys += storages_db_size(storages, (uint8_t)db);
     int64_t time_ms = wall_ms(storages, storages_now_ms(storages));
     printf("Exported %" PRIu64 " keys to %s: index %" PRIu64 ", term %" PRIu64 ", time %" PRId64

@@ -898,7 +898,8 @@ static const struct field raft_fields[] = {
 
 static void print_keyspace(const struct facts *facts, struct buffer *out) {
     const struct storages *storages = replica_storages(facts->server->replica);
-    for (uint8_t db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    for (unsigned number = 0; number < storages_database_count(storages); number++) {
+        uint8_t db = (uint8_t)number;
         uint64_t keys = storages_db_size(storages, db);
         if (keys == 0) continue;
         buffer_append_format(out, "db%u:keys=%llu,expires=%llu,avg_ttl=%lld\r\n", db,

@@ -17,7 +17,7 @@ static struct memory_facts look_at_memory(const struct command_call *call) {
     struct memory_facts facts = {.peak = server->peak_memory, .startup = server->startup_memory};
     memory_usage_read(&facts.usage);
     if (facts.peak < facts.usage.allocated) facts.peak = facts.usage.allocated;
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++)
+    for (unsigned db = 0; db < storages_database_count(storages); db++)
         facts.keys += storages_db_size(storages, (uint8_t)db);
     facts.scripts = scripts_count(storages_scripts(storages));
     return facts;

@@ -67,6 +67,7 @@ server_sources = files(
   'output_limits.c',
   'cluster.c',
   'cluster_settings.c',
+  'more_databases.c',
   'config_commands.c',
   'access.c',
   'text_file.c',

@@ -35,6 +35,7 @@
 #include "src/server/membership.h"
 #include "src/server/memory_usage.h"
 #include "src/server/migration.h"
+#include "src/server/more_databases.h"
 #include "src/server/observer.h"
 #include "src/server/output_limits.h"
 #include "src/server/peers.h"
@@ -81,6 +82,7 @@ static void hand_out_packets(struct server *server) {
  * long turn made the question wait for the next one. */
 static void end_own_session(struct server *server, struct session *session) {
     if (session->output.size == 0 && session->ending == SESSION_STAYS) return;
+    if (more_databases_take_reply(server, session)) return;
     if (evictor_take_reply(server->evictor, session)) return;
     if (migrations_hear(server, session) || joint_settings_take_reply(server, session)) return;
     if (first_users_take_reply(server, session) || access_take_reply(server, session)) return;
@@ -395,6 +397,7 @@ static void note_state(struct server *server) {
     if (server->founding_waits) cluster_settings_tend(server);
     if (server->first_users_wait) first_users_tend(server);
     access_tend(server);
+    if (server->more_databases.wanted != 0) more_databases_tend(server);
     if (server->ready_announced || !replica_serves(server->replica)) return;
     if (!server->has_served) cluster_settings_found(server);
     server->has_served = true;
@@ -943,6 +946,7 @@ bool server_open(struct server *server, struct buffer *error) {
     server->maxclients = daemon_raise_files(&server->log, wanted);
     CONFIG_NUMBER(&server->config, MAXCLIENTS) = (int64_t)server->maxclients; /* what is in force */
     server->observer = observer_create();
+    more_databases_init(server);
     server->acl_log = acl_log_create();
     server->login_log = login_log_create();
     struct replica_config described = describe_replica(server);

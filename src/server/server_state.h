@@ -68,6 +68,12 @@ struct server_statistics { /* reset by CONFIG RESETSTAT */
 
 enum stop_phase { STOP_NONE, STOP_HANDING_OVER, STOP_DRAINING, STOP_CLOSING };
 
+struct more_databases {
+    int64_t wanted;          /* by the file; 0: the cluster has that many */
+    struct session *session; /* of the proposal in flight, or NULL */
+    uint64_t propose_us;     /* the earliest time of the next proposal */
+};
+
 struct server {
     struct ev_loop *loop;
     struct config config;
@@ -84,6 +90,7 @@ struct server {
     struct disk *disk;
     struct saver *saver;
     struct verifier *verifier;
+    struct more_databases more_databases;
     struct peers *peers;                 /* NULL in a cluster of one */
     struct watchdog *watchdog;           /* so is this */
     struct founding_wait *founding_wait; /* while the cluster is being founded */

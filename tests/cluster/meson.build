@@ -98,6 +98,10 @@ test('doors', find_program('test-doors'), suite: ['cluster', 'users'], timeout: 
 test('secrets', find_program('test-secrets'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
 test('logins', find_program('test-logins'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
 test('user_files', find_program('test-user-files'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
+foreach name : ['databases', 'typed-names', 'stream-pipelines']
+  test(name.underscorify(), find_program('test-' + name), suite: 'cluster', timeout: 200, args: [hamok_server],
+    is_parallel: false)
+endforeach
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server],
   is_parallel: false)

@@ -147,7 +147,7 @@ Test(configurations, takes_every_directive_that_redis_has, .init = begin, .fini 
     for (size_t i = 0; i < COUNT_OF(unshown); i++)
         append_directive(file, redis.client, unshown[i]);
     fputs("list-max-ziplist-entries 512\nlist-max-ziplist-value 64\nlua-replicate-commands yes\n"
-          "databases 32\n",
+          "databases 1000\n",
           file);
     cr_assert_eq(fclose(file), 0);
     redis_end(&redis);
@@ -155,7 +155,7 @@ Test(configurations, takes_every_directive_that_redis_has, .init = begin, .fini 
     node_await_serving(cluster, 0);
     node_await_log(cluster, 0,
                    "Without effect: list-max-ziplist-entries, list-max-ziplist-value (");
-    node_await_log(cluster, 0, "databases: there are 16 at most");
+    node_await_log(cluster, 0, "databases: there are 256 at most");
     cr_expect_not(node_logged(cluster, 0, "Without effect: tls-port")); /* 0 is what is so */
     redisContext *client = node_connect(cluster, 0);
     for (size_t i = 0; i < all->elements; i += 2)

@@ -412,7 +412,7 @@ static void finish_snapshot(struct run *run) {
 
 static uint64_t key_count(struct run *run) {
     uint64_t count = 0;
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++)
+    for (unsigned db = 0; db < STORAGES_DATABASES_DEFAULT; db++)
         count += storages_db_size(twins_storages(&run->twins, run->node), (uint8_t)db);
     return count;
 }

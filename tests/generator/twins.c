@@ -132,7 +132,7 @@ void twins_unlimit_memory(struct twins *twins) {
 uint64_t twins_data_bytes(struct twins *twins, uint32_t node) {
     const struct storages *storages = twins_storages(twins, node);
     uint64_t bytes = storages_memory(storages);
-    for (unsigned db = 0; db < STORAGES_DATABASES_MAX; db++) {
+    for (unsigned db = 0; db < storages_database_count(storages); db++) {
         const struct table *table = storages->databases[db].table;
         for (uint32_t i = 0; i < table_size(table); i++) {
             const struct item *item = table_at(table, i);

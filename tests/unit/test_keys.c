@@ -9,6 +9,39 @@
 #include "base/random.h"
 #include "tests/unit/storages_fixture.h"
 
+Test(keys, more_than_16_databases_need_level_8) {
+    static const struct fixture_case cases[] = {
+        {"RAFT SET databases 17",
+         "-ERR more than 16 databases require feature level 8: upgrade all nodes first"},
+        {"%level 8", NULL},
+        {"%db 255", NULL}, /* it has no table yet */
+        {"FLUSHDB", "+OK"},
+        {"DBSIZE", ":0"},
+        {"SET a 1", "-ERR DB index is out of range"},
+        {"RAFT SET databases 257", "-ERR databases must be between 1 and 256 inclusive"},
+        {"RAFT SET NX databases 256", "+OK"},
+        {"RAFT SET NX databases 100", "+OK"},
+        {"SET a 1 PX 100", "+OK"},
+        {"SET b 1", "+OK"},
+        {"%group", NULL},
+        {"COPY a a DB 64", ":1"},
+        {"DEL b", ":1"},
+        {"SWAPDB 255 130", "+OK"},
+        {"%end", NULL},
+        {"SWAPDB 255 256", "-ERR DB index is out of range"},
+        {"RAFT SET databases 130", "-ERR a database above that number holds keys"},
+        {"%now 9000000000000", NULL},
+        {"%expire 10", ":2"},
+        {"SET c 1", "+OK"},
+        {"FLUSHALL", "+OK"},
+        {"DBSIZE", ":0"},
+        {"RAFT SET databases 16", "+OK"},
+        {"FLUSHDB", "+OK"},
+        {"SET a 1", "-ERR DB index is out of range"},
+    };
+    RUN_CASES(cases);
+}
+
 /* A connection may have selected it before. */
 Test(keys, a_database_that_was_taken_away_stays_empty) {
     static const struct fixture_case cases[] = {

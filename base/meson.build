@@ -14,6 +14,7 @@ base_sources = files(
   'memory.c',
   'number.c',
   'packed.c',
+  'printable.c',
   'random.c',
   'region.c',
   'segments.c',

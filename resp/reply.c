@@ -46,13 +46,24 @@ static bool is_line_end(char c) {
     return c == '\r' || c == '\n';
 }
 
+/* The first word of the error as the client receives it. A script chooses that word and INFO shows
+ * it in a field's name, so every byte that could confuse a parser of INFO becomes '_'. */
+static void take_error_code(struct bytes text, char code[static REPLY_ERROR_CODE_SIZE]) {
+    while (text.size > 0 && is_line_end(text.data[0]))
+        text = bytes_slice(text, 1, text.size);
+    for (size_t i = 0; i < text.size && i < REPLY_ERROR_CODE_SIZE - 1; i++) {
+        char c = text.data[i];
+        if (c == ' ' || is_line_end(c)) break;
+        code[i] = c > ' ' && c <= '~' && c != ':' && c != '#' ? c : '_';
+    }
+}
+
 /* The place of the code that `text` begins with; made if it is new. */
 static struct reply_error_count *find_error_count(struct reply_error_counts *counts,
                                                   struct bytes text) {
     char code[REPLY_ERROR_CODE_SIZE] = "";
     bool is_last = counts->used == REPLY_ERROR_CODES_MAX - 1;
-    for (size_t i = 0; i < text.size && i < sizeof(code) - 1 && text.data[i] != ' '; i++)
-        code[i] = text.data[i];
+    take_error_code(text, code);
     uint32_t at = 0;
     while (at < counts->used && strcmp(counts->counts[at].code, code) < 0)
         at++;

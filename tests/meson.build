@@ -26,6 +26,7 @@ if get_option('tests') and not get_option('fuzzing')
     'founding': [founding],
     'gather': [replica],
     'glob': [base],
+    'printable': [base],
     'handshake': [handshake],
     'geo': [storages, libm],
     'heap': [lua],

@@ -8,6 +8,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "base/printable.h"
 #include "src/lua/runner.h"
 #include "src/replica/tracking.h"
 #include "src/server/client.h"
@@ -125,10 +126,10 @@ static void print_executable(const struct facts *facts, struct buffer *out) {
     (void)facts;
     char path[4096];
     ssize_t size = readlink("/proc/self/exe", path, sizeof(path));
-    buffer_append(out, path, size > 0 ? (size_t)size : 0);
+    printable_append(out, bytes_of(path, size > 0 ? (size_t)size : 0));
 }
 static void print_config_file(const struct facts *facts, struct buffer *out) {
-    buffer_append_bytes(out, buffer_bytes(&facts->server->config_path));
+    printable_append(out, buffer_bytes(&facts->server->config_path));
 }
 static void print_supervised(const struct facts *facts, struct buffer *out) {
     const char *text = daemon_is_supervised(facts->config) ? "systemd" : "no";

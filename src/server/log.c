@@ -11,6 +11,7 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "base/printable.h"
 
 static char *copy_of(const char *text) {
     size_t size = strlen(text) + 1;
@@ -65,13 +66,15 @@ static void write_line(const struct log *log, const struct buffer *line) {
 void log_line(const struct log *log, enum log_level level, const char *format, ...) {
     static const int priorities[] = {LOG_DEBUG, LOG_INFO, LOG_NOTICE, LOG_WARNING};
     if (level < log->least) return;
-    struct buffer line = {0};
+    struct buffer line = {0}, text = {0};
     append_head(log, level, &line);
     size_t head = line.size;
     va_list arguments;
     va_start(arguments, format);
-    buffer_append_format_list(&line, format, arguments);
+    buffer_append_format_list(&text, format, arguments);
     va_end(arguments);
+    printable_append(&line, buffer_bytes(&text));
+    buffer_clear(&text);
     if (log->syslog_ident != NULL)
         syslog(priorities[level], "%.*s", (int)(line.size - head), line.data + head);
     buffer_append_byte(&line, '\n');

@@ -24,5 +24,6 @@ void log_set_path(struct log *log, const char *path);
 void log_set_syslog(struct log *log, const char *ident, int facility);
 void log_clear(struct log *log); /* when no thread writes any more */
 
+/* Always writes one line: the text is escaped (base/printable.h), so it may come from a client. */
 PRINTF_LIKE(3, 4)
 void log_line(const struct log *log, enum log_level level, const char *format, ...);

@@ -40,3 +40,5 @@ subdir('raft')
 subdir('storages')
 subdir('src')
 subdir('tests')
+
+install_data('scripts/certificates', install_dir: get_option('bindir'), rename: 'hamok-certificates')

@@ -55,7 +55,8 @@
         "nodes of a cluster talk on this port + 10000.")                                           \
     DIRECTIVE(TLS_CERT_FILE,                                                                       \
         "The server's certificate, and those between it and its authority, as PEM. It is read "    \
-        "again when it changes, at SIGHUP, and when CONFIG SET names it.")                         \
+        "again when it changes, at SIGHUP, and when CONFIG SET names it. Only CONFIG SET "         \
+        "replaces a valid certificate by one that has expired or is not valid yet.")               \
     DIRECTIVE(TLS_KEY_FILE, "Its private key, as PEM.")                                            \
     DIRECTIVE(TLS_KEY_FILE_PASS, "The password of that file.")                                     \
     DIRECTIVE(TLS_CA_CERT_FILE, "The authorities that sign clients' certificates, as PEM.")        \

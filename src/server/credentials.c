@@ -10,7 +10,8 @@ struct stamp {
     dev_t device;
     ino_t inode;
     off_t size;
-    struct timespec changed;
+    struct timespec modified;
+    struct timespec changed; /* also by chown, chmod and setfacl */
 };
 
 static const enum config_id file_rows[] = {
@@ -20,6 +21,12 @@ static const enum config_id file_rows[] = {
 };
 enum { FILES = COUNT_OF(file_rows) };
 
+/* The certificates that a node shows. */
+enum certificate { SERVER_CERTIFICATE, CLIENT_CERTIFICATE, CERTIFICATES };
+static const enum config_id certificate_rows[CERTIFICATES] = {CONFIG_TLS_CERT_FILE_ROW,
+                                                              CONFIG_TLS_CLIENT_CERT_FILE_ROW};
+
+static const int64_t retry_s = 60;
 static const uint64_t look_us = 1000 * 1000;
 static const int64_t day_s = 24 * 60 * 60;
 static const int64_t warning_days = 30;
@@ -28,7 +35,8 @@ struct credentials {
     struct credentials_contexts contexts;
     struct stamp loaded[FILES], seen[FILES];
     uint64_t looked_us;
-    int64_t told_day; /* the last on which it was said that the certificate expires */
+    int64_t retry_at_s; /* Unix time at which a failed reload is repeated; 0: none has failed */
+    int64_t told_day[CERTIFICATES]; /* the last day on which its expiry was logged */
 };
 
 static void stamp_files(const struct config *config, struct stamp stamps[static FILES]) {
@@ -40,7 +48,8 @@ static void stamp_files(const struct config *config, struct stamp stamps[static 
         stamps[i].device = status.st_dev;
         stamps[i].inode = status.st_ino;
         stamps[i].size = status.st_size;
-        stamps[i].changed = status.st_mtim;
+        stamps[i].modified = status.st_mtim;
+        stamps[i].changed = status.st_ctim;
     }
 }
 
@@ -92,6 +101,7 @@ static bool read_for_nodes(const struct config *config, struct credentials_conte
     if (contexts->accepting == NULL) return false;
     if (!config_encrypts_links(config)) return true;
     if (CONFIG_STRING(config, TLS_CLIENT_CERT_FILE)[0] != '\0') {
+        settings.is_client_certificate = true;
         settings.certificate = CONFIG_STRING(config, TLS_CLIENT_CERT_FILE);
         settings.key = CONFIG_STRING(config, TLS_CLIENT_KEY_FILE);
         settings.key_password = CONFIG_STRING(config, TLS_CLIENT_KEY_FILE_PASS);
@@ -124,7 +134,8 @@ void credentials_use(struct server *server, const struct credentials_contexts *c
     struct credentials *credentials = server->credentials;
     credentials_clear(&credentials->contexts);
     credentials->contexts = *contexts;
-    credentials->told_day = 0;
+    credentials->retry_at_s = 0;
+    memset(credentials->told_day, 0, sizeof(credentials->told_day));
     stamp_files(&server->config, credentials->loaded);
     memcpy(credentials->seen, credentials->loaded, sizeof(credentials->seen));
 }
@@ -133,10 +144,15 @@ const struct credentials_contexts *credentials_contexts(const struct credentials
     return &credentials->contexts;
 }
 
+/* NULL if that certificate is not in use. */
+static const struct tls_context *context_of(const struct credentials_contexts *contexts,
+                                            enum certificate which) {
+    if (which == CLIENT_CERTIFICATE) return contexts->dialling;
+    return contexts->clients != NULL ? contexts->clients : contexts->accepting;
+}
+
 int64_t credentials_expiry(const struct credentials *credentials) {
-    const struct credentials_contexts *contexts = &credentials->contexts;
-    const struct tls_context *context =
-        contexts->clients != NULL ? contexts->clients : contexts->accepting;
+    const struct tls_context *context = context_of(&credentials->contexts, SERVER_CERTIFICATE);
     return context == NULL ? 0 : tls_context_expiry(context);
 }
 
@@ -159,39 +175,82 @@ static void tell_of_use(struct server *server) {
                  contexts->clients == NULL ? " of other nodes" : "", path);
 }
 
-void credentials_renew(struct server *server) {
+static const char *path_of(const struct server *server, enum certificate which) {
+    return server->config.values[certificate_rows[which]].text;
+}
+
+static int64_t now_s(void) {
+    return (int64_t)(wall_clock_ms() / 1000);
+}
+
+static bool is_valid(const struct tls_context *context, int64_t at_s) {
+    return context != NULL && tls_context_valid_from(context) <= at_s &&
+           at_s < tls_context_expiry(context);
+}
+
+/* False, with a line in `error`, if `fresh` would replace a valid certificate by an invalid one.
+ * For one that is not valid yet, *retry_at_s moves up to the start of its validity. */
+static bool check_validity(const struct server *server, const struct credentials_contexts *fresh,
+                           int64_t *retry_at_s, struct buffer *error) {
+    int64_t at_s = now_s();
+    for (enum certificate which = 0; which < CERTIFICATES; which++) {
+        const struct tls_context *context = context_of(fresh, which);
+        if (context == NULL || path_of(server, which)[0] == '\0' || is_valid(context, at_s) ||
+            !is_valid(context_of(&server->credentials->contexts, which), at_s))
+            continue;
+        int64_t from_s = tls_context_valid_from(context);
+        if (from_s > at_s && from_s < *retry_at_s) *retry_at_s = from_s;
+        buffer_append_format(error, "%s %s: the certificate %s",
+                             config_rows[certificate_rows[which]].name, path_of(server, which),
+                             from_s > at_s ? "is not valid yet" : "has expired");
+        return false;
+    }
+    return true;
+}
+
+/* A retry that fails again logs nothing. */
+static void reload(struct server *server, bool is_retry) {
     struct credentials *credentials = server->credentials;
     struct credentials_contexts contexts;
     struct buffer error = {0};
-    if (!names_certificate(server)) return;
-    if (credentials_read(&server->config, &contexts, &error) && error.size == 0) {
+    struct stamp before[FILES]; /* so that a change during the read causes another reload */
+    stamp_files(&server->config, before);
+    credentials->retry_at_s = now_s() + retry_s;
+    if (credentials_read(&server->config, &contexts, &error) && error.size == 0 &&
+        check_validity(server, &contexts, &credentials->retry_at_s, &error)) {
         credentials_use(server, &contexts);
         tell_of_use(server);
     } else {
         credentials_clear(&contexts);
-        /* Not again until they change once more. */
-        stamp_files(&server->config, credentials->loaded);
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "The files of the tls- directives can't be used, what they held before stays in "
-                 "force: %.*s",
-                 (int)error.size, error.data);
+        if (!is_retry)
+            log_line(&server->log, LOG_LEVEL_WARNING,
+                     "The files of the tls- directives can't be used, what they held before stays "
+                     "in force: %.*s",
+                     (int)error.size, error.data);
     }
+    memcpy(credentials->loaded, before, sizeof(before));
     buffer_clear(&error);
 }
 
+void credentials_renew(struct server *server) {
+    if (names_certificate(server)) reload(server, false);
+}
+
 /* Once a day. */
-static void tell_of_expiry(struct server *server) {
+static void tell_of_expiry(struct server *server, enum certificate which) {
     struct credentials *credentials = server->credentials;
-    int64_t today = (int64_t)(wall_clock_ms() / 1000) / day_s;
-    int64_t expiry = credentials_expiry(credentials), days = expiry / day_s - today;
-    if (expiry == 0 || today == credentials->told_day || days > warning_days) return;
-    credentials->told_day = today;
-    if (days < 0)
-        log_line(&server->log, LOG_LEVEL_WARNING, "The certificate %s has expired: renew it",
-                 CONFIG_STRING(&server->config, TLS_CERT_FILE));
+    const struct tls_context *context = context_of(&credentials->contexts, which);
+    const char *path = path_of(server, which);
+    if (context == NULL || path[0] == '\0') return;
+    int64_t at_s = now_s(), today = at_s / day_s;
+    int64_t expiry = tls_context_expiry(context), days = expiry / day_s - today;
+    if (today == credentials->told_day[which] || days > warning_days) return;
+    credentials->told_day[which] = today;
+    if (expiry <= at_s)
+        log_line(&server->log, LOG_LEVEL_WARNING, "The certificate %s has expired: renew it", path);
     else
-        log_line(&server->log, LOG_LEVEL_WARNING, "The certificate %s expires in %lld days",
-                 CONFIG_STRING(&server->config, TLS_CERT_FILE), (long long)days);
+        log_line(&server->log, LOG_LEVEL_WARNING, "The certificate %s expires in %lld days", path,
+                 (long long)days);
 }
 
 void credentials_cron(struct server *server) {
@@ -204,6 +263,9 @@ void credentials_cron(struct server *server) {
     /* Whoever replaces a certificate and its key does it one after the other. */
     bool rests = memcmp(now, credentials->seen, sizeof(now)) == 0;
     memcpy(credentials->seen, now, sizeof(now));
-    if (rests && memcmp(now, credentials->loaded, sizeof(now)) != 0) credentials_renew(server);
-    tell_of_expiry(server);
+    bool has_changed = memcmp(now, credentials->loaded, sizeof(now)) != 0;
+    bool is_retry_due = credentials->retry_at_s != 0 && now_s() >= credentials->retry_at_s;
+    if (rests && (has_changed || is_retry_due)) reload(server, !has_changed);
+    for (enum certificate which = 0; which < CERTIFICATES; which++)
+        tell_of_expiry(server, which);
 }

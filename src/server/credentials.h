@@ -3,7 +3,9 @@
  *
  * They are read at the start, when CONFIG SET names them (the same name again, too), at SIGHUP, and
  * when the files have changed and then rested for a second. Each time they count for new
- * connections; those that live go on. What can't be used leaves in force what was. */
+ * connections; those that live go on. If the files cannot be loaded, the old ones stay in use and
+ * the load is retried. Only CONFIG SET replaces a valid certificate by one that is not valid now.
+ */
 #pragma once
 
 #include "src/server/server_state.h"

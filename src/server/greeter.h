@@ -24,7 +24,9 @@ struct greeter *greeter_create(struct ev_loop *loop, const struct greeter_handle
 /* Closes what is under way. NULL is allowed. */
 void greeter_destroy(struct greeter *greeter);
 
-/* As many as it takes at a time are under way: more clients wait in the backlog. */
-bool greeter_is_full(const struct greeter *greeter);
+/* How many connections it holds. The caller limits that: each one takes a file descriptor. */
+uint32_t greeter_count(const struct greeter *greeter);
+/* While the caller is short of descriptors, stalled handshakes time out after 0.5 s, not 5 s. */
+void greeter_set_crowded(struct greeter *greeter, bool is_crowded);
 /* `ticket` comes back with the stream. */
 void greeter_take(struct greeter *greeter, struct stream stream, uint64_t ticket);

@@ -12,6 +12,9 @@
 #include "src/server/sockets.h"
 
 enum { ACCEPTS_PER_TURN = 256 };
+/* Handshakes beyond maxclients, so that a full server can still tell TLS clients that it is full.
+ */
+enum { SPARE_HANDSHAKES = 64 };
 _Static_assert(2 * (int)SOCKETS_MAX + 2 <= (int)LISTENERS_MAX, "plain, by TLS, unix sockets");
 
 /* Too many open files, say: accepting rests this long rather than spin. */
@@ -31,27 +34,31 @@ static void rest(struct server *server, int reason) {
 /* --- clients that speak TLS --------------------------------------------------------------------
  */
 
-static void start_tls(struct server *server, bool accepts) {
-    for (uint32_t i = 0; i < server->listener_count; i++) {
-        if (!server->listeners[i].is_tls) continue;
-        if (accepts)
-            ev_io_start(server->loop, &server->listeners[i].watcher);
-        else
-            ev_io_stop(server->loop, &server->listeners[i].watcher);
-    }
+/* Handshakes share the descriptors that maxclients reserves with the connected clients. */
+static bool is_crowded(const struct server *server) {
+    if (server->greeter == NULL) return false;
+    uint64_t unused =
+        server->maxclients > server->client_count ? server->maxclients - server->client_count : 0;
+    return greeter_count(server->greeter) >= unused + SPARE_HANDSHAKES;
 }
 
-/* Those who come now wait in the backlog. */
-static bool is_full(struct server *server) {
-    if (server->greeter == NULL || !greeter_is_full(server->greeter)) return false;
-    start_tls(server, false);
-    return true;
+/* While crowded, new connections wait in the backlog and stalled handshakes are dropped early. The
+ * end of any handshake resumes accepting. The admin socket stays open. */
+static void set_crowded(struct server *server, bool crowded) {
+    greeter_set_crowded(server->greeter, crowded);
+    for (uint32_t i = 0; i < server->listener_count; i++) {
+        if (server->listeners[i].door == DOOR_ADMIN) continue;
+        if (crowded)
+            ev_io_stop(server->loop, &server->listeners[i].watcher);
+        else if (server->rejected_until_us == 0)
+            ev_io_start(server->loop, &server->listeners[i].watcher);
+    }
 }
 
 static void on_greeted(void *context, uint64_t ticket, struct stream stream, const char *failure) {
     (void)ticket;
     struct server *server = context;
-    if (server->rejected_until_us == 0) start_tls(server, true);
+    set_crowded(server, false);
     if (failure == NULL) {
         client_accept(server, stream, DOOR_PORT);
         return;
@@ -86,7 +93,10 @@ static void on_accept(struct ev_loop *loop, struct ev_io *watcher, int events) {
     struct listener *listener = watcher->data;
     struct server *server = listener->server;
     for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
-        if (listener->is_tls && is_full(server)) return;
+        if (listener->door != DOOR_ADMIN && is_crowded(server)) {
+            set_crowded(server, true);
+            return;
+        }
         int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             server->rejected_until_us = 0;

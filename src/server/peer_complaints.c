@@ -1,9 +1,7 @@
 /* peer_complaints.c: what keeps nodes apart is told on both sides: at once, and again while it
  * lasts, but the same line no more often than every ten seconds, and another one not within the
  * same second. */
-#include <netdb.h>
 #include <stdio.h>
-#include <sys/socket.h>
 
 #include "src/server/peers_internal.h"
 
@@ -45,13 +43,22 @@ void complain_of(struct link *link, const char *problem) {
 }
 
 void complain_of_accepted(struct link *link, const char *problem) {
-    struct sockaddr_storage address = {0};
-    socklen_t size = sizeof(address);
-    char host[NI_MAXHOST] = "?", text[FOUNDING_TEXT_SIZE];
-    if (getpeername(link->stream.fd, (struct sockaddr *)&address, &size) == 0) {
-        (void)getnameinfo((struct sockaddr *)&address, size, host, sizeof(host), NULL, 0,
-                          NI_NUMERICHOST);
-    }
-    snprintf(text, sizeof(text), "a node at %.64s %s", host, problem);
+    char text[FOUNDING_TEXT_SIZE];
+    snprintf(text, sizeof(text), "a node at %s %s", link->address, problem);
     complain(link->peers, &link->peers->refused, text);
+}
+
+void complain_of_handshake(struct link *link, const char *failure) {
+    const char *host = link->accepted ? NULL : link->peers->peer[link->position].status.host;
+    struct buffer text = {0};
+    if (host != NULL && strcmp(host, link->address) != 0)
+        buffer_append_format(&text, "at %s ", link->address);
+    buffer_append_format(&text, "failed the TLS handshake: %s; ", failure);
+    tls_describe_names(link->stream.tls, host, &text);
+    buffer_append_byte(&text, '\0');
+    if (link->accepted)
+        complain_of_accepted(link, text.data);
+    else
+        complain_of(link, text.data);
+    buffer_clear(&text);
 }

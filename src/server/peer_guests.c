@@ -46,11 +46,15 @@ bool take_join(struct link *link, struct bytes body) {
     }
     question.protocol = link->protocol;
     struct joining_answer answer = {.state = JOINING_REFUSED};
-    if (is_at_host(link, question.self.host))
+    if (is_at_host(link, question.self.host)) {
         peers->handlers.join_asked(peers->handlers.context, &question, &answer);
-    else
-        snprintf(answer.text, sizeof(answer.text), "the cluster refuses this node: it %s",
-                 other_host);
+    } else {
+        static const char refusal[] = "the cluster refuses this node: it ";
+        char text[FOUNDING_TEXT_SIZE];
+        complain_of_accepted(link, describe_other_host(link, question.self.host, text));
+        snprintf(answer.text, sizeof(answer.text), "%s%.*s", refusal,
+                 (int)(sizeof(answer.text) - sizeof(refusal)), text);
+    }
     struct buffer out = {0};
     joining_answer_encode(&answer, &out);
     send_text_frame(link, FRAME_JOINED, buffer_bytes(&out));

@@ -8,6 +8,8 @@
  *
  * A member then says on its control link where it is (ADDRESS): whoever does not know it yet can
  * answer. */
+#include <stdio.h>
+
 #include "src/replica/mend.h"
 #include "src/server/address.h"
 #include "src/server/peers_internal.h"
@@ -80,8 +82,18 @@ bool is_at_host(const struct link *link, const char *host) {
            tls_is_named(link->stream.tls, host);
 }
 
-const char other_host[] = "shows a certificate that does not name its address: give it one "
-                          "that does, or all nodes a raft-secret";
+const char *describe_other_host(const struct link *link, const char *host,
+                                char text[static FOUNDING_TEXT_SIZE]) {
+    struct buffer names = {0};
+    tls_describe_names(link->stream.tls, host, &names);
+    snprintf(text, FOUNDING_TEXT_SIZE,
+             "shows a certificate that does not name its address (%.*s): give it one that does, or "
+             "all nodes a raft-secret",
+             (int)names.size, names.data);
+    buffer_clear(&names);
+    return text;
+}
+
 static const char other_secret[] = "does not know our raft-secret: set the same one on all nodes";
 static const char came_too_early[] = "came before this node has founded its cluster";
 static const char no_member[] = "is not a member of this cluster";
@@ -184,8 +196,9 @@ bool acceptor_takes_hello(struct link *link, struct bytes body) {
     const char *problem = early ? came_too_early : hello_problem(link, &hello, 0);
     bool is_member =
         problem == NULL && hello.purpose != LINK_FOUNDING && hello.purpose != LINK_JOIN;
-    if (is_member && !is_at_host(link, link->peers->peer[hello.id - 1].status.host))
-        problem = other_host;
+    char text[FOUNDING_TEXT_SIZE];
+    const char *host = is_member ? link->peers->peer[hello.id - 1].status.host : NULL;
+    if (is_member && !is_at_host(link, host)) problem = describe_other_host(link, host, text);
     link->is_trusted = is_member || link->stream.tls == NULL || has_secret(link->peers);
     /* A member of a configuration that this node has not heard of yet, or of an old one. */
     bool is_unknown = problem == no_member && hello.id >= 1 && hello.id <= RAFT_NODES_MAX;

@@ -5,6 +5,7 @@
  * HELLO -> PROOF -> READY. With TLS both are GREETING before HELLO, while the greeter has the
  * socket. */
 #include <errno.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -20,8 +21,9 @@
 #include "src/server/watchdog.h"
 
 enum {
-    PROTOCOL_BUSY = 3,         /* the version that brought BUSY */
-    UNPROVED_MAX = 64,         /* accepted connections that have not proved who they are */
+    PROTOCOL_BUSY = 3,   /* the version that brought BUSY */
+    UNPROVED_MAX = 64,   /* accepted connections that have not proved who they are */
+    GREETINGS_MAX = 128, /* TLS handshakes under way, also of links that were closed meanwhile */
     UNPROVED_FRAME_MAX = 8192, /* bytes */
     JOINED_FRAME_MAX = 65536,  /* an identity of all members there can be */
 };
@@ -225,12 +227,7 @@ static void on_greeted(void *context, uint64_t greeting, struct stream stream,
     }
     link_open(link, stream);
     if (failure != NULL) {
-        char text[FOUNDING_TEXT_SIZE];
-        snprintf(text, sizeof(text), "can't be talked to by TLS: %s", failure);
-        if (link->accepted)
-            complain_of_accepted(link, text);
-        else
-            complain_of(link, text);
+        complain_of_handshake(link, failure);
         link_close(link);
         return;
     }
@@ -246,7 +243,7 @@ static void greet(struct link *link, struct tls *tls) {
         peers->greeter = greeter_create(peers->config.loop, &handlers);
     }
     link->stream.tls = tls;
-    if (peers->greeter == NULL || greeter_is_full(peers->greeter)) {
+    if (peers->greeter == NULL || greeter_count(peers->greeter) >= GREETINGS_MAX) {
         link_close(link);
         return;
     }
@@ -330,6 +327,15 @@ static void set_socket_options(const struct peers *peers, int fd) {
     (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_ms, sizeof(patience_ms));
 }
 
+static void note_address(struct link *link) {
+    struct sockaddr_storage address = {0};
+    socklen_t size = sizeof(address);
+    if (getpeername(link->stream.fd, (struct sockaddr *)&address, &size) != 0 ||
+        getnameinfo((struct sockaddr *)&address, size, link->address, sizeof(link->address), NULL,
+                    0, NI_NUMERICHOST) != 0)
+        snprintf(link->address, sizeof(link->address), "?");
+}
+
 static void link_begin_handshake(struct link *link) {
     struct ev_loop *loop = link->peers->config.loop;
     link->state = LINK_HELLO;
@@ -351,6 +357,7 @@ static void on_connected(struct link *link) {
     }
     ev_io_stop(link->peers->config.loop, &link->writer);
     set_socket_options(link->peers, link->stream.fd);
+    note_address(link);
     const struct tls_context *context = contexts_of(link->peers)->dialling;
     if (context != NULL) {
         const char *host = link->peers->peer[link->position].status.host;
@@ -479,6 +486,7 @@ void link_accept(struct peers *peers, int fd) {
     peers->accepted = link;
     peers->unproved++;
     link_open(link, (struct stream){.fd = fd});
+    note_address(link);
     link_begin_handshake(link);
 }
 

@@ -112,7 +112,8 @@ static bool take_address(struct link *link, struct bytes body) {
     }
     if (peer->used || link->position - 1 == peers->self) return true;
     if (!is_at_host(link, host)) {
-        complain_of_accepted(link, other_host);
+        char text[FOUNDING_TEXT_SIZE];
+        complain_of_accepted(link, describe_other_host(link, host, text));
         link_close(link);
         return false;
     }

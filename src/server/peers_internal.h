@@ -2,6 +2,8 @@
  * below; who is dialled, and what comes of a frame, is decided in peers.c. */
 #pragma once
 
+#include <netinet/in.h>
+
 #include "src/server/credentials.h"
 #include "src/server/frame_queue.h"
 #include "src/server/peers.h"
@@ -26,6 +28,8 @@ struct link {
     uint32_t position;    /* dialler: of the other node in the list; acceptor: id of the member */
     struct stream stream; /* fd -1: none, or the greeter has it */
     uint64_t greeting;    /* its ticket */
+    /* The other end's IP address, kept because a socket that was reset no longer reports it. */
+    char address[INET6_ADDRSTRLEN];
     ev_io reader, writer;
     ev_timer timer; /* CLOSED: back-off; handshake: its bound; FOUNDING: the next question */
     double backoff;
@@ -106,6 +110,8 @@ PRINTF_LIKE(2, 3) void note_problem(struct link *link, const char *format, ...);
 void complain_of(struct link *link, const char *problem);
 /* Where an accepted connection comes from, as far as is known: its port says nothing. */
 void complain_of_accepted(struct link *link, const char *problem);
+/* Of either kind of link, whose TLS handshake has failed. */
+void complain_of_handshake(struct link *link, const char *failure);
 
 /* --- peer_links.c: one connection ------------------------------------------------------------- */
 
@@ -141,7 +147,9 @@ bool dialler_takes_welcome(struct link *link);
 bool take_refusal(struct link *link, struct bytes body);
 /* An accepted link's other end is at that host, as its secret or its certificate proves. */
 bool is_at_host(const struct link *link, const char *host);
-extern const char other_host[]; /* the complaint if it is not */
+/* The complaint if it is not. Returns `text`. */
+const char *describe_other_host(const struct link *link, const char *host,
+                                char text[static FOUNDING_TEXT_SIZE]);
 
 /* --- peer_guests.c: founding and joining over links ------------------------------------------- */
 

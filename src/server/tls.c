@@ -1,6 +1,7 @@
 /* tls.c: see tls.h. */
 #include "src/server/tls.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -27,6 +28,7 @@ struct tls {
     bool gathers;      /* several records are on their way into one send() */
     bool uses_up;      /* what was read ahead, before the socket is asked again */
     struct buffer out; /* encrypted, and not taken by the socket yet */
+    X509 *rejected;    /* the other side's certificate, if it failed verification */
 };
 
 /* --- the socket, as OpenSSL sees it ------------------------------------------------------------
@@ -180,19 +182,31 @@ static int give_password(char *into, int room, int writes, void *password) {
 static bool load_certificate(SSL_CTX *ssl, const struct tls_settings *settings,
                              struct buffer *error) {
     const char *certificate = settings->certificate, *key = settings->key;
-    if (!is_given(certificate)) return refuse(error, "tls-cert-file is needed for TLS");
-    if (!is_given(key)) return refuse(error, "tls-key-file is needed for TLS");
+    const char *prefix = settings->is_client_certificate ? "tls-client" : "tls";
+    if (!is_given(certificate)) return refuse(error, "%s-cert-file is needed for TLS", prefix);
+    if (!is_given(key)) return refuse(error, "%s-key-file is needed for TLS", prefix);
     SSL_CTX_set_default_passwd_cb(ssl, give_password);
     SSL_CTX_set_default_passwd_cb_userdata(ssl, (void *)(uintptr_t)settings->key_password);
     if (SSL_CTX_use_certificate_chain_file(ssl, certificate) != 1)
-        return refuse(error, "tls-cert-file %s: %s", certificate, reason_of_failure());
+        return refuse(error, "%s-cert-file %s: %s", prefix, certificate, reason_of_failure());
     if (SSL_CTX_use_PrivateKey_file(ssl, key, SSL_FILETYPE_PEM) != 1)
-        return refuse(error, "tls-key-file %s: %s", key, reason_of_failure());
+        return refuse(error, "%s-key-file %s: %s", prefix, key, reason_of_failure());
     /* An EC key beside an RSA certificate would be taken, and then nobody could connect. */
     if (SSL_CTX_check_private_key(ssl) != 1)
-        return refuse(error, "tls-key-file %s is not the key of %s", key, certificate);
+        return refuse(error, "%s-key-file %s is not the key of %s", prefix, key, certificate);
     SSL_CTX_set_default_passwd_cb_userdata(ssl, NULL);
     return true;
+}
+
+/* OpenSSL discards a certificate that fails verification; tls_describe_names() needs it. */
+static int keep_rejected(int is_valid, X509_STORE_CTX *store) {
+    if (is_valid) return is_valid;
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
+    struct tls *tls = BIO_get_data(SSL_get_rbio(ssl));
+    X509 *certificate = X509_STORE_CTX_get0_cert(store);
+    if (tls->rejected == NULL && certificate != NULL && X509_up_ref(certificate) == 1)
+        tls->rejected = certificate;
+    return is_valid;
 }
 
 static bool load_authorities(SSL_CTX *ssl, const struct tls_settings *settings,
@@ -203,7 +217,7 @@ static bool load_authorities(SSL_CTX *ssl, const struct tls_settings *settings,
     if (settings->authentication != TLS_CLIENTS_NEED_NONE) mode = SSL_VERIFY_PEER;
     if (settings->authentication == TLS_CLIENTS_NEED_CERTIFICATE)
         mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-    SSL_CTX_set_verify(ssl, mode, NULL);
+    SSL_CTX_set_verify(ssl, mode, keep_rejected);
     if (file == NULL && directory == NULL) {
         if (mode == SSL_VERIFY_NONE) return true;
         return refuse(error,
@@ -285,11 +299,18 @@ struct tls_context *tls_context_share(const struct tls_context *context) {
     return shared;
 }
 
-int64_t tls_context_expiry(const struct tls_context *context) {
+static int64_t unix_time_of(const ASN1_TIME *moment) {
     struct tm time = {0};
-    const X509 *certificate = SSL_CTX_get0_certificate(context->ssl);
-    CHECK(certificate != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &time) == 1);
+    if (ASN1_TIME_to_tm(moment, &time) != 1) return 0;
     return timegm(&time);
+}
+
+int64_t tls_context_expiry(const struct tls_context *context) {
+    return unix_time_of(X509_get0_notAfter(SSL_CTX_get0_certificate(context->ssl)));
+}
+
+int64_t tls_context_valid_from(const struct tls_context *context) {
+    return unix_time_of(X509_get0_notBefore(SSL_CTX_get0_certificate(context->ssl)));
 }
 
 /* --- one connection ----------------------------------------------------------------------------
@@ -321,11 +342,16 @@ struct tls *tls_dial(const struct tls_context *context, int fd, const char *host
     return tls;
 }
 
+bool tls_is_dialled(const struct tls *tls) {
+    return SSL_is_server(tls->ssl) == 0;
+}
+
 void tls_destroy(struct tls *tls) {
     if (tls == NULL) return;
     if (tls->problem == 0 && SSL_is_init_finished(tls->ssl)) SSL_shutdown(tls->ssl);
     ERR_clear_error();
     SSL_free(tls->ssl);
+    X509_free(tls->rejected);
     buffer_clear(&tls->out);
     memory_release(tls);
 }
@@ -343,8 +369,11 @@ enum tls_progress tls_greet(struct tls *tls, struct buffer *reason) {
     }
     const char *text = reason_of_failure();
     if (tls->problem != 0) text = strerror(tls->problem);
-    if (tls->has_ended) text = "the client has left";
+    if (tls->has_ended) text = tls_is_dialled(tls) ? "connection closed" : "the client has left";
     buffer_append_format(reason, "%s", text);
+    long verdict = SSL_get_verify_result(tls->ssl);
+    if (verdict != X509_V_OK)
+        buffer_append_format(reason, ": %s", X509_verify_cert_error_string(verdict));
     ERR_clear_error();
     return TLS_FAILED;
 }
@@ -358,21 +387,63 @@ bool tls_is_named(const struct tls *tls, const char *host) {
     return is_named;
 }
 
-bool tls_peer_name(const struct tls *tls, struct buffer *name) {
-    X509 *certificate = SSL_get1_peer_certificate(tls->ssl);
-    if (certificate == NULL) return false;
+static bool append_common_name(const X509 *certificate, struct buffer *name) {
     const X509_NAME *subject = X509_get_subject_name(certificate);
     int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
     unsigned char *text = NULL;
     int size = at < 0 ? -1
                       : ASN1_STRING_to_UTF8(
                             &text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-    bool is_there = size > 0 && SSL_get_verify_result(tls->ssl) == X509_V_OK;
-    if (is_there) buffer_append(name, (const char *)text, (size_t)size);
+    if (size > 0) buffer_append(name, (const char *)text, (size_t)size);
     OPENSSL_free(text);
-    X509_free(certificate);
     ERR_clear_error();
-    return is_there;
+    return size > 0;
+}
+
+/* Only the kinds that a host is matched against. */
+static void append_alternative_name(const GENERAL_NAME *name, struct buffer *out) {
+    if (name->type == GEN_DNS) {
+        buffer_append_format(out, "DNS:");
+        buffer_append(out, (const char *)ASN1_STRING_get0_data(name->d.dNSName),
+                      (size_t)ASN1_STRING_length(name->d.dNSName));
+        buffer_append_format(out, ", ");
+    } else if (name->type == GEN_IPADD) {
+        char text[INET6_ADDRSTRLEN];
+        int size = ASN1_STRING_length(name->d.iPAddress);
+        if (size != sizeof(struct in_addr) && size != sizeof(struct in6_addr)) return;
+        inet_ntop(size == sizeof(struct in_addr) ? AF_INET : AF_INET6,
+                  ASN1_STRING_get0_data(name->d.iPAddress), text, sizeof(text));
+        buffer_append_format(out, "IP:%s, ", text);
+    }
+}
+
+static void append_names(const X509 *certificate, struct buffer *out) {
+    enum { NAMES_BYTES_MAX = 240 };
+    struct buffer text = {0};
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++)
+        append_alternative_name(sk_GENERAL_NAME_value(names, i), &text);
+    GENERAL_NAMES_free(names);
+    buffer_append_format(&text, "CN:");
+    if (!append_common_name(certificate, &text)) buffer_append_format(&text, "(none)");
+    for (size_t i = 0; i < text.size && i < NAMES_BYTES_MAX; i++)
+        buffer_append_byte(out, text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
+    if (text.size > NAMES_BYTES_MAX) buffer_append_format(out, "...");
+    buffer_clear(&text);
+}
+
+void tls_describe_names(const struct tls *tls, const char *host, struct buffer *out) {
+    const X509 *other = tls->rejected != NULL ? tls->rejected : SSL_get0_peer_certificate(tls->ssl);
+    if (host != NULL) buffer_append_format(out, "expected name %s; ", host);
+    buffer_append_format(out, other != NULL ? "its certificate names "
+                                            : "no certificate received; this node's names ");
+    append_names(other != NULL ? other : SSL_get_certificate(tls->ssl), out);
+}
+
+bool tls_peer_name(const struct tls *tls, struct buffer *name) {
+    const X509 *certificate = SSL_get0_peer_certificate(tls->ssl);
+    return certificate != NULL && SSL_get_verify_result(tls->ssl) == X509_V_OK &&
+           append_common_name(certificate, name);
 }
 
 /* Of a call that has given nothing: as read() and send() say it. */

@@ -19,6 +19,7 @@ enum tls_authentication { TLS_CLIENTS_NEED_NONE, TLS_CLIENTS_NEED_CERTIFICATE, T
 /* As the directives say it; an empty text is none. */
 struct tls_settings {
     const char *certificate, *key, *key_password;
+    bool is_client_certificate; /* those three come from the tls-client-… directives */
     const char *authorities, *authorities_directory;
     const char *protocols, *ciphers, *suites, *groups;
     enum tls_authentication authentication;
@@ -37,6 +38,8 @@ void tls_context_destroy(struct tls_context *context); /* NULL is allowed. */
 struct tls_context *tls_context_share(const struct tls_context *context);
 /* When its certificate is no longer valid: Unix time in seconds. */
 int64_t tls_context_expiry(const struct tls_context *context);
+/* When it becomes valid, likewise. */
+int64_t tls_context_valid_from(const struct tls_context *context);
 
 struct tls;
 
@@ -45,6 +48,7 @@ struct tls *tls_create(const struct tls_context *context, int fd);
 /* Of one that is connected to `host`, a name or a number: the other side's certificate has to be
  * for that. */
 struct tls *tls_dial(const struct tls_context *context, int fd, const char *host);
+bool tls_is_dialled(const struct tls *tls);
 /* Says goodbye, if the socket takes it at once. */
 void tls_destroy(struct tls *tls); /* NULL is allowed. */
 
@@ -54,6 +58,11 @@ enum tls_progress tls_greet(struct tls *tls, struct buffer *reason);
 
 /* After that: the other side's certificate is for this host, a name or a number. */
 bool tls_is_named(const struct tls *tls, const char *host);
+
+/* For a handshake that failed, or a certificate that is not for `host`: appends the expected name
+ * (unless `host` is NULL) and the names in the other side's certificate, or in this side's if none
+ * was received. Printable ASCII, of limited length. */
+void tls_describe_names(const struct tls *tls, const char *host, struct buffer *out);
 
 /* The common name in the certificate that the other side has shown and proved. False: none. */
 bool tls_peer_name(const struct tls *tls, struct buffer *name);

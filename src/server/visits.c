@@ -126,6 +126,8 @@ static void greet(struct errand *errand, struct call *call) {
     enum tls_progress progress = tls_greet(call->stream.tls, &reason);
     call->awaits = progress == TLS_WANTS_ROOM ? POLLOUT : POLLIN;
     if (progress == TLS_FAILED) {
+        buffer_append_format(&reason, "; ");
+        tls_describe_names(call->stream.tls, errand->to.host, &reason);
         buffer_append_byte(&reason, '\0');
         note_trouble(errand, reason.data);
         hang_up(call);

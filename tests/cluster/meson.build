@@ -105,6 +105,10 @@ endforeach
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server],
   is_parallel: false)
+test('certificates', find_program('test-certificates'), suite: 'cluster', timeout: 200, args: [hamok_server],
+  is_parallel: false)
+test('user_text', find_program('test-user-text'), suite: 'cluster', timeout: 200, args: [hamok_server],
+  is_parallel: false)
 test('workers', find_program('test-workers'), suite: libraries_too, timeout: 200, args: [hamok_server], is_parallel: false)
 test('crashes', find_program('test-crashes'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('script_values', find_program('test-script-values'), suite: 'cluster', timeout: 120, args: [hamok_server],

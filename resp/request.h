@@ -13,7 +13,7 @@
 
 enum {
     REQUEST_LINE_MAX = 64 * 1024,          /* inline commands, and lines that hold a number */
-    REQUEST_ARGS_MAX = 1024 * 1024,        /* our default for request_limits.args_max */
+    REQUEST_ARGS_MAX = INT32_MAX,          /* as in Redis 7.0; callers limit the bytes */
     REQUEST_ARGS_MAX_UNAUTHENTICATED = 10, /* while request_limits.unauthenticated */
     REQUEST_BULK_MAX_UNAUTHENTICATED = 16384,
     REQUEST_ERROR_SIZE = 80,

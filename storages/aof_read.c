@@ -6,9 +6,12 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "resp/request.h"
+#include "storages/aof_rewrite.h"
 #include "storages/rdb_read.h"
 #include "storages/state.h"
 #include "storages/storages.h"
+
+enum { REPLY_BYTES_MAX = 4096 }; /* replies are kept only for the text of an error */
 
 struct aof_reader {
     struct storages *storages;
@@ -19,13 +22,14 @@ struct aof_reader {
     uint64_t offset;        /* in the file, of the input's beginning */
     bool has_begun;         /* the present file */
     struct request_parser parser;
-    struct buffer group;  /* commands between MULTI and EXEC: count, then size and bytes of each */
+    struct buffer group;  /* commands between MULTI and EXEC: offset, count, then the arguments */
     uint64_t group_begin; /* where in the file */
     bool in_group;
+    struct buffer reply;
     uint8_t db;
     int64_t moment_ms; /* the last that a command of streams told */
     struct aof_statistics statistics;
-    char error[256];
+    char error[512];
 };
 
 struct aof_reader *aof_reader_create(struct storages *storages,
@@ -42,6 +46,7 @@ void aof_reader_destroy(struct aof_reader *reader) {
     request_clear(&reader->parser);
     buffer_clear(&reader->input);
     buffer_clear(&reader->group);
+    buffer_clear(&reader->reply);
     memory_release(reader);
 }
 
@@ -60,6 +65,30 @@ static bool fail(struct aof_reader *reader, const char *what, struct bytes name)
     return false;
 }
 
+/* A command and its offset in the file. */
+struct logged_command {
+    struct bytes *args;
+    uint32_t count;
+    uint64_t offset;
+};
+
+static int shown_size(struct bytes text, size_t max) {
+    return (int)(text.size < max ? text.size : max);
+}
+
+/* Names the command and its first argument, which usually is its key. */
+static bool fail_command(struct aof_reader *reader, const struct logged_command *logged,
+                         struct bytes reason) {
+    struct bytes name = logged->args[0], first = logged->count > 1 ? logged->args[1] : BYTES("");
+    snprintf(reader->error, sizeof(reader->error), "byte %llu: %.*s%s%.*s failed: %.*s",
+             (unsigned long long)logged->offset, shown_size(name, 64), name.data,
+             logged->count > 1 ? " " : "", shown_size(first, 64), first.data,
+             shown_size(reason, 256), reason.data);
+    for (char *at = reader->error; *at != '\0'; at++)
+        if (*at < ' ' || *at > '~') *at = '?'; /* it becomes one line of the server log */
+    return false;
+}
+
 /* --- running ---------------------------------------------------------------------------------- */
 
 /* Commands of streams tell when an entry was given to somebody. Nothing of theirs expires, so for
@@ -68,28 +97,71 @@ static int64_t moment_of(struct aof_reader *reader, const struct command *comman
                          const struct bytes *args, uint32_t count) {
     if (strcmp(command->group, "stream") != 0) return 0;
     bool tells = strcmp(command->name, "xclaim") == 0; /* an entry may have a field "time" */
-    for (uint32_t i = 1; tells && i + 1 < count; i++)
+    for (uint32_t i = 5; tells && i + 1 < count; i++)
         if (bytes_equal_ignoring_case(args[i], BYTES("TIME")))
             (void)number_parse_i64(args[i + 1], &reader->moment_ms);
     return reader->moment_ms;
 }
 
-static bool run(struct aof_reader *reader, const struct bytes *args, uint32_t count) {
-    struct reply reply = {.protocol = 2};
+/* The text of the last command's error reply. */
+static struct bytes last_error(const struct aof_reader *reader) {
+    struct bytes reply = buffer_bytes(&reader->reply);
+    if (reply.size < 3 || reply.data[0] != '-') return BYTES("its reply contains an error");
+    return bytes_slice(reply, 1, reply.size - 3);
+}
+
+static bool starts_with(struct bytes text, struct bytes prefix) {
+    return bytes_equal(bytes_slice(text, 0, prefix.size), prefix);
+}
+
+/* Whether Redis may have logged the command although it returned this error there too. */
+static bool may_have_failed_in_redis(const struct command *command, struct bytes error) {
+    return (command->flags & COMMAND_SCRIPTED) != 0 && !starts_with(error, BYTES("NOSCRIPT ")) &&
+           !starts_with(error, BYTES("ERR the script was stopped"));
+}
+
+/* Redis's own proto-max-bulk-len is unknown here, and it has admitted the command. */
+static void run_without_size_limit(struct command_call *call) {
+    struct storages_settings *settings = storages_settings(call->storages);
+    int64_t limit = settings->proto_max_bulk_len;
+    settings->proto_max_bulk_len = INT64_MAX;
+    storages_run(call);
+    settings->proto_max_bulk_len = limit;
+}
+
+/* Redis 6.2 and older log a TTL as it was given in scripts and in RESTORE. The file does not record
+ * when the TTL began, so it is counted from 1970, and the key would expire as soon as we serve. */
+static bool has_set_ttl(const struct command_call *call, int64_t earliest_before_ms) {
+    static const int64_t year_2001_ms = 978307200000;
+    int64_t earliest_ms = storages_next_deadline_ms(call->storages);
+    if (earliest_ms >= earliest_before_ms || earliest_ms >= year_2001_ms) return false;
+    return (call->command->flags & COMMAND_SCRIPTED) != 0 ||
+           starts_with(bytes_of_text(call->command->name), BYTES("restore"));
+}
+
+static bool run(struct aof_reader *reader, struct logged_command *logged) {
+    logged->count = aof_rewrite(logged->args, logged->count);
+    const struct bytes *args = logged->args;
+    uint32_t count = logged->count;
+    struct reply reply = {.out = &reader->reply, .protocol = 2, .limit_bytes = REPLY_BYTES_MAX};
+    reader->reply.size = 0;
     if (bytes_equal_ignoring_case(args[0], BYTES("SELECT"))) {
         int64_t db;
         bool good = count == 2 && number_parse_i64(args[1], &db) && db >= 0;
         if (!good || db >= STORAGES_DATABASES_MAX)
-            return fail(reader, "there is no such database: ", args[count > 1]);
+            return fail_command(reader, logged, BYTES("there is no such database"));
         reader->db = (uint8_t)db;
         return true;
     }
     /* Redis writes down what its clients called a command, or what it called it itself. */
     const struct command_registry *names = command_names(reader->registry);
     if (command_lookup(names, args, count) == NULL) names = reader->registry;
+    if (command_lookup(names, args, count) == NULL)
+        return fail_command(reader, logged, BYTES("this command is not supported"));
     const struct command *command = command_resolve(names, args, count, &reply);
-    if (command == NULL || command->place != COMMAND_LOG)
-        return fail(reader, "no command that stands in such files: ", args[0]);
+    if (command == NULL) return fail_command(reader, logged, last_error(reader));
+    if (command->place != COMMAND_LOG || starts_with(bytes_of_text(command->name), BYTES("raft|")))
+        return fail_command(reader, logged, BYTES("Redis does not log this command"));
     struct command_call call = {
         .command = command,
         .storages = reader->storages,
@@ -100,12 +172,19 @@ static bool run(struct aof_reader *reader, const struct bytes *args, uint32_t co
         .now_ms = moment_of(reader, command, args, count),
         .seed = reader->statistics.commands,
         .in_group = true, /* so nobody waits */
+        .is_imported = true,
         .registry = reader->registry,
     };
     call.present_ms = call.now_ms;
-    storages_run(&call);
+    int64_t earliest_ms = storages_next_deadline_ms(reader->storages);
+    run_without_size_limit(&call);
+    if (has_set_ttl(&call, earliest_ms))
+        return fail_command(reader, logged, BYTES("it sets a TTL whose start was not logged"));
     reader->statistics.commands += 1;
-    reader->statistics.refused += reply.errors > 0;
+    if (reply.errors == 0) return true;
+    if (!may_have_failed_in_redis(command, last_error(reader)))
+        return fail_command(reader, logged, last_error(reader));
+    reader->statistics.failed_scripts += 1;
     return true;
 }
 
@@ -117,6 +196,7 @@ static void end_unit(struct aof_reader *reader) {
 }
 
 static void keep(struct aof_reader *reader, const struct bytes *args, uint32_t count) {
+    buffer_append_u64(&reader->group, reader->offset + reader->at);
     buffer_append_u32(&reader->group, count);
     for (uint32_t i = 0; i < count; i++) {
         buffer_append_u64(&reader->group, args[i].size);
@@ -128,14 +208,15 @@ static bool run_group(struct aof_reader *reader) {
     bool good = true;
     const char *at = reader->group.data, *end = at + reader->group.size;
     while (good && at < end) {
-        uint32_t count = load_u32(at);
+        uint64_t offset = load_u64(at);
+        uint32_t count = load_u32(at + sizeof(offset));
         struct bytes *args = memory_allocate(count * sizeof(*args));
-        at += sizeof(count);
+        at += sizeof(offset) + sizeof(count);
         for (uint32_t i = 0; i < count; i++) {
             args[i] = bytes_of(at + sizeof(uint64_t), load_u64(at));
             at += sizeof(uint64_t) + args[i].size;
         }
-        good = run(reader, args, count);
+        good = run(reader, &(struct logged_command){args, count, offset});
         memory_release(args);
     }
     reader->group.size = 0;
@@ -144,7 +225,7 @@ static bool run_group(struct aof_reader *reader) {
     return good;
 }
 
-static bool take_command(struct aof_reader *reader, const struct bytes *args, uint32_t count) {
+static bool take_command(struct aof_reader *reader, struct bytes *args, uint32_t count) {
     bool begins = bytes_equal_ignoring_case(args[0], BYTES("MULTI"));
     bool ends = bytes_equal_ignoring_case(args[0], BYTES("EXEC"));
     if (begins ? reader->in_group : ends && !reader->in_group)
@@ -159,7 +240,8 @@ static bool take_command(struct aof_reader *reader, const struct bytes *args, ui
         keep(reader, args, count);
         return true;
     }
-    if (!run(reader, args, count)) return false;
+    if (!run(reader, &(struct logged_command){args, count, reader->offset + reader->at}))
+        return false;
     end_unit(reader);
     return true;
 }

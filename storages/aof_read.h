@@ -5,6 +5,11 @@
  * as clients send them; between MULTI and EXEC they count together or not at all. Lines that begin
  * with # tell times, and are skipped.
  *
+ * Redis logs only commands that succeeded, so an error means that a write would be lost, and fails
+ * the import. The exception is a script: Redis 6.2 and older may log its text, also if it failed
+ * after a write. Such an error is only counted, unless the script is missing or hit a limit of
+ * ours.
+ *
  * Nothing expires meanwhile: log time is 0, and the deadlines in the files are dates. Equal files
  * give equal storages on every node.
  *
@@ -30,8 +35,8 @@ bool aof_reader_end_file(struct aof_reader *reader, uint64_t *torn) MUST_USE;
 const char *aof_reader_error(const struct aof_reader *reader);
 
 struct aof_statistics {
-    uint64_t commands; /* run */
-    uint64_t refused;  /* of these, those that answered an error: as in Redis, reading goes on */
+    uint64_t commands;       /* run */
+    uint64_t failed_scripts; /* of these, the scripts that returned an error */
 };
 struct aof_statistics aof_reader_statistics(const struct aof_reader *reader);
 

@@ -3,6 +3,7 @@ storages_sources = files(
   'accounts.c',
   'allowance.c',
   'aof_read.c',
+  'aof_rewrite.c',
   'bitmap_commands.c',
   'block_view.c',
   'command.c',

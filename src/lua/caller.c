@@ -185,7 +185,8 @@ static const char *why_not_waiting(const struct command *command, const struct b
 
 /* By what all nodes know. */
 static bool is_known(const struct caller *caller, const struct command *command) {
-    uint32_t level = storages_level(caller->outer->storages);
+    const struct command_call *outer = caller->outer;
+    uint32_t level = outer->is_imported ? LEVEL_NEWEST : storages_level(outer->storages);
     return command != NULL && command->level <= level && command->script_level <= level;
 }
 

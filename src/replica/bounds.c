@@ -32,8 +32,17 @@ static size_t query_limit(const struct replica *replica, const struct session *s
     return wanted < limit ? wanted : limit;
 }
 
+/* The parser needs more memory for an empty argument than the client sends for it, so that memory
+ * counts too. The arguments that every release has admitted stay free. */
+static size_t argument_bytes(const struct session *session) {
+    const struct request_parser *parser = &session->parser;
+    if (LIKELY(parser->count <= ARGS_MAX_BEFORE_PARITY) || !request_is_partial(parser)) return 0;
+    return (parser->count - ARGS_MAX_BEFORE_PARITY) * sizeof(*parser->args);
+}
+
 bool session_is_over_limit(const struct replica *replica, const struct session *session) {
-    return kept_bytes(session) + session->multi.size > query_limit(replica, session);
+    return kept_bytes(session) + argument_bytes(session) + session->multi.size >
+           query_limit(replica, session);
 }
 
 /* Requests are kept far enough below the limit for no client to be closed because of that. */

@@ -249,14 +249,14 @@ static const char *why_refused(struct replica *replica, struct session *session,
         text = session_look_at_memory(replica, session);
     if (text != NULL || session_is_out_of_context(session, command)) return text;
     text = replica_closed_to(replica, command);
-    bool is_new = text == NULL && command->level > storages_level(replica->storages);
+    bool is_new = text == NULL && request_level(request) > storages_level(replica->storages);
     /* Which level the log has come to is known when it is read. */
     bool is_logged = command->place == COMMAND_LOG || command->place == COMMAND_SESSION;
     if (UNLIKELY(is_new) && replica->state < REPLICA_RUNNING && is_logged) return session_not_yet;
     if (UNLIKELY(is_new) && replica->state == REPLICA_RUNNING)
-        return replica_awaits_level(replica, session, command)
+        return replica_awaits_level(replica, session, request)
                    ? session_not_yet
-                   : replica_refuse_above_level(replica, command);
+                   : replica_refuse_above_level(replica, request);
     bool is_group = command->id == ID_EXEC && session->in_multi && !session->multi_failed;
     if (text == NULL && is_group) text = multi_refusal(replica, session);
     bool may_stop = UNLIKELY(storages_pause(replica->storages)->mode != PAUSE_NONE) && text == NULL;

@@ -82,26 +82,29 @@ static const struct member *find_obstacle(const struct replica *replica, uint32_
 }
 
 bool replica_awaits_level(const struct replica *replica, const struct session *session,
-                          const struct command *command) {
-    if (replica->state != REPLICA_RUNNING || command->level <= storages_level(replica->storages))
+                          const struct request *request) {
+    uint32_t level = request_level(request);
+    if (replica->state != REPLICA_RUNNING || level <= storages_level(replica->storages))
         return false;
     return replica->now.now_us - session->last_active_us < replica->config.unsealed_wait_us &&
-           find_obstacle(replica, command->level, true) == NULL;
+           find_obstacle(replica, level, true) == NULL;
 }
 
-const char *replica_refuse_above_level(struct replica *replica, const struct command *command) {
-    const struct member *older = find_obstacle(replica, command->level, true);
-    const struct member *silent = find_obstacle(replica, command->level, false);
+const char *replica_refuse_above_level(struct replica *replica, const struct request *request) {
+    const struct member *older = find_obstacle(replica, request_level(request), true);
+    const struct member *silent = find_obstacle(replica, request_level(request), false);
+    const char *form = request->count > ARGS_MAX_BEFORE_PARITY ? " with so many arguments" : "";
     const struct member *member = older != NULL ? older : silent;
     char *text = replica->level_text;
     if (member == NULL)
         return "CLUSTERDOWN no leader has agreed yet that all nodes know this command: not "
                "executed";
     snprintf(text, sizeof(replica->level_text),
-             older != NULL ? "ERR '%s' is not known to all nodes: node %u (%s:%u) runs an older "
-                             "version; upgrade it first"
-                           : "ERR '%s' may not be known to all nodes: node %u (%s:%u) has not been "
-                             "heard of since this node's start",
-             command->name, member->id, member->host, member->port);
+             older != NULL
+                 ? "ERR '%s'%s is not known to all nodes: node %u (%s:%u) runs an older "
+                   "version; upgrade it first"
+                 : "ERR '%s'%s may not be known to all nodes: node %u (%s:%u) has not been "
+                   "heard of since this node's start",
+             request->command->name, form, member->id, member->host, member->port);
     return text;
 }

@@ -637,8 +637,16 @@ bool replica_check_level(struct replica *replica);
 /* A command above the level: whether the client may wait for it, since nobody is known to be in the
  * way; and else the error that names who is. */
 bool replica_awaits_level(const struct replica *replica, const struct session *session,
-                          const struct command *command);
-const char *replica_refuse_above_level(struct replica *replica, const struct command *command);
+                          const struct request *request);
+const char *replica_refuse_above_level(struct replica *replica, const struct request *request);
+/* The most arguments, the name included, that a command may have below LEVEL_OF_PARITY. */
+enum { ARGS_MAX_BEFORE_PARITY = 1024 * 1024 };
+/* The feature level that a request needs. */
+static inline uint32_t request_level(const struct request *request) {
+    uint32_t level = request->command->level;
+    bool is_long = UNLIKELY(request->count > ARGS_MAX_BEFORE_PARITY);
+    return is_long && level < LEVEL_OF_PARITY ? LEVEL_OF_PARITY : level;
+}
 
 /* --- watching.c ------------------------------------------------------------------------------- */
 void session_run_watch(struct command_call *call);

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "src/replica/snapshot.h"
 #include "src/server/directory.h"
+#include "src/server/file_access.h"
 #include "src/server/known_dumps.h"
 #include "src/server/open_file.h"
 #include "src/server/redis_log.h"
@@ -64,7 +65,7 @@ bool import_is_wanted(const struct server *server) {
     const char *name = import_name(server);
     bool is_new = !identity_is_founded(&server->identity);
     if (!is_new && !import_is_missing(server)) return false;
-    if (name[0] == '\0' || access(name, F_OK) != 0) return false;
+    if (name[0] == '\0' || !file_may_exist(name)) return false;
     /* What a node wrote later is not what it began with. */
     return is_new || known_dumps_judge(name) != DUMP_OWN;
 }
@@ -98,6 +99,18 @@ static bool fail(struct import *import, const char *what) {
                          "another --dir",
                          import->server->directory, import->name, what,
                          has_node ? "with what is here" : "empty");
+    return true;
+}
+
+/* After a system call failed. The file's contents may be sound, so it should stay in place. */
+static bool fail_to_read(struct import *import, const char *path) {
+    int cause = errno;
+    import->failed = true;
+    buffer_append_format(import->error, "can't read %s/%s: ", import->server->directory, path);
+    if (cause == EACCES)
+        file_explain_denial(path, import->error);
+    else
+        buffer_append_format(import->error, "%s: fix that, and start again", strerror(cause));
     return true;
 }
 
@@ -141,7 +154,7 @@ static bool finish_reading(struct import *import) {
 static bool read_piece(struct import *import) {
     ssize_t count = read(import->fd, import->piece, PIECE_SIZE);
     if (count < 0 && errno == EINTR) return false;
-    if (count < 0) return fail(import, strerror(errno));
+    if (count < 0) return fail_to_read(import, import->name);
     if (count == 0) return finish_reading(import);
     enum error error = rdb_reader_feed(import->reader, bytes_of(import->piece, (size_t)count));
     if (error != ERROR_NONE) return fail(import, rdb_reader_error(import->reader));
@@ -160,10 +173,10 @@ static bool finish_log(struct import *import) {
              "%s was read: %llu commands ran behind its base, %llu MiB", import->name,
              (unsigned long long)statistics.commands,
              (unsigned long long)((import->size + (1 << 20) - 1) >> 20));
-    if (statistics.refused > 0)
+    if (statistics.failed_scripts > 0)
         log_line(&import->server->log, LOG_LEVEL_WARNING,
-                 "%llu of these answered an error, as they may have done in that Redis",
-                 (unsigned long long)statistics.refused);
+                 "%llu scripts in the AOF returned an error, as they may have done in Redis",
+                 (unsigned long long)statistics.failed_scripts);
     return true;
 }
 
@@ -172,11 +185,11 @@ static const char *part_name(const struct import *import) {
 }
 
 static bool fail_in_part(struct import *import, const char *what) {
-    struct buffer text = {0};
-    buffer_append_format(&text, "%s: %s", part_name(import), what);
-    buffer_append_byte(&text, 0);
-    (void)fail(import, text.data);
-    buffer_clear(&text);
+    import->failed = true;
+    buffer_append_format(import->error,
+                         "%s/%s can't be taken over: %s; nothing was imported: load the AOF with "
+                         "the server that wrote it, run SAVE, and start with that dump instead",
+                         import->server->directory, part_name(import), what);
     return true;
 }
 
@@ -202,14 +215,14 @@ static bool open_next_part(struct import *import) {
     if (import->part == import->parts.size) return finish_log(import);
     import->part += sizeof(struct aof_part);
     import->fd = open(part_name(import), O_RDONLY | O_CLOEXEC);
-    return import->fd < 0 && fail_in_part(import, strerror(errno));
+    return import->fd < 0 && fail_to_read(import, part_name(import));
 }
 
 static bool read_log_piece(struct import *import) {
     if (import->fd < 0) return open_next_part(import);
     ssize_t count = read(import->fd, import->piece, PIECE_SIZE);
     if (count < 0 && errno == EINTR) return false;
-    if (count < 0) return fail_in_part(import, strerror(errno));
+    if (count < 0) return fail_to_read(import, part_name(import));
     if (count == 0) return end_part(import) || open_next_part(import);
     if (!aof_reader_feed(import->log_reader, bytes_of(import->piece, (size_t)count)))
         return fail_in_part(import, aof_reader_error(import->log_reader));
@@ -220,6 +233,10 @@ static bool read_log_piece(struct import *import) {
 
 static bool read_log(struct import *import) {
     struct buffer wrong = {0};
+    if (access(import->name, R_OK) != 0) {
+        (void)fail_to_read(import, import->name);
+        return false;
+    }
     if (!redis_log_parts(import->name, &import->parts, &import->size, &wrong)) {
         buffer_append_byte(&wrong, 0);
         (void)fail(import, wrong.data);
@@ -251,7 +268,7 @@ bool import_read(struct server *server, struct buffer *error) {
     import->fd = open(import->name, O_RDONLY | O_CLOEXEC);
     struct stat status;
     if (import->fd < 0 || fstat(import->fd, &status) != 0) {
-        (void)fail(import, strerror(errno));
+        (void)fail_to_read(import, import->name);
         return false;
     }
     import->size = (uint64_t)status.st_size;

@@ -78,6 +78,7 @@ server_sources = files(
   'export_options.c',
   'export_skips.c',
   'offline_log.c',
+  'file_access.c',
   'first_users.c',
   'greeter.c',
   'migrate_commands.c',

@@ -29,10 +29,12 @@ static bool has_files(const char *directory) {
     return entry != NULL;
 }
 
+/* A file that may not be examined counts: reading it fails, so the node does not start empty. */
 static bool is_filled_file(const char *name) {
     struct stat status;
-    return name[0] != '\0' && stat(name, &status) == 0 && S_ISREG(status.st_mode) &&
-           status.st_size > 0;
+    if (name[0] == '\0') return false;
+    if (stat(name, &status) != 0) return errno == EACCES;
+    return S_ISREG(status.st_mode) && status.st_size > 0;
 }
 
 bool redis_log_choose(struct server *server, struct buffer *error) {
@@ -82,20 +84,28 @@ static bool read_manifest(const char *name, struct buffer *text) {
     return count >= 0;
 }
 
+/* A lack of permission is reported when the file is opened. */
+static bool file_size(const char *path, uint64_t *size) {
+    struct stat status;
+    bool is_known = stat(path, &status) == 0;
+    *size = is_known ? (uint64_t)status.st_size : 0;
+    return is_known || errno == EACCES;
+}
+
 /* Names of files that stand beside the manifest become paths. */
 static bool find_part(const char *manifest, struct aof_part *part, uint64_t *size,
                       struct buffer *wrong) {
-    struct stat status;
+    uint64_t part_size;
     char path[sizeof(part->name)];
     const char *slash = strrchr(manifest, '/');
     int folder = slash == NULL ? 0 : (int)(slash + 1 - manifest);
     int length = snprintf(path, sizeof(path), "%.*s%s", folder, manifest, part->name);
-    if (length < 0 || (size_t)length >= sizeof(path) || stat(path, &status) != 0) {
+    if (length < 0 || (size_t)length >= sizeof(path) || !file_size(path, &part_size)) {
         buffer_append_format(wrong, "its %s: %s", part->name, strerror(errno));
         return false;
     }
     memcpy(part->name, path, sizeof(path));
-    *size += (uint64_t)status.st_size;
+    *size += part_size;
     return true;
 }
 

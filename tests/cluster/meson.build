@@ -136,6 +136,9 @@ endforeach
 test('compare', find_program('../../scripts/compare'), args: ['--server', hamok_server], suite: 'corpus', timeout: 300,
   is_parallel: false)
 
+# Append-only files of Debian's redis-server: the corpus and random commands, errors, permissions.
+test('aof_import', find_program('test-aof-import'), suite: 'corpus', timeout: 300, args: [hamok_server])
+
 # Our RDB files and Debian's redis-server's, each loaded by the other.
 rdb_tool = executable('rdb_tool', 'rdb_tool.c', include_directories: root, dependencies: [storages,
   meson.get_compiler('c').find_library('jemalloc', required: false)])

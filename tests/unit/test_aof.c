@@ -2,7 +2,9 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "resp/request.h"
 #include "storages/aof_read.h"
+#include "storages/aof_rewrite.h"
 #include "storages/state.h"
 #include "storages/storages.h"
 #include "storages/stream.h"
@@ -10,6 +12,8 @@
 
 #define SELECT "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n"
 #define SET(key, value) "*3\r\n$3\r\nSET\r\n$1\r\n" key "\r\n$1\r\n" value "\r\n"
+#define LPUSH "*3\r\n$5\r\nLPUSH\r\n$1\r\na\r\n$1\r\n1\r\n"
+#define WRONGTYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define MULTI "*1\r\n$5\r\nMULTI\r\n"
 #define EXEC "*1\r\n$4\r\nEXEC\r\n"
 
@@ -64,11 +68,18 @@ Test(aof, commands_are_run_however_the_file_is_cut, .init = begin, .fini = end) 
         {SELECT SET("a", "1") MULTI SET("b", "2"), "a?42"},
         /* A deadline in the past is no reason to forget the key: PERSIST may follow. */
         {SELECT SET("a", "1") "*3\r\n$9\r\nPEXPIREAT\r\n$1\r\na\r\n$4\r\n1000\r\n", "a"},
-        /* An error of a command does not end it. */
-        {SELECT SET("a", "1") "*3\r\n$5\r\nLPUSH\r\n$1\r\na\r\n$1\r\n1\r\n" SET("b", "2"), "ab"},
-        {SELECT "*1\r\n$3\r\nFOO\r\n", "!byte 23: no command that stands in such files: FOO"},
-        {"*2\r\n$6\r\nSELECT\r\n$3\r\n999\r\n", "!byte 0: there is no such database: 999"},
-        {"*1\r\n$6\r\nSELECT\r\n", "!byte 0: there is no such database: SELECT"},
+        /* Redis logs only what succeeded, so an error is a lost write. */
+        {SELECT SET("a", "1") LPUSH SET("b", "2"), "!byte 50: LPUSH a failed: " WRONGTYPE},
+        {SELECT MULTI SET("a", "1") LPUSH SET("b", "2") EXEC,
+         "!byte 65: LPUSH a failed: " WRONGTYPE},
+        {"*2\r\n$3\r\nSET\r\n$1\r\n\n\r\n",
+         "!byte 0: SET ? failed: ERR wrong number of arguments for 'set' command"},
+        {"*2\r\n$3\r\nGET\r\n$1\r\na\r\n",
+         "!byte 0: GET a failed: Redis does not log this command"},
+        {SELECT "*1\r\n$3\r\nFOO\r\n", "!byte 23: FOO failed: this command is not supported"},
+        {"*2\r\n$6\r\nSELECT\r\n$3\r\n999\r\n",
+         "!byte 0: SELECT 999 failed: there is no such database"},
+        {"*1\r\n$6\r\nSELECT\r\n", "!byte 0: SELECT failed: there is no such database"},
         {SELECT "*2\r\n$9223372036854775807\r\nabc", "?29"},
         {SELECT "*2\r\n$9223372036854775806\r\nabc", "?29"},
         {SELECT "garbage", "!byte 23: no command begins here"},
@@ -80,6 +91,48 @@ Test(aof, commands_are_run_however_the_file_is_cut, .init = begin, .fini = end) 
             cr_expect_str_eq(read_file(bytes_of_text(cases[i].file), piece), cases[i].result,
                              "case %zu, pieces of %zu: %s", i, piece,
                              read_file(bytes_of_text(cases[i].file), piece));
+}
+
+Test(aof, logged_forms_become_client_commands) {
+    static const struct {
+        const char *logged, *rewritten; /* NULL: unchanged */
+    } cases[] = {
+        {"XADD s MAXLEN = 5 LIMIT 100 1-1 f v", "XADD s MAXLEN = 5 1-1 f v"},
+        {"xadd s limit 1 nomkstream limit 2 minid = 3 4-1 f v",
+         "xadd s nomkstream minid = 3 4-1 f v"},
+        {"XADD s KEEPREF MAXLEN 5 1-1 f v", "XADD s MAXLEN 5 1-1 f v"},
+        {"XADD limit 1-1 limit 5 keepref v", NULL},
+        {"XTRIM s MINID = 1-1 LIMIT 0", "XTRIM s MINID = 1-1"},
+        {"XTRIM s MAXLEN = 1 DELREF", NULL},
+        {"XTRIM s MAXLEN =", NULL},
+        {"SET k v IFEQ old", "SET k v"},
+        {"SET k v PXAT 5 ifne ifeq KEEPTTL", "SET k v PXAT 5 KEEPTTL"},
+        {"SET k v IFDEQ 01ab", "SET k v"},
+        {"SET k v IFDNE 01ab", "SET k v"},
+        {"SET ifeq ifeq PXAT 5", NULL},
+        {"SET k v IFEQ", NULL},
+        {"HSETEX h KEEPTTL FIELDS 1 f 1.5", "HSET h f 1.5"},
+        {"HSETEX h FIELDS 2 fields 1 g 2", "HSET h fields 1 g 2"},
+        {"HSETEX h PXAT 5 FIELDS 1 f v", NULL},
+        {"HSETEX", NULL},
+    };
+    static const struct request_limits limits = {.args_max = REQUEST_ARGS_MAX};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct request_parser parser = {0};
+        struct buffer line = {0}, result = {0};
+        buffer_append_format(&line, "%s\n", cases[i].logged);
+        cr_assert_eq(request_parse(&parser, &limits, line.data, line.size), REQUEST_DONE);
+        uint32_t count = aof_rewrite(parser.args, parser.count);
+        for (uint32_t at = 0; at < count; at++) {
+            buffer_append_bytes(&result, parser.args[at]);
+            buffer_append_byte(&result, at + 1 < count ? ' ' : 0);
+        }
+        cr_expect_str_eq(result.data,
+                         cases[i].rewritten == NULL ? cases[i].logged : cases[i].rewritten);
+        request_clear(&parser);
+        buffer_clear(&line);
+        buffer_clear(&result);
+    }
 }
 
 Test(aof, a_manifest_names_files_in_order) {

@@ -90,6 +90,22 @@ Test(level, a_newer_command_is_refused_until_all_nodes_know_it, .init = begin, .
                "$1\r\nx\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\ny\r\n");
 }
 
+Test(level, over_a_million_arguments_wait_for_all_nodes, .init = begin, .fini = end) {
+    enum { KEYS = 1024 * 1024 };
+    struct buffer request = {0};
+    buffer_append_format(&request, "*%d\r\n$3\r\nDEL\r\n", KEYS + 1);
+    for (int i = 0; i < KEYS; i++)
+        buffer_append_bytes(&request, BYTES("$0\r\n\r\n"));
+    buffer_append_byte(&request, 0);
+    expect(1, request.data,
+           "-ERR 'del' with so many arguments is not known to all nodes: node 3 (box:7003) runs an "
+           "older version; upgrade it first\r\n");
+    upgrade_last();
+    cr_assert(replica_box_settle(&box));
+    expect(1, request.data, ":0\r\n");
+    buffer_clear(&request);
+}
+
 /* What may run while the log is read may bring an entry as well: the level decides about that. */
 Test(level, a_newer_command_waits_while_the_log_is_read, .init = begin, .fini = end) {
     replica_box_kill(&box, 1);

@@ -195,7 +195,7 @@ const struct engine_config *engine_config(const struct engine *engine) {
 }
 
 uint64_t engine_size(const struct engine *engine) {
-    return engine->heap->top;
+    return engine->heap->top < REGION_KEPT ? engine->heap->top : REGION_KEPT;
 }
 
 uint64_t engine_images_size(const struct engine *engine) {
@@ -226,9 +226,21 @@ static void restore(struct engine *engine, const struct image *image) {
         engine->keeps_leftover = false;
         return;
     }
+    image_restore(image, engine->base, engine->heap);
+}
+
+static void release_if_large(struct buffer *scratch) {
+    if (UNLIKELY(scratch->capacity > REGION_KEPT)) buffer_clear(scratch);
+}
+
+/* After a run or a compilation. The next one may be hours away, and begins with an image. */
+static void release_memory(struct engine *engine) {
     if (UNLIKELY(engine->heap->top > REGION_KEPT))
         region_trim(engine->heap, REGION_KEPT, engine->opened);
-    image_restore(image, engine->base, engine->heap);
+    release_if_large(&engine->reply);
+    release_if_large(&engine->args);
+    release_if_large(&engine->numbers);
+    release_if_large(&engine->lengths);
 }
 
 /* Debian's compiler lacks later corrections: nothing is collected while it works, and the chunk's
@@ -291,6 +303,7 @@ static struct image *make_image(struct engine *engine, const struct engine_progr
             image_create(engine->heap, BASE_TOP, (engine->heap->top + 63) & ~63ull, engine->base);
     }
     engine->exit = NULL;
+    release_memory(engine);
     return image;
 }
 
@@ -467,7 +480,7 @@ void engine_run(struct engine *engine, struct engine_run *run) {
     }
     engine->exit = NULL;
     engine->run = NULL;
-    if (engine->reply.size > REGION_KEPT) engine->reply.size = 0;
+    release_memory(engine);
     buffer_trim(&engine->reply);
     buffer_trim(&engine->lengths);
 }

@@ -94,7 +94,7 @@ void engine_run(struct engine *engine, struct engine_run *run);
 /* For tests, which have to notice it: the next run begins with what the last one has left. */
 void engine_plant_leftover(struct engine *engine);
 
-/* Bytes that the last run came to. */
+/* Bytes of the last run that are still in memory. */
 uint64_t engine_size(const struct engine *engine);
 /* Bytes of the images that are kept. */
 uint64_t engine_images_size(const struct engine *engine);

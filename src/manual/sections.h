@@ -157,6 +157,9 @@
     DIRECTIVE(LUA_MEMORY,                                                                          \
         "A script is stopped when its Lua values, or the arguments or the reply of one call, "     \
         "exceed this size, or when its messages and log lines exceed half of it.")                 \
+    DIRECTIVE(LUA_ACCEPT_PROBE,                                                                    \
+        "Lets a build whose Lua computes differently replay the scripts in the Raft log, which "   \
+        "may change the data. The start-up error names the value, which fits only that build.")    \
     DIRECTIVE(NOTIFY_KEYSPACE_EVENTS,                                                              \
         "Which changes of keys are published as messages. The channels: K __keyspace@db__:key, "   \
         "E __keyevent@db__:event. The changes: A most of them; g generic, $ strings, l lists, "    \

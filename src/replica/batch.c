@@ -150,6 +150,18 @@ bool batch_find_command(const char *image, uint32_t ordinal, struct command_reco
     return false;
 }
 
+bool batch_has_script(const char *image, const struct command_registry *registry) {
+    if (!entry_is_of_kind(image, REPLICA_ENTRY_BATCH)) return false;
+    struct bytes body = entry_body(image);
+    struct command_record record;
+    while (command_record_read(body, &record) == ERROR_NONE) {
+        const struct command *command = command_by_id(registry, record.id);
+        if (command != NULL && strcmp(command->group, "scripting") == 0) return true;
+        body = bytes_slice(body, record.size, SIZE_MAX);
+    }
+    return false;
+}
+
 enum error batch_validate(struct bytes body, uint32_t count,
                           const struct command_registry *registry) {
     uint32_t group_left = 0;

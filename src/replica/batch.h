@@ -120,6 +120,8 @@ static inline bool command_record_begins_unit(const struct command_record *recor
 }
 /* Record `ordinal` of an entry, if it is such a one. */
 bool batch_find_command(const char *image, uint32_t ordinal, struct command_record *record);
+/* Whether the entry has a command of the group "scripting", also inside a transaction. */
+bool batch_has_script(const char *image, const struct command_registry *registry);
 
 struct session;
 

@@ -627,6 +627,7 @@ void replica_found(struct replica *replica, const struct replica_config *config)
     replica->config.sync = config->sync;
     replica->config.awaits_snapshot = config->awaits_snapshot;
     replica->config.apply_marker = config->apply_marker;
+    replica->config.foreign_script_index = config->foreign_script_index;
     replica->config.sync_shared = config->sync_shared;
     journal_destroy(replica->journal); /* It was asked for nothing. */
     create_journal(replica);
@@ -746,6 +747,12 @@ static void restore_entry(struct replica *replica, struct entry entry, bool comm
         return;
     }
     if (replica->snapshots.log_differs) return;
+    if (entry_index(entry.image) <= replica->config.foreign_script_index) {
+        replica_fail(replica, SNAPSHOT_NAME " is missing or corrupt, and this build's Lua would "
+                                            "not repeat the results of the scripts in the log: "
+                                            "replace this node, or restore a backup");
+        return;
+    }
     /* What is not applied now stays in memory, as if it were not known to be committed. */
     bool applies = committed && replica_may_replay(replica, entry.image);
     raft_restore(replica->raft, entry, applies);

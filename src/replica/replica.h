@@ -129,6 +129,9 @@ struct replica_config {
     uint64_t seed;  /* entry seeds, read seeds */
     uint64_t hash_seed;
     void *script_region; /* storages/scripts.h. NULL: reserved at the first script */
+    /* The last script in the log that a build with another Lua applied, or 0. Entries up to this
+     * index are neither replayed nor sent to a peer: the snapshot stands for them. */
+    uint64_t foreign_script_index;
     /* Outlives the process, if the node is to survive commands that crash it. May be NULL. */
     struct apply_marker *apply_marker;
     const struct command_registry *registry; /* outlives the replica */

@@ -757,6 +757,16 @@ void replica_snapshots_look(struct replica *replica) {
     replica->snapshots.looked_bytes = LOOK_SOON;
 }
 
+/* A peer that applied these entries now would compute another state, so it must get the snapshot.
+ * Only the core forgets them. Their segments are removed in the usual way. */
+static void withhold_foreign_scripts(struct replica *replica) {
+    const struct snapshots *snapshots = &replica->snapshots;
+    uint64_t index = replica->config.foreign_script_index;
+    if (LIKELY(index == 0) || index <= raft_base_index(replica->raft) || replica->stopping) return;
+    if (!snapshots->is_known || snapshots->position.index < index) return;
+    replica_raft_step(replica, &(struct raft_event){.type = RAFT_EVENT_COMPACTED, .index = index});
+}
+
 static void cut_log(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
     bool grew = snapshots->looked_bytes == LOOK_SOON ||
@@ -796,6 +806,7 @@ void replica_snapshots_tend(struct replica *replica) {
     replica_sender_tend(replica);
     tell_core(replica);
     disk_space_tend(replica);
+    withhold_foreign_scripts(replica);
     cut_log(replica);
 }
 

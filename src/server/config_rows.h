@@ -59,7 +59,7 @@
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
     X(COMMAND_BUDGET, "command-budget", NULL, "24000000000",                                       \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1000000, INT64_MAX))                \
-    X(LUA_MEMORY, "lua-memory", NULL, "64mb",                                                      \
+    X(LUA_MEMORY, "lua-memory", NULL, "1gb",                                                       \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1024 * 1024, 1 << 30))               \
     X(UNAUTHENTICATED_TIMEOUT, "unauthenticated-timeout", NULL, "60",                              \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
@@ -410,6 +410,7 @@
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(10, 600000))                        \
     X(RAFT_PRIORITY, "raft-priority", NULL, "1", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1))    \
     X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "8", 0, NULL, CONFIG_INTEGER_OF(2, 8))       \
+    X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     X(RAFT_READ_MODE, "raft-read-mode", NULL, "lease", 0, NULL, CONFIG_CHOICE_OF(read_mode))       \
     X(RAFT_FSYNC, "raft-fsync", NULL, "yes", 0, NULL, CONFIG_YES_NO)                               \
     X(RAFT_INFLIGHT_BATCHES, "raft-inflight-batches", NULL, "1024",                                \

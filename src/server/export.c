@@ -13,12 +13,15 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/lua/probe.h"
+#include "src/replica/batch.h"
 #include "src/replica/replay.h"
 #include "src/server/crash.h"
 #include "src/server/export_file.h"
 #include "src/server/export_options.h"
 #include "src/server/export_skips.h"
 #include "src/server/offline_log.h"
+#include "src/server/probe_file.h"
 #include "src/server/registry.h"
 
 enum { PIECE_SIZE = 1 << 20 };
@@ -45,6 +48,7 @@ struct exporter {
     struct replay *replay;
     const char *replay_problem;
     bool reached_limit;
+    uint64_t first_script_index; /* of the applied entries; 0: none */
 };
 
 static bool fail(struct exporter *exporter, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -219,6 +223,8 @@ static bool apply_entry(void *context, const char *image) {
     int64_t time_ms = wall_ms(replay_storages(exporter->replay), (int64_t)header.stamp_ms);
     exporter->reached_limit = is_after_limit(exporter, header.index, time_ms);
     if (exporter->reached_limit) return false;
+    if (exporter->first_script_index == 0 && batch_has_script(image, exporter->config.registry))
+        exporter->first_script_index = header.index;
     crash_note_applied(header.index - 1);
     exporter->replay_problem = replay_apply(exporter->replay, image);
     return exporter->replay_problem == NULL;
@@ -249,6 +255,17 @@ static bool apply_log(struct exporter *exporter) {
 
 /* --- the whole -------------------------------------------------------------------------------- */
 
+static bool ran_foreign_scripts(const struct exporter *exporter) {
+    struct probe_record stored;
+    if (exporter->first_script_index == 0) return false;
+    if (probe_file_read(&exporter->identity, &stored) != ERROR_NONE) return false;
+    if (exporter->first_script_index <= stored.foreign_script_index) return true;
+    for (uint32_t level = LEVEL_OF_SCRIPTS; level <= LEVEL_NEWEST; level++)
+        if (stored.probes[level] != 0 && stored.probes[level] != probe_programs(NULL, level))
+            return true;
+    return false;
+}
+
 static void print_result(const struct exporter *exporter) {
     const struct storages *storages = replay_storages(exporter->replay);
     uint64_t keys = 0;
@@ -262,6 +279,9 @@ static void print_result(const struct exporter *exporter) {
     if (exporter->log.lost_entries)
         fprintf(stderr, "hamok-server: warning: this node was recovering from corruption and may "
                         "lack writes that it had acknowledged\n");
+    if (ran_foreign_scripts(exporter))
+        fprintf(stderr, "hamok-server: warning: this build's Lua computes differently from the one "
+                        "that ran the log's scripts, so the exported data may differ\n");
 }
 
 static bool run(struct exporter *exporter, int count, char **arguments) {

@@ -127,6 +127,8 @@ server_sources = files(
   'save_commands.c',
   'saver.c',
   'script_room.c',
+  'probe_check.c',
+  'probe_file.c',
   'scribe.c',
   'server.c',
   'server_commands.c',

@@ -7,6 +7,7 @@
 #include "raft/segment.h"
 #include "src/replica/snapshot.h"
 #include "src/server/marker_file.h"
+#include "src/server/probe_file.h"
 
 /* What a file is called while it is made (raft/disk.h). */
 static const char new_tail[] = ".new";
@@ -24,8 +25,9 @@ static size_t size_without_tail(const char *name) {
 }
 
 bool own_files_are_state(const char *name) {
-    static const char *const names[] = {"node",        VOTE_NAME, VOTE_COPY_NAME, SNAPSHOT_NAME,
-                                        "known-dumps", "access",  SKIPS_NAME,     MARKER_FILE_NAME};
+    static const char *const names[] = {"node",        VOTE_NAME,        VOTE_COPY_NAME,
+                                        SNAPSHOT_NAME, "known-dumps",    "access",
+                                        SKIPS_NAME,    MARKER_FILE_NAME, PROBE_FILE_NAME};
     char plain[DISK_NAME_SIZE];
     uint64_t sequence;
     size_t size = size_without_tail(name);

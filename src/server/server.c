@@ -39,6 +39,7 @@
 #include "src/server/observer.h"
 #include "src/server/output_limits.h"
 #include "src/server/peers.h"
+#include "src/server/probe_check.h"
 #include "src/server/redis_log.h"
 #include "src/server/registry.h"
 #include "src/server/repair_log.h"
@@ -950,6 +951,8 @@ bool server_open(struct server *server, struct buffer *error) {
     server->acl_log = acl_log_create();
     server->login_log = login_log_create();
     struct replica_config described = describe_replica(server);
+    if (!described.is_unfounded && !probe_check(server, &described.foreign_script_index, error))
+        return false;
     if (!described.is_unfounded && !marker_file_open(server, error)) return false;
     described.apply_marker = server->apply_marker;
     commands_allow_crash(CONFIG_NUMBER(&server->config, ENABLE_DEBUG_COMMAND) != 0);
@@ -968,6 +971,7 @@ bool server_open(struct server *server, struct buffer *error) {
         if (!marker_file_open(server, error)) return false;
         described = describe_replica(server);
         described.apply_marker = server->apply_marker;
+        if (!probe_check(server, &described.foreign_script_index, error)) return false;
         replica_found(server->replica, &described);
     }
     if (server->peers != NULL) cluster_start(server);

@@ -57,6 +57,8 @@ if get_option('b_sanitize') == 'none'
     test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 120,
       suite: ['cluster'] + (name in threaded ? ['threaded'] : []), is_parallel: false, depends: [hamok_server, library])
   endforeach
+  test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200, is_parallel: false,
+    args: [hamok_server, shared_library('other_strtod', 'other_strtod.c')])
 endif
 
 # On machines with less room for a process; a sanitizer's build would need more.
@@ -115,6 +117,8 @@ test('script_values', find_program('test-script-values'), suite: 'cluster', time
   is_parallel: false)
 # These measure or limit memory, which a sanitizer would distort.
 test('script_cache', find_program('test-script-cache'), suite: ['cluster', 'once'], timeout: 120,
+  args: [hamok_server], is_parallel: false)
+test('large_scripts', find_program('test-large-scripts'), suite: ['cluster', 'once'], timeout: 300,
   args: [hamok_server], is_parallel: false)
 test('script_limits', find_program('test-script-limits'), suite: ['cluster', 'once'], timeout: 300,
   args: [hamok_server], is_parallel: false)

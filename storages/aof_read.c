@@ -8,6 +8,7 @@
 #include "resp/request.h"
 #include "storages/aof_rewrite.h"
 #include "storages/rdb_read.h"
+#include "storages/settings_commands.h"
 #include "storages/state.h"
 #include "storages/storages.h"
 
@@ -120,13 +121,16 @@ static bool may_have_failed_in_redis(const struct command *command, struct bytes
            !starts_with(error, BYTES("ERR the script was stopped"));
 }
 
-/* Redis's own proto-max-bulk-len is unknown here, and it has admitted the command. */
+/* Redis has admitted the command. Its own proto-max-bulk-len is unknown here, and it does not limit
+ * the memory of scripts. */
 static void run_without_size_limit(struct command_call *call) {
     struct storages_settings *settings = storages_settings(call->storages);
-    int64_t limit = settings->proto_max_bulk_len;
+    int64_t limit = settings->proto_max_bulk_len, lua_memory = settings->lua_memory;
     settings->proto_max_bulk_len = INT64_MAX;
+    settings->lua_memory = LUA_MEMORY_MAX;
     storages_run(call);
     settings->proto_max_bulk_len = limit;
+    settings->lua_memory = lua_memory;
 }
 
 /* Redis 6.2 and older log a TTL as it was given in scripts and in RESTORE. The file does not record

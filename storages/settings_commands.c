@@ -43,7 +43,7 @@ static const struct setting {
     LATER_SETTING("lua-budget", lua_budget, 1000000, INT64_MAX, LEVEL_OF_SCRIPTS,
                   STANDARD_LUA_BUDGET),
     /* The directive's default is larger, and a new cluster writes it to its log. */
-    LATER_SETTING("lua-memory", lua_memory, 1 << 20, 1 << 30, LEVEL_OF_SCRIPTS,
+    LATER_SETTING("lua-memory", lua_memory, 1 << 20, LUA_MEMORY_MAX, LEVEL_OF_SCRIPTS,
                   STANDARD_LUA_MEMORY),
     LATER_SETTING("maxmemory-policy", maxmemory_policy, 0, EVICT_NOTHING, LEVEL_OF_EVICTION,
                   EVICT_NOTHING),

@@ -4,6 +4,8 @@
 #include "storages/command.h"
 #include "storages/settings.h"
 
+enum { LUA_MEMORY_MAX = 1 << 30 }; /* bytes */
+
 enum { COMMAND_ID_RAFT_SET = 671 };
 
 extern const struct command_family settings_family;

@@ -55,14 +55,25 @@ static uint32_t rewrite_hsetex(struct bytes *args, uint32_t count) {
     return drop(args, count, 2, at);
 }
 
+/* Redis 8.4 logs DELEX as DEL only if it has a condition. */
+static uint32_t rewrite_delex(struct bytes *args, uint32_t count) {
+    if (count == 2) args[0] = BYTES("DEL");
+    return count;
+}
+
+/* `HGETDEL key FIELDS n field ...`, which Valkey 9.1 logs unchanged. */
+static uint32_t rewrite_hgetdel(struct bytes *args, uint32_t count) {
+    if (count < 5 || !is(args[2], "fields")) return count;
+    args[0] = BYTES("HDEL");
+    return drop(args, count, 2, 2);
+}
+
 static const struct {
     const char *name;
     uint32_t (*rewrite)(struct bytes *args, uint32_t count);
 } rewrites[] = {
-    {"set", rewrite_set},
-    {"xadd", rewrite_trim},
-    {"xtrim", rewrite_trim},
-    {"hsetex", rewrite_hsetex},
+    {"set", rewrite_set},       {"xadd", rewrite_trim},       {"xtrim", rewrite_trim},
+    {"hsetex", rewrite_hsetex}, {"hgetdel", rewrite_hgetdel}, {"delex", rewrite_delex},
 };
 
 uint32_t aof_rewrite(struct bytes *args, uint32_t count) {

@@ -115,6 +115,9 @@ Test(aof, logged_forms_become_client_commands) {
         {"HSETEX h FIELDS 2 fields 1 g 2", "HSET h fields 1 g 2"},
         {"HSETEX h PXAT 5 FIELDS 1 f v", NULL},
         {"HSETEX", NULL},
+        {"HGETDEL h FIELDS 2 f g", "HDEL h f g"},
+        {"HGETDEL h FIELDS", NULL},
+        {"DELEX k", "DEL k"},
     };
     static const struct request_limits limits = {.args_max = REQUEST_ARGS_MAX};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

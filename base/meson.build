@@ -13,6 +13,7 @@ base_sources = files(
   'lzf.c',
   'memory.c',
   'number.c',
+  'offset_index.c',
   'packed.c',
   'printable.c',
   'random.c',

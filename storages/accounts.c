@@ -218,8 +218,9 @@ static void delete_others(struct storages *storages) {
     }
 }
 
-bool storages_set_users(struct storages *storages, const struct user_rules *by,
-                        const struct bytes *lines, uint32_t count, struct buffer *complaint) {
+/* Marks the users that it sets with a new list number. */
+static bool set_named(struct storages *storages, const struct user_rules *by,
+                      const struct bytes *lines, uint32_t count, struct buffer *complaint) {
     struct buffer texts = {0};
     size_t *ends = memory_allocate(count * sizeof(*ends));
     bool is_good = true;
@@ -235,10 +236,29 @@ bool storages_set_users(struct storages *storages, const struct user_rules *by,
         if (!has_rules(users_find(&storages->users, name), text)) set_rules(storages, name, text);
         users_find(&storages->users, name)->list = storages->users.lists;
     }
-    if (is_good) delete_others(storages);
     memory_release(ends);
     buffer_clear(&texts);
     return is_good;
+}
+
+bool storages_set_users(struct storages *storages, const struct user_rules *by,
+                        const struct bytes *lines, uint32_t count, struct buffer *complaint) {
+    if (!set_named(storages, by, lines, count, complaint)) return false;
+    delete_others(storages);
+    return true;
+}
+
+bool storages_add_users(struct storages *storages, const struct user_rules *by,
+                        const struct bytes *lines, uint32_t count, struct buffer *complaint) {
+    if (!set_named(storages, by, lines, count, complaint)) return false;
+    note_change(storages, BYTES("default"), (struct bytes){0});
+    return true;
+}
+
+bool storages_restore_users(struct storages *storages, struct bytes text) {
+    if (!users_load(&storages->users, text, storages->hash_seed)) return false;
+    storages->users.changes = USERS_RESTORED_CHANGES;
+    return true;
 }
 
 /* Lines of redis.conf give "default" a flag that has no effect. */

@@ -494,13 +494,20 @@ static enum rdb_progress store_pair(struct rdb_reader *reader, struct bytes name
     return RDB_GO_ON;
 }
 
+static bool is_configuration(struct bytes name) {
+    return bytes_equal(name, BYTES(RDB_AUX_LEVEL)) || bytes_equal(name, BYTES(RDB_AUX_USERS)) ||
+           begins_with(name, BYTES(RDB_AUX_SETTING));
+}
+
 static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
     struct bytes value;
     enum rdb_progress progress = rdb_read_string(&reader->input, &value);
     if (progress != RDB_GO_ON) return progress;
     reader->state = state_opcode;
     struct bytes name = buffer_bytes(&reader->name);
-    if (!begins_with(name, BYTES(RDB_OUR_PREFIX))) return store_pair(reader, name, value);
+    bool is_kept = reader->options.keeps_configuration && is_configuration(name);
+    if (is_kept || !begins_with(name, BYTES(RDB_OUR_PREFIX)))
+        return store_pair(reader, name, value);
     return reader->options.mode == RDB_LITERAL ? take_our_field(reader, name, value) : RDB_GO_ON;
 }
 

@@ -32,6 +32,8 @@ struct rdb_read_options {
     int64_t now_ms;       /* RDB_IMPORT: keys whose deadline is not after this are left out */
     uint64_t bytes_total; /* size of the file if known, else 0: bounds what is set up in advance */
     bool goes_on;         /* something else stands behind the end: rdb_reader_rest() */
+    /* RDB_IMPORT: our AUX fields for the level, users and settings are kept as pairs. */
+    bool keeps_configuration;
 };
 
 struct rdb_reader; /* Opaque. */

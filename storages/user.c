@@ -70,14 +70,18 @@ bool patterns_match(const struct buffer *patterns, uint8_t access, struct bytes 
     return false;
 }
 
+static struct bytes take_pattern_text(struct bytes *rest) {
+    struct pattern pattern;
+    CHECK(pattern_next(rest, &pattern));
+    return pattern.text;
+}
+
 /* One that is there already gets more access. */
-static void add_pattern(struct buffer *patterns, uint8_t access, struct bytes text) {
-    struct bytes rest = buffer_bytes(patterns);
-    size_t at = 0;
-    for (struct pattern pattern; pattern_next(&rest, &pattern); at = patterns->size - rest.size) {
-        if (!bytes_equal(pattern.text, text)) continue;
-        CHECK(patterns->data != NULL);
-        patterns->data[at + HEAD_ACCESS] = (char)(pattern.access | access);
+static void add_pattern(struct buffer *patterns, struct offset_index *index, uint8_t access,
+                        struct bytes text) {
+    size_t at = offset_index_find(index, buffer_bytes(patterns), take_pattern_text, text);
+    if (at < patterns->size) {
+        patterns->data[at + HEAD_ACCESS] |= (char)access;
         return;
     }
     size_t plain = plain_size(text);
@@ -99,7 +103,9 @@ static void add_pattern(struct buffer *patterns, uint8_t access, struct bytes te
 
 static void selector_clear(struct selector *selector) {
     buffer_clear(&selector->keys);
+    offset_index_clear(&selector->key_index);
     buffer_clear(&selector->channels);
+    offset_index_clear(&selector->channel_index);
     command_rules_clear(&selector->commands);
 }
 
@@ -136,8 +142,13 @@ void user_init_default(struct user *user, const struct user_rules *by) {
     command_rules_compile(&own->commands, by->rights);
 }
 
-void user_clear(struct user *user) {
+static void clear_passwords(struct user *user) {
     buffer_clear(&user->passwords);
+    offset_index_clear(&user->password_index);
+}
+
+void user_clear(struct user *user) {
+    clear_passwords(user);
     for (uint32_t i = 0; i < user->selector_count; i++)
         selector_clear(&user->selectors[i]);
     memory_release(user->selectors);
@@ -222,7 +233,7 @@ static enum complaint add_keys(struct selector *selector, struct bytes rule) {
     }
     struct bytes text = bytes_slice(rule, at, SIZE_MAX);
     if (bytes_have_space(text)) return SYNTAX;
-    add_pattern(&selector->keys, access, text);
+    add_pattern(&selector->keys, &selector->key_index, access, text);
     return NO_COMPLAINT;
 }
 
@@ -230,18 +241,20 @@ static enum complaint add_channels(struct selector *selector, struct bytes rule)
     struct bytes text = bytes_slice(rule, 1, SIZE_MAX);
     if (selector->all_channels) return CHANNELS_AFTER_ALL;
     if (bytes_have_space(text)) return SYNTAX;
-    add_pattern(&selector->channels, KEY_ALL, text);
+    add_pattern(&selector->channels, &selector->channel_index, KEY_ALL, text);
     return NO_COMPLAINT;
 }
 
 static void set_keys(struct selector *selector, bool all) {
     selector->all_keys = all;
     buffer_clear(&selector->keys);
+    offset_index_clear(&selector->key_index);
 }
 
 static void set_channels(struct selector *selector, bool all) {
     selector->all_channels = all;
     buffer_clear(&selector->channels);
+    offset_index_clear(&selector->channel_index);
 }
 
 static enum complaint selector_change(struct selector *selector, const struct user_rules *by,
@@ -316,9 +329,16 @@ static size_t find_password(const struct user *user, struct bytes password) {
     return at;
 }
 
+static struct bytes take_password(struct bytes *rest) {
+    struct bytes password = bytes_slice(*rest, 0, PASSWORD_SIZE);
+    *rest = bytes_slice(*rest, PASSWORD_SIZE, SIZE_MAX);
+    return password;
+}
+
 static enum complaint add_password(struct user *user, struct bytes password) {
     if (!is_digest(password)) return NO_DIGEST;
-    if (find_password(user, password) == user->passwords.size)
+    struct bytes known = buffer_bytes(&user->passwords);
+    if (offset_index_find(&user->password_index, known, take_password, password) == known.size)
         buffer_append_bytes(&user->passwords, password);
     user->flags &= ~(uint32_t)USER_NEEDS_NO_PASSWORD;
     return NO_COMPLAINT;
@@ -336,6 +356,7 @@ static enum complaint remove_password(struct user *user, struct bytes password) 
     if (at == user->passwords.size) return NO_SUCH_PASSWORD;
     memmove(user->passwords.data + at, user->passwords.data + end, user->passwords.size - end);
     user->passwords.size -= PASSWORD_SIZE;
+    offset_index_clear(&user->password_index);
     return NO_COMPLAINT;
 }
 
@@ -365,7 +386,7 @@ static bool set_flags(struct user *user, struct bytes word) {
         const struct flag_rule *rule = &flag_rules[i];
         if (!is_word(word, rule->word)) continue;
         user->flags = (user->flags & ~rule->clears) | rule->sets;
-        if (rule->drops_passwords) buffer_clear(&user->passwords);
+        if (rule->drops_passwords) clear_passwords(user);
         return true;
     }
     return false;
@@ -503,7 +524,8 @@ static void print_patterns(const struct buffer *patterns, bool are_keys, struct 
                            : pattern.access == KEY_ALL  ? "~"
                            : pattern.access == KEY_READ ? "%R~"
                                                         : "%W~";
-        buffer_append_format(out, "%s%s", space, mark);
+        buffer_append_bytes(out, bytes_of_text(space));
+        buffer_append_bytes(out, bytes_of_text(mark));
         buffer_append_bytes(out, pattern.text);
     }
 }
@@ -547,14 +569,44 @@ static void print_login(const struct user *user, struct buffer *out) {
         buffer_append_format(out, "#%.*s ", PASSWORD_SIZE, user->passwords.data + at);
 }
 
-void user_print(const struct user *user, struct buffer *out) {
+typedef void selector_printer(const struct selector *selector, bool is_nested, struct buffer *out);
+
+static void print_user(const struct user *user, selector_printer *print, struct buffer *out) {
     print_login(user, out);
-    print_selector(&user->selectors[0], out);
+    print(&user->selectors[0], false, out);
     for (uint32_t i = 1; i < user->selector_count; i++) {
         buffer_append_bytes(out, BYTES(" ("));
-        print_selector(&user->selectors[i], out);
+        print(&user->selectors[i], true, out);
         buffer_append_byte(out, ')');
     }
+}
+
+static void print_for_client(const struct selector *selector, bool is_nested, struct buffer *out) {
+    (void)is_nested;
+    print_selector(selector, out);
+}
+
+void user_print(const struct user *user, struct buffer *out) {
+    print_user(user, print_for_client, out);
+}
+
+/* No pattern may follow "~*", so the pattern "*" is written as "%RW~*". A closing parenthesis and a
+ * space end a selector, so a word that ends with one is followed by a tab. */
+static void print_for_file(const struct selector *selector, bool is_nested, struct buffer *out) {
+    struct buffer shown = {0};
+    print_selector(selector, &shown);
+    struct bytes rest = buffer_bytes(&shown);
+    for (struct bytes word; next_word(&rest, &word);) {
+        if (!selector->all_keys && bytes_equal(word, BYTES("~*"))) word = BYTES("%RW~*");
+        buffer_append_bytes(out, word);
+        bool would_close = is_nested && word.data[word.size - 1] == ')';
+        if (rest.size > 0) buffer_append_byte(out, would_close ? '\t' : ' ');
+    }
+    buffer_clear(&shown);
+}
+
+void user_print_for_file(const struct user *user, struct buffer *out) {
+    print_user(user, print_for_file, out);
 }
 
 /* --- files --------------------------------------------------------------------------------------
@@ -567,7 +619,7 @@ static void save_patterns(const struct buffer *patterns, const char *mark, struc
         [KEY_READ] = "%R~", [KEY_WRITE] = "%W~", [KEY_READ | KEY_WRITE] = "%RW~"};
     struct bytes rest = buffer_bytes(patterns);
     for (struct pattern pattern; pattern_next(&rest, &pattern);) {
-        buffer_append_format(out, "%s", mark != NULL ? mark : marks[pattern.access]);
+        buffer_append_bytes(out, bytes_of_text(mark != NULL ? mark : marks[pattern.access]));
         buffer_append_bytes(out, pattern.text);
         buffer_append_byte(out, ' ');
     }

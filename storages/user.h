@@ -10,6 +10,7 @@
  * user on every node, and user_save() gives them all. */
 #pragma once
 
+#include "base/offset_index.h"
 #include "storages/command_rules.h"
 
 enum { PASSWORD_SIZE = 64 };
@@ -43,6 +44,7 @@ struct selector {
     bool all_keys, all_channels;
     struct buffer keys, channels; /* patterns */
     struct command_rules commands;
+    struct offset_index key_index, channel_index; /* find duplicates while patterns are added */
 };
 
 struct user {
@@ -50,6 +52,7 @@ struct user {
     struct buffer passwords; /* PASSWORD_SIZE digits each */
     struct selector *selectors;
     uint32_t selector_count; /* at least 1 */
+    struct offset_index password_index;
 };
 
 /* What rules are read by. */
@@ -90,6 +93,8 @@ bool user_accepts(const struct user *user, struct bytes password);
 
 /* As ACL LIST shows a user behind its name. */
 void user_print(const struct user *user, struct buffer *out);
+/* The same, except for patterns that would be read back from a file as something else. */
+void user_print_for_file(const struct user *user, struct buffer *out);
 void selector_print_keys(const struct selector *selector, struct buffer *out);
 void selector_print_channels(const struct selector *selector, struct buffer *out);
 

@@ -50,11 +50,42 @@ static void run_password(struct command_call *call) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
 }
 
+/* RAFT USERS initial allchannels|resetchannels changes #hash|"" line … : adds the users of a node's
+ * files to those of a backup, if any, and sets the default user's password. Several nodes may send
+ * it, and send it again, so it takes effect only while the users have had exactly `changes`. */
+static void run_initial_users(struct command_call *call) {
+    enum { CHANGES = 4, PASSWORD, LINES };
+    struct user_rules by;
+    int64_t changes;
+    if (call->count < LINES || !take_word(call, &by)) {
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+        return;
+    }
+    if (!command_integer(call, CHANGES, &changes)) return;
+    if (storages_users(call->storages)->changes != (uint64_t)changes) {
+        reply_ok(call->reply);
+        return;
+    }
+    struct buffer complaint = {0};
+    const struct bytes rules[] = {BYTES("resetpass"), call->args[PASSWORD]};
+    bool is_done = storages_add_users(call->storages, &by, call->args + LINES, call->count - LINES,
+                                      &complaint) &&
+                   (call->args[PASSWORD].size == 0 ||
+                    storages_change_user(call->storages, &by, BYTES("default"), rules,
+                                         COUNT_OF(rules), &complaint));
+    answer(call, is_done, &complaint);
+    buffer_clear(&complaint);
+}
+
 /* RAFT USERS all|first allchannels|resetchannels line … : all users there are; "first": only where
  * nobody has said anything of users. */
 static void run_users(struct command_call *call) {
     struct user_rules by;
     struct buffer complaint = {0};
+    if (storages_level(call->storages) >= LEVEL_OF_PARITY && command_option(call, 2, "initial")) {
+        run_initial_users(call);
+        return;
+    }
     bool are_first = command_option(call, 2, "first");
     if ((!are_first && !command_option(call, 2, "all")) || !take_word(call, &by)) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);

@@ -94,6 +94,15 @@ bool storages_delete_user(struct storages *storages, struct bytes name);
 bool storages_set_users(struct storages *storages, const struct user_rules *by,
                         const struct bytes *lines, uint32_t count, struct buffer *complaint);
 
+/* The same, but users that no line names stay. It always counts as a change. */
+bool storages_add_users(struct storages *storages, const struct user_rules *by,
+                        const struct bytes *lines, uint32_t count, struct buffer *complaint);
+
+/* Loads the users of a backup (users_save()) into the initial data of a new cluster. Their history
+ * counts as USERS_RESTORED_CHANGES. Returns false if the text is corrupt. */
+enum { USERS_RESTORED_CHANGES = 1 };
+bool storages_restore_users(struct storages *storages, struct bytes text) MUST_USE;
+
 /* Such a line's first word, and what its rules make of a new user. */
 struct bytes user_line_name(struct bytes line);
 bool user_line_read(struct bytes line, const struct user_rules *by, struct user *user,

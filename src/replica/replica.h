@@ -166,7 +166,7 @@ struct replica_config {
     uint32_t planted;
 
     /* Asked before a command is accepted, after arity: NULL, or an error text ("NOAUTH …", "OOM …",
-     * "LOADING …"). Pure drivers may leave it NULL. */
+     * "LOADING …"), or session_not_yet. Pure drivers may leave it NULL. */
     const char *(*admit)(struct session *session, const struct command *command);
     /* What it says of memory ("OOM …") may be older than what was freed: looks again. Or NULL. */
     void (*look_at_memory)(const struct session *session);
@@ -183,6 +183,8 @@ struct replica_config {
      * users are not known: then it is asked again. */
     void (*log_in)(struct session *session, bool users_are_known);
 };
+/* In place of an error text: the command waits, and the question is asked again later. */
+extern const char session_not_yet[];
 void replica_config_defaults(struct replica_config *config);
 
 struct replica *replica_create(const struct replica_config *config, struct replica_moment moment);

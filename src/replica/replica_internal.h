@@ -839,7 +839,6 @@ void multi_refuse(struct replica *replica, struct session *session, const struct
 /* --- refusal.c -------------------------------------------------------------------------------- */
 /* Why the command may not be carried out: NULL if it may, or the error. Or session_not_yet: that is
  * to be asked again when more has been done; the session waits meanwhile. */
-extern const char session_not_yet[];
 const char *session_refusal(struct replica *replica, struct session *session,
                             const struct command *command);
 /* The two parts of it: the driver's leave, and what this node is fit for. */

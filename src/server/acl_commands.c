@@ -63,14 +63,16 @@ static void run_users(struct command_call *call) {
 }
 
 /* As a file has it: "user NAME RULES". */
-static void print_user(const struct command_call *call, struct bytes name, struct buffer *line) {
+static void print_user(const struct command_call *call, struct bytes name,
+                       void (*print_rules)(const struct user *, struct buffer *),
+                       struct buffer *line) {
     struct user user;
     bool is_there = take_user(call, name, &user);
     CHECK(is_there);
     buffer_append_bytes(line, BYTES("user "));
     buffer_append_bytes(line, name);
     buffer_append_byte(line, ' ');
-    user_print(&user, line);
+    print_rules(&user, line);
     user_clear(&user);
 }
 
@@ -80,7 +82,7 @@ static void run_list(struct command_call *call) {
     reply_array(call->reply, count);
     for (uint32_t i = 0; i < count; i++) {
         struct buffer line = {0};
-        print_user(call, names[i], &line);
+        print_user(call, names[i], user_print, &line);
         reply_bulk(call->reply, buffer_bytes(&line));
         buffer_clear(&line);
     }
@@ -91,7 +93,7 @@ void acl_print_users(const struct command_call *call, struct buffer *text) {
     uint32_t count;
     struct bytes *names = list_names(call, &count);
     for (uint32_t i = 0; i < count; i++) {
-        print_user(call, names[i], text);
+        print_user(call, names[i], user_print_for_file, text);
         buffer_append_byte(text, '\n');
     }
     memory_release(names);
@@ -255,13 +257,15 @@ static void run_load(struct command_call *call) {
     bool is_open = is_open_to_channels(call);
     struct user_rules by = {rights_of(call), is_open};
     struct buffer errors = {0};
+    bool implies_default;
     if (!has_file(call)) return;
     log_arguments_clear(arguments);
     log_arguments_add(arguments, BYTES("raft"));
     log_arguments_add(arguments, BYTES("users"));
     log_arguments_add(arguments, BYTES("all"));
     log_arguments_add(arguments, is_open ? BYTES("allchannels") : BYTES("resetchannels"));
-    if (user_files_read(CONFIG_STRING(&server->config, ACLFILE), &by, arguments, &errors)) {
+    if (user_files_read(CONFIG_STRING(&server->config, ACLFILE), &by, arguments, &implies_default,
+                        &errors)) {
         log_arguments_end(arguments);
         call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_USERS);
         call->instead_args = arguments->args;

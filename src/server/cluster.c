@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "src/server/address.h"
 #include "src/server/admission.h"
+#include "src/server/bootstrap.h"
 #include "src/server/control.h"
 #include "src/server/peers.h"
 #include "src/server/sockets.h"
@@ -176,6 +177,16 @@ static void on_founded(void *context, const struct identity *identity) {
     ev_break(server->loop, EVBREAK_ALL);
 }
 
+static bool on_planned(void *context, const struct identity *identity,
+                       const struct bootstrap_plan *plans) {
+    struct server *server = context;
+    struct founding_wait *wait = server->founding_wait;
+    if (bootstrap_store(server, identity, plans, wait->error)) return true;
+    wait->failed = true;
+    ev_break(server->loop, EVBREAK_ALL);
+    return false;
+}
+
 static void on_refused(void *context, const char *text) {
     struct server *server = context;
     struct founding_wait *wait = server->founding_wait;
@@ -317,6 +328,7 @@ static const struct peers_handlers *handlers_of(struct server *server,
         .packet = on_packet,
         .link = on_link,
         .founded = on_founded,
+        .planned = on_planned,
         .join_asked = on_join_asked,
         .is_in_touch = on_is_in_touch,
         .outside = on_outside,
@@ -331,6 +343,7 @@ static void configure_links(struct server *server, struct peers_config *config) 
     config->protocol = (uint32_t)CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL);
     config->credentials = server->credentials;
     config->directives = &server->config;
+    config->plan = bootstrap_own_plan(server);
     memcpy(config->probes, server->script_probes, sizeof(config->probes));
     config->watchdog = server->watchdog =
         watchdog_create((uint64_t)CONFIG_NUMBER(&server->config, RAFT_HEARTBEAT_INTERVAL) * 1000);

@@ -42,6 +42,13 @@ static void keep_file(struct server *server) {
         server->settings_of_file[id] = server->config.values[id].number;
 }
 
+int64_t cluster_settings_replace_initial(struct server *server, enum config_id id, int64_t value) {
+    keep_file(server);
+    int64_t previous = server->settings_of_file[id];
+    server->settings_of_file[id] = value;
+    return previous;
+}
+
 void cluster_settings_refresh(struct server *server) {
     keep_file(server);
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
@@ -112,8 +119,8 @@ uint32_t cluster_settings_arguments(struct server *server, struct config *wanted
 
 /* --- founding -----------------------------------------------------------------------------------
  *
- * The leader tells the log what its file says, as soon as all members understand it. Another
- * founder takes its place if it dies before. */
+ * The leader tells the log what its file says, or the plan (bootstrap.h), as soon as all members
+ * understand it. Another founder takes its place if it dies before. */
 
 /* The first word to a new log names the timing, which is never 0. */
 static bool has_begun(const struct server *server) {
@@ -130,6 +137,10 @@ static bool is_wanted(struct server *server, enum config_id id) {
     const int64_t *field = field_of(server, id);
     if (field == NULL || server->settings_of_file[id] == *field) return false;
     if (is_more_databases(id, server->settings_of_file[id]) || is_more_databases(id, *field))
+        return false;
+    /* The log would refuse this, and with it all other settings of the same entry. */
+    if (id == CONFIG_DATABASES_ROW &&
+        storages_has_keys_from(replica_storages(server->replica), server->settings_of_file[id]))
         return false;
     const struct storages_settings *settings = storages_settings(replica_storages(server->replica));
     bool is_open = protocol_of(id) == 0
@@ -167,21 +178,27 @@ static bool all_is_understood(const struct server *server) {
     return level_of(server) >= LEVEL_NEWEST && !cluster_settings_are_held_back(server);
 }
 
+static void finish_if_understood(struct server *server) {
+    server->founding_waits = !all_is_understood(server);
+    if (!server->founding_waits) note_without_effect(server);
+}
+
 static void lead_founding(struct server *server) {
     uint32_t count = make_founding(server);
     if (count == 0) {
-        server->founding_waits = !all_is_understood(server);
+        finish_if_understood(server);
         return;
     }
     server->settings_proposed_us = clock_us();
     (void)server_propose(server, server->settings_arguments, count);
 }
 
-/* It can't see that the leader has said all, so it gives it time. */
+/* Without a plan it can't see that the leader has said all, so it gives it time. */
 static void follow_founding(struct server *server) {
     if (!has_begun(server) || !all_is_understood(server))
         server->settings_proposed_us = clock_us();
-    else if (clock_us() - server->settings_proposed_us > GIVEN_TO_FOUND_US)
+    else if (clock_us() - server->settings_proposed_us > GIVEN_TO_FOUND_US ||
+             (server->plan != NULL && make_founding(server) == 0))
         server->founding_waits = false;
     if (!server->founding_waits) note_without_effect(server);
 }
@@ -207,7 +224,7 @@ void cluster_settings_take_reply(struct server *server, struct bytes reply) {
                  (int)reply.size, reply.data);
     server->founding_begun |= !failed;
     if (!failed && server->founding_waits && make_founding(server) == 0)
-        server->founding_waits = !all_is_understood(server);
+        finish_if_understood(server);
 }
 
 /* A founder's first run was over before anything was told: so all settings are as they always
@@ -228,7 +245,7 @@ static bool is_untold(struct server *server) {
 
 void cluster_settings_found(struct server *server) {
     keep_file(server);
-    server->founding_waits = server->founded_now || is_untold(server);
+    server->founding_waits = server->founded_now || server->plan != NULL || is_untold(server);
     server->settings_proposed_us = clock_us();
     if (server->founding_waits)
         cluster_settings_tend(server);

@@ -21,6 +21,8 @@ const char *cluster_settings_problem(struct server *server, const struct config 
 /* Once the node serves: what its file says counts if the cluster was founded by this start and the
  * node leads; else a difference is logged. */
 void cluster_settings_found(struct server *server);
+/* Replaces the value that a bootstrap takes from this node's file. Returns the previous one. */
+int64_t cluster_settings_replace_initial(struct server *server, enum config_id id, int64_t value);
 /* After each turn: what the founding had to leave open is told once every member understands it. */
 void cluster_settings_tend(struct server *server);
 void cluster_settings_take_reply(struct server *server, struct bytes reply);

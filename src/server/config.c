@@ -150,31 +150,27 @@ static void append_user_word(struct buffer *text, struct bytes word) {
         config_quote(text, word);
 }
 
-static bool names_user(struct bytes lines, struct bytes name) {
-    struct buffer word = {0};
-    struct bytes line;
-    bool is_named = false;
-    append_user_word(&word, name);
-    while (!is_named && config_next_line(&lines, &line))
-        is_named = bytes_equal(bytes_slice(line, 0, word.size), buffer_bytes(&word)) &&
-                   (line.size == word.size || line.data[word.size] == ' ');
-    buffer_clear(&word);
-    return is_named;
-}
-
-/* A line for each user, its words as a file has them. What they mean: user_files.c. */
+/* One user's line, its words as a file has them. What they mean: user_lines.c. */
 static const char *config_list_user(const struct bytes *arguments, uint32_t count,
                                     struct bytes before, struct buffer *text) {
+    (void)before;
     if (is_nothing(arguments, count)) return NULL;
-    if (names_user(before, arguments[0]))
-        return "Duplicate user found. A user can only be defined once in config files";
-    buffer_append_bytes(text, before);
-    if (text->size > 0) buffer_append_byte(text, '\n');
     for (uint32_t i = 0; i < count; i++) {
         if (i > 0) buffer_append_byte(text, ' ');
         append_user_word(text, arguments[i]);
     }
     return NULL;
+}
+
+/* Takes a line off the text of the `user` row, with the line feed before it, and returns its first
+ * word. A name that contains a space is refused later. */
+static struct bytes take_user_name(struct bytes *rest) {
+    struct bytes line = bytes_slice(*rest, rest->data[0] == '\n', SIZE_MAX);
+    const char *end = memchr(line.data, '\n', line.size);
+    if (end != NULL) line.size = (size_t)(end - line.data);
+    *rest = bytes_slice(*rest, (size_t)(line.data - rest->data) + line.size, SIZE_MAX);
+    const char *space = memchr(line.data, ' ', line.size);
+    return space == NULL ? line : bytes_slice(line, 0, (size_t)(space - line.data));
 }
 
 static const char *config_list_replicaof(const struct bytes *arguments, uint32_t count,
@@ -300,6 +296,7 @@ void config_clear(struct config *config) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
         memory_release(config->values[id].text);
     buffer_clear(&config->renamings);
+    offset_index_clear(&config->user_index);
     memset(config, 0, sizeof(*config));
 }
 
@@ -316,13 +313,19 @@ static struct bytes text_of(const struct config *config, enum config_id id) {
     return bytes_of(config->values[id].text, config->values[id].size);
 }
 
+static void replace_text(struct config *config, enum config_id id, struct bytes text) {
+    set_text(&config->values[id], text);
+    if (id != CONFIG_USER_ROW) return;
+    offset_index_clear(&config->user_index);
+    config->users_of_earlier_files = 0;
+}
+
 void config_copy_value(struct config *to, const struct config *from, enum config_id id) {
     to->values[id].number = from->values[id].number;
     to->values[id].given = from->values[id].given;
     to->values[id].cut = from->values[id].cut;
     /* Texts that do not change stay where they are: the log's file name is lent out. */
-    if (!bytes_equal(text_of(to, id), text_of(from, id)))
-        set_text(&to->values[id], text_of(from, id));
+    if (!bytes_equal(text_of(to, id), text_of(from, id))) replace_text(to, id, text_of(from, id));
 }
 
 void config_copy(struct config *to, const struct config *from) {
@@ -343,8 +346,24 @@ void config_set_users(struct config *config, struct bytes lines) {
             append_user_word(&text, bytes_slice(line, at, end - at));
         }
     }
-    set_text(&config->values[CONFIG_USER_ROW], buffer_bytes(&text));
+    replace_text(config, CONFIG_USER_ROW, buffer_bytes(&text));
     buffer_clear(&text);
+}
+
+void config_change_file(struct config *config) {
+    config->users_of_earlier_files = config->values[CONFIG_USER_ROW].size;
+}
+
+bool config_next_user(const struct config *config, struct offset_index *index, struct bytes *rest,
+                      struct bytes *line) {
+    struct bytes all = text_of(config, CONFIG_USER_ROW);
+    while (rest->size > 0) {
+        size_t at = all.size - rest->size;
+        struct bytes name = take_user_name(rest);
+        *line = config_trimmed(bytes_slice(all, at, all.size - rest->size - at));
+        if (offset_index_find(index, all, take_user_name, name) == at) return true;
+    }
+    return false;
 }
 
 void config_set_password(struct config *config, struct bytes password) {
@@ -587,16 +606,35 @@ static bool assign_number(struct config *config, enum config_id id, enum config_
     return true;
 }
 
+/* In place, because a file may have thousands of these lines. */
+static bool append_user(struct config *config, struct bytes line, struct buffer *error) {
+    struct config_value *value = &config->values[CONFIG_USER_ROW];
+    struct bytes rest = line;
+    size_t at = offset_index_find(&config->user_index, text_of(config, CONFIG_USER_ROW),
+                                  take_user_name, take_user_name(&rest));
+    if (at < value->size && at >= config->users_of_earlier_files)
+        return refuse(error,
+                      "Duplicate user found. A user can only be defined once in config files");
+    value->text = memory_resize(value->text, value->size + line.size + 2);
+    if (value->size > 0) value->text[value->size++] = '\n';
+    memcpy(value->text + value->size, line.data, line.size);
+    value->size += line.size;
+    value->text[value->size] = '\0';
+    return true;
+}
+
 static bool assign_text(struct config *config, enum config_id id, enum config_source source,
                         const struct bytes *arguments, uint32_t count, struct buffer *error) {
     struct buffer text = {0};
     bool taken = parse_text(config, id, source, arguments, count, &text, error);
-    if (taken) {
+    if (taken && id == CONFIG_USER_ROW && text.size > 0) {
+        taken = append_user(config, buffer_bytes(&text), error);
+    } else if (taken) {
         struct bytes standard = bytes_of_text(config_rows[id].standard);
         bool differs = !bytes_equal(buffer_bytes(&text), standard);
         bool stays = stays_standard(id, source, differs, error);
         taken = error->size == 0;
-        if (taken) set_text(&config->values[id], stays ? standard : buffer_bytes(&text));
+        if (taken) replace_text(config, id, stays ? standard : buffer_bytes(&text));
     }
     buffer_clear(&text);
     return taken;

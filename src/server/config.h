@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "base/offset_index.h"
 
 enum config_kind {
     CONFIG_INTEGER,
@@ -83,6 +84,8 @@ struct config {
     bool names_contents;     /* a client names a file of a CONFIG_CONTENTS row; not copied */
     struct buffer renamings; /* of rename-command: a line each, two words as a file has them; nor
                                 is this */
+    struct offset_index user_index; /* of the `user` lines, by name; not copied */
+    size_t users_of_earlier_files;  /* bytes of those lines */
 };
 
 /* The value of directive PORT is CONFIG_NUMBER(config, PORT). */
@@ -102,6 +105,13 @@ void config_copy_value(struct config *to, const struct config *from, enum config
 
 /* Users as ACL LIST shows them, a line each, as the lines that a file has. */
 void config_set_users(struct config *config, struct bytes lines);
+/* The following lines come from another file or from the command line. They may define a user
+ * again, because CONFIG REWRITE also writes the users of included files and of the command line. */
+void config_change_file(struct config *config);
+/* Takes the next line off `*rest`, which starts as the text of the `user` row. Skips a line if a
+ * later one defines the same user. `index` starts zeroed and is the caller's to clear. */
+bool config_next_user(const struct config *config, struct offset_index *index, struct bytes *rest,
+                      struct bytes *line);
 /* requirepass; any text will do. */
 void config_set_password(struct config *config, struct bytes password);
 

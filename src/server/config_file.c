@@ -21,6 +21,7 @@ struct place {
     const char *name;
     uint32_t line;
     uint32_t depth;
+    bool skips_includes;
 };
 
 static bool read_text(struct config *config, struct bytes text, struct place *place,
@@ -122,6 +123,7 @@ static bool read_text(struct config *config, struct bytes text, struct place *pl
     struct user_lines users = {0};
     struct bytes line;
     bool done = true;
+    config_change_file(config);
     while (done && config_next_line(&text, &line)) {
         if (place->depth > 0) place->line++;
         switch (config_read_line(config, line, &words, error)) {
@@ -135,6 +137,7 @@ static bool read_text(struct config *config, struct bytes text, struct place *pl
             done = fail_at(place, as_shown(line), error);
             break;
         case CONFIG_LINE_INCLUDE: {
+            if (place->skips_includes) break;
             struct buffer pattern = {0};
             buffer_append_bytes(&pattern, words.at[1]);
             buffer_append_byte(&pattern, '\0');
@@ -144,6 +147,7 @@ static bool read_text(struct config *config, struct bytes text, struct place *pl
         }
         }
     }
+    config_change_file(config);
     config_words_clear(&words);
     user_lines_clear(&users);
     return done;
@@ -224,6 +228,16 @@ bool config_load(struct config *config, int count, char *const *arguments, struc
 /* --- CONFIG REWRITE -----------------------------------------------------------------------------
  */
 
+/* Whether a start would accept this text. Included files are not rewritten, and not checked. */
+static bool would_load(struct bytes text, const char *path, struct buffer *error) {
+    struct config scratch;
+    struct place place = {.name = path, .depth = 1, .skips_includes = true};
+    config_init(&scratch);
+    bool loads = read_text(&scratch, text, &place, error);
+    config_clear(&scratch);
+    return loads;
+}
+
 bool config_store(const struct config *config, const char *path, struct buffer *error) {
     struct buffer old = {0}, text = {0};
     struct bytes lines;
@@ -235,11 +249,20 @@ bool config_store(const struct config *config, const char *path, struct buffer *
         done = false;
         errno = EILSEQ;
     }
+    struct buffer wrong = {0};
     if (done) {
         config_rewrite(config, lines, &text);
-        done = text_file_replace(path, buffer_bytes(&text), status.st_mode & 0777);
+        done = would_load(buffer_bytes(&text), path, &wrong) &&
+               text_file_replace(path, buffer_bytes(&text), status.st_mode & 0777);
     }
-    if (!done) buffer_append_format(error, "Rewriting config file: %s", strerror(errno));
+    if (wrong.size > 0)
+        buffer_append_format(error,
+                             "Rewriting config file: left unchanged, because the result would "
+                             "fail at start-up: %.*s",
+                             (int)wrong.size, wrong.data);
+    else if (!done)
+        buffer_append_format(error, "Rewriting config file: %s", strerror(errno));
+    buffer_clear(&wrong);
     buffer_clear(&old);
     buffer_clear(&text);
     return done;

@@ -75,8 +75,10 @@ enum config_line config_read_line(struct config *config, struct bytes line,
 
 static void write_users(const struct config *config, struct buffer *out) {
     struct bytes rest = bytes_of_text(CONFIG_STRING(config, USER)), line;
-    while (config_next_line(&rest, &line))
+    struct offset_index index = {0};
+    while (config_next_user(config, &index, &rest, &line))
         buffer_append_format(out, "user %.*s\n", (int)line.size, line.data);
+    offset_index_clear(&index);
 }
 
 /* The directive's lines, as many as a file needs for it. */
@@ -90,7 +92,7 @@ static void write_directive(const struct config *config, enum config_id id, stru
     config_print(config, id, &value);
     uint32_t group = id == CONFIG_SAVE_ROW                         ? 2
                      : id == CONFIG_CLIENT_OUTPUT_BUFFER_LIMIT_ROW ? 4
-                                                                   : CONFIG_WORDS_MAX;
+                                                                   : UINT32_MAX;
     struct config_words words = {0};
     bool is_list = row->kind == CONFIG_LIST && value.size > 0;
     if (is_list) CHECK(config_split(buffer_bytes(&value), &words));

@@ -2,11 +2,13 @@
  * between spaces, C-like escapes in double quotes. */
 #include "src/server/config_text.h"
 
+#include "base/memory.h"
 #include "base/number.h"
 
 void config_words_clear(struct config_words *words) {
     buffer_clear(&words->text);
-    words->count = 0;
+    memory_release(words->at);
+    *words = (struct config_words){0};
 }
 
 static bool is_space(char c) {
@@ -90,7 +92,10 @@ bool config_split(struct bytes line, struct config_words *words) {
             at++;
             continue;
         }
-        if (words->count == CONFIG_WORDS_MAX) return false;
+        if (words->count == words->capacity) {
+            words->capacity = words->capacity == 0 ? 16 : 2 * words->capacity;
+            words->at = memory_resize(words->at, words->capacity * sizeof(*words->at));
+        }
         size_t start = words->text.size;
         if (!read_word(line, &at, &words->text)) return false;
         words->at[words->count++] = bytes_of(words->text.data + start, words->text.size - start);

@@ -6,19 +6,16 @@
 
 #include "base/buffer.h"
 
-enum { CONFIG_WORDS_MAX = 1024 };
-
 /* A zeroed struct is empty. */
 struct config_words {
     struct buffer text; /* the bytes of all words, one behind the other */
-    struct bytes at[CONFIG_WORDS_MAX];
-    uint32_t count;
+    struct bytes *at;   /* owned */
+    uint32_t count, capacity;
 };
 void config_words_clear(struct config_words *words);
 
 /* Splits a line as Redis does: spaces, "double quotes" with \n \r \t \b \a \xff, 'single quotes'
- * with \'. False if quotes are unbalanced, text follows a closing quote, or there are too many
- * words. */
+ * with \'. False if quotes are unbalanced or text follows a closing quote. */
 bool config_split(struct bytes line, struct config_words *words) MUST_USE;
 
 /* In double quotes, always: as MONITOR shows it. */

@@ -27,6 +27,7 @@ enum frame_kind {
     FRAME_ADDRESS, /* port 2, host */
     FRAME_JOIN,    /* joining.h: the question */
     FRAME_JOINED,  /* the answer */
+    FRAME_PLAN,    /* bootstrap_plan.h; from version 8 on. An empty one asks for it */
 };
 
 /* Room for the header in an empty buffer; the head is appended next. */

@@ -10,6 +10,7 @@
 
 #include "base/memory.h"
 #include "src/replica/snapshot.h"
+#include "src/server/bootstrap.h"
 #include "src/server/directory.h"
 #include "src/server/file_access.h"
 #include "src/server/known_dumps.h"
@@ -135,6 +136,8 @@ static void take_digest(struct import *import) {
 static bool finish_reading(struct import *import) {
     enum error error = rdb_reader_end(import->reader);
     if (error != ERROR_NONE) return fail(import, rdb_reader_error(import->reader));
+    if (!bootstrap_take_backup(import->server, import->reader, import->storages))
+        return fail(import, "its users are corrupt");
     take_digest(import);
     struct rdb_read_statistics statistics = rdb_reader_statistics(import->reader);
     log_line(&import->server->log, LOG_LEVEL_NOTICE, "%s was read: %llu keys, %llu MiB",
@@ -272,8 +275,10 @@ bool import_read(struct server *server, struct buffer *error) {
         return false;
     }
     import->size = (uint64_t)status.st_size;
-    import->reader = rdb_reader_create(&(struct rdb_read_options){
-        .storages = import->storages, .mode = RDB_IMPORT, .bytes_total = import->size});
+    import->reader = rdb_reader_create(&(struct rdb_read_options){.storages = import->storages,
+                                                                  .mode = RDB_IMPORT,
+                                                                  .keeps_configuration = true,
+                                                                  .bytes_total = import->size});
     log_line(&server->log, LOG_LEVEL_NOTICE,
              "%s is the first state of this new node: %llu MiB are read", import->name,
              (unsigned long long)((import->size + (1 << 20) - 1) >> 20));

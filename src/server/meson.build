@@ -7,6 +7,10 @@ config_sources = files(
 config_lib = static_library('config', config_sources, include_directories: root)
 config = declare_dependency(link_with: config_lib, include_directories: root, dependencies: [base, libm])
 
+# How the configurations of a new cluster's nodes are merged: pure as well.
+bootstrap_plan_lib = static_library('bootstrap_plan', files('bootstrap_plan.c'), include_directories: root)
+bootstrap_plan = declare_dependency(link_with: bootstrap_plan_lib, dependencies: [config, storages])
+
 # The disk's threads; on its own so that its test links it alone.
 threads = dependency('threads')
 disk_lib = static_library('disk', files('append_file.c', 'disk.c', 'log.c', 'open_file.c', 'priority.c',
@@ -35,7 +39,7 @@ tls = declare_dependency(link_with: tls_lib, include_directories: root, dependen
 
 libev = meson.get_compiler('c').find_library('ev')
 server_arguments = ['-DHAMOK_VERSION="' + meson.project_version() + '"']
-server_dependencies = [replica, config, disk, founding, handshake, tls, libev]
+server_dependencies = [replica, bootstrap_plan, config, disk, founding, handshake, tls, libev]
 # Sanitizers bring an allocator of their own.
 if get_option('b_sanitize') == 'none' and not get_option('fuzzing')
   server_arguments += '-DHAMOK_JEMALLOC=1'
@@ -61,6 +65,7 @@ server_sources = files(
   'acl_log.c',
   'address.c',
   'admission.c',
+  'bootstrap.c',
   'client.c',
   'clock_log.c',
   'client_commands.c',

@@ -8,8 +8,12 @@
 static const uint64_t RETRY_US = 1000 * 1000;
 
 void more_databases_init(struct server *server) {
-    int64_t wanted = CONFIG_NUMBER(&server->config, DATABASES);
-    if (wanted > STORAGES_DATABASES_DEFAULT) server->more_databases.wanted = wanted;
+    more_databases_want(server, CONFIG_NUMBER(&server->config, DATABASES));
+}
+
+void more_databases_want(struct server *server, int64_t wanted) {
+    if (wanted > STORAGES_DATABASES_DEFAULT && wanted > server->more_databases.wanted)
+        server->more_databases.wanted = wanted;
 }
 
 void more_databases_tend(struct server *server) {

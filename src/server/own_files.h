@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 
+#define BOOTSTRAP_FILE_NAME "bootstrap" /* bootstrap.h */
 #define ADMIN_SOCKET_NAME "admin.sock"
 
 /* What makes a node of the directory: all but the lock, the mark of unsynced.h and a socket,

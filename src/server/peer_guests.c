@@ -7,7 +7,10 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/server/bootstrap_plan.h"
 #include "src/server/peers_internal.h"
+
+enum { PROTOCOL_OF_PLANS = 8 };
 
 static const double founding_seconds = 0.1;
 static const double question_seconds = 5; /* an accepted FOUNDING link ends after such a silence */
@@ -20,6 +23,8 @@ struct guest {
     uint64_t list_hash;
     bool decided;
     struct complaint missing;
+    struct bootstrap_plan plans[RAFT_NODES_MAX]; /* by position; each precedes its node's answer */
+    bool has_plan[RAFT_NODES_MAX];
 };
 
 void await_question(struct link *link) {
@@ -100,11 +105,49 @@ static void send_answer(struct link *link) {
     buffer_clear(&body);
 }
 
+bool take_plan(struct link *link, struct bytes body) {
+    struct peers *peers = link->peers;
+    if (link->accepted) {
+        if (peers->config.plan == NULL) return true;
+        struct buffer text = {0};
+        bootstrap_plan_encode(peers->config.plan, &text);
+        send_text_frame(link, FRAME_PLAN, buffer_bytes(&text));
+        buffer_clear(&text);
+    } else if (bootstrap_plan_decode(body, &peers->guest->plans[link->position])) {
+        peers->guest->has_plan[link->position] = true;
+    } else {
+        link_close(link);
+    }
+    return link->stream.fd >= 0;
+}
+
+/* A node that has completed the bootstrap may have restarted without its backup or with other
+ * files. Then the plan that this node stored with its promise stays. */
+static bool report_plans(struct peers *peers, const struct identity *identity) {
+    struct guest *guest = peers->guest;
+    bool is_complete = true;
+    if (peers->config.plan == NULL) return true;
+    guest->plans[guest->founding.self] = *peers->config.plan;
+    for (uint32_t i = 0; i < guest->founding.count; i++) {
+        if (i == guest->founding.self || !guest->founding.answered[i]) continue;
+        if (guest->founding.answers[i].phase == IDENTITY_FOUNDED) return true;
+        is_complete &= guest->has_plan[i];
+    }
+    return peers->handlers.planned(peers->handlers.context, identity,
+                                   is_complete ? guest->plans : NULL);
+}
+
 static void decide(struct peers *peers) {
     if (peers->founded || peers->guest->decided) return;
     struct identity identity;
     char text[FOUNDING_TEXT_SIZE];
-    switch (founding_decide(&peers->guest->founding, &identity, text)) {
+    enum founding_decision decision = founding_decide(&peers->guest->founding, &identity, text);
+    bool goes_on = decision == FOUNDING_PREPARE || decision == FOUNDING_DONE;
+    if (goes_on && !report_plans(peers, &identity)) {
+        peers->guest->decided = true;
+        return;
+    }
+    switch (decision) {
     case FOUNDING_WAITS:
         return;
     case FOUNDING_PREPARE:
@@ -168,6 +211,7 @@ bool take_answer(struct link *link, struct bytes body) {
 
 void guest_forget_answer(struct peers *peers, uint32_t position) {
     founding_forget_answer(&peers->guest->founding, position);
+    peers->guest->has_plan[position] = false;
 }
 
 /* --- asking ----------------------------------------------------------------------------------- */
@@ -178,11 +222,19 @@ static void ask_again(struct link *link) {
     ev_timer_start(link->peers->config.loop, &link->timer);
 }
 
+static void ask_to_found(struct link *link) {
+    const struct peers *peers = link->peers;
+    bool wants_plan = peers->config.plan != NULL && link->protocol >= PROTOCOL_OF_PLANS &&
+                      !peers->guest->has_plan[link->position];
+    if (wants_plan) send_text_frame(link, FRAME_PLAN, BYTES(""));
+    if (link->stream.fd >= 0) send_answer(link);
+}
+
 void ask_as_guest(struct link *link) {
     if (link->purpose == LINK_JOIN)
         ask_to_join(link);
     else
-        send_answer(link);
+        ask_to_found(link);
     if (link->stream.fd >= 0 && link->state == LINK_READY) ask_again(link);
 }
 

@@ -144,6 +144,7 @@ bool take_frame(struct link *link, const struct frame *frame) {
     if (kind == FRAME_ANSWER && ready && link->purpose == LINK_FOUNDING) {
         return take_answer(link, head);
     }
+    if (kind == FRAME_PLAN && ready && link->purpose == LINK_FOUNDING) return take_plan(link, head);
     if (kind == FRAME_ADDRESS && ready && link->accepted && link->purpose == LINK_CONTROL)
         return take_address(link, head);
     if (kind == FRAME_JOIN && ready && link->accepted && link->purpose == LINK_JOIN)

@@ -27,6 +27,7 @@
 
 struct peers;
 struct watchdog;
+struct bootstrap_plan;
 struct config;
 struct credentials;
 
@@ -39,6 +40,11 @@ struct peers_handlers {
     /* Make *identity durable and this node's: the promise to a cluster (phase PREPARED), or the
      * founding; after that one peers_founded() outside of this call. */
     void (*founded)(void *context, const struct identity *identity);
+    /* Precedes founded() unless another node has completed the bootstrap: the plans of all members
+     * of *identity in the order of their ids, or NULL if a member is too old to send one. False:
+     * the bootstrap ends. */
+    bool (*planned)(void *context, const struct identity *identity,
+                    const struct bootstrap_plan *plans);
     /* A node with an empty directory asks to join: fills the answer. It will ask again. */
     void (*join_asked)(void *context, const struct joining_question *question,
                        struct joining_answer *answer);
@@ -58,6 +64,8 @@ struct peers_config {
     const struct identity *identity; /* outlives peers; members change in founded() only */
     struct founding_address list[RAFT_NODES_MAX]; /* sorted; while the identity is empty */
     uint32_t list_count, list_self;
+    const struct bootstrap_plan
+        *plan; /* this node's own; outlives peers. NULL: none is exchanged */
     /* A node that is to join: the member to ask, and what it is asked; else NULL. Copied. */
     const struct joining_question *question;
     struct bytes secret;  /* empty: none. Copied. */

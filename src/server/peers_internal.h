@@ -163,6 +163,7 @@ void guest_end(struct peers *peers);
 void guest_look(struct peers *peers);
 /* A node that was asked is not there any more. */
 void guest_forget_answer(struct peers *peers, uint32_t position);
+bool take_plan(struct link *link, struct bytes body);
 void ask_as_guest(struct link *link);
 /* An accepted link of a guest waits for its next question. */
 void await_question(struct link *link);

@@ -13,6 +13,7 @@
 #include "src/server/access.h"
 #include "src/server/acl_log.h"
 #include "src/server/admission.h"
+#include "src/server/bootstrap.h"
 #include "src/server/client.h"
 #include "src/server/clock_log.h"
 #include "src/server/cluster.h"
@@ -397,6 +398,7 @@ static void note_state(struct server *server) {
     if (runs) note_transfers(server);
     if (server->founding_waits) cluster_settings_tend(server);
     if (server->first_users_wait) first_users_tend(server);
+    if (server->plan != NULL) bootstrap_tend(server);
     access_tend(server);
     if (server->more_databases.wanted != 0) more_databases_tend(server);
     if (server->ready_announced || !replica_serves(server->replica)) return;
@@ -702,6 +704,7 @@ static bool open_identity(struct server *server, struct buffer *error) {
         draw_identity(server);
         if (!cluster_check(server, error)) return false;
         if (import_is_wanted(server)) return true; /* It is nobody's until that is read. */
+        if (!bootstrap_store(server, &server->identity, NULL, error)) return false;
         if (!cluster_is_wanted(server)) found_alone(server);
         wrong = identity_store(&server->identity);
     }
@@ -724,7 +727,10 @@ static bool settle_identity(struct server *server, struct buffer *error) {
     }
     if (identity->phase != IDENTITY_EMPTY) return true;
     identity->initial = digest;
-    if (!cluster_is_wanted(server)) found_alone(server);
+    if (!cluster_is_wanted(server)) {
+        found_alone(server);
+        if (!bootstrap_store(server, identity, bootstrap_own_plan(server), error)) return false;
+    }
     enum error wrong = identity_store(identity);
     return wrong == ERROR_NONE || refuse_directory(server, wrong, error);
 }
@@ -936,6 +942,7 @@ bool server_open(struct server *server, struct buffer *error) {
     registry_fill(server->registry);
     if (!registry_rename(server->registry, &server->config, error)) return false;
     if (!first_users_open(server, error)) return false;
+    bootstrap_open(server);
     if (!open_credentials(server, error) || !listeners_open(server, error)) return false;
     if (!script_room_open(server, error)) return false;
     if (!open_identity(server, error)) return false;
@@ -961,11 +968,13 @@ bool server_open(struct server *server, struct buffer *error) {
     server->evictor = evictor_create(server);
     server->verifier = verifier_create(server);
     start_watchers(server);
+    if (!bootstrap_resume(server, error)) return false;
     if (!import_data(server, error)) return false;
     if (server->stopping) return true;
     if (!open_cluster(server, error)) return false;
     if (server->stopping) return true;
     if (described.is_unfounded && identity_is_founded(&server->identity)) {
+        if (!bootstrap_resume(server, error)) return false;
         if (!begin_with_data(server, error)) return false;
         if (server->stopping) return true;
         if (!marker_file_open(server, error)) return false;
@@ -976,7 +985,7 @@ bool server_open(struct server *server, struct buffer *error) {
     }
     if (server->peers != NULL) cluster_start(server);
     access_open(server);
-    if (!server->tells_users) server->awaits_users = false;
+    first_users_begin(server);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     return true;
@@ -1015,6 +1024,7 @@ void server_close(struct server *server) {
     login_log_destroy(server->login_log);
     if (server->loop != NULL) ev_loop_destroy(server->loop);
     first_users_close(server);
+    bootstrap_close(server);
     log_arguments_clear(&server->user_arguments);
     access_destroy(server->access);
     buffer_clear(&server->config_path);

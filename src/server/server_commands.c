@@ -8,6 +8,7 @@
 #include "src/server/cluster_settings.h"
 #include "src/server/commands.h"
 #include "src/server/control.h"
+#include "src/server/first_users.h"
 #include "src/server/info.h"
 #include "src/server/saver.h"
 #include "src/server/stop.h"
@@ -96,6 +97,19 @@ static bool needs_log(const struct command *command) {
     return command->place == COMMAND_LOG && (command->flags & COMMAND_READONLY) == 0;
 }
 
+/* A change of users that reached the log before the first users would keep them out. */
+static bool would_overtake_first_users(const struct server *server, const struct command *command) {
+    return command->level == LEVEL_OF_USERS && strncmp(command->name, "acl|", 4) == 0 &&
+           storages_level(replica_storages(server->replica)) >= LEVEL_OF_USERS &&
+           first_users_are_pending(server);
+}
+
+static const char *hold_back(const struct server *server, const struct session *session) {
+    uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
+    return clock_us() - session->last_active_us < limit_us ? session_not_yet
+                                                           : commands_still_loading;
+}
+
 const char *commands_admit(struct session *session, const struct command *command) {
     const struct server *server = session->server;
     if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
@@ -110,6 +124,8 @@ const char *commands_admit(struct session *session, const struct command *comman
     if (UNLIKELY((command->flags & COMMAND_SUBSTITUTE) != 0) && client != NULL)
         return "ERR nodes write this into the log for their clients: use ACL SETUSER, ACL LOAD or "
                "CONFIG SET requirepass";
+    if (UNLIKELY(server->first_users_wait) && would_overtake_first_users(server, command))
+        return hold_back(server, session);
     bool on_keys = command->place == COMMAND_LOG || command->place == COMMAND_READ;
     if (UNLIKELY(server->monitor_count > 0) && on_keys && client != NULL &&
         client->session->monitors)

@@ -19,6 +19,8 @@
 struct acl_log;
 struct access;
 struct admission;
+struct bootstrap;
+struct bootstrap_plan;
 struct client;
 struct credentials;
 struct greeter;
@@ -107,7 +109,11 @@ struct server {
     bool first_users_wait;            /* to be told, or compared with the cluster's */
     bool first_users_bind;            /* "default" is among them, and is not open to all */
     bool awaits_users; /* the cluster is being founded with such: who may log in is not known yet */
+    bool first_users_delay_logged;
     struct session *first_users_session;
+    uint32_t first_users_named; /* arguments of first_users, without a line implied for "default" */
+    struct bootstrap *bootstrap;
+    const struct bootstrap_plan *plan; /* bootstrap.h: being carried out, or NULL */
     uint64_t first_users_told_us, first_users_since_us;
     struct evictor *evictor;
     void *script_region; /* script_room.h */

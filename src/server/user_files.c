@@ -5,10 +5,12 @@
 
 #include "base/memory.h"
 #include "base/table.h"
+#include "src/server/config_text.h"
 #include "src/server/text_file.h"
 #include "storages/users.h"
 
-/* Words are parted by one space each, and there are neither quotes nor comments. */
+/* Words are parted by one space each, and there are no quotes. A line that starts with "#" is a
+ * comment. */
 
 struct reading {
     const char *name;
@@ -117,7 +119,7 @@ static bool take_name(struct reading *reading, struct bytes name) {
 
 static void read_line(struct reading *reading, struct bytes text) {
     struct bytes word, name;
-    if (text.size == 0) return;
+    if (text.size == 0 || text.data[0] == '#') return;
     if (!take_word(&text, &word) || !bytes_equal(word, BYTES("user")) || !take_word(&text, &name)) {
         buffer_append_format(reading->errors,
                              "%s:%u should start with user keyword followed by the username. ",
@@ -132,8 +134,9 @@ static void read_line(struct reading *reading, struct bytes text) {
     buffer_clear(&line);
 }
 
-bool user_files_read_text(const char *name, struct bytes text, const struct user_rules *by,
-                          struct log_arguments *arguments, struct buffer *errors) {
+static bool read_text(const char *name, struct bytes text, const struct user_rules *by,
+                      struct log_arguments *arguments, bool *implies_default,
+                      struct buffer *errors) {
     struct reading reading = {.name = name,
                               .by = by,
                               .arguments = arguments,
@@ -143,8 +146,8 @@ bool user_files_read_text(const char *name, struct bytes text, const struct user
         reading.line++;
         read_line(&reading, trimmed(line, " \t\r\n"));
     }
-    if (table_get(reading.users, BYTES("default")) == NULL)
-        log_arguments_add(arguments, BYTES("default on nopass ~* &* +@all"));
+    *implies_default = table_get(reading.users, BYTES("default")) == NULL;
+    if (*implies_default) log_arguments_add(arguments, BYTES("default on nopass ~* &* +@all"));
     for (uint32_t i = 0; i < table_size(reading.users); i++) {
         struct buffer *entry = table_at(reading.users, i);
         buffer_clear(entry);
@@ -157,14 +160,28 @@ bool user_files_read_text(const char *name, struct bytes text, const struct user
     return false;
 }
 
+bool user_files_read_text(const char *name, struct bytes text, const struct user_rules *by,
+                          struct log_arguments *arguments, struct buffer *errors) {
+    bool implies_default;
+    return read_text(name, text, by, arguments, &implies_default, errors);
+}
+
 bool user_files_read(const char *name, const struct user_rules *by, struct log_arguments *arguments,
-                     struct buffer *errors) {
+                     bool *implies_default, struct buffer *errors) {
     struct buffer text = {0};
     bool is_read = text_file_read(name, &text);
     if (!is_read)
         buffer_append_format(errors, "Error loading ACLs, opening file '%s': %s", name,
                              strerror(errno));
-    is_read = is_read && user_files_read_text(name, buffer_bytes(&text), by, arguments, errors);
+    struct bytes lines = {0};
+    if (is_read && !config_begin_text(&text, &lines)) {
+        buffer_append_format(errors,
+                             "the ACL file '%s' is saved as UTF-16 or UTF-32: save it as UTF-8, or "
+                             "convert it with iconv",
+                             name);
+        is_read = false;
+    }
+    is_read = is_read && read_text(name, lines, by, arguments, implies_default, errors);
     buffer_clear(&text);
     return is_read;
 }

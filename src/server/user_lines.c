@@ -57,12 +57,14 @@ void user_lines_add(const struct config *config, struct log_arguments *arguments
     struct bytes rest = bytes_of_text(CONFIG_STRING(config, USER)), text;
     struct config_words words = {0};
     struct buffer line = {0};
-    while (config_next_line(&rest, &text)) {
+    struct offset_index index = {0};
+    while (config_next_user(config, &index, &rest, &text)) {
         CHECK(config_split(text, &words) && words.count > 0);
         line.size = 0;
         print_line(words.at, words.count, &line);
         log_arguments_add(arguments, buffer_bytes(&line));
     }
+    offset_index_clear(&index);
     config_words_clear(&words);
     buffer_clear(&line);
 }

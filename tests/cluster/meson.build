@@ -104,6 +104,7 @@ foreach name : ['databases', 'typed-names', 'stream-pipelines']
   test(name.underscorify(), find_program('test-' + name), suite: 'cluster', timeout: 200, args: [hamok_server],
     is_parallel: false)
 endforeach
+test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server],
   is_parallel: false)

@@ -6,6 +6,7 @@
 # replay.c runs the seeds through it, so that a crash once found stays a test.
 fuzz_targets = {
   'accounts': [storages, ['storages/accounts.c', 'storages/users.c']],
+  'bootstrap_plan': [bootstrap_plan, ['src/server/bootstrap_plan.c']],
   'config': [config, ['src/server/config.c', 'src/server/config_lines.c', 'src/server/config_text.c']],
   'commands': [storages, ['base/glob.c', 'base/table.c', 'storages/command_docs.c',
     'storages/databases.c', 'storages/item.c', 'storages/keys.c', 'storages/map_commands.c',

@@ -28,8 +28,8 @@ static const struct {
      "'allkeys' flag) is not valid and does not have any effect. Try 'resetkeys' to start with an "
      "empty list of patterns. " END},
     {"user b on\nuser b off\n  \n#comment\nuser c on \"~a b\" '(+get ~a)' &x\n", NULL,
-     "WARNING: Duplicate user 'b' found on line 2. u.acl:4 should start with user keyword followed "
-     "by the username. u.acl:5: Syntax error. " END},
+     "WARNING: Duplicate user 'b' found on line 2. u.acl:5: Syntax error. " END},
+    {"# user a on\n  #\nuser b on\n", "b on\n" OPEN, ""},
     {"user b on (+get ~a) &x\t+@al\n", NULL, "u.acl:1: Syntax error. " END},
     {"user  b  on\n", NULL, "u.acl:1: Syntax error. " END},
     {"user b\tc on >p\n", NULL, "'u.acl:1: username 'b\tc' contains invalid characters. " END},

@@ -142,7 +142,8 @@ test('compare', find_program('../../scripts/compare'), args: ['--server', hamok_
   is_parallel: false)
 
 # Append-only files of Debian's redis-server: the corpus and random commands, errors, permissions.
-test('aof_import', find_program('test-aof-import'), suite: 'corpus', timeout: 300, args: [hamok_server])
+test('aof_import', find_program('test-aof-import'), suite: ['corpus', 'once'], timeout: 300,
+  args: [hamok_server])
 
 # Our RDB files and Debian's redis-server's, each loaded by the other.
 rdb_tool = executable('rdb_tool', 'rdb_tool.c', include_directories: root, dependencies: [storages,

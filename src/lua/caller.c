@@ -9,13 +9,13 @@
 #include "base/hash.h"
 #include "base/number.h"
 #include "src/lua/script_info.h"
-#include "storages/allowance.h"
-#include "storages/costs.h"
-#include "storages/script_clock.h"
-#include "storages/settings.h"
-#include "storages/storages.h"
-#include "storages/users.h"
-#include "storages/work.h"
+#include "storages/acl/users.h"
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/costs.h"
+#include "storages/keyspace/script_clock.h"
+#include "storages/keyspace/settings.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/work.h"
 
 /* --- commands that concern a session, as far as a program has one --------------------------------
  */

@@ -2,8 +2,8 @@
  * called on. */
 #pragma once
 
-#include "src/lua/engine.h"
-#include "storages/command.h"
+#include "src/lua/vm/engine.h"
+#include "storages/command/command.h"
 
 struct caller {
     struct engine_host host;

@@ -3,12 +3,12 @@
  * Two things keep addresses as they are when the libraries of a later version are larger: programs
  * begin at BASE_TOP, wherever the libraries end; and the collector sees BASE_HELD bytes in use,
  * whatever they hold. */
-#include "src/lua/engine_internal.h"
+#include "src/lua/vm/engine_internal.h"
 
 #include "base/memory.h"
 #include "base/region.h"
-#include "src/lua/library.h"
-#include "storages/storages.h"
+#include "src/lua/vm/library.h"
+#include "storages/keyspace/storages.h"
 
 enum {
     BASE_TOP = 40 << 10,    /* offset */

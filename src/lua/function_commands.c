@@ -3,11 +3,11 @@
 #include "base/glob.h"
 #include "src/lua/runner.h"
 #include "src/lua/script_commands.h"
-#include "src/lua/shebang.h"
-#include "storages/allowance.h"
-#include "storages/rdb_dump.h"
-#include "storages/scripts.h"
-#include "storages/storages.h"
+#include "src/lua/vm/shebang.h"
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/scripts.h"
+#include "storages/keyspace/storages.h"
+#include "storages/rdb/rdb_dump.h"
 
 /* --- FCALL --------------------------------------------------------------------------------------
  */

@@ -4,9 +4,9 @@
  * Node-local: equal libraries give equal functions, so nobody has to agree on it. */
 #pragma once
 
-#include "src/lua/engine.h"
-#include "storages/libraries.h"
-#include "storages/scripts.h"
+#include "src/lua/vm/engine.h"
+#include "storages/keyspace/libraries.h"
+#include "storages/keyspace/scripts.h"
 
 struct function {
     struct bytes library, name, description; /* description.data NULL: none */

@@ -2,9 +2,9 @@
  *
  * Meanwhile it finds nothing but a few names of `redis`. Afterwards the same table shows what
  * scripts find, so the functions have that. */
-#include "src/lua/engine_internal.h"
-#include "src/lua/library.h"
-#include "src/lua/shebang.h"
+#include "src/lua/vm/engine_internal.h"
+#include "src/lua/vm/library.h"
+#include "src/lua/vm/shebang.h"
 
 static const uint64_t LOAD_UNITS = 200 * 1000 * 1000; /* half a second, as in Redis */
 

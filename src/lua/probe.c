@@ -4,7 +4,7 @@
 
 #include "base/buffer.h"
 #include "base/hash.h"
-#include "src/lua/engine.h"
+#include "src/lua/vm/engine.h"
 
 static const char *const programs[] = {
     /* functions of the C library, and texts of numbers */

@@ -4,7 +4,7 @@
 
 #include "src/lua/caller.h"
 #include "src/lua/functions.h"
-#include "src/lua/shebang.h"
+#include "src/lua/vm/shebang.h"
 
 struct runner {
     struct engine *engine;

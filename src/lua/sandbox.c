@@ -4,8 +4,8 @@
  * each library and of the globals: its metatable leads reading to the real one and refuses writing.
  * The functions that pass metatables by (next, rawget, …) know of this. Should a program get at a
  * real table nevertheless, nothing of what it does there is left for the next run. */
-#include "src/lua/engine_internal.h"
-#include "src/lua/library.h"
+#include "src/lua/vm/engine_internal.h"
+#include "src/lua/vm/library.h"
 
 #define READ_ONLY "Attempt to modify a readonly table"
 

@@ -5,9 +5,9 @@
 #include "src/lua/script_commands.h"
 
 #include "src/lua/runner.h"
-#include "src/lua/shebang.h"
-#include "storages/scripts.h"
-#include "storages/storages.h"
+#include "src/lua/vm/shebang.h"
+#include "storages/keyspace/scripts.h"
+#include "storages/keyspace/storages.h"
 
 /* --- running ------------------------------------------------------------------------------------
  */

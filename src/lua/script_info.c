@@ -1,10 +1,10 @@
 /* script_info.c: see script_info.h. */
 #include "src/lua/script_info.h"
 
-#include "storages/access.h"
-#include "storages/size_estimate.h"
-#include "storages/storages.h"
-#include "storages/work.h"
+#include "storages/keyspace/access.h"
+#include "storages/keyspace/size_estimate.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/work.h"
 
 enum {
     COST_LINE = 100,

@@ -5,7 +5,7 @@
  * server's INFO, which may change in every release. docs/compatibility.md lists the fields. */
 #pragma once
 
-#include "storages/command.h"
+#include "storages/command/command.h"
 
-/* Replies to INFO with the call's arguments, and counts the work (storages/work.h). */
+/* Replies to INFO with the call's arguments, and counts the work (storages/keyspace/work.h). */
 void script_info_reply(struct command_call *call);

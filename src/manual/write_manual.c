@@ -1,7 +1,7 @@
 /* write_manual.c: the manual pages, written while Hamok is built: hamok-server(1) from what the
- * server says to --help, hamok.conf(5) from the table of directives (src/server/config_rows.h) and
- * from what each is for (sections.h). So no page can name a directive, a default or a bound that
- * the server does not have.
+ * server says to --help, hamok.conf(5) from the table of directives
+ * (src/server/config/config_rows.h) and from what each is for (sections.h). So no page can name a
+ * directive, a default or a bound that the server does not have.
  *
  * usage: write_manual server HELP   HELP: a file with the server's answer to --help
  *        write_manual conf
@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "src/manual/sections.h"
-#include "src/server/config_lines.h"
+#include "src/server/config/config_lines.h"
 
 /* Either a title, or a directive with what it is for. */
 struct line {

@@ -3,13 +3,13 @@
  * One path on every node: a command that nobody waits for writes its reply to nowhere. */
 #include "base/hash.h"
 #include "base/memory.h"
-#include "src/replica/deferral.h"
-#include "src/replica/output.h"
-#include "src/replica/replica_internal.h"
-#include "src/replica/rights.h"
-#include "src/replica/tracking.h"
-#include "storages/waiters.h"
-#include "storages/work.h"
+#include "src/replica/consensus/deferral.h"
+#include "src/replica/session/output.h"
+#include "src/replica/session/rights.h"
+#include "src/replica/session/tracking.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/waiters.h"
+#include "storages/keyspace/work.h"
 
 /* Keys that one entry may expire: the rest waits for the next entry. */
 enum { EXPIRED_BY_BATCH = 64, EXPIRED_BY_TICK = 4096, FREED_BY_ENTRY = 4096 };

@@ -5,8 +5,8 @@
 #include "src/replica/replay.h"
 
 #include "base/memory.h"
-#include "src/replica/replica_internal.h"
-#include "storages/scripts.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/scripts.h"
 
 struct replay {
     struct replica *replica;

@@ -6,8 +6,8 @@
  * Pure. */
 #pragma once
 
-#include "src/replica/replica.h"
-#include "src/replica/snapshot_load.h"
+#include "src/replica/state/replica.h"
+#include "src/replica/state/snapshot_load.h"
 
 struct replay; /* Opaque. */
 

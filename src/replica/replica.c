@@ -4,17 +4,17 @@
  * more: what became durable is told to the core, what became committed is applied, reads whose
  * index is applied run. Only two things wait for the end of the turn: sealing, so that a turn's
  * commands share one entry, and, on a follower, applying what a packet committed. */
-#include "src/replica/replica.h"
+#include "src/replica/state/replica.h"
 
 #include <stdio.h>
 
 #include "base/memory.h"
 #include "base/table.h"
-#include "src/replica/mend.h"
-#include "src/replica/replica_internal.h"
-#include "storages/scripts.h"
-#include "storages/users.h"
-#include "storages/waiters.h"
+#include "src/replica/state/mend.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/acl/users.h"
+#include "storages/keyspace/scripts.h"
+#include "storages/keyspace/waiters.h"
 
 enum {
     APPLY_BYTES_PER_DRAIN = 8 << 20, /* then the loop looks at its sockets again */

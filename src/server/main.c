@@ -10,16 +10,16 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "src/server/config_file.h"
-#include "src/server/config_text.h"
-#include "src/server/control.h"
-#include "src/server/crash.h"
-#include "src/server/daemon.h"
-#include "src/server/export.h"
-#include "src/server/export_options.h"
-#include "src/server/memory_usage.h"
+#include "src/server/config/config_file.h"
+#include "src/server/config/config_text.h"
+#include "src/server/config/daemon.h"
+#include "src/server/control/control.h"
+#include "src/server/os/crash.h"
+#include "src/server/os/memory_usage.h"
+#include "src/server/os/version.h"
+#include "src/server/persistence/export.h"
+#include "src/server/persistence/export_options.h"
 #include "src/server/server.h"
-#include "src/server/version.h"
 
 static int print_version(void) {
     printf("Hamok server v=%s redis=%s malloc=%s bits=64 commit=%s\n", HAMOK_VERSION, REDIS_VERSION,

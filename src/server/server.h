@@ -12,7 +12,7 @@
  * One thread; the disk has its own. */
 #pragma once
 
-#include "src/server/server_state.h"
+#include "src/server/state/server_state.h"
 
 /* Everything up to being ready to serve, in a server whose config and log are set. False with one
  * line in `error`. */

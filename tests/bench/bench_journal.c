@@ -15,8 +15,8 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "raft/journal.h"
-#include "src/server/disk.h"
+#include "raft/journal/journal.h"
+#include "src/server/disk/disk.h"
 
 enum { COMMAND_SIZE = 300 /* a SET of 256 bytes with its envelope */ };
 

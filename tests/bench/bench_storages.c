@@ -12,7 +12,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "storages/storages.h"
+#include "storages/keyspace/storages.h"
 
 enum { BATCH = 32, KEYS = 10000000, MEMBERS = 200000, VALUE_SIZE = 256, ARGS_MAX = 22 };
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "src/lua/script_commands.h"
-#include "storages/work.h"
+#include "storages/keyspace/work.h"
 
 /* The variables of the cases. A script builds only those that it mentions. Members, positions and
  * IDs come in a scattered order. */

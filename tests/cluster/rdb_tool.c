@@ -11,9 +11,9 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "resp/request.h"
-#include "storages/rdb_read.h"
-#include "storages/rdb_write.h"
-#include "storages/storages.h"
+#include "storages/keyspace/storages.h"
+#include "storages/snapshot/rdb_read.h"
+#include "storages/snapshot/rdb_write.h"
 
 enum { PIECE = 64 << 10 };
 

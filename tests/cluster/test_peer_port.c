@@ -18,7 +18,8 @@
 #include "tests/cluster/harness.h"
 
 enum { PEER_PORT_OFFSET = 10000 };
-/* The protocol's numbers once more, as a stranger knows them (src/server/frame.h, handshake.h). */
+/* The protocol's numbers once more, as a stranger knows them (src/server/peer/frame.h,
+ * handshake.h). */
 enum {
     KIND_PACKET = 1,
     KIND_HELLO,

@@ -9,8 +9,8 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "resp/request.h"
-#include "storages/emitter.h"
-#include "storages/storages.h"
+#include "storages/emitter/emitter.h"
+#include "storages/keyspace/storages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
  * CONFIG REWRITE, and what was written back reads as the same directives. */
 #include <stdlib.h>
 
-#include "src/server/config_lines.h"
+#include "src/server/config/config_lines.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

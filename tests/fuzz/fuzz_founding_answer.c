@@ -2,7 +2,7 @@
  * told again, byte for byte of its meaning, and can be held against an own founding. */
 #include <stdio.h>
 
-#include "src/server/founding.h"
+#include "src/server/peer/founding.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Bytes from whoever reaches the peer port, before it has proved anything: frames, and what is in
  * those of the handshake. */
-#include "src/server/frame.h"
-#include "src/server/handshake.h"
+#include "src/server/peer/frame.h"
+#include "src/server/peer/handshake.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

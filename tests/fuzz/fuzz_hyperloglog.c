@@ -4,7 +4,7 @@
  * An input is a byte with the number of changes, three bytes for each (two for the register, one
  * for what it is raised to), two for the size that a sparse value may have, and the value. */
 #include "base/memory.h"
-#include "storages/hyperloglog.h"
+#include "storages/record/hyperloglog.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
-#include "src/server/identity.h"
+#include "src/server/peer/identity.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

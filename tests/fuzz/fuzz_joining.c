@@ -1,6 +1,6 @@
 /* Bytes from whoever reaches the peer port: what a node asks that wants to join, and what it is
  * answered. */
-#include "src/server/joining.h"
+#include "src/server/peer/joining.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,10 +3,10 @@
  * it has to keep: it is read back, written to, compacted, and found again after a restart. From
  * damage it has to find its way: behind the good prefix, or from an empty log. */
 #include "base/hash.h"
-#include "raft/cells.h"
-#include "raft/journal.h"
-#include "raft/record.h"
-#include "raft/segment.h"
+#include "raft/journal/cells.h"
+#include "raft/journal/journal.h"
+#include "raft/journal/record.h"
+#include "raft/journal/segment.h"
 #include "tests/simulator/disk.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -5,7 +5,7 @@
  * does not guess hashes), bit 1 whether the core that gets the message leads, bits 2 and 3 whether
  * (else) it has lost entries, or its vote. Where a nonce is wanted 0 stands for the right one. */
 #include "base/hash.h"
-#include "raft/raft.h"
+#include "raft/core/raft.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

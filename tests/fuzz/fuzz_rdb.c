@@ -9,11 +9,11 @@
 #include "base/buffer.h"
 #include "base/crc64.h"
 #include "base/memory.h"
-#include "storages/rdb_codec.h"
-#include "storages/rdb_read.h"
-#include "storages/rdb_write.h"
-#include "storages/state.h"
-#include "storages/storages.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/rdb/rdb_codec.h"
+#include "storages/snapshot/rdb_read.h"
+#include "storages/snapshot/rdb_write.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,8 +1,8 @@
 /* fuzz_skips.c: the file `skips`, which is also the body of PACKET_SKIPS. The bytes are tried as
  * they are and with a valid checksum. A list that is accepted survives being written again. */
 #include "base/hash.h"
-#include "src/replica/batch.h"
-#include "src/replica/skips.h"
+#include "src/replica/state/batch.h"
+#include "src/replica/state/skips.h"
 
 enum { KEY = 7, ROWS_MAX = 64 };
 

@@ -10,8 +10,8 @@
 
 #include "base/memory.h"
 #include "src/lua/script_commands.h"
-#include "src/replica/replica_internal.h"
-#include "src/replica/snapshot_packets.h"
+#include "src/replica/state/replica_internal.h"
+#include "src/replica/state/snapshot_packets.h"
 #include "tests/simulator/disk.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,8 +1,8 @@
 /* fuzz_users: rules of ACL SETUSER, a line each; behind an empty line a command that the user is
  * judged by. What was taken is shown and saved, and both make the same user. */
 #include "base/memory.h"
-#include "storages/storages.h"
-#include "storages/user_judge.h"
+#include "storages/acl/user_judge.h"
+#include "storages/keyspace/storages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

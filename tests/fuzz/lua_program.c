@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "src/lua/library.h"
-#include "storages/storages.h"
+#include "src/lua/vm/library.h"
+#include "storages/keyspace/storages.h"
 
 enum { UNITS_MAX = 3000000, MEMORY_MAX = 64 << 20 };
 

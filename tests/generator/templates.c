@@ -4,7 +4,7 @@
 #include "base/crc64.h"
 #include "base/memory.h"
 #include "base/sha1.h"
-#include "storages/settings_commands.h"
+#include "storages/generic/settings_commands.h"
 #include "tests/generator/programs.h"
 #include "tests/generator/samples.h"
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "resp/parse_reply.h"
-#include "storages/allowance.h"
-#include "storages/state.h"
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/state.h"
 #include "tests/generator/limits.h"
 
 enum { SEGMENT_SIZE = 256 << 10, TAIL_SIZE = 1 << 20, ROUND_US = 1000, ROUNDS_MAX = 5000 };

@@ -30,7 +30,7 @@ struct twins {
     struct twin_client clients[TWIN_CLIENTS];
     struct twin_snapshot snapshot;
     bool has_memory_limit;
-    int64_t growth_max, overshoot_bytes; /* of that limit: storages/allowance.h */
+    int64_t growth_max, overshoot_bytes; /* of that limit: storages/keyspace/allowance.h */
     bool prints_replies;
 };
 

@@ -47,7 +47,7 @@ def with_lists(page, manual):
 def commands_there():
     """Names of rows, with | between container and subcommand."""
     code = "".join(read(path) for folder in ("storages", "src/lua", "src/replica", "src/server")
-                   for path in sorted(glob.glob(os.path.join(ROOT, folder, "*.c"))))
+                   for path in sorted(glob.glob(os.path.join(ROOT, folder, "**", "*.c"), recursive=True)))
     return set(re.findall(r'\.name = "([a-z_|-]+)"', code))
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Every keyspace event that a command tells has a row in storages/events.c: a node that came upon
+"""Every keyspace event that a command tells has a row in storages/keyspace/events.c: a node that came upon
 one without would stop, as soon as somebody listens.
 
 An event's name is a literal: an argument of a function that takes a `const char *event`, or what a
@@ -44,14 +44,15 @@ def names_told(sources):
 
 
 def main():
-    sources = {os.path.relpath(path, ROOT): read(path) for path in glob.glob(os.path.join(ROOT, "storages", "*.[ch]"))}
-    rows = re.findall(r'^    \{"([a-z_-]+)", EVENT_\w+\},$', sources["storages/events.c"], re.M)
+    sources = {os.path.relpath(path, ROOT): read(path)
+               for path in glob.glob(os.path.join(ROOT, "storages", "**", "*.[ch]"), recursive=True)}
+    rows = re.findall(r'^    \{"([a-z_-]+)", EVENT_\w+\},$', sources["storages/keyspace/events.c"], re.M)
     told = set(names_told(sources))
     missing = sorted((name, path) for name, path in told if name not in rows)
     for name, path in missing:
-        print(f'{path}: the event "{name}" has no row in storages/events.c')
+        print(f'{path}: the event "{name}" has no row in storages/keyspace/events.c')
     if rows != sorted(rows):
-        print("storages/events.c: the rows are not sorted by name")
+        print("storages/keyspace/events.c: the rows are not sorted by name")
     known = len({name for name, _ in told}) > 40  # else this test has lost sight of them
     if not known:
         print("hardly any events were found: do functions still call them `event`?")

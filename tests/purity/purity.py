@@ -65,11 +65,11 @@ PURE_FUNCTIONS_OF = {
     "base/region.c": set("abort fprintf fwrite stderr mmap mmap64 munmap mprotect madvise".split()),
     # Their order is total: no two sources compare as equal, nor two keys. sort.h asks for that.
     "base/sort.c": {"qsort"},
-    "storages/sorted_set_algebra.c": {"qsort"},
-    "storages/eviction.c": {"qsort"},
-    "src/replica/broadcasts.c": {"qsort"},
+    "storages/sorted_set/sorted_set_algebra.c": {"qsort"},
+    "storages/generic/eviction.c": {"qsort"},
+    "src/replica/state/broadcasts.c": {"qsort"},
     # Only to find duplicates among numbers: equal ones cannot be told apart.
-    "storages/allowance.c": {"qsort"},
+    "storages/keyspace/allowance.c": {"qsort"},
 }
 
 # What a whole folder may call besides: Lua has no state but what lies in its lua_State, and results
@@ -224,8 +224,11 @@ def check_objects(archives):
         defined[folder] = {name for _, name, section in rows if section is not None}
     for folder, rows in table.items():
         reachable = set().union(*(defined.get(f, set()) for f in [folder, *DIRECTIONS[folder]]))
+        # Meson names the object of sub/file.c sub_file.c.o.
+        paths = {path.removeprefix(folder + "/").replace("/", "_"): path
+                 for path in PURE_FUNCTIONS_OF if folder_of(path) == folder}
         for source, name, section in rows:
-            path = f"{folder}/{source}"
+            path = paths.get(source, f"{folder}/{source}")
             if section is None:
                 allowed = PURE_FUNCTIONS | PURE_FUNCTIONS_OF.get(path, set())
                 extra = PURE_NAMES_IN.get(folder)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "src/replica/tracking.h"
+#include "src/replica/session/tracking.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/world.h"
 

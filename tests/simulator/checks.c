@@ -2,7 +2,7 @@
  * all nodes and all of time. */
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/waiters.h"
+#include "storages/keyspace/waiters.h"
 #include "tests/simulator/world.h"
 
 /* An entry as first seen committed anywhere; hash 0: not seen in memory yet. */

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "storages/storages.h"
+#include "storages/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/world.h"
 

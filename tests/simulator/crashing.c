@@ -1,5 +1,5 @@
 /* crashing.c: transactions that kill the process that applies them, and the operator who looks
- * after halted nodes (src/replica/halt_status.h).
+ * after halted nodes (src/replica/state/halt_status.h).
  *
  * A transaction is MULTI, SET crash:N 1, CRASH N, EXEC. The simulator cannot leave a replica in the
  * middle of a call. So CRASH saves the apply marker as the process would leave it, the call runs to
@@ -52,7 +52,8 @@ static void run_crash(struct command_call *call) {
     struct world *world = current_world;
     struct node *node = node_of(world, call->storages);
     reply_ok(call->reply);
-    if (node == NULL || node->has_crashed) return; /* NULL: a reload (src/replica/reload.c) */
+    if (node == NULL || node->has_crashed)
+        return; /* NULL: a reload (src/replica/snapshot/reload.c) */
     int64_t number;
     CHECK(number_parse_i64(call->args[1], &number));
     struct poison *poison = &world->crashing->poisons[number];

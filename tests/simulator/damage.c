@@ -7,9 +7,9 @@
  * is the seed's: a minority, which must come back; in a few seeds any number, of which nothing is
  * demanded but that they say nothing wrong. */
 #include "base/memory.h"
-#include "raft/cells.h"
-#include "raft/record.h"
-#include "raft/segment.h"
+#include "raft/journal/cells.h"
+#include "raft/journal/record.h"
+#include "raft/journal/segment.h"
 #include "tests/simulator/world.h"
 
 enum { REGIONS_MAX = 256, SECTOR = RECORD_SECTOR_SIZE };

@@ -7,12 +7,12 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "base/random.h"
-#include "raft/cells.h"
-#include "raft/segment.h"
+#include "raft/journal/cells.h"
+#include "raft/journal/segment.h"
 
 enum { SECTOR_SIZE = 512, QUEUES = 3, QUEUE_MAX = 256 };
 
-/* How far a CREATE or a REPLACE has come (raft/disk.h). */
+/* How far a CREATE or a REPLACE has come (raft/types/disk.h). */
 enum stage {
     STAGE_NOTHING,
     STAGE_WRITING, /* some of it under ".new" */

@@ -1,7 +1,7 @@
 /* disk.h: a disk in memory that loses what a real one may lose.
  *
- * It keeps the contract of raft/disk.h: three queues, each in order. What is written is in the
- * "kernel" first; a sync makes it durable. simulated_disk_power_loss() decides for every sector
+ * It keeps the contract of raft/types/disk.h: three queues, each in order. What is written is in
+ * the "kernel" first; a sync makes it durable. simulated_disk_power_loss() decides for every sector
  * of 512 bytes that was written and not synced whether it is old or new; requests not completed
  * may have happened in part. simulated_disk_kill() is the end of the process alone: the kernel
  * keeps what it has, and a later loss of power may still take it: bytes, the growth of a file that
@@ -12,7 +12,7 @@
  * disk. It outlives the nodes that use it. */
 #pragma once
 
-#include "raft/disk.h"
+#include "raft/types/disk.h"
 
 struct simulated_disk_config {
     uint64_t seed;

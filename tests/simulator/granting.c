@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "storages/storages.h"
-#include "storages/user_commands.h"
-#include "storages/users.h"
+#include "storages/acl/users.h"
+#include "storages/generic/user_commands.h"
+#include "storages/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/world.h"
 

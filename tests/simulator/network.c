@@ -2,8 +2,8 @@
  * up, and who holds one end learns it late. */
 #include "base/hash.h"
 #include "base/memory.h"
-#include "raft/message.h"
-#include "src/replica/replica_internal.h"
+#include "raft/core/message.h"
+#include "src/replica/state/replica_internal.h"
 #include "tests/simulator/world.h"
 
 static void calm(struct link *link) {

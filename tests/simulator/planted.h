@@ -2,8 +2,8 @@
  * place where a builder would make it. Neither the schedule nor the checks look at it. */
 #pragma once
 
-#include "raft/planted.h"
-#include "src/replica/replica.h"
+#include "raft/core/planted.h"
+#include "src/replica/state/replica.h"
 
 struct planted_bug {
     const char *name;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "src/replica/replica_internal.h"
+#include "src/replica/state/replica_internal.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/world.h"
 #include "tests/torture/news.h"

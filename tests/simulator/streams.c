@@ -3,7 +3,7 @@
  * handed out is pending for one consumer, or was acknowledged once; the others stand behind the
  * group's last ID. Some clients only follow the stream: they miss nothing, and nobody who comes
  * back empty-handed has overlooked what was there when he asked. */
-#include "storages/stream.h"
+#include "storages/stream/stream.h"
 
 #include <stdio.h>
 #include <stdlib.h>

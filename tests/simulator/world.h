@@ -21,7 +21,7 @@
 
 #include "base/random.h"
 #include "resp/parse_reply.h"
-#include "src/replica/replica.h"
+#include "src/replica/state/replica.h"
 #include "tests/simulator/disk.h"
 #include "tests/simulator/history.h"
 

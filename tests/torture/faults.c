@@ -13,9 +13,9 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "raft/cells.h"
-#include "raft/record.h"
-#include "raft/segment.h"
+#include "raft/journal/cells.h"
+#include "raft/journal/record.h"
+#include "raft/journal/segment.h"
 
 enum {
     FAULTS_MAX = 2048,

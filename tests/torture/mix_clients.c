@@ -10,7 +10,7 @@
 
 #include "base/memory.h"
 #include "resp/parse_reply.h"
-#include "src/server/registry.h"
+#include "src/server/commands/registry.h"
 #include "tests/generator/units.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* engine_box.h: runs a text on an engine of src/lua, with a host that knows a few commands. */
 #pragma once
 
-#include "src/lua/engine.h"
+#include "src/lua/vm/engine.h"
 
 struct engine_box {
     struct engine *engine;

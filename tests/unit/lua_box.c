@@ -7,9 +7,9 @@
 
 #include "base/memory.h"
 #include "base/region.h"
-#include "src/lua/heap.h"
-#include "src/lua/library.h"
-#include "storages/storages.h"
+#include "src/lua/vm/heap.h"
+#include "src/lua/vm/library.h"
+#include "storages/keyspace/storages.h"
 
 enum { REACH = 1 << 30 };
 

@@ -17,7 +17,7 @@
 
 #include "base/buffer.h"
 #include "base/random.h"
-#include "raft/raft.h"
+#include "raft/core/raft.h"
 
 enum { BOX_NODES_MAX = 7, BOX_TERMS_MAX = 4096, BOX_READS_MAX = 4096 };
 

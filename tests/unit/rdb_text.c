@@ -7,7 +7,7 @@
 
 #include "base/crc64.h"
 #include "base/number.h"
-#include "storages/listpack.h"
+#include "storages/rdb/listpack.h"
 
 /* --- packed lists ----------------------------------------------------------------------------- */
 

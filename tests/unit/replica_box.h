@@ -3,7 +3,7 @@
  * faults and checkers, is tests/simulator/. */
 #pragma once
 
-#include "src/replica/replica.h"
+#include "src/replica/state/replica.h"
 #include "tests/simulator/disk.h"
 
 enum { BOX_NODES_MAX = RAFT_NODES_MAX };

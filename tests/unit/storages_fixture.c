@@ -6,11 +6,11 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "storages/allowance.h"
-#include "storages/emitter.h"
-#include "storages/event_classes.h"
-#include "storages/events.h"
-#include "storages/waiters.h"
+#include "storages/emitter/emitter.h"
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/event_classes.h"
+#include "storages/keyspace/events.h"
+#include "storages/keyspace/waiters.h"
 #include "tests/unit/view_box.h"
 
 enum { ARGS_MAX = 4096, STORAGES_COUNT = 2 };

@@ -22,7 +22,7 @@
  * lines, whose file must be that of its beginning: so it is one of snapshots as well. */
 #pragma once
 
-#include "storages/storages.h"
+#include "storages/keyspace/storages.h"
 
 struct fixture;
 

@@ -2,7 +2,7 @@
  * files. What their rules mean: test_users.c. */
 #include <criterion/criterion.h>
 
-#include "storages/users.h"
+#include "storages/acl/users.h"
 #include "tests/unit/storages_fixture.h"
 
 #define DIGEST "#1111111111111111111111111111111111111111111111111111111111111111"

@@ -3,11 +3,11 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "storages/allowance.h"
-#include "storages/forecast.h"
-#include "storages/rdb_read.h"
-#include "storages/rdb_write.h"
-#include "storages/state.h"
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/forecast.h"
+#include "storages/keyspace/state.h"
+#include "storages/snapshot/rdb_read.h"
+#include "storages/snapshot/rdb_write.h"
 #include "tests/unit/storages_fixture.h"
 
 #define TOO_LARGE "-" REPLY_TOO_LARGE

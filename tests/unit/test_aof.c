@@ -3,12 +3,12 @@
 #include <stdio.h>
 
 #include "resp/request.h"
-#include "storages/aof_read.h"
-#include "storages/aof_rewrite.h"
-#include "storages/state.h"
-#include "storages/storages.h"
-#include "storages/stream.h"
-#include "storages/stream_groups.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/snapshot/aof_read.h"
+#include "storages/snapshot/aof_rewrite.h"
+#include "storages/stream/stream.h"
+#include "storages/stream/stream_groups.h"
 
 #define SELECT "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n"
 #define SET(key, value) "*3\r\n$3\r\nSET\r\n$1\r\n" key "\r\n$1\r\n" value "\r\n"

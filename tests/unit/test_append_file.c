@@ -14,9 +14,9 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "raft/cells.h"
-#include "raft/disk.h"
-#include "src/server/append_file.h"
+#include "raft/journal/cells.h"
+#include "raft/types/disk.h"
+#include "src/server/disk/append_file.h"
 
 enum { BLOCK = DISK_APPEND_BLOCK, BUFFER = 1 << 20 };
 

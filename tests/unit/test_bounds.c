@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "src/replica/output.h"
+#include "src/replica/session/output.h"
 #include "tests/unit/replica_box.h"
 
 static struct replica_box box;

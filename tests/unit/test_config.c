@@ -1,7 +1,7 @@
 /* The directives: their table, redis.conf's text, CONFIG SET's errors, CONFIG REWRITE. */
 #include <criterion/criterion.h>
 
-#include "src/server/config_lines.h"
+#include "src/server/config/config_lines.h"
 
 static struct config config;
 

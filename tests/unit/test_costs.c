@@ -1,10 +1,11 @@
-/* test_costs.c: what commands and scripts are charged, and what limits them (storages/work.h). */
+/* test_costs.c: what commands and scripts are charged, and what limits them
+ * (storages/keyspace/work.h). */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "storages/rdb_read.h"
-#include "storages/rdb_write.h"
-#include "storages/state.h"
+#include "storages/keyspace/state.h"
+#include "storages/snapshot/rdb_read.h"
+#include "storages/snapshot/rdb_write.h"
 #include "tests/bench/cost_box.h"
 
 enum { BUDGET = 1000000, WORDS_MAX = 2048 };

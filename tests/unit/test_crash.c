@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "src/server/crash.h"
+#include "src/server/os/crash.h"
 
 static char path[64];
 

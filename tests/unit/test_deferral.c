@@ -1,9 +1,9 @@
 /* Commands that find their batch's allowance used up are proposed again, in order and once. */
 #include <criterion/criterion.h>
 
-#include "src/replica/replica_internal.h"
-#include "storages/allowance.h"
-#include "storages/storages.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/storages.h"
 #include "tests/unit/replica_box.h"
 
 #define FULL "-" REPLY_NO_MEMORY "\r\n"

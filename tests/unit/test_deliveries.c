@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "src/replica/replica_internal.h"
-#include "storages/event_classes.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/event_classes.h"
 #include "tests/unit/replica_box.h"
 
 static struct replica_box box;

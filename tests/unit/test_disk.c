@@ -13,11 +13,11 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "raft/journal.h"
-#include "raft/record.h"
-#include "src/server/disk.h"
-#include "src/server/shrink.h"
-#include "src/server/thread.h"
+#include "raft/journal/journal.h"
+#include "raft/journal/record.h"
+#include "src/server/disk/disk.h"
+#include "src/server/os/shrink.h"
+#include "src/server/os/thread.h"
 
 static const struct log quiet = {.least = LOG_LEVEL_WARNING};
 

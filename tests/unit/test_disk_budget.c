@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/check.h"
-#include "src/replica/disk_budget.h"
+#include "src/replica/state/disk_budget.h"
 
 #define MB(count) ((uint64_t)(count) << 20)
 

@@ -1,6 +1,6 @@
 /* Lua programs: what they answer, where they are stopped, and that nothing counts but the run
  * itself. What Redis answers to scripts is in the corpus (tests/corpus/scripts.corpus). */
-#include "src/lua/engine.h"
+#include "src/lua/vm/engine.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "src/lua/probe.h"
-#include "storages/storages.h"
+#include "storages/keyspace/storages.h"
 #include "tests/unit/engine_box.h"
 
 enum { MEMORY = 16 << 20 };

@@ -1,9 +1,9 @@
 /* Keyspace events beyond what the corpus compares with Redis: expiry, and who hears what when. */
 #include <criterion/criterion.h>
 
-#include "storages/event_classes.h"
-#include "storages/events.h"
-#include "storages/storages.h"
+#include "storages/keyspace/event_classes.h"
+#include "storages/keyspace/events.h"
+#include "storages/keyspace/storages.h"
 #include "tests/unit/storages_fixture.h"
 
 #define HEARD(event, key) " 11<[\"message\", \"__keyevent@0__:" event "\", \"" key "\"]"

@@ -2,9 +2,9 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "storages/access.h"
-#include "storages/eviction.h"
-#include "storages/state.h"
+#include "storages/generic/eviction.h"
+#include "storages/keyspace/access.h"
+#include "storages/keyspace/state.h"
 #include "tests/unit/storages_fixture.h"
 
 /* Chooses and evicts; returns how many keys went. */

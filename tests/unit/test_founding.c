@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/random.h"
-#include "src/server/founding.h"
+#include "src/server/peer/founding.h"
 
 enum { NODES_MAX = 5, BROUGHT = 77 };
 

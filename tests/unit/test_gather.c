@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/check.h"
-#include "src/replica/gather.h"
+#include "src/replica/state/gather.h"
 
 enum step {
     END,

@@ -4,7 +4,7 @@
 
 #include "base/angles.h"
 #include "base/random.h"
-#include "storages/geo.h"
+#include "storages/sorted_set/geo.h"
 #include "tests/unit/storages_fixture.h"
 
 /* The doubles next to the true values, as computed with 113 bits. */

@@ -1,8 +1,8 @@
 /* test_handshake.c: the bytes of the peer protocol's handshake, and its frames. */
 #include <criterion/criterion.h>
 
-#include "src/server/frame.h"
-#include "src/server/handshake.h"
+#include "src/server/peer/frame.h"
+#include "src/server/peer/handshake.h"
 
 enum { PURPOSE = 2, NEWEST = 3 };
 

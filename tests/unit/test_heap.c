@@ -1,6 +1,6 @@
 /* The heap of a Lua state: blocks don't overlap, equal calls give equal places, a copy goes on
  * where the original was, and bounds hold. */
-#include "src/lua/heap.h"
+#include "src/lua/vm/heap.h"
 
 #include <criterion/criterion.h>
 #include <sys/resource.h>

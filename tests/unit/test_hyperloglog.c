@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/random.h"
-#include "storages/hyperloglog.h"
+#include "storages/record/hyperloglog.h"
 #include "tests/unit/storages_fixture.h"
 
 Test(hyperloglog, adds_counts_and_merges) {

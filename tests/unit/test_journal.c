@@ -9,10 +9,10 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/random.h"
-#include "raft/cells.h"
-#include "raft/journal.h"
-#include "raft/record.h"
-#include "raft/segment.h"
+#include "raft/journal/cells.h"
+#include "raft/journal/journal.h"
+#include "raft/journal/record.h"
+#include "raft/journal/segment.h"
 #include "tests/simulator/disk.h"
 
 enum {

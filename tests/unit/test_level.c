@@ -1,7 +1,7 @@
 /* test_level.c: a command that came with a level, on nodes of which some do not know it yet. */
 #include <criterion/criterion.h>
 
-#include "storages/storages.h"
+#include "storages/keyspace/storages.h"
 #include "tests/unit/replica_box.h"
 
 enum { SECOND = 1000 * 1000 };

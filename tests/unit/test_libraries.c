@@ -1,13 +1,13 @@
 /* Libraries of functions in the storages: their first line, the digests, files, and dumps as Redis
  * gives and takes them. Running them is src/lua's. */
-#include "storages/libraries.h"
+#include "storages/keyspace/libraries.h"
 
 #include <criterion/criterion.h>
 
-#include "storages/rdb_dump.h"
-#include "storages/rdb_read.h"
-#include "storages/rdb_write.h"
-#include "storages/storages.h"
+#include "storages/keyspace/storages.h"
+#include "storages/rdb/rdb_dump.h"
+#include "storages/snapshot/rdb_read.h"
+#include "storages/snapshot/rdb_write.h"
 
 #define BAD_NAME                                                                                   \
     "Library names can only contain letters, numbers, or underscores(_) and must be at least one " \

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "raft/members.h"
+#include "raft/types/members.h"
 
 /* "1 2 3l": voters 1 and 2, learner 3; 'p' behind a learner: to be promoted. */
 static struct members parse(const char *text) {

@@ -1,7 +1,7 @@
 /* What operators ask of a cluster, from any node: transfers, barriers, comparing states, timing. */
 #include <criterion/criterion.h>
 
-#include "src/replica/replica_internal.h"
+#include "src/replica/state/replica_internal.h"
 #include "tests/unit/replica_box.h"
 
 static struct replica_box box;

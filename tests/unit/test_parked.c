@@ -1,8 +1,8 @@
 /* Clients that wait for keys, on nodes that come and go. */
 #include <criterion/criterion.h>
 
-#include "src/replica/replica_internal.h"
-#include "storages/waiters.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/waiters.h"
 #include "tests/unit/replica_box.h"
 
 static struct replica_box box;

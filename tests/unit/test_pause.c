@@ -1,8 +1,8 @@
 /* CLIENT PAUSE: after its answer nothing is written on any node, and nothing is lost. */
 #include <criterion/criterion.h>
 
-#include "src/replica/replica_internal.h"
-#include "storages/scripts.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/scripts.h"
 #include "tests/unit/replica_box.h"
 
 static const struct command rows[] = {

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "src/server/priority.h"
+#include "src/server/os/priority.h"
 
 enum { SHARE = 10 };
 

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "storages/queue.h"
+#include "storages/queue/queue.h"
 
 enum { MODEL_MAX = 4000, ITEM_MAX = 20000 };
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "raft/raft_internal.h"
+#include "raft/core/raft_internal.h"
 #include "raft_box.h"
 #include "raft_chance.h"
 #include "scenario.h"

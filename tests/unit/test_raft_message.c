@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 
 #include "base/hash.h"
-#include "raft/message.h"
-#include "raft/raft_log.h"
+#include "raft/core/message.h"
+#include "raft/core/raft_log.h"
 
 /* A message of this kind, every byte of its fields different from zero. */
 static struct raft_message message_of(enum raft_message_type type) {

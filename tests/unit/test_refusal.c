@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "src/replica/replica_internal.h"
-#include "storages/storages.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/storages.h"
 #include "tests/unit/replica_box.h"
 
 static struct replica_box box;

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/crc64.h"
-#include "raft/segment.h"
-#include "src/replica/replica_internal.h"
+#include "raft/journal/segment.h"
+#include "src/replica/state/replica_internal.h"
 #include "tests/unit/replica_box.h"
 
 enum { SEGMENT_SIZE = 4096 };

@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "src/replica/replica_internal.h"
+#include "src/replica/state/replica_internal.h"
 #include "tests/unit/replica_box.h"
 
 Test(replica, one_node_answers_in_the_order_of_the_requests) {

@@ -3,10 +3,10 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "src/replica/replica_internal.h"
-#include "storages/access.h"
-#include "storages/eviction.h"
-#include "storages/state.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/generic/eviction.h"
+#include "storages/keyspace/access.h"
+#include "storages/keyspace/state.h"
 #include "tests/unit/replica_box.h"
 
 /* --- commands of a server's --------------------------------------------------------------------

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
-#include "src/replica/replica_internal.h"
+#include "src/replica/state/replica_internal.h"
 #include "tests/unit/replica_box.h"
 
 static struct replica_change add(const struct replica_box *box, uint32_t node) {

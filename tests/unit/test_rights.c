@@ -2,9 +2,9 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "src/replica/replica_internal.h"
-#include "storages/user_commands.h"
-#include "storages/users.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/acl/users.h"
+#include "storages/generic/user_commands.h"
 #include "tests/unit/replica_box.h"
 
 /* ACL DELUSER, without the server. */

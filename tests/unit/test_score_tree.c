@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "storages/score_tree.h"
+#include "storages/sorted_set/score_tree.h"
 
 enum { MODEL_MAX = 6000 };
 

@@ -1,14 +1,14 @@
 /* The texts of scripts in the storages: found by name, in the digests, and in files as they were.
  */
-#include "storages/scripts.h"
+#include "storages/keyspace/scripts.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "storages/rdb_read.h"
-#include "storages/rdb_write.h"
-#include "storages/script_clock.h"
-#include "storages/storages.h"
+#include "storages/keyspace/script_clock.h"
+#include "storages/keyspace/storages.h"
+#include "storages/snapshot/rdb_read.h"
+#include "storages/snapshot/rdb_write.h"
 
 static const struct bytes texts[] = {BYTES("return 1"), BYTES(""), BYTES("0"), BYTES("12")};
 

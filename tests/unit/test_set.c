@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "storages/set.h"
+#include "storages/set/set.h"
 #include "tests/unit/storages_fixture.h"
 
 /* --- the module ------------------------------------------------------------------------------ */

@@ -4,9 +4,9 @@
 #include <sys/mman.h>
 
 #include "base/packed.h"
-#include "storages/listpack.h"
-#include "storages/queue.h"
-#include "storages/stream_block.h"
+#include "storages/queue/queue.h"
+#include "storages/rdb/listpack.h"
+#include "storages/stream/stream_block.h"
 #include "tests/unit/storages_fixture.h"
 
 enum { HUGE_SIZE = QUEUE_ITEM_MAX + 1, MARGIN = 4096 };

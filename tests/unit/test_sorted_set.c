@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/random.h"
-#include "storages/sorted_set.h"
+#include "storages/sorted_set/sorted_set.h"
 
 enum { MODEL_MAX = 1200, TEXT_MAX = 80 };
 

@@ -3,10 +3,10 @@
 #include <criterion/criterion.h>
 
 #include "base/random.h"
-#include "storages/rdb_codec.h"
-#include "storages/state.h"
-#include "storages/stream.h"
-#include "storages/stream_groups.h"
+#include "storages/keyspace/state.h"
+#include "storages/rdb/rdb_codec.h"
+#include "storages/stream/stream.h"
+#include "storages/stream/stream_groups.h"
 #include "tests/unit/storages_fixture.h"
 
 Test(streams, entries_come_and_go) {

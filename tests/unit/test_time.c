@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "src/replica/log_clock.h"
-#include "storages/storages.h"
+#include "src/replica/state/log_clock.h"
+#include "storages/keyspace/storages.h"
 #include "tests/unit/replica_box.h"
 
 enum { SECOND = 1000 * 1000, HOUR_MS = 3600 * 1000 };

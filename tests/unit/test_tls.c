@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "src/server/stream.h"
+#include "src/server/net/stream.h"
 
 static char directory[64];
 

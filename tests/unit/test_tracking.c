@@ -1,11 +1,11 @@
 /* Clients that cache what they have read, on nodes that come and go. */
-#include "src/replica/tracking.h"
+#include "src/replica/session/tracking.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "src/replica/replica_internal.h"
+#include "src/replica/state/replica_internal.h"
 #include "tests/unit/replica_box.h"
 
 static struct replica_box box;

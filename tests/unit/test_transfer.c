@@ -3,9 +3,9 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "raft/raft_internal.h"
-#include "src/replica/replica_internal.h"
-#include "src/replica/snapshot_packets.h"
+#include "raft/core/raft_internal.h"
+#include "src/replica/state/replica_internal.h"
+#include "src/replica/state/snapshot_packets.h"
 #include "tests/unit/replica_box.h"
 
 enum { SEGMENT_SIZE = 4096 };

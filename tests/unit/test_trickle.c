@@ -11,7 +11,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "src/server/trickle.h"
+#include "src/server/disk/trickle.h"
 
 /* The process's writes come by here; those to this file meet this machine. */
 static struct {

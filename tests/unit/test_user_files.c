@@ -1,12 +1,12 @@
 /* Users in files. What is refused is said as redis-server 7.0.15 says it; where that one crashes,
  * about a parenthesis that does not close, in the words that it has for it. */
-#include "src/server/user_files.h"
+#include "src/server/acl/user_files.h"
 
 #include <criterion/criterion.h>
 
-#include "src/server/registry.h"
-#include "src/server/user_lines.h"
-#include "storages/storages.h"
+#include "src/server/acl/user_lines.h"
+#include "src/server/commands/registry.h"
+#include "storages/keyspace/storages.h"
 
 #define END                                                                                        \
     "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"

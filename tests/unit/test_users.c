@@ -7,9 +7,9 @@
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/random.h"
-#include "src/server/registry.h"
-#include "storages/storages.h"
-#include "storages/user_judge.h"
+#include "src/server/commands/registry.h"
+#include "storages/acl/user_judge.h"
+#include "storages/keyspace/storages.h"
 
 static struct command_registry *registry;
 static struct rights *rights;

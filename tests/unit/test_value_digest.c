@@ -1,9 +1,9 @@
 /* DEBUG DIGEST-VALUE: the answers of redis-server 7.0.15 to the same commands. */
-#include "storages/value_digest.h"
+#include "storages/generic/value_digest.h"
 
 #include <criterion/criterion.h>
 
-#include "storages/state.h"
+#include "storages/keyspace/state.h"
 #include "tests/unit/storages_fixture.h"
 
 static void expect_digest(struct fixture *fixture, const char *key, const char *wanted) {

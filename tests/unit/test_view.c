@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "storages/state.h"
+#include "storages/keyspace/state.h"
 #include "tests/unit/storages_fixture.h"
 #include "tests/unit/view_box.h"
 

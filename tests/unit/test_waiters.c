@@ -1,5 +1,5 @@
 /* Clients that wait for keys: who is served, when, and with what. */
-#include "storages/waiters.h"
+#include "storages/keyspace/waiters.h"
 
 #include <criterion/criterion.h>
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "src/replica/watches.h"
+#include "src/replica/state/watches.h"
 #include "tests/unit/replica_box.h"
 
 enum { SECOND = 1000 * 1000, STEPS_MAX = 12 };

@@ -4,9 +4,9 @@
 #include <criterion/criterion.h>
 
 #include "base/memory.h"
-#include "storages/rdb_write.h"
-#include "storages/state.h"
-#include "storages/storages.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/snapshot/rdb_write.h"
 
 struct view_box {
     struct view *view;

@@ -1,10 +1,11 @@
-/* view_box.h: a view (storages/view.h) of storages that go on changing, and the file that comes of
- * it beside the one that the plain writer made at its beginning: they must be equal, byte for byte.
+/* view_box.h: a view (storages/snapshot/view.h) of storages that go on changing, and the file that
+ * comes of it beside the one that the plain writer made at its beginning: they must be equal, byte
+ * for byte.
  */
 #pragma once
 
-#include "storages/rdb_encoder.h"
-#include "storages/view.h"
+#include "storages/snapshot/rdb_encoder.h"
+#include "storages/snapshot/view.h"
 
 struct view_box;
 

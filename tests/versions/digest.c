@@ -12,9 +12,9 @@
 
 #include "base/memory.h"
 #include "src/lua/script_commands.h"
-#include "src/replica/replica.h"
-#include "src/server/identity.h"
-#include "storages/user_commands.h"
+#include "src/replica/state/replica.h"
+#include "src/server/peer/identity.h"
+#include "storages/generic/user_commands.h"
 #include "tests/simulator/disk.h"
 
 _Noreturn static void fail(const char *what, const char *why) {

@@ -1,0 +1,104 @@
+/* engine_internal.h: the inside of struct engine, shared by the files of this folder that carry a
+ * run out:
+ *
+ *   engine.c         regions, images, budget, the run itself
+ *   sandbox.c        what a program finds when it begins
+ *   library_redis.c  the table `redis`
+ *   values.c         replies to Lua values and back */
+#pragma once
+
+#include <lauxlib.h>
+#include <lua.h>
+#include <setjmp.h>
+
+#include "base/random.h"
+#include "src/lua/vm/engine.h"
+#include "src/lua/vm/heap.h"
+#include "src/lua/vm/images.h"
+
+/* What the C code finds again in an image: numbers in Lua's registry. */
+enum engine_slot {
+    SLOT_GLOBALS = 1, /* the table behind what programs see as _G */
+    SLOT_PROGRAM,     /* the compiled text, a function */
+    SLOT_ON_ERROR,    /* adds to an error where it came from */
+    SLOT_BALLAST,     /* engine.c */
+    SLOT_FUNCTIONS,   /* of a library: by name */
+};
+
+struct engine {
+    struct engine_config config;
+    struct heap *heap; /* at the begin of its region */
+    uint64_t opened;   /* bytes of the region that can be used */
+    lua_State *lua;    /* at the same place in every image */
+    struct image *base;
+    bool keeps_leftover; /* once: engine_plant_leftover() */
+    struct images *images;
+
+    struct engine_listener *listener; /* while a library is loaded; or NULL */
+
+    /* Of the present run. */
+    struct engine_run *run; /* NULL: a library is loaded */
+    jmp_buf *exit;          /* where a stopped run goes; NULL: there is none */
+    uint64_t budget;
+    uint64_t spent_reading; /* of run->budget, at the first write */
+    bool has_written;       /* `budget` is what is left of run->write_budget */
+    bool pushes_bytes;      /* interning.c: new strings are data, not converted numbers */
+    uint64_t longest_list;  /* prices.c: of strings or keys */
+    struct buffer lengths;  /* prices.c: uint32_t for each key of a table */
+    struct random random;
+    uint8_t protocol;          /* of replies to redis.call: redis.setresp */
+    struct buffer reply, args; /* of redis.call; args: struct bytes */
+    struct buffer numbers;     /* texts of arguments that were numbers */
+};
+
+struct engine *engine_of(lua_State *lua);
+/* Ends the run there and then. */
+__attribute__((noreturn)) void engine_stop(struct engine *engine, enum engine_outcome outcome);
+
+/* The run has changed the data: from now on it has its write budget. */
+void engine_note_write(struct engine *engine);
+/* Whether the run is subject to the costs and limits of LEVEL_OF_LIMITS. */
+static inline bool engine_has_limits(const struct engine *engine) {
+    return engine->heap->counts_steps != 0;
+}
+
+/* Collects, and says when the next collection is due. */
+void engine_settle(lua_State *lua);
+
+/* --- loading.c --- */
+/* Runs the compiled text of a library. False after an error reply. */
+bool loading_run(struct engine *engine, struct reply *reply);
+
+/* --- sandbox.c --- */
+/* Puts a table that can only be read in the place of the one on top of the stack. */
+void sandbox_protect(lua_State *lua);
+/* The same for a table in which nothing is found that is not there. */
+void sandbox_protect_names(lua_State *lua);
+/* Fills a new state with all that programs find, in a protected call. */
+int sandbox_build(lua_State *lua);
+
+/* --- prices.c --- */
+void prices_begin(struct engine *engine); /* a run */
+/* Units for so many instructions. */
+uint64_t prices_instructions(const struct engine *engine, uint64_t count);
+/* How many keys the table at this index has room for, beside its array. */
+uint64_t prices_table_room(lua_State *lua, int at);
+
+/* --- values.c --- */
+/* Pushes the reply in these bytes, which our own reply.h has written. */
+void values_push_reply(lua_State *lua, struct bytes reply);
+/* {err = text}, as redis.call gives it. */
+void values_push_error(lua_State *lua, const char *text, size_t size);
+/* Replies with the text of an error whose table is at this index. What a command has answered was
+ * counted then. */
+void values_reply_error(lua_State *lua, int at, struct reply *reply, const char *text);
+/* Raises it. */
+int values_raise(lua_State *lua, const char *text);
+/* Writes the value on top of the stack as a reply, and pops it. Runs no Lua code. */
+void values_write(lua_State *lua, struct reply *reply, struct buffer *scratch, uint8_t protocol);
+
+/* --- libraries that need the engine; see library.h --- */
+void library_open_base(lua_State *lua); /* base and coroutine */
+void library_open_redis(lua_State *lua);
+/* Pushes what tostring() makes of the value at this index. */
+void library_push_text(lua_State *lua, int at);

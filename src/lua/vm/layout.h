@@ -1,0 +1,85 @@
+/* layout.h: the internal structures of Lua 5.1, whose headers Debian does not install.
+ *
+ * Only the files that replace functions of the interpreter use them (prices.c, lookups.c,
+ * interning.c). The probe (probe.h) notices a Lua whose layout differs. */
+#pragma once
+
+#include <lua.h>
+#include <stdint.h>
+
+#include "src/lua/vm/heap.h"
+
+enum { TYPE_DEAD_KEY = LUA_TTHREAD + 3 }; /* of a node whose value is nil */
+
+struct string_head {          /* followed by the bytes and a zero */
+    struct string_head *next; /* in its list of the string table */
+    unsigned char type, marked, reserved;
+    uint32_t hash;
+    size_t size;
+};
+
+union payload {
+    lua_Number number;
+    void *pointer;
+    struct string_head *string;
+    int boolean;
+};
+
+struct value {
+    union payload as;
+    int type;
+};
+
+struct node {
+    struct value value;
+    union payload key;
+    int key_type;
+    struct node *next;
+};
+
+struct table_head {
+    void *next;
+    unsigned char type, marked, flags, size_logarithm;
+    void *metatable;
+    struct value *array;
+    struct node *nodes, *last_free;
+    void *gray_list;
+    int array_size;
+};
+
+struct global_head {
+    struct string_head **strings; /* the string table */
+    uint32_t string_count;
+    int list_count; /* a power of two */
+    lua_Alloc allocate;
+    void *allocate_context;
+    unsigned char current_white;
+};
+
+struct thread_head {
+    void *next;
+    unsigned char type, marked, status;
+    struct value *top, *base;
+    struct global_head *global;
+};
+
+struct compiler_head { /* of the function that is being compiled */
+    void *prototype;
+    struct table_head *constants;
+};
+
+enum {
+    OPERATION_POWER = 5,
+    EXPRESSION_CONSTANT = 5, /* the first field of an expression whose number is known */
+    OPCODE_JUMP = 22,
+    JUMP_TO_NEXT = (1 << 17) - 1,
+};
+
+static inline struct thread_head *thread_of(lua_State *lua) {
+    return (struct thread_head *)(void *)lua;
+}
+
+/* Of an object in the region. For functions of the interpreter that get no lua_State. */
+static inline struct heap *heap_of(const void *object) {
+    return (struct heap *)((uintptr_t)object & ~(uintptr_t)(HEAP_REACH - 1));
+}

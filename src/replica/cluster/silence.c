@@ -1,0 +1,124 @@
+/* silence.c: nodes that the leader does not hear, where clients wait for keys or subscribe.
+ *
+ * What is pushed must not go to clients of a node that is dead. So the leader puts into the log
+ * whom it hears, when that changes and anybody waits: from there on the waiters of the others are
+ * passed over. They keep their places, and are served from what is there when their node is heard
+ * again. The entry stands in front of what is pushed afterwards, on every node.
+ *
+ * After config.silence_us another entry, RELEASE, takes the node's waiters and subscribers out
+ * of the state. If the node lives, its clients hear so when it applies that; it gives them up
+ * itself when it has had no leader for as long. */
+#include "base/table.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/emitter/emitter.h"
+#include "storages/keyspace/waiters.h"
+
+/* A leader is in touch with each node once a heartbeat. */
+enum { SILENT_HEARTBEATS = 3, HEARD_SIZE = 4, RELEASE_SIZE = 8 };
+
+/* Within this time, as bits 1 << id; it counts from the beginning of this leader's term, for nodes
+ * of which nothing was heard since, too, if they are `trusted`. */
+static uint32_t nodes_heard(const struct replica *replica, uint64_t bound_us, bool trusted) {
+    struct raft_peer_status peers[RAFT_NODES_MAX];
+    uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
+    uint32_t heard = 1u << replica->config.raft.id;
+    for (uint32_t i = 0; i < count; i++)
+        if ((peers[i].is_heard || trusted) &&
+            replica->now.now_us - peers[i].last_contact_us <= bound_us)
+            heard |= 1u << peers[i].id;
+    return heard;
+}
+
+/* A new leader says so before anything else: the one before it is dead, perhaps, and what waited
+ * for a leader meanwhile would go to its clients. What it has not applied yet may hold some. */
+void replica_tell_heard(struct replica *replica, bool begins) {
+    if (journal_is_full(replica->journal)) return;
+    const struct waiters *waiters = storages_waiters(replica->storages);
+    begins = begins && storages_level(replica->storages) >= LEVEL_OF_WAITERS;
+    bool matters = begins || waiters_count(waiters) > 0 || waiters_have_silent(waiters);
+    bool is_told = !begins && replica->heard_index > replica->applied_index;
+    if (LIKELY(!matters) || is_told) return;
+    uint32_t heard =
+        nodes_heard(replica, SILENT_HEARTBEATS * replica->config.raft.heartbeat_us, false);
+    bool differs = false;
+    for (uint32_t i = 0; i < replica->origins.count; i++) {
+        const struct origin *origin = &replica->origins.at[i];
+        differs |= waiters_is_silent(waiters, origin->id) == ((heard & 1u << origin->node) != 0);
+    }
+    if (!differs) return;
+    char body[HEARD_SIZE];
+    store_u32(body, heard);
+    replica->heard_index =
+        replica_propose(replica, REPLICA_ENTRY_HEARD, bytes_of(body, sizeof(body)));
+}
+
+static bool has_listeners(const struct replica *replica) {
+    const struct emitter *emitter = storages_emitter(replica->storages);
+    uint32_t topics = 0;
+    for (int kind = 0; kind < TOPIC_KINDS; kind++)
+        topics += emitter_topics(emitter, kind);
+    return topics > 0 || waiters_count(storages_waiters(replica->storages)) > 0;
+}
+
+/* Once for each silence, and again by each new leader: that changes nothing. */
+static void give_up_silent(struct replica *replica) {
+    if (LIKELY(!has_listeners(replica)) || storages_level(replica->storages) < LEVEL_OF_WAITERS)
+        return;
+    uint32_t heard = nodes_heard(replica, replica->config.silence_us, true);
+    for (uint32_t i = 0; i < replica->origins.count; i++) {
+        const struct origin *origin = &replica->origins.at[i];
+        uint64_t *released = &replica->released[origin->node];
+        if (heard & 1u << origin->node) *released = 0;
+        if (heard & 1u << origin->node || *released == origin->id) continue;
+        *released = origin->id;
+        char body[RELEASE_SIZE];
+        store_u64(body, origin->id);
+        (void)replica_propose(replica, REPLICA_ENTRY_RELEASE, bytes_of(body, sizeof(body)));
+    }
+}
+
+static void end_subscribers(struct replica *replica) {
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++)
+        session_end_subscriber(replica, table_at(replica->sessions, i));
+}
+
+/* What they wait for may come to be elsewhere, and nobody here would hear of it. */
+static void give_up_own(struct replica *replica) {
+    if (replica->known_leader != 0) replica->led_us = replica->now.now_us;
+    if (LIKELY(replica->known_leader != 0) || replica->led_us == UINT64_MAX ||
+        replica->now.now_us - replica->led_us < replica->config.silence_us)
+        return;
+    replica->led_us = UINT64_MAX;
+    end_subscribers(replica);
+    replica_abandon_parked(replica, REPLICA_GIVEN_UP);
+}
+
+void replica_tend_silence(struct replica *replica) {
+    give_up_own(replica);
+    if (!replica->leading || journal_is_full(replica->journal)) return;
+    if (UNLIKELY(replica_is_handing_over(replica))) return;
+    replica_tell_heard(replica, false);
+    give_up_silent(replica);
+}
+
+void replica_apply_heard(struct replica *replica, struct bytes body) {
+    if (body.size != HEARD_SIZE) return;
+    uint32_t heard = load_u32(body.data);
+    for (uint32_t i = 0; i < replica->origins.count; i++) {
+        const struct origin *origin = &replica->origins.at[i];
+        bool is_silent = (heard & 1u << origin->node) == 0;
+        if (!is_silent && (replica->config.planted & REPLICA_PLANTED_NEVER_WAKE)) continue;
+        waiters_set_silent(storages_waiters(replica->storages), origin->id, is_silent);
+    }
+    storages_unit_end(replica->storages);
+}
+
+/* Batches of the origin count all the same: it lives, perhaps. */
+void replica_apply_release(struct replica *replica, struct bytes body) {
+    if (body.size != RELEASE_SIZE) return;
+    uint64_t origin = load_u64(body.data);
+    storages_remove_origin(replica->storages, origin);
+    if (origin != replica->origin || origin == 0) return;
+    end_subscribers(replica);
+    replica_release_parked(replica, REPLICA_GIVEN_UP, false);
+}

@@ -1,0 +1,253 @@
+/* deferral.c: see deferral.h. */
+#include "src/replica/consensus/deferral.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/generic/eviction.h"
+#include "storages/keyspace/forecast.h"
+
+/* What a retry may add whatever other nodes have added since it was sealed. Without it a distant
+ * node could be deferred forever, and a long batch near the limit would be logged again and again
+ * for a few commands each time. */
+enum { RETRY_BYTES = 256 << 10 };
+
+static int64_t clamp_bytes(__int128 bytes) {
+    if (bytes > ALLOWANCE_BYTES_MAX) return ALLOWANCE_BYTES_MAX;
+    return bytes < -ALLOWANCE_BYTES_MAX ? -ALLOWANCE_BYTES_MAX : (int64_t)bytes;
+}
+
+static struct bytes body_of(const struct batch *batch) {
+    return bytes_of(batch->image + ENTRY_HEADER_SIZE, batch->body_size);
+}
+
+/* --- proposing -------------------------------------------------------------------------------- */
+
+void replica_report_memory(struct replica *replica, const struct replica_memory *memory) {
+    struct deferral *deferral = &replica->deferral;
+    deferral->is_limited = memory != NULL && replica->state == REPLICA_RUNNING;
+    if (!deferral->is_limited) return;
+    /* Commands on their way count when they are applied, and must not count twice. */
+    size_t in_flight = replica->window_bytes;
+    if (replica->open != NULL) in_flight += replica->open->body_size;
+    __int128 room = (__int128)memory->room_bytes + in_flight;
+    deferral->ceiling = clamp_bytes(storages_meter(replica->storages)->growth + room);
+    deferral->overshoot = clamp_bytes(memory->overshoot_bytes);
+    deferral->evicts = memory->evicts;
+    deferral->has_eviction = memory->has_eviction;
+    deferral->is_full = room < 0;
+    deferral->is_settled = replica->window_count == 0 &&
+                           !(deferral->is_full && storages_free_some(replica->storages, 0));
+}
+
+void deferral_open_batch(struct replica *replica, struct batch *batch) {
+    if (!replica->deferral.is_limited || storages_level(replica->storages) < LEVEL_OF_LIMITS)
+        return;
+    static const char blank[ALLOWANCE_ARGUMENT_SIZE];
+    struct command_record fields = {.id = RECORD_ALLOWANCE, .count = 1};
+    struct bytes argument = bytes_of(blank, sizeof(blank));
+    batch_append(batch, &fields, &argument, NULL);
+    batch->has_allowance = true;
+}
+
+void deferral_seal_batch(struct replica *replica, struct batch *batch) {
+    const struct deferral *deferral = &replica->deferral;
+    if (!batch->has_allowance) return;
+    char *record = batch->image + ENTRY_HEADER_SIZE;
+    if (!deferral->is_limited) {
+        store_u16(record + 4, RECORD_CANCELLED);
+        return;
+    }
+    char *argument = record + COMMAND_RECORD_SIZE + sizeof(uint32_t);
+    enum allowance_kind kind = ALLOWANCE_FIRST;
+    if (deferral->is_holding) kind = deferral->is_full ? ALLOWANCE_REFUSING : ALLOWANCE_RETRY;
+    store_u64(argument, (uint64_t)deferral->ceiling);
+    store_u64(argument + 8, (uint64_t)deferral->overshoot);
+    argument[16] = (char)kind;
+}
+
+bool deferral_may_retry(const struct replica *replica) {
+    const struct deferral *deferral = &replica->deferral;
+    if (replica->window_count > 0) return false;
+    if (!deferral->is_limited) return true;
+    return deferral->is_settled && !(deferral->is_full && deferral->evicts);
+}
+
+void deferral_pass_eviction(struct replica *replica) {
+    struct batch *open = replica->open;
+    if (!replica->deferral.has_eviction || open == NULL || replica->window_count > 0 ||
+        !replica_can_seal(replica) || deferral_may_retry(replica))
+        return;
+    replica->deferral.has_eviction = false;
+    const char *at = body_of(open).data;
+    for (uint32_t i = 0; i < open->count; i++, at += load_u32(at)) {
+        struct session *session = open->slots[i].session;
+        if (load_u16(at + 4) != COMMAND_ID_RAFT_EVICT || session == NULL ||
+            session->pending_count != 1)
+            continue;
+        struct batch *ahead = batch_create(NULL, replica->now.now_us);
+        batch_append_copy(ahead, bytes_of(at, load_u32(at)), session);
+        batch_remove(open, i, (size_t)(at - body_of(open).data));
+        replica_seal_batch(replica, ahead);
+        return;
+    }
+}
+
+/* --- taking commands back --------------------------------------------------------------------- */
+
+static void mark_writes_unsealed(struct session *session) {
+    for (uint32_t i = 0; i < session->pending_count; i++) {
+        struct pending *pending =
+            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
+        if (pending->kind != PENDING_WRITE) continue;
+        pending->unsealed = true;
+        session->unsealed_writes++;
+    }
+}
+
+/* Moves the records from `ordinal` on, which are `rest`, with their sessions. */
+static void take_records(struct batch *to, struct batch *from, uint32_t ordinal,
+                         struct bytes rest) {
+    for (; ordinal < from->count; ordinal++) {
+        struct bytes record = bytes_slice(rest, 0, load_u32(rest.data));
+        rest = bytes_slice(rest, record.size, SIZE_MAX);
+        if (load_u16(record.data + 4) == RECORD_ALLOWANCE) continue;
+        batch_append_copy(to, record, from->slots[ordinal].session);
+        from->slots[ordinal].session = NULL;
+    }
+    from->is_taken_back = true;
+}
+
+/* The rest of the window is certain to be skipped, so all of it is taken back at once. */
+static void take_back(struct replica *replica, struct batch *own, uint32_t ordinal,
+                      size_t rest_size) {
+    struct batch *later = replica->open, *open = batch_create(NULL, replica->now.now_us);
+    size_t size = replica->window_bytes - own->body_size + rest_size;
+    batch_reserve(open, size + (later == NULL ? 0 : later->body_size) + COMMAND_RECORD_SIZE +
+                            sizeof(uint32_t) + ALLOWANCE_ARGUMENT_SIZE);
+    deferral_open_batch(replica, open);
+    take_records(open, own, ordinal,
+                 bytes_slice(body_of(own), own->body_size - rest_size, SIZE_MAX));
+    for (struct batch *batch = own->next; batch != NULL; batch = batch->next)
+        take_records(open, batch, 0, body_of(batch));
+    if (later != NULL) take_records(open, later, 0, body_of(later));
+    batch_destroy(later);
+    for (uint32_t i = 0; i < open->count; i++)
+        if (open->slots[i].session != NULL) open->slots[i].session->unsealed_writes = 0;
+    for (uint32_t i = 0; i < open->count; i++) {
+        struct session *session = open->slots[i].session;
+        if (session != NULL && session->unsealed_writes == 0) mark_writes_unsealed(session);
+    }
+    replica->open = open;
+    replica->deferral.is_holding = true;
+    replica->deferral.is_settled = false;
+}
+
+/* --- applying --------------------------------------------------------------------------------- */
+
+bool deferral_skips_batch(struct replica *replica, uint32_t node, uint32_t flags) {
+    struct meter *meter = storages_meter(replica->storages);
+    if (!(flags & BATCH_FOLLOWS)) meter->deferred_nodes &= ~(1ull << node);
+    return (meter->deferred_nodes >> node & 1) != 0;
+}
+
+void deferral_stop_batch(struct replica *replica, uint32_t node, struct batch *own,
+                         uint32_t ordinal, size_t rest_size) {
+    storages_meter(replica->storages)->deferred_nodes |= 1ull << node;
+    storages_mix_digest(replica->storages, ordinal);
+    replica->statistics.batches_deferred++;
+    if (own != NULL) take_back(replica, own, ordinal, rest_size);
+}
+
+void deferral_begin(struct replica *replica, const struct command_record *record) {
+    enum allowance_kind kind = (uint8_t)record->bytes[16];
+    struct allowance allowance = {.ceiling = (int64_t)load_u64(record->bytes),
+                                  .overshoot = (int64_t)load_u64(record->bytes + 8),
+                                  .refuses = kind == ALLOWANCE_REFUSING};
+    int64_t least = clamp_bytes(storages_meter(replica->storages)->growth + RETRY_BYTES);
+    if (kind == ALLOWANCE_RETRY && allowance.ceiling < least) allowance.ceiling = least;
+    allowance_begin(replica->storages, &allowance);
+}
+
+/* NULL: the record is no command. */
+static const struct command *command_of(const struct replica *replica,
+                                        const struct command_record *record) {
+    return command_by_id(replica->config.registry, record->id);
+}
+
+static enum demand demand_of_record(const struct command_record *record,
+                                    const struct command *command) {
+    bool is_exempt = (record->flags & (RECORD_OWED | RECORD_OUT_OF_MEMORY)) != 0;
+    return command == NULL || is_exempt ? DEMAND_NONE : demand_of(command);
+}
+
+/* False if it is malformed, which the apply reports when it gets there. */
+static bool take_record(struct bytes *rest, struct command_record *record) {
+    if (command_record_read(*rest, record) != ERROR_NONE) return false;
+    *rest = bytes_slice(*rest, record->size, SIZE_MAX);
+    return true;
+}
+
+enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *unit) {
+    const struct command_record *first = unit->first;
+    enum demand demand = demand_of_record(first, command_of(replica, first));
+    struct bytes rest = unit->behind;
+    struct command_record record;
+    uint32_t count = first->id == RECORD_EXEC ? first->count : 0;
+    for (uint32_t i = 0; i < count && take_record(&rest, &record); i++) {
+        const struct command *command = command_of(replica, &record);
+        if (command == NULL) continue;
+        enum demand own = demand_of_record(&record, command);
+        if (own > demand) demand = own;
+        unit->needs_forecast |= forecast_is_needed_for(command);
+        unit->subscribes |= (command->flags & COMMAND_SUBSCRIBES) != 0;
+    }
+    return allowance_admit(replica->storages, demand);
+}
+
+static bool group_fits(struct replica *replica, const struct batch_unit *unit) {
+    struct forecast_command *commands = memory_allocate(unit->first->count * sizeof(*commands));
+    struct bytes rest = unit->behind;
+    struct command_record record;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < unit->first->count && take_record(&rest, &record); i++) {
+        const struct command *command = command_of(replica, &record);
+        if (command == NULL || command->place != COMMAND_LOG ||
+            command_record_validate(&record, replica->config.registry, 1) != ERROR_NONE)
+            continue;
+        struct bytes *args = memory_allocate((record.count + 1) * sizeof(*args));
+        args[0] = bytes_of_text(command->name);
+        command_record_arguments(&record, args + 1);
+        commands[count++] =
+            (struct forecast_command){.command = command,
+                                      .args = args,
+                                      .count = record.count + 1,
+                                      .db = record.db,
+                                      .seed = hash_chain(unit->entry_seed, unit->ordinal + 1 + i)};
+    }
+    bool fits = forecast_admit(replica->storages, commands, count);
+    for (uint32_t i = 0; i < count; i++)
+        memory_release((void *)(uintptr_t)commands[i].args);
+    memory_release(commands);
+    return fits;
+}
+
+bool deferral_confirm(struct replica *replica, const struct batch_unit *unit,
+                      enum unit_admission admission, struct session *session, struct reply *reply) {
+    const char *text = REPLY_NO_MEMORY;
+    if (admission != ADMISSION_REFUSE) {
+        if (LIKELY(!unit->needs_forecast) || group_fits(replica, unit)) return true;
+        text = REPLY_TOO_LARGE;
+    }
+    bool is_group = unit->first->id == RECORD_EXEC;
+    reply_error_format(reply, "%s%s",
+                       is_group ? "EXECABORT Transaction discarded because of: " : "", text);
+    if (session == NULL) return false;
+    const struct replica_observer *observer = replica->config.observer;
+    if (observer != NULL)
+        observer->refused(
+            session, command_by_id(replica->config.registry, is_group ? ID_EXEC : unit->first->id));
+    /* Its subscriptions were planned when it was parsed. */
+    if (unit->subscribes) session_end_subscriber(replica, session);
+    return false;
+}

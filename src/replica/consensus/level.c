@@ -1,0 +1,110 @@
+/* level.c: the level (storages.h): what may stand in the log, since every member understands it.
+ *
+ * The leader alone raises it, once it has heard every member speak more, learners among them: by an
+ * entry, so that each node goes on from there at the same place. It goes straight to the newest
+ * version that all speak. A node that was let in meanwhile and speaks less, or was set back, stops
+ * at that entry, or at a snapshot behind it, and says why. */
+#include <stdio.h>
+
+#include "src/replica/state/replica_internal.h"
+
+enum { LEVEL_BODY_SIZE = 4 };
+
+static uint32_t spoken_by_all(const struct replica *replica) {
+    const struct members *members = raft_members(replica->raft);
+    uint32_t spoken = replica->config.protocol;
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint32_t id = members->at[i].id;
+        if (id != replica->config.raft.id && replica->speaks[id] < spoken)
+            spoken = replica->speaks[id];
+    }
+    return spoken;
+}
+
+void replica_tend_level(struct replica *replica) {
+    uint32_t level = storages_level(replica->storages);
+    if (LIKELY(level >= replica->config.protocol) || !replica->leading) return;
+    uint32_t spoken = spoken_by_all(replica);
+    if (spoken <= level || replica->level_index > replica->applied_index) return;
+    if (replica_is_handing_over(replica)) return;
+    char body[LEVEL_BODY_SIZE];
+    store_u32(body, spoken);
+    replica->level_index =
+        replica_propose(replica, REPLICA_ENTRY_LEVEL, bytes_of(body, sizeof(body)));
+}
+
+static void fail_below(struct replica *replica, uint32_t level) {
+    replica_fail(
+        replica,
+        "the cluster has gone on to version %u of what its nodes say, and this node speaks "
+        "%u: install the version that the others run%s",
+        level, replica->config.protocol,
+        level <= LEVEL_NEWEST ? ", or rather, take raft-peer-protocol out of its settings" : "");
+}
+
+bool replica_check_level(struct replica *replica) {
+    uint32_t level = storages_level(replica->storages);
+    if (level > replica->config.protocol) fail_below(replica, level);
+    return level <= replica->config.protocol;
+}
+
+void replica_apply_level(struct replica *replica, struct bytes body) {
+    uint32_t level = body.size == LEVEL_BODY_SIZE ? load_u32(body.data) : UINT32_MAX;
+    if (level > replica->config.protocol) {
+        fail_below(replica, level);
+        return;
+    }
+    if (level <= storages_level(replica->storages)) return;
+    uint64_t present_ms = replica_present_ms(replica);
+    bool begins_clock = storages_level(replica->storages) < LEVEL_OF_DATES;
+    storages_raise_level(replica->storages, level);
+    /* From here on no wall clock enters log time. Entries behind this one may have later stamps,
+     * and a leader's clock follows none. */
+    if (!begins_clock || replica->state != REPLICA_RUNNING) return;
+    log_clock_set(&replica->clock, present_ms, replica->now.now_us);
+    log_clock_follow(&replica->clock, raft_last_stamp_ms(replica->raft), replica->now.now_us);
+}
+
+/* --- commands that came with a level -------------------------------------------------------------
+ */
+
+/* A member that keeps the cluster below this level; `is_older`: it was heard of. Or NULL. */
+static const struct member *find_obstacle(const struct replica *replica, uint32_t level,
+                                          bool is_older) {
+    const struct members *members = raft_members(replica->raft);
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint32_t id = members->at[i].id;
+        uint32_t spoken =
+            id == replica->config.raft.id ? replica->config.protocol : replica->speaks[id];
+        if (spoken < level && (spoken > 0) == is_older) return &members->at[i];
+    }
+    return NULL;
+}
+
+bool replica_awaits_level(const struct replica *replica, const struct session *session,
+                          const struct request *request) {
+    uint32_t level = request_level(request);
+    if (replica->state != REPLICA_RUNNING || level <= storages_level(replica->storages))
+        return false;
+    return replica->now.now_us - session->last_active_us < replica->config.unsealed_wait_us &&
+           find_obstacle(replica, level, true) == NULL;
+}
+
+const char *replica_refuse_above_level(struct replica *replica, const struct request *request) {
+    const struct member *older = find_obstacle(replica, request_level(request), true);
+    const struct member *silent = find_obstacle(replica, request_level(request), false);
+    const char *form = request->count > ARGS_MAX_BEFORE_PARITY ? " with so many arguments" : "";
+    const struct member *member = older != NULL ? older : silent;
+    char *text = replica->level_text;
+    if (member == NULL)
+        return "CLUSTERDOWN no leader has agreed yet that all nodes know this command: not "
+               "executed";
+    snprintf(text, sizeof(replica->level_text),
+             older != NULL
+                 ? "ERR '%s'%s is not known to all nodes: node %u (%s:%u) runs an older "
+                   "version; upgrade it first"
+                 : "ERR '%s'%s may not be known to all nodes: node %u (%s:%u) has not been "
+                   "heard of since this node's start",
+             request->command->name, form, member->id, member->host, member->port);
+    return text;
+}

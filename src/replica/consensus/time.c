@@ -1,0 +1,223 @@
+/* time.c: the log's time and wall time on this node (log_clock.h).
+ *
+ * From LEVEL_OF_DATES on log time is elapsed time: the leader goes on from where the log was, by
+ * its boot clock, and the others follow what it tells. Before, it is the leader's wall clock, held
+ * so that it neither falls nor jumps ahead, as the first release has it. */
+#include "src/replica/state/replica_internal.h"
+
+enum {
+    TELL_US = 250 * 1000,
+    CLOCK_BODY_SIZE = 8,
+    TOLD_BODY_SIZE = 17,
+    EXPIRED_BY_CLOCK = 4096,
+    PAUSE_MS = 20,      /* less than the lease's margin */
+    WALL_LEAD_MS = 500, /* below LEVEL_OF_DATES: what a wall clock may jump ahead at once */
+};
+/* Times are taken from others up to this one, and offsets up to it either way: 35,000 years. */
+static const uint64_t TIME_MAX_MS = (uint64_t)1 << 50;
+
+static bool keeps_dates(const struct replica *replica) {
+    return storages_level(replica->storages) >= LEVEL_OF_DATES;
+}
+
+/* --- log time -----------------------------------------------------------------------------------
+ */
+
+/* What a wall clock that never jumped would show. */
+static uint64_t expected_ms(const struct replica *replica) {
+    return replica->wall_ms + (replica->now.now_us - replica->wall_us) / 1000;
+}
+
+/* The wall clock, but never running away from the log's time and the boot clock: a jump ahead is
+ * followed at a tenth above their pace, so that one bad clock does not poison the log's stamps. */
+static uint64_t followed_wall_ms(const struct replica *replica) {
+    uint64_t expected = expected_ms(replica), present = replica->now.wall_ms;
+    if (present <= expected + WALL_LEAD_MS) return present;
+    return expected + (expected - replica->wall_ms) / 10;
+}
+
+uint64_t replica_peek_present_ms(const struct replica *replica) {
+    /* The core knows the last stamp of its log; what a snapshot has only the state knows. */
+    uint64_t logged = (uint64_t)storages_now_ms(replica->storages), present = logged;
+    if (!keeps_dates(replica))
+        present = followed_wall_ms(replica);
+    else if (replica->clock.is_known)
+        present = log_clock_ms(&replica->clock, replica->now.now_us);
+    return present > logged ? present : logged;
+}
+
+uint64_t replica_present_ms(struct replica *replica) {
+    uint64_t present = replica_peek_present_ms(replica);
+    if (keeps_dates(replica)) return present;
+    uint64_t expected = expected_ms(replica), wall = replica->now.wall_ms;
+    replica->clock_ahead_ms = wall > expected + WALL_LEAD_MS ? wall - expected : 0;
+    if (replica->now.now_us - replica->wall_us >= 100 * 1000) {
+        replica->wall_ms = followed_wall_ms(replica);
+        replica->wall_us = replica->now.now_us;
+    }
+    return present;
+}
+
+/* The clock stands still for a turn; only what is applied meanwhile may lead beyond it. */
+int64_t replica_log_ms(struct replica *replica) {
+    if (LIKELY(replica->present_told_us == replica->now.now_us))
+        return (int64_t)replica->present_told_ms;
+    uint64_t present = replica_present_ms(replica);
+    replica->present_told_us = replica->now.now_us;
+    if (present > replica->present_told_ms) replica->present_told_ms = present;
+    return (int64_t)replica->present_told_ms;
+}
+
+/* A follower takes the log's time for its reference, lest it lead with a clock that was wrong from
+ * its start on. An entry may be old, for a node that was cut off, so its stamp counts only where it
+ * is later than expected; but `is_present`: it was made at this node's request. */
+void replica_follow_stamp(struct replica *replica, uint64_t stamp_ms, bool is_present) {
+    if (replica->leading) return;
+    if (is_present && !replica->clock.is_known)
+        log_clock_set(&replica->clock, stamp_ms, replica->now.now_us);
+    log_clock_follow(&replica->clock, stamp_ms, replica->now.now_us);
+    if (!is_present && stamp_ms <= expected_ms(replica)) return;
+    replica->wall_ms = stamp_ms;
+    replica->wall_us = replica->now.now_us;
+}
+
+static void hear_own_clock(struct replica *replica) {
+    log_clock_hear(&replica->clock, replica->config.raft.id, replica->now.wall_ms,
+                   replica->now.now_us);
+}
+
+static uint32_t voters_of(const struct replica *replica) {
+    return members_voters(raft_members(replica->raft));
+}
+
+/* Where nobody knows the log's time, since all were down, the wall clocks say how long that was. */
+static uint64_t time_after_all_were_down(struct replica *replica, int64_t offset_ms) {
+    struct wall_range range;
+    hear_own_clock(replica);
+    uint32_t count =
+        log_clock_wall(&replica->clock, voters_of(replica), replica->now.now_us, &range);
+    int64_t log_ms = count == 0 ? 0 : (int64_t)range.first_ms - offset_ms;
+    return log_ms < 0 ? 0 : (uint64_t)log_ms;
+}
+
+void replica_begin_clock(struct replica *replica, int64_t offset_ms) {
+    if (!keeps_dates(replica)) return;
+    struct log_clock *clock = &replica->clock;
+    uint64_t last_ms = raft_last_stamp_ms(replica->raft);
+    uint64_t present_ms = clock->is_known ? log_clock_ms(clock, replica->now.now_us)
+                                          : time_after_all_were_down(replica, offset_ms);
+    if (present_ms < last_ms) present_ms = last_ms;
+    if (!clock->is_known || present_ms == last_ms)
+        log_clock_set(clock, present_ms, replica->now.now_us);
+    clock->wrong_since_us = 0;
+}
+
+void replica_notice_pause(struct replica *replica) {
+    int64_t gap_ms = (int64_t)replica->now.wall_ms - (int64_t)(replica->now.now_us / 1000);
+    bool may_have_paused = gap_ms - replica->gap_ms > PAUSE_MS;
+    replica->gap_ms = gap_ms;
+    if (LIKELY(!may_have_paused) || !replica->leading || replica->state != REPLICA_RUNNING) return;
+    struct raft_event event = {.type = RAFT_EVENT_PAUSED};
+    replica_raft_step(replica, &event);
+}
+
+/* --- what the nodes tell each other -------------------------------------------------------------
+ */
+
+void replica_tell_clock(struct replica *replica, uint32_t to) {
+    if (!keeps_dates(replica) || to == replica->config.raft.id) return;
+    struct replica_packet *packet = packet_create(to, false, PACKET_CLOCK);
+    buffer_append_u64(&packet->head, replica->clock.is_known ? replica_present_ms(replica) : 0);
+    buffer_append_u64(&packet->head, replica->now.wall_ms);
+    buffer_append_byte(&packet->head, replica->tracking.clients > 0);
+    replica_send(replica, packet, 0);
+}
+
+enum error replica_receive_clock(struct replica *replica, uint32_t from, struct bytes body) {
+    if (body.size != TOLD_BODY_SIZE) return ERROR_MALFORMED;
+    uint64_t log_ms = load_u64(body.data), wall_ms = load_u64(body.data + 8);
+    bool is_keen = body.data[16] != 0;
+    if (log_ms > TIME_MAX_MS || wall_ms > TIME_MAX_MS) return ERROR_MALFORMED;
+    log_clock_hear(&replica->clock, from, wall_ms, replica->now.now_us);
+    replica->keen_nodes =
+        is_keen ? replica->keen_nodes | 1u << from : replica->keen_nodes & ~(1u << from);
+    bool counts = from == replica->known_leader || !replica->clock.is_known;
+    if (log_ms > 0 && counts && !replica->leading)
+        log_clock_set(&replica->clock, log_ms, replica->now.now_us);
+    /* It has just begun, and may lead before the next news. */
+    if (log_ms == 0 && replica->clock.is_known) replica_tell_clock(replica, from);
+    return ERROR_NONE;
+}
+
+/* --- wall time ----------------------------------------------------------------------------------
+ */
+
+static void move_wall_time(struct replica *replica) {
+    int64_t offset_ms = storages_offset_ms(replica->storages);
+    bool is_open = replica->clock_index > replica->applied_index;
+    if (is_open || journal_is_full(replica->journal) || replica_is_handing_over(replica) ||
+        !log_clock_wants_offset(&replica->clock, voters_of(replica), replica->now.now_us,
+                                &offset_ms))
+        return;
+    /* What is due has to expire before the offset falls, and nothing expires in a pause. */
+    bool falls = offset_ms < storages_offset_ms(replica->storages);
+    if (falls && storages_pause(replica->storages)->mode != PAUSE_NONE) return;
+    char body[CLOCK_BODY_SIZE];
+    store_u64(body, (uint64_t)offset_ms);
+    replica->clock_index =
+        replica_propose(replica, REPLICA_ENTRY_CLOCK, bytes_of(body, sizeof(body)));
+}
+
+void replica_follow_own_clock(struct replica *replica) {
+    int64_t error_ms = replica_clock_error_ms(replica);
+    if (LIKELY(error_ms >= -LOG_CLOCK_TOLERANCE_MS && error_ms <= LOG_CLOCK_TOLERANCE_MS)) return;
+    if (!replica->leading || voters_of(replica) != 1u << replica->config.raft.id) return;
+    hear_own_clock(replica);
+    move_wall_time(replica);
+}
+
+void replica_tend_clock(struct replica *replica) {
+    if (replica->now.now_us < replica_clock_deadline_us(replica)) return;
+    const struct members *members = raft_members(replica->raft);
+    replica->clock_told_us = replica->now.now_us;
+    hear_own_clock(replica);
+    for (uint32_t i = 0; i < members->count; i++)
+        replica_tell_clock(replica, members->at[i].id);
+    if (replica->leading) move_wall_time(replica);
+}
+
+uint64_t replica_clock_deadline_us(const struct replica *replica) {
+    return keeps_dates(replica) ? replica->clock_told_us + TELL_US : UINT64_MAX;
+}
+
+bool replica_read_clock(struct bytes body, int64_t *offset_ms) {
+    if (body.size != CLOCK_BODY_SIZE) return false;
+    int64_t said = (int64_t)load_u64(body.data);
+    if (said > (int64_t)TIME_MAX_MS || said < -(int64_t)TIME_MAX_MS) return false;
+    *offset_ms = said;
+    return true;
+}
+
+void replica_apply_clock(struct replica *replica, struct bytes body) {
+    int64_t offset_ms;
+    if (!replica_read_clock(body, &offset_ms) || !keeps_dates(replica)) {
+        replica_fail(replica, "entry %llu of the log says no time that could be",
+                     (unsigned long long)replica->applied_index);
+        return;
+    }
+    (void)storages_set_offset(replica->storages, offset_ms, EXPIRED_BY_CLOCK);
+}
+
+/* --- looking at it ------------------------------------------------------------------------------
+ */
+
+uint64_t replica_clock_ahead_ms(const struct replica *replica) {
+    return keeps_dates(replica) ? 0 : replica->clock_ahead_ms;
+}
+
+int64_t replica_clock_error_ms(const struct replica *replica) {
+    if (!keeps_dates(replica) || !replica->clock.is_known) return 0;
+    int64_t wall_ms =
+        (int64_t)replica_peek_present_ms(replica) + storages_offset_ms(replica->storages);
+    return (int64_t)replica->now.wall_ms - wall_ms;
+}

@@ -1,0 +1,129 @@
+/* bounds.c: when a client is read from, and when what it has sent is carried out.
+ *
+ * Redis reads and answers always, so a client may write all of its requests before it reads the
+ * first reply, and many libraries do. No bound may therefore stop both directions until the client
+ * reads:
+ *
+ *     the node has enough on its way      nothing is read and nothing done. That ends by itself:
+ *                                         it hangs on the log, not on clients
+ *     its replies wait for the client     its requests are kept as they came, while they take less
+ *                                         room than the replies; then they are done all the same.
+ *                                         So neither grows much beyond the smaller one of what
+ *                                         all requests and all replies would take
+ *     its read window is full (output.h)  it is not read from. That too hangs on the log alone
+ *     it is blocked (WAIT, BLPOP)         its requests are kept; no turn looks at it */
+#include "base/memory.h"
+#include "src/replica/session/output.h"
+#include "src/replica/state/replica_internal.h"
+
+/* A client that has this many bytes of waiting reads and replies is not read from any further. */
+static const size_t waiting_max = 1 << 20;
+
+/* Who is not known has no business with more. */
+static const size_t unauthenticated_bytes_max = 1 << 20;
+
+static size_t kept_bytes(const struct session *session) {
+    return session->input.size - session->input_consumed;
+}
+
+static size_t query_limit(const struct replica *replica, const struct session *session) {
+    size_t limit = session->authenticated ? QUERY_BYTES_MAX : unauthenticated_bytes_max;
+    size_t wanted = replica->config.query_buffer_limit;
+    return wanted < limit ? wanted : limit;
+}
+
+/* The parser needs more memory for an empty argument than the client sends for it, so that memory
+ * counts too. The arguments that every release has admitted stay free. */
+static size_t argument_bytes(const struct session *session) {
+    const struct request_parser *parser = &session->parser;
+    if (LIKELY(parser->count <= ARGS_MAX_BEFORE_PARITY) || !request_is_partial(parser)) return 0;
+    return (parser->count - ARGS_MAX_BEFORE_PARITY) * sizeof(*parser->args);
+}
+
+bool session_is_over_limit(const struct replica *replica, const struct session *session) {
+    return kept_bytes(session) + argument_bytes(session) + session->multi.size >
+           query_limit(replica, session);
+}
+
+/* Requests are kept far enough below the limit for no client to be closed because of that. */
+static bool has_room_to_keep(const struct replica *replica, const struct session *session) {
+    size_t limit = query_limit(replica, session), queued = session->multi.size;
+    return queued < limit && kept_bytes(session) < (limit - queued) / 2;
+}
+
+/* A command that has been begun is completed: it may be a large one. */
+static bool awaits_its_reader(const struct replica *replica, const struct session *session) {
+    if (LIKELY(session->output.size <= replica->config.output_bytes_soft)) return false;
+    if (!session->authenticated) return true; /* It gets no further, and is closed at its limit. */
+    return !request_is_partial(&session->parser) && kept_bytes(session) < session->output.size &&
+           has_room_to_keep(replica, session);
+}
+
+/* What hangs on the log alone. The node's own bound stops a client that waits for something, or
+ * that is known to want what there is no room for. */
+static bool awaits_room(const struct replica *replica, const struct session *session, bool full) {
+    if (full && (session->pending_count > 0 || session->wants_room)) return true;
+    if (UNLIKELY(read_window_is_full(session)) && has_room_to_keep(replica, session)) return true;
+    return session->waiting.size - session->waiting_consumed > waiting_max;
+}
+
+/* What a client has sent behind a slow command waits for the next turn. */
+static bool awaits_next_turn(struct replica *replica, const struct session *session) {
+    bool (*turn_is_long)(const struct session *) = replica->config.turn_is_long;
+    if (turn_is_long == NULL || !turn_is_long(session)) return false;
+    replica->turn_was_long = true;
+    return true;
+}
+
+bool session_is_held(struct replica *replica, const struct session *session, bool full) {
+    if (session->is_stopped && storages_pause(replica->storages)->mode != PAUSE_NONE &&
+        !replica_is_cut_off(replica))
+        return true;
+    return awaits_room(replica, session, full) || awaits_its_reader(replica, session) ||
+           awaits_next_turn(replica, session);
+}
+
+bool session_may_read(const struct replica *replica, const struct session *session) {
+    if (session->ending != SESSION_STAYS) return false;
+    if (session->holds || session->is_stopped) return has_room_to_keep(replica, session);
+    if (!session->paused) return true;
+    return !awaits_room(replica, session, replica_is_full(replica)) &&
+           awaits_its_reader(replica, session);
+}
+
+/* --- those that are held ------------------------------------------------------------------------
+ */
+
+void session_pause(struct replica *replica, struct session *session) {
+    if (session->paused) return;
+    session->paused = true;
+    session_list_add(&replica->paused, session);
+}
+
+void replica_resume_paused(struct replica *replica) {
+    uint32_t count = replica->paused.count, kept = 0;
+    replica->turn_was_long = false;
+    for (uint32_t i = 0; i < count; i++) {
+        struct session *session = replica->paused.at[i];
+        bool stays =
+            !session->closed && session_is_held(replica, session, replica_is_full(replica));
+        if (stays) {
+            replica->paused.at[kept++] = session;
+            continue;
+        }
+        session->paused = false;
+        if (!session->closed) {
+            size_t left = session->input.size - session->input_consumed;
+            session_take_in(replica, session);
+            bool has_moved = left != session->input.size - session->input_consumed;
+            /* The driver may read from it again. */
+            if (has_moved || !session->paused) session_mark_dirty(replica, session);
+        }
+        if (session->paused) { /* It met the bound again and stands at the end of the list. */
+            replica->paused.count--;
+            replica->paused.at[kept++] = session;
+        }
+        session_let_go(session);
+    }
+    replica->paused.count = kept;
+}

@@ -1,0 +1,67 @@
+/* deliveries.c: what clients are told without having asked, or long after, leaves when the atomic
+ * unit that brought it has ended: in the log's order, and behind the reply of that unit, or the
+ * whole reply of its EXEC. Every node tells its own clients. */
+#include "base/table.h"
+#include "src/replica/session/output.h"
+#include "src/replica/session/rights.h"
+#include "src/replica/state/replica_internal.h"
+
+/* The leader applies an entry first. An idle node would hear with the next heartbeat only that it
+ * is committed. */
+static void hurry(struct replica *replica, uint64_t receiver) {
+    if (!replica->leading) return;
+    const struct origin *origin = origins_find(&replica->origins, receiver);
+    if (origin != NULL && origin->node != replica->config.raft.id)
+        replica->notify_nodes |= 1u << origin->node;
+}
+
+static void deliver(struct replica *replica, const struct letter *letter) {
+    struct session *session =
+        table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
+    if (session == NULL) return;
+    bool is_slow = session->output.size > 0;
+    if (is_slow && (replica->config.planted & REPLICA_PLANTED_DROP_NEWS)) return;
+    struct reply reply = session_begin_reply(replica, session, session->protocol, false);
+    letter_reply(&reply, letter);
+    session_end_reply(replica, session, &reply);
+    session_mark_dirty(replica, session);
+}
+
+/* Of a client that has gone nobody knows any more whose script it was. */
+static void write_line(struct replica *replica, const struct letter *letter) {
+    const struct session *session =
+        table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
+    if (session != NULL && replica->config.write_line != NULL)
+        replica->config.write_line(session, letter->channel.data[0] - '0', letter->text);
+}
+
+static void take_letter(struct replica *replica, const struct letter *letter) {
+    if (letter->kind == LETTER_ANSWER)
+        replica_answer_parked(replica, letter);
+    else if (letter->kind == LETTER_LINE)
+        write_line(replica, letter);
+    else if (letter->kind == LETTER_UNDO)
+        replica_give_back(replica, (uint8_t)letter->channel.data[0], letter->text);
+    else
+        deliver(replica, letter);
+}
+
+void replica_deliver(struct replica *replica) {
+    struct outbox *outbox = storages_outbox(replica->storages);
+    uint64_t hurried = 0;         /* receivers stand together, mostly */
+    bool users_are_noted = false; /* one look sees all their changes */
+    struct letter letter;
+    while (outbox_take(outbox, &letter)) {
+        if (letter.kind == LETTER_USERS) {
+            if (!users_are_noted) replica_note_users(replica);
+            users_are_noted = true;
+        } else if (letter.kind >= LETTER_CHANGED) {
+            replica_take_news(replica, &letter);
+        } else if (letter.origin == replica->origin || letter.origin == 0) {
+            take_letter(replica, &letter);
+        } else if (letter.origin != hurried) {
+            hurried = letter.origin;
+            hurry(replica, hurried);
+        }
+    }
+}

@@ -1,0 +1,510 @@
+/* intake.c: from a client's bytes to the open batch, to a read, or to a reply.
+ *
+ * A command goes one of four ways (storages/command/command.h): into the log, to the keyspace at a
+ * read index, or to the session, at once or in its turn. Parsing does not stop at a read; it stops
+ * at the bounds of bounds.c, and goes on when they are met again. */
+#include "src/replica/session/arrival.h"
+#include "src/replica/session/output.h"
+#include "src/replica/session/rights.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/generic/eviction.h"
+
+/* At the node's bound a client is read from while what it has begun is no larger. */
+enum { PARTIAL_AT_BOUND = 64 << 10 };
+
+/* --- writes ------------------------------------------------------------------------------------
+ */
+
+static bool may_block(const struct request *request) {
+    return UNLIKELY((request->command->flags & COMMAND_BLOCKING) != 0) &&
+           command_may_block(request->command, request->args, request->count);
+}
+
+void session_write(struct replica *replica, struct session *session,
+                   const struct request *request) {
+    struct command_record fields = {
+        .id = request->command->id,
+        .db = request->db,
+        .flags = (uint8_t)(request->protocol | (request->silent ? RECORD_SILENT : 0)),
+        .client = session->id,
+        .user = session->user,
+        .count = request->count - 1,
+    };
+    fields.flags |= session_memory_flag(session, request->command);
+    session_push_write(replica, session, request);
+    if (UNLIKELY(request->is_tracked)) session_track_last(session);
+    /* What was sent behind a command that may have no answer for long must not overtake it. */
+    bool holds = may_block(request) && !(replica->config.planted & REPLICA_PLANTED_PARSE_ON);
+    if (UNLIKELY(holds)) session_wait_for_last(session);
+    struct batch *batch = replica_open_batch(replica);
+    if (session->arrival != NULL && arrival_append(session, batch, &fields, request->args + 1))
+        return;
+    batch_append(batch, &fields, request->args + 1, session);
+}
+
+/* It is run when its turn has come. */
+static void wait_in_line(struct replica *replica, struct session *session,
+                         const struct request *request) {
+    struct pending *pending = session_push(replica, session, PENDING_LOCAL, request->silent);
+    pending->waits = request->command->waits;
+    pending->is_tracked = request->is_tracked;
+    session->waiting_locals += request->command->waits;
+    session_wait_with(replica, session, pending, request);
+    session_pump(replica, session);
+}
+
+/* Runs a SESSION command now. */
+static void run_at_once(struct replica *replica, struct session *session,
+                        const struct request *request) {
+    struct immediate immediate = immediate_begin(replica, session, request->silent);
+    struct command_call call = replica_call(replica, session->id, request, &immediate.reply);
+    call.session = session;
+    uint64_t began_ns = observe_begin(replica);
+    request->command->run(&call);
+    immediate_end(replica, session, &immediate);
+    CHECK(!call.later || request->command->waits);
+    if (UNLIKELY(call.later)) {
+        wait_in_line(replica, session, request);
+        return;
+    }
+    replica_observe_request(replica, session, request, immediate.reply.errors, &began_ns);
+    if (call.instead == NULL) return;
+    struct request instead = *request;
+    instead.command = call.instead;
+    instead.args = call.instead_args;
+    instead.count = call.instead_count;
+    session_write(replica, session, &instead);
+}
+
+static void cancel_in(struct batch *batch, struct session *session) {
+    if (batch == NULL) return;
+    char *at = batch->image + ENTRY_HEADER_SIZE;
+    bool cancelling_group = false;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        bool in_group = at[7] & RECORD_IN_GROUP;
+        bool own = batch->slots[i].session == session;
+        if (!in_group) cancelling_group = own && (at[7] & RECORD_GROUP);
+        if (own || (in_group && cancelling_group)) store_u16(at + 4, RECORD_CANCELLED);
+        if (own) {
+            batch->slots[i].session = NULL;
+            session_let_go(session);
+        }
+        at += load_u32(at);
+    }
+}
+
+void session_cancel_unsealed(struct replica *replica, struct session *session) {
+    if (session->unsealed_writes == 0) return;
+    cancel_in(replica->open, session);
+    cancel_in(replica->postponed, session);
+    session->unsealed_writes = 0;
+}
+
+/* A node without a leader must not gather the farewells of all that came and went meanwhile: those
+ * whose subscriptions and waits no sealed batch holds were never heard of. */
+void session_note_gone(struct replica *replica, struct session *session) {
+    subscriptions_forget_early(replica, session);
+    bool is_owed = session->subscribed_sealed || session_is_waited_with(session);
+    if (!is_owed && (!session->subscribed_ever || session->unsealed_writes == 0)) return;
+    struct command_record fields = {
+        .id = RECORD_CLIENT_GONE, .flags = is_owed ? RECORD_OWED : 0, .client = session->id};
+    batch_append(replica_open_batch(replica), &fields, NULL, NULL);
+    session->subscribed_sealed = false;
+}
+
+/* --- reads -------------------------------------------------------------------------------------
+ */
+
+/* A read with nothing pending may run at once: by the leader's lease, checked now, after the
+ * request's bytes were read (SAFETY 2, 6), or where the operator asked for local reads. */
+static bool may_read_at_once(struct replica *replica) {
+    switch (replica->config.read_mode) {
+    case REPLICA_READ_LOCAL:
+        return true;
+    case REPLICA_READ_INDEX:
+        return false;
+    case REPLICA_READ_LEASE:
+        break;
+    }
+    uint64_t now_us = replica->config.planted & REPLICA_PLANTED_STALE_LEASE ? replica->first.now_us
+                                                                            : replica->now.now_us;
+    return replica->leading && raft_has_lease(replica->raft, now_us) &&
+           replica->applied_index == raft_commit_index(replica->raft);
+}
+
+bool replica_may_read_at_once(struct replica *replica) {
+    return may_read_at_once(replica);
+}
+
+void session_read(struct replica *replica, struct session *session, const struct request *request) {
+    bool planted_early = replica->config.planted & REPLICA_PLANTED_READ_EARLY;
+    if ((session->pending_count == 0 || planted_early) && may_read_at_once(replica)) {
+        replica->statistics.reads_immediate++;
+        if (session_run(replica, session, request, true, 0)) {
+            replica->statistics.reads_lease++;
+            if (UNLIKELY(session->follows)) session_park(replica, session, request->silent);
+            return;
+        }
+    }
+    struct pending *pending = session_push(replica, session, PENDING_READ, request->silent);
+    pending->is_tracked = request->is_tracked;
+    session_wait_with(replica, session, pending, request);
+    read_window_enter(replica, session, pending, request);
+    if (may_block(request)) session_wait_for_last(session);
+    if (session->unsealed_writes > 0) {
+        pending->attached = true;
+        return;
+    }
+    pending->context = replica->next_context;
+    replica->context_wanted = true;
+    session->indexed_reads++;
+    replica_add_reader(replica, session);
+}
+
+/* A script that has only read so far does so again, most likely: then it needs no log. True: it was
+ * answered. Nothing may stand before it, since it may have to be logged after all. */
+static bool try_as_read(struct replica *replica, struct session *session,
+                        const struct request *request) {
+    const struct command *command = request->command;
+    if (LIKELY(command->likely_reads == NULL) || session->pending_count > 0 ||
+        session->is_out_of_memory || !may_read_at_once(replica) ||
+        !command->likely_reads(replica->storages, request->args, request->count))
+        return false;
+    struct request trial = *request;
+    trial.is_trial = true;
+    if (!session_run(replica, session, &trial, false, 0)) return false;
+    replica->statistics.reads_immediate++;
+    replica->statistics.reads_lease++;
+    return true;
+}
+
+static void take_local(struct replica *replica, struct session *session,
+                       const struct request *request) {
+    if (session->pending_count == 0 && session_run(replica, session, request, false, 0)) return;
+    wait_in_line(replica, session, request);
+}
+
+/* --- refusing ----------------------------------------------------------------------------------
+ */
+
+static void observe_refusal(const struct replica *replica, struct session *session,
+                            const struct command *command) {
+    const struct replica_observer *observer = replica->config.observer;
+    if (observer != NULL) observer->refused(session, command);
+}
+
+/* Answers a command that is not carried out. */
+static void refuse(struct replica *replica, struct session *session, const struct request *request,
+                   const char *text) {
+    observe_refusal(replica, session, request->command);
+    struct immediate immediate = immediate_begin(replica, session, request->silent);
+    multi_refuse(replica, session, request->command, text, &immediate.reply);
+    immediate_end(replica, session, &immediate);
+}
+
+static void refuse_subscribed(struct replica *replica, struct session *session,
+                              const struct request *request) {
+    struct buffer text = {0};
+    buffer_append_format(&text,
+                         "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
+                         "QUIT / RESET are allowed in this context",
+                         request->command->name);
+    buffer_append_byte(&text, '\0');
+    refuse(replica, session, request, text.data);
+    buffer_clear(&text);
+}
+
+/* A command that does not exist or has the wrong number of arguments. */
+static void refuse_unresolved(struct replica *replica, struct session *session,
+                              struct request *request) {
+    const struct command_registry *registry = session->names;
+    request->command = command_lookup(registry, request->args, request->count);
+    if (request->command != NULL && request->command->id == ID_EXEC) {
+        refuse(replica, session, request, "ERR wrong number of arguments for 'exec' command");
+        return;
+    }
+    if (request->command != NULL) observe_refusal(replica, session, request->command);
+    struct immediate immediate = immediate_begin(replica, session, request->silent);
+    if (bytes_equal_ignoring_case(request->args[0], BYTES("post")) ||
+        bytes_equal_ignoring_case(request->args[0], BYTES("host:"))) {
+        /* A browser that was led here must not get commands through by way of its HTTP body. */
+        session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    } else {
+        const struct command *command =
+            command_resolve(registry, request->args, request->count, &immediate.reply);
+        CHECK(command == NULL);
+    }
+    immediate_end(replica, session, &immediate);
+    session->multi_failed = session->in_multi;
+}
+
+/* In Redis's order. */
+static const char *why_refused(struct replica *replica, struct session *session,
+                               const struct request *request) {
+    const struct command *command = request->command;
+    session->is_stopped = false;
+    const char *text = session_why_forbidden(replica, session, request);
+    if (LIKELY(text == NULL)) text = session_admission(replica, session, command);
+    if (text == NULL && (command->flags & COMMAND_SCRIPTED) != 0)
+        text = session_look_at_memory(replica, session);
+    if (text != NULL || session_is_out_of_context(session, command)) return text;
+    text = replica_closed_to(replica, command);
+    bool is_new = text == NULL && request_level(request) > storages_level(replica->storages);
+    /* Which level the log has come to is known when it is read. */
+    bool is_logged = command->place == COMMAND_LOG || command->place == COMMAND_SESSION;
+    if (UNLIKELY(is_new) && replica->state < REPLICA_RUNNING && is_logged) return session_not_yet;
+    if (UNLIKELY(is_new) && replica->state == REPLICA_RUNNING)
+        return replica_awaits_level(replica, session, request)
+                   ? session_not_yet
+                   : replica_refuse_above_level(replica, request);
+    bool is_group = command->id == ID_EXEC && session->in_multi && !session->multi_failed;
+    if (text == NULL && is_group) text = multi_refusal(replica, session);
+    bool may_stop = UNLIKELY(storages_pause(replica->storages)->mode != PAUSE_NONE) && text == NULL;
+    struct bytes first = request->count > 1 ? request->args[1] : (struct bytes){0};
+    session->is_stopped = may_stop && (replica_stops(replica, session->user, command, first) ||
+                                       (is_group && multi_is_stopped(replica, session)));
+    if (LIKELY(!session->is_stopped)) return text;
+    session->is_stopped = !replica_is_cut_off(replica);
+    return session->is_stopped ? session_not_yet : replica_cut_off_text;
+}
+
+/* --- routing -----------------------------------------------------------------------------------
+ */
+
+static bool take_silence(struct session *session) {
+    if (session->reply_mode == SESSION_REPLY_SKIP) {
+        session->reply_mode = SESSION_REPLY_ON;
+        return true;
+    }
+    return session->reply_mode == SESSION_REPLY_OFF;
+}
+
+/* Answered also after CLIENT REPLY OFF and SKIP: what turns replies on, and what confirms
+ * subscriptions. */
+static bool is_never_silent(const struct session *session, const struct request *request) {
+    if (request->command->flags & COMMAND_TURNS_REPLIES)
+        return request->count < 3 ? session->reply_mode == SESSION_REPLY_OFF /* RESET */
+                                  : bytes_equal_ignoring_case(request->args[2], BYTES("on"));
+    return (request->command->flags & COMMAND_SUBSCRIBES) != 0;
+}
+
+/* While the log is read: among this node's clients. */
+static void run_early(struct replica *replica, struct session *session,
+                      const struct request *request) {
+    struct immediate immediate = immediate_begin(replica, session, request->silent);
+    struct buffer own = {0};
+    struct command_call call = replica_call(replica, session->id, request, &immediate.reply);
+    call.session = session;
+    session_run_call(replica, &call, request->name_case, &own);
+    buffer_append_bytes(immediate.out, buffer_bytes(&own));
+    buffer_clear(&own);
+    immediate_end(replica, session, &immediate);
+}
+
+/* What may find something to be stored goes the log's way where its client waits for something
+ * already: so whatever stands behind it finds that stored. */
+static enum command_place place_of(const struct replica *replica, const struct session *session,
+                                   const struct request *request) {
+    const struct command *command = request->command;
+    if (LIKELY(command->writes_with == NULL)) return command->place;
+    bool may_store = command->writes_with[0] == 0 && command->may_write == NULL;
+    if (may_store && session->pending_count > 0) return command->place;
+    return command_place_of(command, replica->storages, request->args, request->count);
+}
+
+static void carry_out(struct replica *replica, struct session *session,
+                      const struct request *request) {
+    const struct command *command = request->command;
+    if (is_multi_command(session, command->id)) {
+        multi_take(replica, session, request);
+        return;
+    }
+    if (session->in_multi && !(command->flags & COMMAND_NOT_QUEUED)) {
+        multi_queue(replica, session, request);
+        return;
+    }
+    session_plan(replica, session, request);
+    bool is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
+    if (UNLIKELY(replica->state < REPLICA_RUNNING) && !is_local &&
+        subscriptions_are_early(replica)) {
+        run_early(replica, session, request);
+        return;
+    }
+    switch (place_of(replica, session, request)) {
+    case COMMAND_LOG:
+        if (!try_as_read(replica, session, request)) session_write(replica, session, request);
+        break;
+    case COMMAND_READ:
+        session_read(replica, session, request);
+        break;
+    case COMMAND_SESSION:
+        run_at_once(replica, session, request);
+        break;
+    case COMMAND_LOCAL:
+        take_local(replica, session, request);
+        break;
+    }
+}
+
+/* False: nothing was done, and the same is to be asked again. */
+static bool route(struct replica *replica, struct session *session, const struct bytes *args,
+                  uint32_t count) {
+    struct reply nowhere = {.protocol = session->protocol};
+    struct request request = {
+        .command = command_resolve(session->names, args, count, &nowhere),
+        .args = args,
+        .count = count,
+        .db = session->db,
+        .protocol = session->protocol,
+    };
+    session->last_command = request.command;
+    const char *text = request.command == NULL ? NULL : why_refused(replica, session, &request);
+    if (UNLIKELY(text == session_not_yet)) return false;
+    request.silent = take_silence(session);
+    if (UNLIKELY(session->tracking != 0))
+        request.is_tracked = session_choose_tracking(session, request.command);
+    session->commands_processed++;
+    if (request.command == NULL) {
+        refuse_unresolved(replica, session, &request);
+        return true;
+    }
+    if (request.silent && is_never_silent(session, &request)) request.silent = false;
+    if (text != NULL)
+        refuse(replica, session, &request, text);
+    else if (session_is_out_of_context(session, request.command))
+        refuse_subscribed(replica, session, &request);
+    else
+        carry_out(replica, session, &request);
+    return true;
+}
+
+/* --- parsing -----------------------------------------------------------------------------------
+ */
+
+/* A read runs at once where it can meet no deadline that only a tick makes good (SAFETY 3). */
+static bool read_needs_no_room(struct replica *replica) {
+    int64_t next = storages_next_deadline_ms(replica->storages);
+    return may_read_at_once(replica) && (replica->config.read_mode == REPLICA_READ_LOCAL ||
+                                         next > (int64_t)replica_present_ms(replica));
+}
+
+/* Whether the command just parsed, with nothing pending before it, leaves nothing to be kept: so
+ * that an operator sees how a node does that is at its bound. (CONFIG SET may put a setting into
+ * the log, and WAIT may wait: one of these a client, and small.) */
+static bool needs_no_room(struct replica *replica, struct session *session) {
+    struct reply nowhere = {.protocol = session->protocol};
+    const struct command *command =
+        command_resolve(session->names, session->parser.args, session->parser.count, &nowhere);
+    if (command == NULL || session_refusal(replica, session, command) != NULL) return true;
+    if (session->in_multi || is_multi_command(session, command->id)) return false;
+    switch (
+        command_place_of(command, replica->storages, session->parser.args, session->parser.count)) {
+    case COMMAND_LOG: /* Deferred commands may be waiting for it. */
+        return command->id == COMMAND_ID_RAFT_EVICT && replica->deferral.is_holding;
+    case COMMAND_READ:
+        return read_needs_no_room(replica);
+    case COMMAND_SESSION:
+    case COMMAND_LOCAL:
+        return true;
+    }
+    return false;
+}
+
+static void refuse_protocol(struct replica *replica, struct session *session) {
+    char text[REQUEST_ERROR_SIZE];
+    request_error(&session->parser, text);
+    struct immediate immediate = immediate_begin(replica, session, take_silence(session));
+    reply_error(&immediate.reply, text);
+    immediate_end(replica, session, &immediate);
+    /* What is pending is answered first; then the connection ends. */
+    session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session->input.size = session->input_consumed = 0;
+}
+
+/* At the node's bound: whether what was parsed has to wait for room. */
+static bool is_held_up(struct replica *replica, struct session *session,
+                       enum request_status status) {
+    const struct request_parser *parser = &session->parser;
+    switch (status) {
+    case REQUEST_NEED_MORE:
+        return session->input.size - session->input_consumed + parser->wanted > PARTIAL_AT_BOUND;
+    case REQUEST_DONE:
+        return !needs_no_room(replica, session);
+    case REQUEST_ERROR:
+        break;
+    }
+    return false;
+}
+
+void session_take_in(struct replica *replica, struct session *session) {
+    int64_t bulk_max = storages_settings(replica->storages)->proto_max_bulk_len;
+    struct request_limits limits = {
+        .bulk_max = bulk_max < QUERY_BYTES_MAX ? bulk_max : QUERY_BYTES_MAX,
+        .args_max = REQUEST_ARGS_MAX,
+        .unauthenticated = !session->authenticated,
+    };
+    while (!session->closed && session->ending == SESSION_STAYS) {
+        if (session->input_consumed == session->input.size) break;
+        /* Goes on when that is answered: session_pop(), or done at last: postponed.c. */
+        if (session->waiting_locals > 0 || session->is_postponed) {
+            session->holds = true;
+            break;
+        }
+        bool full = replica_is_full(replica);
+        if (session_is_held(replica, session, full)) {
+            session->was_held_by_window |= read_window_is_full(session);
+            session_pause(replica, session);
+            break;
+        }
+        enum request_status status =
+            request_parse(&session->parser, &limits, session->input.data + session->input_consumed,
+                          session->input.size - session->input_consumed);
+        if (full && is_held_up(replica, session, status)) {
+            session->wants_room = true;
+            session_pause(replica, session);
+            if (status == REQUEST_DONE) break; /* It is parsed again when there is room. */
+        }
+        session->input_consumed += session->parser.consumed;
+        if (status == REQUEST_NEED_MORE) break;
+        session->wants_room = false;
+        if (status == REQUEST_ERROR) {
+            refuse_protocol(replica, session);
+            break;
+        }
+        if (!route(replica, session, session->parser.args, session->parser.count)) {
+            session->input_consumed -= session->parser.consumed;
+            session_pause(replica, session);
+            break;
+        }
+        limits.unauthenticated = !session->authenticated;
+    }
+    bool is_empty = session->input_consumed == session->input.size;
+    if (is_empty) session->input.size = session->input_consumed = 0;
+    if (session->arrival != NULL && (is_empty || session->input_consumed > 0)) {
+        arrival_end(session);
+    } else if (is_empty && session->input.capacity > 65536) {
+        buffer_clear(&session->input);
+    }
+}
+
+char *session_input_room(struct session *session, size_t *size) {
+    /* What is kept may be large: it moves up only when that is as much again. */
+    if (session->input_consumed > session->input.size / 2) {
+        buffer_consume(&session->input, session->input_consumed);
+        session->input_consumed = 0;
+    }
+    size_t room = *size == 0 ? 16384 : *size;
+    arrival_consider(session);
+    size_t left = session->input.capacity - session->input.size;
+    bool suffices = left > 0 && *size <= left && session->parser.wanted <= left;
+    if (session->arrival != NULL && !suffices) arrival_end(session); /* a second large one */
+    if (session->arrival != NULL) {
+        *size = left;
+        return session->input.data + session->input.size;
+    }
+    if (session->parser.wanted > room && session->parser.wanted > 32768)
+        room = session->parser.wanted;
+    char *at = buffer_reserve(&session->input, room);
+    *size = session->input.capacity - session->input.size;
+    return at;
+}

@@ -1,0 +1,462 @@
+/* multi.c: MULTI to EXEC. The session keeps what was queued, encoded as the log has it; EXEC makes
+ * one group of it in the open batch, applied together and answered as one (apply.c). */
+#include "base/memory.h"
+#include "base/number.h"
+#include "src/replica/session/output.h"
+#include "src/replica/session/rights.h"
+#include "src/replica/session/tracking.h"
+#include "src/replica/state/replica_internal.h"
+
+/* Literals stand in the log: a group's long ones end where its body has this size. */
+enum { LITERALS_UNTIL_BYTES = 256 << 20 };
+
+/* --- queueing ----------------------------------------------------------------------------------
+ */
+
+void multi_forget(struct session *session) {
+    session->in_multi = session->multi_failed = false;
+    session->multi_count = 0;
+    buffer_clear(&session->multi);
+}
+
+/* Whatever EXEC or DISCARD comes to, nothing is watched any more. */
+static void multi_end(struct replica *replica, struct session *session) {
+    if (session->in_multi && session_watches(session)) session_unwatch(replica, session);
+    multi_forget(session);
+}
+
+void multi_queue(struct replica *replica, struct session *session, const struct request *request) {
+    struct immediate immediate = immediate_begin(replica, session, request->silent);
+    if (request->command->flags & COMMAND_NO_MULTI) {
+        session->multi_failed = true;
+        reply_error(&immediate.reply, "ERR Command not allowed inside a transaction");
+    } else {
+        struct command_record fields = {.id = request->command->id,
+                                        .client = request_name_case(request),
+                                        .count = request->count - 1};
+        size_t size = command_record_size(request->args + 1, fields.count);
+        command_record_write(buffer_reserve(&session->multi, size), &fields, request->args + 1);
+        session->multi.size += size;
+        session->multi_count++;
+        reply_simple(&immediate.reply, "QUEUED");
+    }
+    immediate_end(replica, session, &immediate);
+}
+
+/* A group will fail that this command stands in. A refused EXEC ends its group at once, and says
+ * why in its own words. */
+void multi_refuse(struct replica *replica, struct session *session, const struct command *command,
+                  const char *text, struct reply *reply) {
+    /* What it was to watch nobody does: its EXEC must not take that for "untouched". */
+    if (command->id == ID_WATCH && !session->in_multi) session->watches_open++;
+    if (command->id != ID_EXEC) {
+        session->multi_failed = session->in_multi;
+        reply_error(reply, text);
+        return;
+    }
+    session_unwatch(replica, session); /* also without MULTI, as in Redis */
+    multi_forget(session);
+    reply_error_format(reply, "EXECABORT Transaction discarded because of: %s",
+                       strncmp(text, "ERR ", 4) == 0 ? text + 4 : text);
+}
+
+/* What was free to go on when it was queued may not be any more: memory or disk are full. */
+const char *multi_refusal(struct replica *replica, struct session *session) {
+    const char *text = NULL;
+    struct bytes rest = buffer_bytes(&session->multi);
+    while (rest.size > 0 && text == NULL) {
+        struct command_record record;
+        enum error error = command_record_read(rest, &record);
+        CHECK(error == ERROR_NONE);
+        const struct command *command = command_by_id(replica->config.registry, record.id);
+        text = session_refusal(replica, session, command);
+        if (text == NULL && (command->flags & COMMAND_SCRIPTED) != 0)
+            text = session_look_at_memory(replica, session);
+        rest = bytes_slice(rest, record.size, SIZE_MAX);
+    }
+    return text;
+}
+
+bool multi_is_stopped(const struct replica *replica, const struct session *session) {
+    struct bytes rest = buffer_bytes(&session->multi);
+    while (rest.size > 0) {
+        struct command_record record;
+        enum error error = command_record_read(rest, &record);
+        CHECK(error == ERROR_NONE);
+        record.user = session->user;
+        if (replica_stops_record(replica, &record)) return true;
+        rest = bytes_slice(rest, record.size, SIZE_MAX);
+    }
+    return false;
+}
+
+/* --- the group ---------------------------------------------------------------------------------
+ */
+
+/* A command as it was queued; its arguments are the caller's to release. */
+struct queued {
+    struct request request;
+    struct bytes *args;
+    bool is_local; /* touches only this node */
+};
+
+static bool multi_next(const struct replica *replica, const struct session *session,
+                       struct bytes *rest, struct queued *queued) {
+    if (rest->size == 0) return false;
+    struct command_record record;
+    enum error error = command_record_read(*rest, &record);
+    CHECK(error == ERROR_NONE);
+    const struct command *command = command_by_id(replica->config.registry, record.id);
+    struct bytes *args = memory_allocate((record.count + 1) * sizeof(struct bytes));
+    args[0] = bytes_of_text(command->name);
+    command_record_arguments(&record, args + 1);
+    *queued = (struct queued){
+        .request = {.command = command,
+                    .args = args,
+                    .name_case = record.client,
+                    .count = record.count + 1,
+                    .db = session->db,
+                    .protocol = session->protocol,
+                    .in_group = true},
+        .args = args,
+        .is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL,
+    };
+    *rest = bytes_slice(*rest, record.size, SIZE_MAX);
+    return true;
+}
+
+static void append_record(struct replica *replica, struct session *session,
+                          const struct request *request) {
+    struct command_record fields = {
+        .id = request->command->id,
+        .db = request->db,
+        .flags = (uint8_t)(request->protocol | RECORD_IN_GROUP),
+        .client = session->id,
+        .user = session->user,
+        .count = request->count - 1,
+    };
+    fields.flags |= session_memory_flag(session, request->command);
+    batch_append(replica->open, &fields, request->args + 1, NULL);
+}
+
+static struct command_call call_in_group(const struct replica *replica, struct session *session,
+                                         const struct request *request, struct reply *reply) {
+    struct command_call call = replica_call(replica, session->id, request, reply);
+    call.session = session;
+    call.in_group = true;
+    return call;
+}
+
+/* A command of the group that touches only this node runs now; its reply travels as a literal. */
+static void append_literal(struct replica *replica, struct session *session,
+                           const struct request *request, size_t *literal_bytes) {
+    struct buffer text = {0};
+    struct reply reply = {.out = &text,
+                          .protocol = session->protocol,
+                          .error_counts = &replica->error_counts,
+                          .limit_bytes = session_output_limit(replica, session)};
+    struct command_call call = call_in_group(replica, session, request, &reply);
+    if (replica_allows(replica, session->user, session, request, &reply))
+        session_run_call(replica, &call, request->name_case, NULL);
+    replica->statistics.error_replies += reply.errors;
+    if (call.instead != NULL) {
+        struct request instead = *request;
+        instead.command = call.instead;
+        instead.args = call.instead_args;
+        instead.count = call.instead_count;
+        append_record(replica, session, &instead);
+        buffer_clear(&text);
+        return;
+    }
+    struct command_record fields = {
+        .id = RECORD_LITERAL, .flags = RECORD_IN_GROUP, .client = session->id, .count = 1};
+    static const struct bytes too_large =
+        BYTES("-ERR the replies of this transaction are too large\r\n");
+    /* All of a group's literals end up in the output. */
+    *literal_bytes += text.size;
+    if (reply.overflowed || (reply.limit_bytes != 0 && *literal_bytes > reply.limit_bytes))
+        session_overflow(replica, session);
+    if (session->has_overflowed) text.size = 0;
+    bool fits = text.size <= too_large.size || replica->open->body_size < LITERALS_UNTIL_BYTES;
+    struct bytes literal = fits ? buffer_bytes(&text) : too_large;
+    batch_append(replica->open, &fields, &literal, NULL);
+    buffer_clear(&text);
+}
+
+static void append_guard(struct replica *replica, const struct session *session) {
+    struct buffer text = {0};
+    struct bytes *args;
+    struct command_record fields = {.id = RECORD_GUARD,
+                                    .flags = (uint8_t)(session->protocol | RECORD_IN_GROUP),
+                                    .client = session->id};
+    fields.count = guard_write(session, replica->storages, &args, &text);
+    batch_append(replica->open, &fields, args, NULL);
+    memory_release(args);
+    buffer_clear(&text);
+}
+
+/* What the group's later commands will find selected, if it is done. */
+static void plan_database(const struct replica *replica, struct session *session,
+                          const struct request *request) {
+    int64_t db;
+    bool selects = (request->command->flags & COMMAND_SELECTS) != 0 &&
+                   number_parse_i64(request->args[1], &db) && db >= 0 &&
+                   db < storages_settings(replica->storages)->databases;
+    if (selects) session->db = (uint8_t)db;
+}
+
+/* If a watched key was touched nothing of the group may have been done, on this node either, and
+ * what the client sent behind it must find that: so it waits where it matters. */
+static void append_guarded(struct replica *replica, struct session *session) {
+    uint8_t db = session->db;
+    bool matters = false;
+    struct bytes rest = buffer_bytes(&session->multi);
+    struct queued queued;
+    append_guard(replica, session);
+    while (multi_next(replica, session, &rest, &queued)) {
+        const struct request *request = &queued.request;
+        if (queued.is_local) {
+            struct command_record fields = {
+                .id = RECORD_OWN, .flags = RECORD_IN_GROUP, .client = session->id};
+            session_keep_own(session, request);
+            batch_append(replica->open, &fields, NULL, NULL);
+            plan_database(replica, session, request);
+        } else {
+            append_record(replica, session, request);
+        }
+        matters |= queued.is_local || (request->command->flags & COMMAND_PUBSUB) != 0;
+        memory_release(queued.args);
+    }
+    session->db = db;
+    if (matters) session_wait_for_last(session);
+}
+
+/* CLIENT TRACKING and CACHING in the group itself are done when EXEC is parsed, and count for all
+ * of it: what is noted without need costs a message, no more. (In a guarded group they are done in
+ * their turn.) */
+static void track_group(struct session *session, bool was_on) {
+    bool is_chosen = (session->tracking & TRACKING_CHOSEN) != 0;
+    if (session_tracks(session) && (is_chosen || !was_on)) session_track_last(session);
+    session->tracking &= (uint8_t)~TRACKING_CHOSEN;
+}
+
+static void append_group(struct replica *replica, struct session *session,
+                         const struct request *exec) {
+    bool is_guarded = session_watches(session), was_on = session->tracking != 0;
+    struct command_record group = {
+        .id = RECORD_EXEC,
+        .flags = (uint8_t)(session->protocol | RECORD_GROUP | (exec->silent ? RECORD_SILENT : 0) |
+                           (is_guarded ? RECORD_GUARDED : 0)),
+        .client = session->id,
+        .user = session->user,
+        .count = session->multi_count + is_guarded,
+    };
+    session_push_write(replica, session, exec);
+    session_keep_group_cases(replica, session);
+    if (UNLIKELY(exec->is_tracked)) session_track_last(session);
+    batch_append(replica_open_batch(replica), &group, NULL, session);
+    if (is_guarded) {
+        append_guarded(replica, session);
+        return;
+    }
+    struct bytes rest = buffer_bytes(&session->multi);
+    struct queued queued;
+    size_t literal_bytes = 0;
+    while (multi_next(replica, session, &rest, &queued)) {
+        if (queued.is_local) {
+            append_literal(replica, session, &queued.request, &literal_bytes);
+        } else {
+            session_plan(replica, session, &queued.request);
+            append_record(replica, session, &queued.request);
+        }
+        memory_release(queued.args);
+    }
+    if (UNLIKELY(session->tracking != 0)) track_group(session, was_on);
+}
+
+/* While the log is read, what may be queued can be done at once, as in Redis: all of it touches
+ * only this node. */
+static void run_early(struct replica *replica, struct session *session, bool silent) {
+    struct immediate immediate = immediate_begin(replica, session, silent);
+    struct buffer own = {0};
+    reply_array(&immediate.reply, session->multi_count);
+    struct bytes rest = buffer_bytes(&session->multi);
+    struct queued queued;
+    while (multi_next(replica, session, &rest, &queued)) {
+        struct command_call call =
+            call_in_group(replica, session, &queued.request, &immediate.reply);
+        call.is_alone = true;
+        if (!queued.is_local) session_plan(replica, session, &queued.request);
+        session_run_call(replica, &call, queued.request.name_case, queued.is_local ? NULL : &own);
+        if (call.instead != NULL)
+            reply_error(&immediate.reply, replica_closed_to(replica, call.instead));
+        memory_release(queued.args);
+    }
+    buffer_append_bytes(immediate.out, buffer_bytes(&own));
+    buffer_clear(&own);
+    immediate_end(replica, session, &immediate);
+}
+
+/* --- the commands ------------------------------------------------------------------------------
+ */
+
+/* True if the group is carried out, here or by the log, which will answer. */
+static bool take_exec(struct replica *replica, struct session *session,
+                      const struct request *exec) {
+    if (!session->in_multi || session->multi_failed) return false;
+    bool is_watched = session_watches(session);
+    if (is_watched ? session_watch_is_lost(replica, session) : session->multi_count == 0)
+        return false;
+    if (UNLIKELY(subscriptions_are_early(replica)))
+        run_early(replica, session, exec->silent);
+    else
+        append_group(replica, session, exec);
+    multi_end(replica, session);
+    return true;
+}
+
+static void answer_exec(struct replica *replica, struct session *session, struct reply *reply) {
+    if (!session->in_multi)
+        reply_error(reply, "ERR EXEC without MULTI");
+    else if (session->multi_failed)
+        reply_error(reply, "EXECABORT Transaction discarded because of previous errors.");
+    else if (session_watches(session))
+        reply_null_array(reply);
+    else
+        reply_array(reply, 0);
+    multi_end(replica, session);
+}
+
+/* The client is parsed on when it is known from which moment on its keys are watched. */
+static void take_watch(struct replica *replica, struct session *session,
+                       const struct request *request) {
+    uint32_t open = session->watches_open++;
+    if (replica->state != REPLICA_RUNNING ||
+        replica->is_unloaded) { /* Nobody can tell: EXEC will say so. */
+        struct immediate immediate = immediate_begin(replica, session, request->silent);
+        reply_ok(&immediate.reply);
+        immediate_end(replica, session, &immediate);
+        return;
+    }
+    session_read(replica, session, request);
+    if (session->watches_open > open) session_wait_for_last(session);
+}
+
+static void answer(struct replica *replica, struct session *session, uint16_t id,
+                   struct reply *reply) {
+    if (id == ID_EXEC) {
+        answer_exec(replica, session, reply);
+    } else if (id == ID_MULTI && session->in_multi) {
+        reply_error(reply, "ERR MULTI calls can not be nested");
+    } else if (id == ID_MULTI) {
+        session->in_multi = true;
+        reply_ok(reply);
+    } else if (id == ID_DISCARD && !session->in_multi) {
+        reply_error(reply, "ERR DISCARD without MULTI");
+    } else if (id == ID_DISCARD) {
+        multi_end(replica, session);
+        reply_ok(reply);
+    } else if (id == ID_UNWATCH) {
+        session_unwatch(replica, session);
+        reply_ok(reply);
+    } else {
+        reply_error(reply, "ERR WATCH inside MULTI is not allowed");
+    }
+}
+
+void multi_take(struct replica *replica, struct session *session, const struct request *request) {
+    uint16_t id = request->command->id;
+    if (id == ID_EXEC && take_exec(replica, session, request)) return;
+    if (id == ID_WATCH && !session->in_multi) {
+        take_watch(replica, session, request);
+        return;
+    }
+    uint64_t began_ns = observe_begin(replica);
+    struct immediate immediate = immediate_begin(replica, session, request->silent);
+    answer(replica, session, id, &immediate.reply);
+    immediate_end(replica, session, &immediate);
+    replica_observe_request(replica, session, request, immediate.reply.errors, &began_ns);
+}
+
+/* --- rows --------------------------------------------------------------------------------------
+ */
+
+/* multi_take() carries them out: what they do concerns the session. */
+static void run_nothing(struct command_call *call) {
+    (void)call;
+    CHECK(false && "carried out by multi_take()");
+}
+
+/* In a group: EXEC has forgotten what was watched. */
+static void run_unwatch(struct command_call *call) {
+    reply_ok(call->reply);
+}
+
+#define MULTI_FLAGS                                                                                \
+    (COMMAND_NOSCRIPT | COMMAND_LOADING | COMMAND_STALE | COMMAND_FAST | COMMAND_ALLOW_BUSY)
+
+static const struct command multi_commands[] = {
+    {.id = ID_MULTI,
+     .name = "multi",
+     .run = run_nothing,
+     .arity = 1,
+     .place = COMMAND_SESSION,
+     .flags = MULTI_FLAGS,
+     .categories = "transaction",
+     .group = "transactions",
+     .since = "1.2.0",
+     .complexity = "O(1)",
+     .summary = "Mark the start of a transaction block"},
+    {.id = ID_EXEC,
+     .name = "exec",
+     .run = run_nothing,
+     .arity = 1,
+     .place = COMMAND_SESSION,
+     .flags = COMMAND_NOSCRIPT | COMMAND_LOADING | COMMAND_STALE | COMMAND_SKIP_SLOWLOG,
+     .categories = "slow transaction",
+     .group = "transactions",
+     .since = "1.2.0",
+     .complexity = "Depends on commands in the transaction",
+     .summary = "Execute all commands issued after MULTI"},
+    {.id = ID_DISCARD,
+     .name = "discard",
+     .run = run_nothing,
+     .arity = 1,
+     .place = COMMAND_SESSION,
+     .flags = MULTI_FLAGS,
+     .categories = "transaction",
+     .group = "transactions",
+     .since = "2.0.0",
+     .complexity = "O(N), when N is the number of queued commands",
+     .summary = "Discard all commands issued after MULTI"},
+    {.id = ID_WATCH,
+     .name = "watch",
+     .run = session_run_watch,
+     .arity = -2,
+     .place = COMMAND_READ,
+     .level = LEVEL_OF_TOUCHES,
+     .flags = MULTI_FLAGS | COMMAND_NO_MULTI,
+     .keys = {.first = 1, .last = -1, .step = 1},
+     .key_flags = "RO",
+     .categories = "transaction",
+     .group = "transactions",
+     .since = "2.2.0",
+     .complexity = "O(1) for every key.",
+     .summary = "Watch the given keys to determine execution of the MULTI/EXEC block"},
+    {.id = ID_UNWATCH,
+     .name = "unwatch",
+     .run = run_unwatch,
+     .arity = 1,
+     .place = COMMAND_SESSION,
+     .flags = MULTI_FLAGS,
+     .categories = "transaction",
+     .group = "transactions",
+     .since = "2.2.0",
+     .complexity = "O(1)",
+     .summary = "Forget about all watched keys"},
+};
+
+const struct command_family *replica_family(void) {
+    static const struct command_family family = {multi_commands, COUNT_OF(multi_commands)};
+    return &family;
+}

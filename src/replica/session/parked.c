@@ -1,0 +1,155 @@
+/* parked.c: this node's clients that wait for keys (BLPOP and its kin).
+ *
+ * The log says who waits and who is served (storages/keyspace/waiters.h). Here is the client's
+ * side: its command stands first in its queue until the answer comes, nothing that it sent behind
+ * is done, and no turn looks at it. If it goes away meanwhile its node tells the cluster so; what
+ * it is served before that is applied is given back, by a record of this node's own. */
+#include "base/memory.h"
+#include "base/table.h"
+#include "src/replica/session/output.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/waiters.h"
+
+void session_park(struct replica *replica, struct session *session, bool silent) {
+    CHECK(session->pending_count == 0); /* Nothing was parsed behind it. */
+    (void)session_push(replica, session, PENDING_PARKED, silent);
+    session_wait_for_last(session);
+    session->is_parked = true;
+    session_mark_dirty(replica, session); /* Its client may have gone. */
+}
+
+bool session_is_waited_with(const struct session *session) {
+    if (session->follows) return false;
+    if (session->is_parked) return true;
+    if (session->pending_count == 0) return false;
+    uint32_t last = session->pending_first + session->pending_count - 1;
+    const struct pending *pending = &session->pending[last & (session->pending_capacity - 1)];
+    return pending->waits && pending->kind == PENDING_WRITE && !pending->unsealed;
+}
+
+/* The command was counted when it began to wait; that it failed shows only now. It is the last one,
+ * since nothing is parsed behind it. */
+static void note_answer(struct replica *replica, struct session *session, uint32_t errors) {
+    const struct replica_observer *observer = replica->config.observer;
+    if (errors == 0) return;
+    replica->statistics.error_replies += errors;
+    if (observer != NULL) observer->failed(session, session->last_command);
+}
+
+void replica_answer_parked(struct replica *replica, const struct letter *letter) {
+    struct session *session =
+        table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
+    if (session == NULL || !session->is_parked) return;
+    const struct pending *pending = &session->pending[session->pending_first];
+    struct reply reply = session_begin_reply(replica, session, session->protocol, pending->silent);
+    reply_encoded(&reply, letter->text);
+    session_end_reply(replica, session, &reply);
+    note_answer(replica, session, reply.errors);
+    session_pop_parked(replica, session);
+    session_mark_dirty(replica, session);
+}
+
+static void release(struct replica *replica, struct session *session, const char *error,
+                    bool ends) {
+    struct reply reply = {.out = &session->output,
+                          .protocol = session->protocol,
+                          .error_counts = &replica->error_counts};
+    reply_error(&reply, error);
+    note_answer(replica, session, reply.errors);
+    if (ends) session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session_pop_parked(replica, session);
+    session_mark_dirty(replica, session);
+}
+
+/* --- those who only want to read ----------------------------------------------------------------
+ *
+ * The state knows nothing of them. */
+
+void session_stop_following(struct replica *replica, struct session *session) {
+    if (LIKELY(!session->follows)) return;
+    session->follows = false;
+    waiters_remove_client(storages_followers(replica->storages), 0, session->id);
+}
+
+void replica_tend_followers(struct replica *replica) {
+    struct waiters *followers = storages_followers(replica->storages);
+    int64_t own_ms = (int64_t)(replica->now.now_us / 1000);
+    if (LIKELY(waiters_next_deadline_ms(followers) > own_ms)) return;
+    waiters_time_out(followers, own_ms);
+    replica_deliver(replica);
+}
+
+uint64_t replica_followers_deadline_us(const struct replica *replica) {
+    int64_t next = waiters_next_deadline_ms(storages_followers(replica->storages));
+    return next > INT64_MAX / 1000 ? UINT64_MAX : (uint64_t)next * 1000;
+}
+
+void replica_release_followers(struct replica *replica) {
+    struct waiters *followers = storages_followers(replica->storages);
+    for (uint32_t i = 0; i < table_size(replica->sessions) && waiters_count(followers) > 0; i++) {
+        struct session *session = table_at(replica->sessions, i);
+        if (!session->is_parked || !session->follows) continue;
+        waiters_remove_client(followers, 0, session->id);
+        release(replica, session, REPLICA_GIVEN_UP, true);
+    }
+}
+
+/* --- the end of a wait --------------------------------------------------------------------------
+ */
+
+bool replica_unblock(struct replica *replica, uint64_t client, enum command_unblocking how) {
+    if (waiters_unblock(storages_followers(replica->storages), 0, client, how)) return true;
+    struct session *session = table_get(replica->sessions, bytes_of(&client, sizeof(client)));
+    if (session == NULL || !session->waits_locally || session->wait_index == 0 ||
+        session->unblocked != UNBLOCK_NOT)
+        return false;
+    session->unblocked = (uint8_t)how; /* Its command answers when it is asked again. */
+    session->ask_us = 0;
+    return true;
+}
+
+void replica_give_back(struct replica *replica, uint8_t db, struct bytes undo) {
+    struct bytes name, rest = undo, argument;
+    uint32_t count = 0;
+    bool has_name = undo_take(&rest, &name);
+    CHECK(has_name);
+    for (struct bytes look = rest; undo_take(&look, &argument);)
+        count++;
+    struct bytes *args = memory_allocate((count + 1) * sizeof(*args));
+    for (uint32_t i = 0; i < count; i++)
+        (void)undo_take(&rest, &args[i]);
+    struct command_record fields = {
+        .id = command_find(replica->config.registry, name)->id,
+        .db = db,
+        .flags = 2 | RECORD_OWED,
+        .user = RECORD_OF_NOBODY,
+        .count = count,
+    };
+    uint32_t times = replica->config.planted & REPLICA_PLANTED_FORGET_UNDO  ? 0
+                     : replica->config.planted & REPLICA_PLANTED_UNDO_TWICE ? 2
+                                                                            : 1;
+    for (uint32_t i = 0; i < times; i++)
+        batch_append(replica_open_batch(replica), &fields, args, NULL);
+    memory_release(args);
+    replica->statistics.given_back++;
+}
+
+void replica_release_parked(struct replica *replica, const char *error, bool ends) {
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
+        struct session *session = table_at(replica->sessions, i);
+        if (session->is_parked && !session->follows) release(replica, session, error, ends);
+    }
+}
+
+void replica_abandon_parked(struct replica *replica, const char *error) {
+    struct waiters *waiters = storages_waiters(replica->storages);
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
+        struct session *session = table_at(replica->sessions, i);
+        if (!session->is_parked) continue;
+        session_note_gone(replica, session);
+        waiters_note_deaf(waiters, replica->origin, session->id);
+        if (session->follows)
+            waiters_remove_client(storages_followers(replica->storages), 0, session->id);
+        release(replica, session, error, true);
+    }
+}

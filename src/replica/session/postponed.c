@@ -1,0 +1,142 @@
+/* postponed.c: what CLIENT PAUSE stops, on the client's node.
+ *
+ * Whoever has applied the pause lets no such command into the log. But batches may be on their way
+ * that were sealed before: their headers lack the number of this pause, and every node skips them
+ * alike. So they have certainly not been done, and the node that they came from takes them apart:
+ * what the pause stops it keeps until the end, with all that the same clients sent behind it; the
+ * rest goes into its next batch. No client hears an error. */
+#include "src/replica/state/replica_internal.h"
+#include "storages/acl/users.h"
+
+static const struct pause *pause_of(const struct replica *replica) {
+    return storages_pause(replica->storages);
+}
+
+uint32_t replica_batch_flags(const struct replica *replica) {
+    return REPLICA_ENTRY_BATCH | (pause_of(replica)->count & 0xff) << 8;
+}
+
+bool replica_postpones(const struct replica *replica, uint32_t flags) {
+    const struct pause *pause = pause_of(replica);
+    return UNLIKELY(pause->mode != PAUSE_NONE) && (flags >> 8 & 0xff) != (pause->count & 0xff);
+}
+
+/* What a record names first, if anything. */
+static struct bytes first_argument(const struct command_record *record) {
+    if (record->count == 0) return (struct bytes){0};
+    return bytes_of(record->bytes, load_u32(record->sizes));
+}
+
+bool replica_stops(const struct replica *replica, uint32_t user, const struct command *command,
+                   struct bytes first) {
+    uint8_t mode = pause_of(replica)->mode;
+    if (user == USER_OPERATOR || !pause_stops(mode, command)) return false;
+    return mode == PAUSE_ALL || command->only_reads == NULL ||
+           !command->only_reads(replica->storages, first);
+}
+
+bool replica_stops_record(const struct replica *replica, const struct command_record *record) {
+    const struct command *command = command_by_id(replica->config.registry, record->id);
+    return command != NULL && replica_stops(replica, record->user, command, first_argument(record));
+}
+
+/* Whether the record that `body` begins with is stopped, with its group if it opens one; `records`:
+ * how many that are. */
+static bool is_stopped(const struct replica *replica, struct bytes body, uint32_t *records) {
+    struct command_record record;
+    uint32_t left = 1;
+    bool stopped = false;
+    *records = 0;
+    for (; left > 0; left--) {
+        enum error error = command_record_read(body, &record);
+        CHECK(error == ERROR_NONE);
+        if (record.flags & RECORD_GROUP) left += record.count;
+        stopped |= replica_stops_record(replica, &record);
+        body = bytes_slice(body, record.size, SIZE_MAX);
+        *records += 1;
+    }
+    return stopped;
+}
+
+/* It waits in a batch that is open again. */
+static void reopen_pending(struct session *session) {
+    for (uint32_t i = 0; i < session->pending_count; i++) {
+        struct pending *pending =
+            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
+        if (pending->kind != PENDING_WRITE || pending->unsealed) continue;
+        pending->unsealed = true;
+        session->unsealed_writes++;
+        return;
+    }
+}
+
+/* Moves a record and its group, `records` in all, to the end of `to`. */
+static void move_records(struct batch *to, struct batch *from, uint32_t at, struct bytes *body,
+                         uint32_t records) {
+    for (uint32_t i = at; i < at + records; i++) {
+        struct command_record record;
+        enum error error = command_record_read(*body, &record);
+        CHECK(error == ERROR_NONE);
+        batch_append_copy(to, bytes_slice(*body, 0, record.size), from->slots[i].session);
+        from->slots[i].session = NULL;
+        *body = bytes_slice(*body, record.size, SIZE_MAX);
+    }
+}
+
+/* `batch` is no more when this returns but for its memory. `was_sealed`: its writes count as
+ * sealed. */
+static void take_apart(struct replica *replica, struct batch *batch, bool was_sealed) {
+    struct bytes body = bytes_of(batch->image + ENTRY_HEADER_SIZE, batch->body_size);
+    uint32_t records;
+    for (uint32_t at = 0; at < batch->count; at += records) {
+        struct session *session = batch->slots[at].session;
+        bool stopped = is_stopped(replica, body, &records);
+        if (at == 0 && batch->has_allowance) { /* The next batch has its own. */
+            body = bytes_slice(body, load_u32(body.data), SIZE_MAX);
+            continue;
+        }
+        if (session != NULL && was_sealed) reopen_pending(session);
+        if (session != NULL) session->is_postponed |= stopped;
+        bool waits = session == NULL ? stopped : session->is_postponed;
+        if (waits && replica->postponed == NULL)
+            replica->postponed = batch_create(NULL, replica->now.now_us);
+        move_records(waits ? replica->postponed : replica_open_batch(replica), batch, at, &body,
+                     records);
+    }
+}
+
+void replica_postpone_batch(struct replica *replica, struct batch *batch) {
+    take_apart(replica, batch, true);
+}
+
+static void go_on(struct replica *replica, struct session *session) {
+    session->is_postponed = false;
+    if (!session->holds || session->waiting_locals > 0) return;
+    session->holds = false;
+    session_pause(replica, session); /* What it sent behind is parsed with this turn's end. */
+}
+
+void replica_tend_pause(struct replica *replica) {
+    const struct pause *pause = pause_of(replica);
+    bool has_begun = pause->count != replica->pause_seen;
+    replica->pause_seen = pause->count;
+    if (has_begun && replica->leading) replica->notify_nodes = UINT32_MAX; /* idle ones, too */
+    if (has_begun && pause->mode != PAUSE_NONE) {
+        struct batch *open = replica->open;
+        replica->open = NULL;
+        if (open != NULL) take_apart(replica, open, false);
+        batch_destroy(open);
+    }
+    if (pause->mode == PAUSE_NONE) replica_release_postponed(replica);
+}
+
+void replica_release_postponed(struct replica *replica) {
+    if (replica->postponed == NULL) return;
+    struct batch *postponed = replica->postponed;
+    struct bytes body = bytes_of(postponed->image + ENTRY_HEADER_SIZE, postponed->body_size);
+    replica->postponed = NULL;
+    for (uint32_t i = 0; i < postponed->count; i++)
+        if (postponed->slots[i].session != NULL) go_on(replica, postponed->slots[i].session);
+    move_records(replica_open_batch(replica), postponed, 0, &body, postponed->count);
+    batch_destroy(postponed);
+}

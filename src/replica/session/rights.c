@@ -1,0 +1,161 @@
+/* rights.c: see rights.h. */
+#include "src/replica/session/rights.h"
+
+#include "base/table.h"
+
+/* --- texts --------------------------------------------------------------------------------------
+ */
+
+static const char *refusal_text(struct replica *replica, const struct command *command,
+                                enum judgement verdict) {
+    _Static_assert(sizeof(replica->level_text) >= JUDGEMENT_TEXT_SIZE, "it has room");
+    return judgement_text(verdict, command, replica->level_text);
+}
+
+static const char *const group_reasons[] = {
+    [VERDICT_NO_COMMAND] = "no permission to execute the command or subcommand",
+    [VERDICT_NO_KEY] = "no permission to touch the specified keys",
+    [VERDICT_NO_CHANNEL] = "no permission to access one of the channels used as arguments",
+};
+
+static void reply_refusal(struct replica *replica, const struct request *request,
+                          enum judgement verdict, struct reply *reply) {
+    if (request->in_group)
+        reply_error_format(reply,
+                           "NOPERM ACLs rules changed between the moment the transaction was "
+                           "accumulated and the EXEC call. This command is no longer allowed for "
+                           "the following reason: %s",
+                           group_reasons[verdict]);
+    else
+        reply_error(reply, refusal_text(replica, request->command, verdict));
+}
+
+/* --- judging ------------------------------------------------------------------------------------
+ */
+
+struct finding {
+    enum judgement verdict;
+    uint32_t at; /* the argument that it was for */
+};
+
+static struct finding judge(const struct replica *replica, uint32_t user,
+                            const struct request *request) {
+    struct judged judged = {request->command, request->args, request->count};
+    struct finding finding = {.verdict = VERDICT_ALLOWED};
+    if (user != RECORD_OF_NOBODY)
+        finding.verdict =
+            storages_judge(replica->storages, replica->config.registry, user, &judged, &finding.at);
+    return finding;
+}
+
+static void tell(const struct replica *replica, struct session *session,
+                 const struct request *request, struct finding finding,
+                 enum replica_context context) {
+    bool is_command = finding.verdict == VERDICT_NO_COMMAND;
+    struct replica_forbidden forbidden = {
+        .verdict = finding.verdict,
+        .context = context,
+        .object = is_command ? bytes_of_text(request->command->name) : request->args[finding.at]};
+    if (session != NULL && replica->config.forbidden != NULL)
+        replica->config.forbidden(session, &forbidden);
+}
+
+bool replica_refuses(struct replica *replica, uint32_t user, struct session *session,
+                     const struct request *request, struct reply *reply) {
+    struct finding finding = judge(replica, user, request);
+    if (LIKELY(finding.verdict == VERDICT_ALLOWED)) return false;
+    tell(replica, session, request, finding, request->in_group ? CONTEXT_MULTI : CONTEXT_TOP_LEVEL);
+    const struct replica_observer *observer = replica->config.observer;
+    if (session != NULL && !request->in_group && observer != NULL)
+        observer->refused(session, request->command);
+    reply_refusal(replica, request, finding.verdict, reply);
+    return true;
+}
+
+void replica_note_refused_call(const struct replica *replica, struct session *session,
+                               const struct command_call *call) {
+    struct request request = {.command = call->command, .args = call->args, .count = call->count};
+    if (!users_may_bind(storages_users(replica->storages), session->user)) return;
+    struct finding finding = judge(replica, session->user, &request);
+    if (finding.verdict != VERDICT_ALLOWED)
+        tell(replica, session, &request, finding, CONTEXT_SCRIPT);
+}
+
+static bool goes_by_users(const struct request *request) {
+    if ((request->command->flags & COMMAND_LOGS_IN) == 0) return false;
+    if (strcmp(request->command->name, "hello") != 0) return true;
+    for (uint32_t i = 2; i < request->count; i++)
+        if (bytes_equal_ignoring_case(request->args[i], BYTES("auth"))) return true;
+    return false;
+}
+
+static const char *find_user(struct replica *replica, struct session *session) {
+    bool users_are_known =
+        replica->state >= REPLICA_RUNNING && storages_level(replica->storages) >= LEVEL_OF_USERS;
+    if (users_are_known && session_is_outdated(replica, session)) return session_not_yet;
+    replica->config.log_in(session, users_are_known);
+    if (!users_are_known) session_await_user(session);
+    return NULL;
+}
+
+/* Where it runs. So without a leader nobody is told "no" by what may be out of date. */
+static bool is_judged_anew(const struct command *command) {
+    return command->place == COMMAND_LOG || command->place == COMMAND_READ;
+}
+
+const char *session_forbids(struct replica *replica, struct session *session,
+                            const struct request *request) {
+    if (UNLIKELY(session->awaits_user) && find_user(replica, session) != NULL)
+        return session_not_yet;
+    if (storages_level(replica->storages) < LEVEL_OF_USERS) return NULL;
+    if (goes_by_users(request)) {
+        if (session_is_outdated(replica, session)) return session_not_yet;
+        if ((request->command->flags & COMMAND_NO_AUTH) != 0) return NULL; /* nobody is refused */
+    }
+    bool is_judged_later = request->command->place == COMMAND_READ && !session->in_multi;
+    if (!session->is_bound || is_judged_later) return NULL;
+    struct finding finding = judge(replica, session->user, request);
+    if (LIKELY(finding.verdict == VERDICT_ALLOWED)) return NULL;
+    bool is_early = (replica->config.planted & REPLICA_PLANTED_FORBID_EARLY) != 0;
+    if (!is_early && session_is_outdated(replica, session)) return session_not_yet;
+    if (!is_early && is_judged_anew(request->command) && !session_is_current(replica, session))
+        return NULL;
+    tell(replica, session, request, finding, session->in_multi ? CONTEXT_MULTI : CONTEXT_TOP_LEVEL);
+    return refusal_text(replica, request->command, finding.verdict);
+}
+
+/* --- sessions -----------------------------------------------------------------------------------
+ */
+
+static void bind(struct replica *replica, struct session *session) {
+    const struct users *users = storages_users(replica->storages);
+    const struct user *user =
+        users_may_bind(users, session->user)
+            ? storages_user(replica->storages, replica->config.registry, session->user)
+            : NULL;
+    session->is_bound = session->awaits_user || (user != NULL && !user_is_free(user));
+}
+
+void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user) {
+    session->user = user;
+    session->authenticated = true;
+    session->awaits_user = false;
+    bind(replica, session);
+}
+
+void replica_note_users(struct replica *replica) {
+    const struct users *users = storages_users(replica->storages);
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
+        struct session *session = table_at(replica->sessions, i);
+        /* Above the last number: no account, or one that this node's log has not come to yet. */
+        if (!users_may_bind(users, session->user) || session->user > users->last_number) continue;
+        const struct user *user =
+            storages_user(replica->storages, replica->config.registry, session->user);
+        bind(replica, session);
+        if (user != NULL && (session->subscriptions == 0 || session_may_hear_all(session, user)))
+            continue;
+        session->authenticated = session->authenticated && user != NULL;
+        session->ending = SESSION_ENDS_AFTER_OUTPUT;
+        session_mark_dirty(replica, session);
+    }
+}

@@ -1,0 +1,35 @@
+/* rights.h: what a client may do, judged by the users of the log.
+ *
+ * A write is judged twice: when it is parsed, so that what is refused never fills the log, and by
+ * every node where it is applied, by the users of that place. A read is judged where it runs. So
+ * who is refused on one node is refused on all from that entry on.
+ *
+ * A node may lag behind a change: before it says "no" by what it has applied, and before somebody
+ * logs in, it waits until all that was committed is applied here. */
+#pragma once
+
+#include "src/replica/state/replica_internal.h"
+#include "storages/acl/users.h"
+
+/* Why the command just parsed is refused: NULL, an error or session_not_yet. Asked of sessions that
+ * are bound, and of commands that log in or show users. */
+const char *session_forbids(struct replica *replica, struct session *session,
+                            const struct request *request);
+static inline const char *session_why_forbidden(struct replica *replica, struct session *session,
+                                                const struct request *request) {
+    bool matters = session->is_bound || (request->command->flags & COMMAND_LOGS_IN) != 0;
+    return LIKELY(!matters) ? NULL : session_forbids(replica, session, request);
+}
+
+/* Where a command runs: false after an error reply. `user`: of the record or the session;
+ * `session`: of its client, if that is this node's, else NULL. */
+bool replica_refuses(struct replica *replica, uint32_t user, struct session *session,
+                     const struct request *request, struct reply *reply);
+static inline bool replica_allows(struct replica *replica, uint32_t user, struct session *session,
+                                  const struct request *request, struct reply *reply) {
+    bool may_bind = users_may_bind(storages_users(replica->storages), user);
+    return LIKELY(!may_bind) || !replica_refuses(replica, user, session, request, reply);
+}
+/* Users have changed, or the state is another one: ends those of this node's clients whose user is
+ * gone, or that listen to what is forbidden now. */
+void replica_note_users(struct replica *replica);

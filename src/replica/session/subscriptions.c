@@ -1,0 +1,157 @@
+/* subscriptions.c: what this node's clients listen to, where the log does not say it yet: planned
+ * when their commands are parsed, and answered while this node, alone, reads its log. */
+#include "base/memory.h"
+#include "base/table.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/acl/users.h"
+#include "storages/emitter/emitter.h"
+
+/* --- ahead of the log ---------------------------------------------------------------------------
+ */
+
+/* Whether a RESP2 client may still send ordinary commands is decided when they are parsed, before
+ * the subscriptions in front of them are applied: so the session plans ahead which ones it has. */
+
+static struct bytes planned_key(const void *entry) {
+    uint32_t size = load_u32(entry);
+    return bytes_of((const char *)entry + 4, size);
+}
+
+static void plans_clear(struct table **plans) {
+    if (*plans == NULL) return;
+    uint64_t all = UINT64_MAX;
+    (void)table_release_some(*plans, &all);
+    table_destroy(*plans);
+    *plans = NULL;
+}
+
+void session_forget_plans(struct session *session) {
+    for (int kind = 0; kind < TOPIC_KINDS; kind++)
+        plans_clear(&session->topics_planned[kind]);
+    session->subscriptions = 0;
+}
+
+static void plan_add(struct replica *replica, struct table **plans, struct bytes name) {
+    if (*plans == NULL) *plans = table_create(planned_key, replica->config.hash_seed);
+    if (table_find(*plans, name) != TABLE_NONE) return;
+    char *entry = memory_allocate(4 + name.size);
+    store_u32(entry, (uint32_t)name.size);
+    if (name.size > 0) memcpy(entry + 4, name.data, name.size);
+    (void)table_add(*plans, entry);
+}
+
+static void plan_remove(struct table *plans, struct bytes name) {
+    uint32_t position = plans == NULL ? TABLE_NONE : table_find(plans, name);
+    if (position != TABLE_NONE) memory_release(table_remove(plans, position));
+}
+
+uint32_t session_subscriptions(const struct session *session, enum topic_kind kind) {
+    const struct table *plans = session->topics_planned[kind];
+    return plans == NULL ? 0 : table_size(plans);
+}
+
+bool session_may_hear_all(const struct session *session, const struct user *user) {
+    for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+        const struct table *plans = session->topics_planned[kind];
+        for (uint32_t i = 0; i < session_subscriptions(session, (enum topic_kind)kind); i++)
+            if (!user_may_hear(user, planned_key(table_at(plans, i)), kind == TOPIC_PATTERN))
+                return false;
+    }
+    return true;
+}
+
+void session_plan_topics(struct replica *replica, struct session *session,
+                         const struct request *request) {
+    struct subscribing subscribing = emitter_subscribing(request->command);
+    /* It will be refused, as in Redis. */
+    if (subscribing.kind == TOPIC_SHARDED && !subscribing.ends && request->in_group) return;
+    struct table **plans = &session->topics_planned[subscribing.kind];
+    if (subscribing.ends && request->count == 1) plans_clear(plans);
+    for (uint32_t i = 1; i < request->count; i++) {
+        if (subscribing.ends)
+            plan_remove(*plans, request->args[i]);
+        else
+            plan_add(replica, plans, request->args[i]);
+    }
+    if (!subscribing.ends) session->subscribed_ever = true;
+    session->subscriptions = 0;
+    for (int kind = 0; kind < TOPIC_KINDS; kind++)
+        session->subscriptions += session_subscriptions(session, kind);
+}
+
+/* --- while the log is read ----------------------------------------------------------------------
+ */
+
+/* A Redis that loads lets clients subscribe and publish. So does a node that is alone: all who can
+ * hear or publish anything are its own clients. They do it in storages of their own, of which
+ * nothing but the subscriptions is kept. In a cluster a subscriber hears, and is counted by, others
+ * as soon as it is confirmed: so there that waits until the node serves. */
+bool subscriptions_are_early(const struct replica *replica) {
+    bool loads = replica->state == REPLICA_FOUNDING || replica->state == REPLICA_RECOVERING;
+    return loads && replica->config.is_alone;
+}
+
+void subscriptions_run_early(struct replica *replica, struct command_call *call,
+                             struct buffer *own) {
+    if (replica->early == NULL) replica->early = storages_create(replica->config.hash_seed);
+    call->storages = replica->early;
+    storages_run(call);
+    struct letter letter;
+    while (outbox_take(storages_outbox(replica->early), &letter)) {
+        struct session *session =
+            table_get(replica->sessions, bytes_of(&letter.client, sizeof(letter.client)));
+        CHECK(session != NULL); /* Who goes is forgotten. */
+        struct reply reply = {.out = letter.client == call->client ? own : &session->output,
+                              .protocol = session->protocol};
+        letter_reply(&reply, &letter);
+        session_mark_dirty(replica, session);
+    }
+}
+
+void subscriptions_forget_early(struct replica *replica, const struct session *session) {
+    if (replica->early == NULL) return;
+    emitter_remove_client(storages_emitter(replica->early), 0, session->id);
+}
+
+/* They were confirmed already. */
+static void put_into_log(struct replica *replica, struct session *session, struct bytes name,
+                         const struct table *plans) {
+    uint32_t count = plans == NULL ? 0 : table_size(plans);
+    if (count == 0) return;
+    struct bytes *args = memory_allocate((count + 1) * sizeof(struct bytes));
+    args[0] = name;
+    for (uint32_t i = 0; i < count; i++)
+        args[i + 1] = planned_key(table_at(plans, i));
+    struct request request = {.command = command_find(replica->config.registry, name),
+                              .args = args,
+                              .count = count + 1,
+                              .db = session->db,
+                              .protocol = session->protocol,
+                              .silent = true};
+    session_write(replica, session, &request);
+    memory_release(args);
+}
+
+void subscriptions_end_early(struct replica *replica) {
+    static const char *const names[] = {[TOPIC_CHANNEL] = "subscribe",
+                                        [TOPIC_PATTERN] = "psubscribe",
+                                        [TOPIC_SHARDED] = "ssubscribe"};
+    /* Who subscribed to one of several nodes has waited for its log, and begins to wait for a
+     * leader now. */
+    if (replica->open != NULL) replica->open->opened_us = replica->now.now_us;
+    if (replica->early == NULL) return;
+    storages_destroy(replica->early);
+    replica->early = NULL;
+    bool is_alone = replica->state == REPLICA_RUNNING && raft_members(replica->raft)->count == 1;
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
+        struct session *session = table_at(replica->sessions, i);
+        if (session->subscriptions == 0) continue;
+        if (is_alone) {
+            for (int kind = 0; kind < TOPIC_KINDS; kind++)
+                put_into_log(replica, session, bytes_of_text(names[kind]),
+                             session->topics_planned[kind]);
+        } else {
+            session_end_subscriber(replica, session);
+        }
+    }
+}

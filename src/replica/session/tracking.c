@@ -1,0 +1,387 @@
+/* tracking.c: see tracking.h. What changes comes by the outbox, in the order of the log, with what
+ * a group has read in between: so a key counts as shown before or after its change, as it was. */
+#include "src/replica/session/tracking.h"
+
+#include "base/memory.h"
+#include "base/table.h"
+#include "src/replica/session/output.h"
+#include "src/replica/state/replica_internal.h"
+
+enum {
+    FORGOTTEN_BY_TURN = 1000, /* of keys beyond the limit */
+    FREED_BY_TURN = 4096,
+    INTERVALS_BY_ELECTION = 4,
+};
+
+static struct session *find_session(const struct replica *replica, uint64_t id) {
+    return table_get(replica->sessions, bytes_of(&id, sizeof(id)));
+}
+
+/* --- messages -----------------------------------------------------------------------------------
+ */
+
+static void tell_broken(struct replica *replica, struct session *session) {
+    session->tracking |= TRACKING_BROKEN;
+    if (session->protocol == 2) return;
+    struct reply reply = {.out = &session->output, .protocol = session->protocol};
+    reply_push(&reply, 2);
+    reply_bulk_text(&reply, "tracking-redir-broken");
+    reply_integer(&reply, (int64_t)session->tracking_target);
+    session_mark_dirty(replica, session);
+}
+
+static bool has_one_read(const struct session *session) {
+    return session->pending_count == 1 && session->indexed_reads == 1;
+}
+
+/* `keys`: an array of names, as a reply has it; empty: all keys are meant. A client that speaks
+ * RESP2 hears it only in another one's place, and as a subscriber: by now, not by its plans. */
+static void invalidate_in_turn(struct replica *replica, struct session *session, struct bytes keys,
+                               bool waits_for_read) {
+    bool is_redirected = session->tracking_target != 0;
+    struct session *target =
+        is_redirected ? find_session(replica, session->tracking_target) : session;
+    if (target == NULL) {
+        tell_broken(replica, session);
+        return;
+    }
+    struct immediate behind = immediate_begin(replica, target, false);
+    struct reply reply = behind.reply;
+    if (!waits_for_read || !has_one_read(target))
+        reply = session_begin_reply(replica, target, target->protocol, false);
+    if (target->protocol > 2) {
+        reply_push(&reply, 2);
+        reply_bulk_text(&reply, "invalidate");
+    } else if (is_redirected && emitter_has_subscriber(storages_emitter(replica->storages),
+                                                       replica->origin, target->id)) {
+        reply_array(&reply, 3);
+        reply_bulk_text(&reply, "message");
+        reply_bulk_text(&reply, "__redis__:invalidate");
+    } else {
+        return;
+    }
+    if (keys.size == 0)
+        reply_null(&reply);
+    else
+        reply_raw(&reply, keys);
+    session_end_reply(replica, target, &reply);
+    immediate_end(replica, target, &behind);
+    session_mark_dirty(replica, target);
+}
+
+static void invalidate(struct replica *replica, struct session *session, struct bytes keys) {
+    invalidate_in_turn(replica, session, keys, false);
+}
+
+/* An array of one; lent until the next. */
+static struct bytes one_key(struct replica *replica, struct bytes key) {
+    struct buffer *text = &replica->tracking.text;
+    struct reply reply = {.out = text, .protocol = 2};
+    text->size = 0;
+    buffer_trim(text);
+    reply_array(&reply, 1);
+    reply_bulk(&reply, key);
+    return buffer_bytes(text);
+}
+
+static void invalidate_all(struct replica *replica) {
+    tracked_keys_drop(&replica->tracking.keys);
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
+        struct session *session = table_at(replica->sessions, i);
+        if (session->tracking != 0) invalidate(replica, session, (struct bytes){0});
+    }
+}
+
+void replica_lose_tracked(struct replica *replica) {
+    if (replica->tracking.clients == 0) return;
+    storages_tell_changes(replica->storages, true);
+    invalidate_all(replica);
+}
+
+/* --- hearing the cluster ------------------------------------------------------------------------
+ *
+ * What was shown is out of date, or was told to be, as long as reads would still be answered. So
+ * the node asks for barriers, and counts intervals rather than time: it may have been held up. */
+
+static uint64_t interval_us(const struct replica *replica) {
+    return replica->config.raft.election_us / INTERVALS_BY_ELECTION;
+}
+
+void replica_ask_if_current(struct replica *replica) {
+    struct tracking *tracking = &replica->tracking;
+    uint64_t now_us = replica->now.now_us;
+    if (tracking->clients == 0 || now_us - tracking->asked_us < interval_us(replica)) return;
+    tracking->asked_us = now_us;
+    if (!replica_barrier_is_passed(replica, tracking->barrier)) {
+        tracking->unanswered++;
+        return;
+    }
+    tracking->unanswered = 0;
+    tracking->barrier = replica_barrier_begin(replica);
+}
+
+static bool is_cut_off(const struct replica *replica) {
+    const struct tracking *tracking = &replica->tracking;
+    if (replica->state != REPLICA_RUNNING) return true;
+    return tracking->unanswered >= INTERVALS_BY_ELECTION - 1 &&
+           !replica_barrier_is_passed(replica, tracking->barrier);
+}
+
+uint64_t replica_tracking_deadline_us(const struct replica *replica) {
+    const struct tracking *tracking = &replica->tracking;
+    return tracking->clients == 0 ? UINT64_MAX : tracking->asked_us + interval_us(replica);
+}
+
+/* --- reads --------------------------------------------------------------------------------------
+ */
+
+bool session_tracks(const struct session *session) {
+    bool is_chosen = (session->tracking & TRACKING_CHOSEN) != 0;
+    if (session->tracking & TRACKING_OPTIN) return is_chosen;
+    if (session->tracking & TRACKING_OPTOUT) return !is_chosen;
+    return session->tracking != 0;
+}
+
+/* The choice lasts until the next command that is no CLIENT …, or until EXEC or DISCARD. */
+static bool ends_choice(const struct session *session, const struct command *command) {
+    if (command == NULL) return !session->in_multi;
+    if (session->in_multi) return command->id == ID_EXEC || command->id == ID_DISCARD;
+    return command->id != ID_MULTI && strncmp(command->name, "client", 6) != 0;
+}
+
+bool session_choose_tracking(struct session *session, const struct command *command) {
+    bool tracks = session_tracks(session);
+    if ((session->tracking & TRACKING_CHOSEN) != 0 && ends_choice(session, command))
+        session->tracking &= (uint8_t)~TRACKING_CHOSEN;
+    return tracks;
+}
+
+static bool hears_of(const struct replica *replica, const struct session *session,
+                     struct bytes key) {
+    const struct broadcasts *broadcasts = &replica->tracking.broadcasts;
+    for (uint32_t i = 0; i < broadcasts->count; i++) {
+        const struct audience *audience = &broadcasts->audiences[i];
+        if (bytes_begin_with(key, buffer_bytes(&audience->prefix)) &&
+            audience_has(audience, session->id))
+            return true;
+    }
+    return false;
+}
+
+/* Cut off, a node shows what may be out of date (raft-read-mode local): nobody is to keep that. */
+static void note_shown(struct replica *replica, struct session *session, struct bytes key) {
+    bool broadcasts = (session->tracking & TRACKING_BROADCAST) != 0;
+    if (is_cut_off(replica)) {
+        if (!broadcasts || hears_of(replica, session, key))
+            invalidate(replica, session, one_key(replica, key));
+    } else if (!broadcasts) {
+        tracked_keys_add(&replica->tracking.keys, key, session->id);
+    }
+}
+
+/* --- changes ------------------------------------------------------------------------------------
+ */
+
+#define BY_ANYBODY ((uint64_t)0) /* No client has such an id. */
+#define BY_TIME UINT64_MAX
+
+/* `changer`: the client of this node that did it, or one of the above. A read that found the key
+ * expired, and so had to wait until the log says so, is answered first, as it is in Redis. */
+static void tell_clients(struct replica *replica, const struct tracked_key *key, uint64_t changer) {
+    struct bytes text = one_key(replica, tracked_key_name(key));
+    for (uint32_t i = 0; i < key->count; i++) {
+        struct session *session = find_session(replica, key->clients[i]);
+        /* It may have turned tracking off since, or to broadcasts. */
+        if (session == NULL || session->tracking == 0 || session->tracking & TRACKING_BROADCAST)
+            continue;
+        if (session->tracking & TRACKING_NOLOOP && session->id == changer) continue;
+        invalidate_in_turn(replica, session, text, changer == BY_TIME);
+    }
+}
+
+static void take_change(struct replica *replica, struct bytes name, uint64_t changer) {
+    struct tracking *tracking = &replica->tracking;
+    if (tracking->broadcasts.count > 0) broadcasts_note(&tracking->broadcasts, name, changer);
+    struct tracked_key *key = tracked_keys_take(&tracking->keys, name);
+    if (key == NULL) return;
+    tell_clients(replica, key, changer);
+    memory_release(key);
+}
+
+static uint64_t changer_of(const struct replica *replica, const struct letter *letter) {
+    if (letter->origin == 0) return BY_TIME;
+    return letter->origin == replica->origin ? letter->client : BY_ANYBODY;
+}
+
+void replica_take_news(struct replica *replica, const struct letter *letter) {
+    if (replica->tracking.clients == 0 || replica->state != REPLICA_RUNNING) return;
+    if (letter->kind == LETTER_FLUSHED) {
+        invalidate_all(replica);
+    } else if (letter->kind == LETTER_CHANGED) {
+        take_change(replica, letter->channel, changer_of(replica, letter));
+    } else {
+        struct session *session = find_session(replica, letter->client);
+        if (session != NULL && session->tracking != 0)
+            note_shown(replica, session, letter->channel);
+    }
+}
+
+/* --- at the turn's end --------------------------------------------------------------------------
+ */
+
+/* Without those that `without` alone has changed, unless it is 0. False: there is none. */
+static bool write_keys(struct changed_key *const *keys, uint32_t count, uint64_t without,
+                       struct buffer *text) {
+    uint32_t left = 0;
+    for (uint32_t i = 0; i < count; i++)
+        left += without == 0 || keys[i]->client != without;
+    struct reply reply = {.out = text, .protocol = 2};
+    text->size = 0;
+    reply_array(&reply, left);
+    for (uint32_t i = 0; i < count; i++)
+        if (without == 0 || keys[i]->client != without)
+            reply_bulk(&reply, changed_key_name(keys[i]));
+    return left > 0;
+}
+
+static void tell_audience(struct replica *replica, const struct audience *audience,
+                          struct changed_key *const *keys, uint32_t count) {
+    struct buffer all = {0}, others = {0};
+    (void)write_keys(keys, count, 0, &all);
+    for (uint32_t i = 0; i < audience->count; i++) {
+        struct session *session = find_session(replica, audience->clients[i]);
+        CHECK(session != NULL);
+        if (!(session->tracking & TRACKING_NOLOOP))
+            invalidate(replica, session, buffer_bytes(&all));
+        else if (write_keys(keys, count, session->id, &others))
+            invalidate(replica, session, buffer_bytes(&others));
+    }
+    buffer_clear(&all);
+    buffer_clear(&others);
+}
+
+/* Of keys in order: the first that is not before the prefix. */
+static uint32_t first_of(struct changed_key *const *keys, uint32_t count, struct bytes prefix) {
+    uint32_t first = 0, behind = count;
+    while (first < behind) {
+        uint32_t middle = first + (behind - first) / 2;
+        if (bytes_compare(changed_key_name(keys[middle]), prefix) < 0)
+            first = middle + 1;
+        else
+            behind = middle;
+    }
+    return first;
+}
+
+static void broadcast(struct replica *replica) {
+    struct broadcasts *broadcasts = &replica->tracking.broadcasts;
+    uint32_t count;
+    struct changed_key **keys = broadcasts_take(broadcasts, &count);
+    for (uint32_t i = 0; i < broadcasts->count && count > 0; i++) {
+        const struct audience *audience = &broadcasts->audiences[i];
+        struct bytes prefix = buffer_bytes(&audience->prefix);
+        uint32_t first = first_of(keys, count, prefix), behind = first;
+        while (behind < count && bytes_begin_with(changed_key_name(keys[behind]), prefix))
+            behind++;
+        if (behind > first) tell_audience(replica, audience, keys + first, behind - first);
+    }
+    for (uint32_t i = 0; i < count; i++)
+        memory_release(keys[i]);
+    memory_release(keys);
+}
+
+/* True if there are still too many. */
+static bool forget_some(struct replica *replica) {
+    struct tracking *tracking = &replica->tracking;
+    uint64_t max = replica->config.tracked_keys_max;
+    for (uint32_t i = 0; i < FORGOTTEN_BY_TURN; i++) {
+        if (max == 0 || tracked_keys_count(&tracking->keys) <= max) return false;
+        struct tracked_key *key = tracked_keys_take_any(&tracking->keys, &replica->random);
+        tell_clients(replica, key, BY_ANYBODY);
+        memory_release(key);
+    }
+    return tracked_keys_count(&tracking->keys) > max;
+}
+
+bool replica_tend_tracking(struct replica *replica) {
+    struct tracking *tracking = &replica->tracking;
+    bool more = tracked_keys_free_some(&tracking->keys, FREED_BY_TURN);
+    if (tracking->clients == 0) return more;
+    broadcast(replica);
+    bool was_cut_off = tracking->is_cut_off;
+    tracking->is_cut_off = is_cut_off(replica);
+    if (tracking->is_cut_off && !was_cut_off &&
+        !(replica->config.planted & REPLICA_PLANTED_KEEP_CACHES))
+        invalidate_all(replica);
+    return forget_some(replica) || more;
+}
+
+/* --- on and off ---------------------------------------------------------------------------------
+ */
+
+void session_untrack(struct replica *replica, struct session *session) {
+    struct tracking *tracking = &replica->tracking;
+    if (session->tracking == 0) return;
+    if (session->tracking & TRACKING_BROADCAST)
+        broadcasts_leave(&tracking->broadcasts, session->id);
+    session->tracking = 0;
+    session->tracking_target = 0;
+    if (--tracking->clients > 0) return;
+    storages_tell_changes(replica->storages, false);
+    tracked_keys_drop(&tracking->keys);
+    broadcasts_clear(&tracking->broadcasts);
+    buffer_clear(&tracking->text);
+}
+
+void session_track(struct replica *replica, struct session *session,
+                   const struct tracking_wish *wish) {
+    struct tracking *tracking = &replica->tracking;
+    if (wish == NULL) {
+        session_untrack(replica, session);
+        return;
+    }
+    if (session->tracking == 0 && tracking->clients++ == 0) {
+        storages_tell_changes(replica->storages, true);
+        tracking->unanswered = 0;
+        tracking->is_cut_off = is_cut_off(replica); /* It has nothing that it should forget. */
+        replica->clock_told_us = 0;                 /* The leader learns that this node listens. */
+    }
+    session->tracking =
+        (uint8_t)((session->tracking & TRACKING_CHOSEN) | TRACKING_ON | wish->flags);
+    session->tracking_target = wish->target;
+    if (!(wish->flags & TRACKING_BROADCAST)) return;
+    if (wish->prefix_count == 0)
+        broadcasts_join(&tracking->broadcasts, (struct bytes){0}, session->id);
+    for (uint32_t i = 0; i < wish->prefix_count; i++)
+        broadcasts_join(&tracking->broadcasts, wish->prefixes[i], session->id);
+}
+
+void replica_clear_tracking(struct replica *replica) {
+    tracked_keys_clear(&replica->tracking.keys);
+    broadcasts_clear(&replica->tracking.broadcasts);
+}
+
+uint32_t session_prefixes(const struct replica *replica, const struct session *session,
+                          struct buffer *prefixes) {
+    const struct broadcasts *broadcasts = &replica->tracking.broadcasts;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < broadcasts->count; i++) {
+        if (!audience_has(&broadcasts->audiences[i], session->id)) continue;
+        struct bytes prefix = buffer_bytes(&broadcasts->audiences[i].prefix);
+        buffer_append(prefixes, &prefix, sizeof(prefix));
+        count++;
+    }
+    return count;
+}
+
+struct tracking_figures replica_tracking_figures(const struct replica *replica) {
+    const struct tracking *tracking = &replica->tracking;
+    return (struct tracking_figures){.clients = tracking->clients,
+                                     .keys = tracked_keys_count(&tracking->keys),
+                                     .items = tracking->keys.items,
+                                     .prefixes = tracking->broadcasts.count};
+}
+
+void replica_set_tracked_keys_max(struct replica *replica, uint64_t keys_max) {
+    replica->config.tracked_keys_max = keys_max;
+}

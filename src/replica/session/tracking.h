@@ -1,0 +1,41 @@
+/* tracking.h: client-side caching, as the commands of src/server ask for it (CLIENT TRACKING).
+ *
+ * It is the client's node's own affair. The node notes which keys a client was shown, with the
+ * reply that showed them, and tells it when it applies a change of one. It says "everything is
+ * invalid" when it can't know: when a snapshot took the place of its state, and when it would have
+ * no answer to a read for most of an election time-out. Then nothing that it shows counts as cached
+ * until it would have one again. */
+#pragma once
+
+#include "src/replica/state/session.h"
+
+enum tracking_flag {
+    TRACKING_ON = 1 << 0,
+    TRACKING_BROADCAST = 1 << 1, /* hears of prefixes, whatever it has read */
+    TRACKING_OPTIN = 1 << 2,     /* only what CLIENT CACHING YES stands in front of */
+    TRACKING_OPTOUT = 1 << 3,    /* all but what CLIENT CACHING NO stands in front of */
+    TRACKING_NOLOOP = 1 << 4,    /* hears nothing of its own changes */
+    TRACKING_CHOSEN = 1 << 5,    /* CLIENT CACHING was said: for the next command, or MULTI group */
+    TRACKING_BROKEN = 1 << 6,    /* who was to hear in its place is gone */
+};
+
+struct tracking_wish {
+    uint8_t flags; /* BROADCAST to NOLOOP */
+    uint64_t target;
+    const struct bytes *prefixes; /* BROADCAST; none: all keys */
+    uint32_t prefix_count;
+};
+/* May also change what is on already; NULL: turns it off. */
+void session_track(struct replica *replica, struct session *session,
+                   const struct tracking_wish *wish);
+/* Appends the prefixes that it hears of, as struct bytes, rising; lent until one of them changes.
+ * Returns how many. */
+uint32_t session_prefixes(const struct replica *replica, const struct session *session,
+                          struct buffer *prefixes);
+
+struct tracking_figures {
+    uint64_t clients, keys, items, prefixes;
+};
+struct tracking_figures replica_tracking_figures(const struct replica *replica);
+/* Above so many keys some are forgotten, and told to be invalid; 0: no limit. */
+void replica_set_tracked_keys_max(struct replica *replica, uint64_t keys_max);

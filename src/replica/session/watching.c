@@ -1,0 +1,83 @@
+/* watching.c: WATCH and UNWATCH, and what a watched group does on its client's node alone.
+ *
+ * WATCH is a read: it takes effect at a read index, behind its client's own writes, and its client
+ * is not parsed on until then. EXEC puts the guard in front of its group (watches.h).
+ *
+ * Commands of such a group that are this node's affair (SELECT, CONFIG SET, …) must not run before
+ * the guard is known to hold, so the session keeps them; the log has an empty record in the place
+ * of each, and their passwords never get there. Unwatched groups have them run when EXEC is parsed.
+ */
+#include "base/memory.h"
+#include "base/number.h"
+#include "src/replica/session/rights.h"
+#include "src/replica/state/replica_internal.h"
+
+void session_begin_watching(struct replica *replica, struct session *session,
+                            const struct request *request) {
+    CHECK(session->watches_open > 0);
+    session->watches_open--;
+    for (uint32_t i = 1; i < request->count; i++)
+        watches_add(&replica->watches, replica->storages, session, request->db, request->args[i]);
+}
+
+void session_unwatch(struct replica *replica, struct session *session) {
+    watches_remove(&replica->watches, session, NULL);
+    session->watches_open = 0;
+}
+
+bool session_watches(const struct session *session) {
+    return session->watches != NULL || session->watches_open > 0;
+}
+
+bool session_watch_is_lost(struct replica *replica, const struct session *session) {
+    watches_catch_up(&replica->watches, replica->storages);
+    return session->watch_is_hit || session->watches_open > 0;
+}
+
+/* A deadline that only a tick settles is met first: then session_run() begins anew. */
+void session_run_watch(struct command_call *call) {
+    for (uint32_t i = 1; i < call->count; i++)
+        watched_meet(call, call->args[i]);
+    reply_ok(call->reply);
+}
+
+/* --- this node's own commands -------------------------------------------------------------------
+ */
+
+void session_keep_own(struct session *session, const struct request *request) {
+    struct command_record fields = {.id = request->command->id,
+                                    .client = request_name_case(request),
+                                    .count = request->count - 1};
+    size_t size = command_record_size(request->args + 1, fields.count);
+    command_record_write(buffer_reserve(&session->own, size), &fields, request->args + 1);
+    session->own.size += size;
+}
+
+void session_run_own(struct replica *replica, struct session *session, struct reply *reply) {
+    struct command_record record;
+    struct bytes rest =
+        bytes_slice(buffer_bytes(&session->own), session->own_consumed, session->own.size);
+    enum error error = command_record_read(rest, &record);
+    CHECK(error == ERROR_NONE); /* The group has as many. */
+    session->own_consumed += record.size;
+    const struct command *command = command_by_id(replica->config.registry, record.id);
+    struct bytes *args = memory_allocate((record.count + 1) * sizeof(*args));
+    args[0] = bytes_of_text(command->name);
+    command_record_arguments(&record, args + 1);
+    struct request request = {
+        .command = command, .args = args, .count = record.count + 1, .db = session->db};
+    struct command_call call = replica_call(replica, session->id, &request, reply);
+    call.session = session;
+    call.in_group = request.in_group = call.is_alone = true;
+    if (replica_allows(replica, session->user, session, &request, reply))
+        session_run_call(replica, &call, record.client, NULL);
+    if (call.instead != NULL)
+        reply_error(reply, "ERR a setting of the whole cluster can't be changed in a transaction "
+                           "that watches keys");
+    memory_release(args);
+}
+
+void session_drop_own(struct session *session) {
+    session->own_consumed = 0;
+    buffer_clear(&session->own);
+}

@@ -1,0 +1,307 @@
+/* disk_space.c: keeps a node within its disk budget (disk_budget.h).
+ *
+ * It measures the volume with LIST requests, passes limits to the journal, and tells snapshots.c
+ * when the log must be compacted. While the log waits for compaction it throttles writes on every
+ * node. If the disk does not report its free space, nothing is limited.
+ *
+ * Writes are throttled where they are sealed, on the client's node. A command that waits there is
+ * in no log and has no time-out, and the leader needs no policy to be fair to its followers. So a
+ * node that waits for compaction sends the rate that it can take to all members (THROTTLE). */
+#include "raft/journal/segment.h"
+#include "src/replica/state/replica_internal.h"
+
+enum {
+    UPDATE_US = 10 * 1000,
+    LIST_US = 1000 * 1000,
+    RETRY_US = 200 * 1000, /* time to remove the file of a failed snapshot */
+    BURST_US = 5 * 1000,   /* unused rate is saved up for this long, because timers are coarse */
+    FAILURES_MAX = 2,      /* the second attempt runs without concurrent writes */
+    /* For how long one node may slow the cluster down for another, in expected snapshot times. */
+    PEER_WAIT_SNAPSHOTS = 16,
+    /* For how long a node waits for its own compaction: this, and the time to write at 1 MB/s. */
+    OWN_WAIT_US = 10 * 1000 * 1000,
+};
+
+static uint64_t lower(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+/* --- measuring ------------------------------------------------------------------------------- */
+
+static void compute_budget(struct replica *replica) {
+    struct disk_space *space = &replica->disk_space;
+    const struct replica_config *config = &replica->config;
+    space->budget = disk_budget_of(&(struct disk_usage){
+        .capacity = space->is_measured ? space->capacity : DISK_UNLIMITED,
+        .snapshot = replica->snapshots.size,
+        .incoming = replica->receiver.file.size,
+        .dump = space->dump_bytes,
+        .segment_min = config->journal_segment_size != 0 ? config->journal_segment_size
+                                                         : JOURNAL_SEGMENT_SIZE_MIN,
+        .segment_max = config->journal_segment_size_max != 0 ? config->journal_segment_size_max
+                                                             : JOURNAL_SEGMENT_SIZE_MAX,
+    });
+}
+
+void disk_space_init(struct replica *replica) {
+    replica->disk_space = (struct disk_space){
+        .lagging_index = UINT64_MAX, .batch_max = DISK_UNLIMITED, .rate = DISK_UNLIMITED};
+    compute_budget(replica);
+}
+
+static bool is_log_or_snapshot(const char *name) {
+    uint64_t sequence;
+    return segment_name_read(name, &sequence) || strcmp(name, SNAPSHOT_NAME) == 0 ||
+           snapshot_is_temporary_name(name);
+}
+
+/* A dump under another kind of name is not found, which only makes the budget more cautious. */
+static bool may_be_dump(const char *name) {
+    const char *extension = strrchr(name, '.');
+    return extension != NULL && strcmp(extension, ".rdb") == 0;
+}
+
+void disk_space_listed(struct replica *replica, const struct disk_completion *completion) {
+    struct disk_space *space = &replica->disk_space;
+    if (completion->error != ERROR_NONE) return; /* The previous measurement stays in force. */
+    space->is_measured = completion->has_free_bytes;
+    space->capacity = completion->free_bytes;
+    space->dump_bytes = 0;
+    for (uint32_t i = 0; i < completion->file_count; i++) {
+        const struct disk_file *file = &completion->files[i];
+        if (is_log_or_snapshot(file->name))
+            space->capacity += file->size;
+        else if (may_be_dump(file->name) && file->size > space->dump_bytes)
+            space->dump_bytes = file->size;
+    }
+    space->is_outdated = true;
+}
+
+/* Counts sealed batches too, so that a large one is noticed before it is applied. */
+static uint64_t bytes_written(const struct replica *replica) {
+    return replica->snapshots.log_bytes + replica->disk_space.sealed_bytes;
+}
+
+bool disk_space_refuses_batch(const struct replica *replica) {
+    return replica->open != NULL && replica->open->body_size > replica->disk_space.batch_max;
+}
+
+/* A node that is idle and has enough space makes no disk calls. */
+static bool is_short_of_space(const struct replica *replica) {
+    const struct disk_space *space = &replica->disk_space;
+    return space->is_measured &&
+           (space->needs_compaction || space->budget.is_cramped ||
+            disk_space_refuses_batch(replica) || journal_is_full(replica->journal));
+}
+
+static void list_if_due(struct replica *replica) {
+    struct disk_space *space = &replica->disk_space;
+    if (!space->is_measured || replica->snapshots.requests[SLOT_SPACE].open) return;
+    uint64_t written = bytes_written(replica) - space->listed_bytes;
+    bool is_old = replica->now.now_us - space->listed_us >= LIST_US;
+    bool is_due = written >= 2 * space->budget.segment_size ||
+                  space->listed_generation != replica->snapshots.generation ||
+                  (is_old && (written > 0 || is_short_of_space(replica)));
+    if (!is_due) return;
+    space->listed_us = replica->now.now_us;
+    space->listed_bytes += written;
+    space->listed_generation = replica->snapshots.generation;
+    replica_own_request(replica, SLOT_SPACE, &(struct disk_request){.call = DISK_LIST});
+}
+
+/* --- compaction ------------------------------------------------------------------------------ */
+
+/* The index before the part of the log that the budget has space to retain. */
+static uint64_t retained_index(const struct replica *replica) {
+    const struct disk_space *space = &replica->disk_space;
+    uint64_t bytes = lower(replica->config.snapshot.log_retain, space->budget.retain);
+    bool is_urgent =
+        space->is_measured && (journal_is_full(replica->journal) || space->failures > 0);
+    return journal_index_before(replica->journal, is_urgent ? 0 : bytes);
+}
+
+uint64_t disk_space_compaction_limit(const struct replica *replica) {
+    uint64_t configured =
+        journal_index_before(replica->journal, replica->config.snapshot.log_retain);
+    uint64_t limit = lower(retained_index(replica), replica->disk_space.lagging_index);
+    return limit > configured ? limit : configured;
+}
+
+static uint64_t waited_us(const struct replica *replica) {
+    const struct disk_space *space = &replica->disk_space;
+    return space->needs_compaction ? replica->now.now_us - space->needed_us : 0;
+}
+
+static bool may_wait_for_peer(const struct replica *replica) {
+    const struct disk_budget *budget = &replica->disk_space.budget;
+    return !budget->is_cramped && !journal_is_full(replica->journal) &&
+           waited_us(replica) < PEER_WAIT_SNAPSHOTS * budget->snapshot_us;
+}
+
+/* The lowest match index of the followers that are reachable and have space to catch up. */
+static uint64_t slowest_follower_index(const struct replica *replica) {
+    struct raft_peer_status peers[RAFT_NODES_MAX];
+    uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
+    uint64_t index = UINT64_MAX;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct raft_peer_status *peer = &peers[i];
+        bool is_reachable = peer->is_heard && replica->now.now_us - peer->last_contact_us <
+                                                  replica->config.raft.election_us;
+        if (is_reachable && !peer->leaving && (peer->unfit & RAFT_UNFIT_FULL) == 0)
+            index = lower(index, peer->match_index);
+    }
+    return index;
+}
+
+static void update_compaction(struct replica *replica, uint64_t log_bytes) {
+    struct disk_space *space = &replica->disk_space;
+    const struct disk_budget *budget = &space->budget;
+    uint64_t retained = retained_index(replica);
+    uint64_t reachable = lower(retained, replica->applied_index);
+    bool is_tight = log_bytes >= budget->throttle_from || journal_is_full(replica->journal);
+    bool is_needed =
+        space->is_measured && is_tight && journal_can_compact(replica->journal, reachable);
+    bool has_new_snapshot = space->updated_generation != replica->snapshots.generation;
+    if (!space->needs_compaction || has_new_snapshot) space->needed_us = replica->now.now_us;
+    if (has_new_snapshot || (!is_tight && !budget->is_cramped)) space->failures = 0;
+    space->needs_compaction = is_needed;
+
+    bool waits = replica->leading && space->failures == 0 && may_wait_for_peer(replica);
+    space->lagging_index = waits ? slowest_follower_index(replica) : UINT64_MAX;
+    /* A new snapshot would restart the transfer of the current one. */
+    bool is_sending = space->lagging_index < retained && replica_sender_is_busy(replica);
+    space->wants_snapshot =
+        is_needed && replica->snapshots.position.index < reachable && !is_sending;
+    space->expects_space = is_needed && space->failures < FAILURES_MAX &&
+                           waited_us(replica) < OWN_WAIT_US + replica->snapshots.size + log_bytes;
+    space->drops_entries = space->expects_space && log_bytes >= budget->files_max;
+    if (is_needed) replica_snapshots_look(replica);
+}
+
+void disk_space_snapshot_failed(struct replica *replica) {
+    struct disk_space *space = &replica->disk_space;
+    space->is_outdated = true;
+    if (!space->needs_compaction) return;
+    if (++space->failures < FAILURES_MAX)
+        replica->snapshots.retry_us = replica->now.now_us + RETRY_US;
+}
+
+bool disk_space_is_reserved_for_transfer(const struct replica *replica) {
+    return replica->receiver.file.size > replica->disk_space.budget.snapshot_after;
+}
+
+bool disk_space_is_expected(const struct replica *replica) {
+    const struct disk_space *space = &replica->disk_space;
+    /* A disk that became full after the last update is judged by the next one. */
+    return space->is_measured && (space->expects_space || !space->was_full ||
+                                  journal_is_releasing_space(replica->journal));
+}
+
+/* --- throttling ------------------------------------------------------------------------------ */
+
+static uint64_t own_rate(const struct replica *replica, uint64_t log_bytes) {
+    const struct disk_space *space = &replica->disk_space;
+    if (!space->expects_space || (!replica->leading && !may_wait_for_peer(replica)))
+        return DISK_UNLIMITED;
+    /* Concurrent writes make a snapshot take more space: changed values spill to a file. */
+    if (space->failures > 0) return 0;
+    return disk_budget_rate(&space->budget, log_bytes, waited_us(replica));
+}
+
+static void note_rate(struct replica *replica, uint32_t node, uint64_t rate) {
+    struct disk_space *space = &replica->disk_space;
+    space->rates[node].rate = rate;
+    space->rates[node].until_us = replica->now.now_us + replica->config.raft.election_us;
+    space->rate = DISK_UNLIMITED;
+    for (size_t i = 0; i < COUNT_OF(space->rates); i++)
+        if (replica->now.now_us < space->rates[i].until_us)
+            space->rate = lower(space->rate, space->rates[i].rate);
+}
+
+static void send_rate(struct replica *replica, uint64_t rate) {
+    struct disk_space *space = &replica->disk_space;
+    if (rate == DISK_UNLIMITED && !space->has_sent_rate) return;
+    space->has_sent_rate = rate != DISK_UNLIMITED;
+    const struct members *members = raft_members(replica->raft);
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint32_t id = members->at[i].id;
+        if (id == replica->config.raft.id) continue;
+        struct replica_packet *packet = packet_create(id, false, PACKET_THROTTLE);
+        buffer_append_u64(&packet->head, rate);
+        replica_send(replica, packet, 0);
+    }
+}
+
+enum error disk_space_receive_rate(struct replica *replica, uint32_t from, struct bytes body) {
+    if (body.size != sizeof(uint64_t)) return ERROR_MALFORMED;
+    note_rate(replica, from, load_u64(body.data));
+    return ERROR_NONE;
+}
+
+uint64_t disk_space_seal_us(const struct replica *replica) {
+    const struct disk_space *space = &replica->disk_space;
+    if (UNLIKELY(space->is_nearly_full) && journal_is_refilling(replica->journal))
+        return UINT64_MAX;
+    if (LIKELY(space->rate == DISK_UNLIMITED)) return 0;
+    if (space->rate == 0) return UINT64_MAX;
+    return space->batch_us + space->batch_bytes * 1000 * 1000 / space->rate;
+}
+
+void disk_space_sealed(struct replica *replica, uint64_t bytes) {
+    struct disk_space *space = &replica->disk_space;
+    space->sealed_bytes += bytes;
+    if (LIKELY(space->rate == DISK_UNLIMITED)) return;
+    uint64_t now_us = replica->now.now_us, allowed_us = lower(disk_space_seal_us(replica), now_us);
+    space->batch_us = now_us - lower(now_us - allowed_us, BURST_US);
+    space->batch_bytes = bytes;
+    replica->statistics.batches_throttled++;
+}
+
+/* --- updates --------------------------------------------------------------------------------- */
+
+/* The spares take a batch of their own size; if they are used up, journal_is_full() refuses it. */
+static void update_admission(struct replica *replica, uint64_t log_bytes) {
+    struct disk_space *space = &replica->disk_space;
+    uint64_t reserve = 2 * space->budget.segment_size;
+    uint64_t taken = replica->snapshots.size + log_bytes + reserve;
+    space->is_nearly_full = log_bytes >= space->budget.log_max;
+    space->batch_max = space->capacity > taken + reserve ? space->capacity - taken : reserve;
+    if (!space->is_measured) space->batch_max = DISK_UNLIMITED;
+}
+
+void disk_space_tend(struct replica *replica) {
+    struct disk_space *space = &replica->disk_space;
+    bool is_due = space->is_outdated || replica->now.now_us - space->updated_us >= UPDATE_US ||
+                  bytes_written(replica) - space->updated_bytes >= space->budget.segment_size / 2 ||
+                  space->updated_generation != replica->snapshots.generation;
+    if (LIKELY(!is_due) || replica->stopping) return;
+
+    compute_budget(replica);
+    journal_set_limits(replica->journal, &(struct journal_limits){
+                                             .segment_size = space->budget.segment_size,
+                                             .spares_up_to = space->budget.log_max,
+                                             .files_max = space->budget.files_max,
+                                         });
+    uint64_t log_bytes = journal_log_bytes(replica->journal);
+    update_compaction(replica, log_bytes);
+    update_admission(replica, log_bytes);
+    uint64_t rate = own_rate(replica, log_bytes);
+    note_rate(replica, replica->config.raft.id, rate);
+    send_rate(replica, rate);
+    list_if_due(replica);
+
+    space->is_outdated = false;
+    space->was_full = journal_is_full(replica->journal);
+    space->updated_us = replica->now.now_us;
+    space->updated_bytes = bytes_written(replica);
+    space->updated_generation = replica->snapshots.generation;
+}
+
+uint64_t disk_space_deadline_us(const struct replica *replica) {
+    const struct disk_space *space = &replica->disk_space;
+    if (replica->stopping) return UINT64_MAX;
+    bool has_changed = space->is_measured && space->was_full != journal_is_full(replica->journal);
+    if (space->expects_space || space->rate != DISK_UNLIMITED || has_changed)
+        return space->updated_us + UPDATE_US;
+    return is_short_of_space(replica) ? space->updated_us + LIST_US : UINT64_MAX;
+}

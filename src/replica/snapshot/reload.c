@@ -1,0 +1,227 @@
+/* reload.c: a running node without its data, and how it gets data back.
+ *
+ * Before a received snapshot is loaded, the node *unloads*: it frees its keys and scripts, so that
+ * it never holds two data sets. Users, settings, the applied index and the rolling digest stay. An
+ * unloaded node is still a Raft follower that votes and stores entries, but it applies nothing,
+ * never campaigns, makes no snapshot and answers -LOADING.
+ *
+ * replica_replace_state() ends that condition. Normally it is given the received snapshot. If the
+ * install fails, the node *reloads*: it replays its own snapshot and log up to its applied index,
+ * and checks the result against the digest that it kept. If its own files cannot be read, it tries
+ * again later and meanwhile asks the leader for a snapshot. */
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "src/replica/replay.h"
+#include "src/replica/session/rights.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/scripts.h"
+#include "storages/keyspace/waiters.h"
+
+enum { RETRY_ELECTIONS = 4, FETCH_BYTES = 1 << 20 };
+
+/* --- unloading and replacing ------------------------------------------------------------------ */
+
+bool replica_is_unloaded(const struct replica *replica) {
+    return replica->is_unloaded;
+}
+
+bool replica_may_unload(const struct replica *replica) {
+    return !replica->leading && !storages_has_view(replica->storages) &&
+           replica->verify_phase != VERIFY_RUNS && replica->reload.phase == RELOAD_IDLE;
+}
+
+void replica_unload(struct replica *replica) {
+    CHECK(replica_may_unload(replica));
+    if (replica->is_unloaded) return;
+    replica->is_unloaded = true;
+    replica->verify_phase = VERIFY_NONE; /* The state that was to be digested is gone. */
+    replica_note_unfit(replica);
+    storages_unload(replica->storages);
+    replica->more_to_free = true;
+    raft_shorten_tail(replica->raft, 0);
+}
+
+void replica_replace_state(struct replica *replica, struct applied_state state) {
+    CHECK(replica->is_unloaded);
+    struct storages *old = replica->storages;
+    replica->is_unloaded = false;
+    replica->reload.retry_us = 0;
+    replica->storages = state.storages;
+    storages_lend_region(replica->storages, replica->config.script_region);
+    replica->present_told_us = 0;
+    *storages_statistics(replica->storages) = *storages_statistics(old);
+    storages_take_followers(replica->storages, old);
+    storages_take_garbage(replica->storages, old);
+    watches_lose(&replica->watches, replica->storages);
+    replica_lose_tracked(replica);
+    replica_note_users(replica);
+    waiters_judge_followers(replica->storages, replica->config.registry);
+    replica->applied_index = state.position.index;
+    replica->applied_term = state.position.term;
+    replica->applied_hash = state.position.hash;
+    origins_clear(&replica->origins);
+    replica->origins = state.origins;
+    replica_follow_stamp(replica, (uint64_t)storages_now_ms(replica->storages), false);
+    (void)replica_check_level(replica);
+    replica_renew_origin(replica);
+    storages_unit_end(replica->storages); /* Serves blocked stream readers from the new state. */
+    replica_deliver(replica);
+}
+
+/* --- reloading -------------------------------------------------------------------------------- */
+
+/* Returns the state that was being built, or NULL. */
+static struct storages *end_attempt(struct reload *reload) {
+    struct storages *storages = snapshot_load_end(&reload->load);
+    if (reload->replay != NULL) {
+        struct applied_state state = replay_end(reload->replay);
+        origins_clear(&state.origins);
+        storages = state.storages;
+    }
+    memory_release(reload->room);
+    reload->room = NULL;
+    reload->replay = NULL;
+    reload->phase = RELOAD_IDLE;
+    return storages;
+}
+
+/* The core installs only a snapshot that is ahead of the applied index. The tick makes sure that an
+ * idle leader has such a state. */
+static void ask_leader(struct replica *replica) {
+    if (replica->known_leader == 0) return;
+    replica->tick_wanted = true;
+    struct raft_wanted wanted = {.node = replica->known_leader,
+                                 .position = {.index = replica->applied_index + 1}};
+    replica_receiver_want(replica, &wanted);
+}
+
+static void fail(struct replica *replica, const char *source, const char *problem) {
+    struct reload *reload = &replica->reload;
+    snprintf(reload->problem, sizeof(reload->problem), "%s: %s", source, problem);
+    reload->failed++;
+    reload->retry_us = replica->now.now_us + RETRY_ELECTIONS * replica->config.raft.election_us;
+    struct storages *partial = end_attempt(reload);
+    if (partial != NULL) storages_take_garbage(replica->storages, partial);
+    ask_leader(replica);
+}
+
+static void begin_replay(struct replica *replica) {
+    replica->reload.replay = replay_create(&replica->config, &replica->reload.load);
+    const struct skips *skips = &replica->halt.skips;
+    for (uint32_t i = 0; i < skips->count; i++) {
+        const struct skip *skip = &skips->at[i];
+        if (skip->is_done || skip->decided_index <= replica->applied_index)
+            replay_skip(replica->reload.replay, skip);
+    }
+    replica->reload.phase = RELOAD_LOG;
+}
+
+static void read_snapshot(struct replica *replica) {
+    struct reload *reload = &replica->reload;
+    uint64_t left = reload->load.size - reload->load.fed, room = replica->config.snapshot_part_size;
+    if (reload->room == NULL) reload->room = memory_allocate(room);
+    struct disk_request request = {.call = DISK_READ,
+                                   .name = SNAPSHOT_NAME,
+                                   .offset = reload->load.fed,
+                                   .size = left < room ? left : room,
+                                   .into = reload->room};
+    replica_own_request(replica, SLOT_RELOAD, &request);
+}
+
+static void begin(struct replica *replica) {
+    struct reload *reload = &replica->reload;
+    if (replica->snapshots.position.index == 0) {
+        begin_replay(replica);
+        return;
+    }
+    reload->phase = RELOAD_SNAPSHOT;
+    snapshot_load_begin(&reload->load, replica->snapshots.size, replica->config.hash_seed,
+                        replica->config.cluster);
+    read_snapshot(replica);
+}
+
+static const char *take_piece(struct replica *replica, const struct disk_completion *completion) {
+    struct snapshot_load *load = &replica->reload.load;
+    if (completion->error != ERROR_NONE) return error_text(completion->error);
+    if (completion->size != replica->snapshots.requests[SLOT_RELOAD].request.size)
+        return "it is truncated";
+    const char *problem =
+        snapshot_load_feed(load, bytes_of(replica->reload.room, completion->size));
+    bool is_ahead = load->has_head && load->head.position.index > replica->applied_index;
+    return problem == NULL && is_ahead ? "it has been replaced" : problem;
+}
+
+void replica_reload_read(struct replica *replica, const struct disk_completion *completion) {
+    const char *problem = take_piece(replica, completion);
+    if (problem != NULL)
+        fail(replica, SNAPSHOT_NAME, problem);
+    else if (snapshot_load_is_complete(&replica->reload.load))
+        begin_replay(replica);
+    else
+        read_snapshot(replica);
+}
+
+void replica_reload_fetched(struct replica *replica, const struct journal_fetched *fetched) {
+    struct reload *reload = &replica->reload;
+    CHECK(reload->phase == RELOAD_FETCHING);
+    reload->phase = RELOAD_LOG;
+    const char *problem = fetched->error == ERROR_NONE ? NULL : error_text(fetched->error);
+    for (uint32_t i = 0; i < fetched->entry_count && problem == NULL; i++) {
+        if (entry_index(fetched->entries[i].image) > replica->applied_index) break;
+        problem = replay_apply(reload->replay, fetched->entries[i].image);
+    }
+    if (problem != NULL) fail(replica, "the Raft log", problem);
+}
+
+static void finish(struct replica *replica) {
+    struct reload *reload = &replica->reload;
+    if (replay_digest(reload->replay) != replica_digest(replica)) {
+        fail(replica, "the Raft log", "the replayed state has another digest than before");
+        return;
+    }
+    struct applied_state state = replay_end(reload->replay);
+    reload->replay = NULL;
+    (void)end_attempt(reload);
+    replica->statistics.reloads++;
+    replica_replace_state(replica, state);
+    replica_note_unfit(replica);
+}
+
+/* An applied entry may not be on the disk yet: then the replay waits for it. */
+static void continue_replay(struct replica *replica) {
+    uint64_t next = replay_position(replica->reload.replay).index + 1;
+    if (next > replica->applied_index) {
+        finish(replica);
+    } else if (next <= raft_persisted_index(replica->raft)) {
+        struct raft_fetch fetch = {
+            .node = replica->config.raft.id, .from = next, .bytes_max = FETCH_BYTES};
+        replica->reload.phase = RELOAD_FETCHING;
+        journal_fetch(replica->journal, &fetch);
+    }
+}
+
+static bool is_wanted(const struct replica *replica) {
+    return replica->is_unloaded && !replica->stopping && replica->reload.phase == RELOAD_IDLE &&
+           replica->receiver.phase < REPLICA_RECEIVE_UNLOADING;
+}
+
+bool replica_reload_tend(struct replica *replica) {
+    if (LIKELY(!replica->is_unloaded) || replica->stopping) return false;
+    enum reload_phase before = replica->reload.phase;
+    bool may_begin = is_wanted(replica) && replica->now.now_us >= replica->reload.retry_us &&
+                     !storages_free_some(replica->storages, 0);
+    if (may_begin)
+        begin(replica);
+    else if (before == RELOAD_LOG)
+        continue_replay(replica);
+    return replica->reload.phase != before;
+}
+
+uint64_t replica_reload_deadline_us(const struct replica *replica) {
+    return is_wanted(replica) ? replica->reload.retry_us : UINT64_MAX;
+}
+
+void replica_reload_clear(struct replica *replica) {
+    storages_destroy(end_attempt(&replica->reload));
+}

@@ -1,0 +1,182 @@
+/* batch.h: many clients' commands as the body of one log entry.
+ *
+ * A batch is written once, straight into a chunk, behind the room for its entry header, so that a
+ * command's bytes are copied from the query buffer to the place from which disk, peers and apply
+ * read them. The body is a row of command records (little-endian, no padding):
+ *
+ *   offset  size  field
+ *        0     4  size of the record
+ *        4     2  command id; 0: cancelled (its client went away before the batch was sealed)
+ *        6     1  db
+ *        7     1  flags: protocol (2 or 3) | enum command_record_flag
+ *        8     8  client
+ *       16     4  user
+ *       20     4  arguments behind the name; GROUP: how many records the group has
+ *       24   4*n  their sizes
+ *              …  their bytes, one after the other
+ *
+ * The name is not stored: args[0] of a decoded record is the row's name.
+ *
+ * A batch that its origin gave up has a body of no records (SAFETY 18).
+ *
+ * Ownership: a batch owns references on its chunks and its slots; slots lend sessions. */
+#pragma once
+
+#include "raft/types/entry.h"
+#include "storages/command/command.h"
+
+enum { COMMAND_RECORD_SIZE = 24 };
+
+enum command_record_flag {
+    RECORD_PROTOCOL = 3,           /* mask */
+    RECORD_GROUP = 1 << 2,         /* EXEC: an atomic group of records follows */
+    RECORD_IN_GROUP = 1 << 3,      /* part of the group before it */
+    RECORD_SILENT = 1 << 4,        /* CLIENT REPLY OFF or SKIP */
+    RECORD_GUARDED = 1 << 6,       /* EXEC: the group begins with a guard (watches.h) */
+    RECORD_OUT_OF_MEMORY = 1 << 7, /* its node is above maxmemory: for commands that call others */
+    /* Not lost with its batch: CLIENT_GONE, if earlier batches know the client; what this node
+     * gives back of its own accord. */
+    RECORD_OWED = 1 << 5,
+};
+
+/* What a data entry is to the replica: the low byte of the header's flags. */
+enum replica_entry_kind {
+    REPLICA_ENTRY_BATCH = 1,
+    REPLICA_ENTRY_ORIGIN,     /* opens an origin; body: origins.h */
+    REPLICA_ENTRY_TICK,       /* moves log time; empty body */
+    REPLICA_ENTRY_VERIFY = 8, /* every node tells its full digest here; empty body */
+    REPLICA_ENTRY_LEVEL,      /* from here on it is this one: u32 (level.c) */
+    REPLICA_ENTRY_CLOCK,      /* wall time is log time and this: i64 (time.c) */
+    REPLICA_ENTRY_HEARD = 12, /* whom the leader hears: u32, bits 1 << node (silence.c) */
+    REPLICA_ENTRY_RELEASE,    /* an origin's clients are given up: u64 (silence.c) */
+    REPLICA_ENTRY_SKIP,       /* a decision about a command that crashes the apply (skips.h) */
+};
+
+static inline bool entry_is_of_kind(const char *image, enum replica_entry_kind kind) {
+    return entry_type(image) == ENTRY_DATA && (uint8_t)image[4] == kind;
+}
+
+/* Ids of records that are not rows of a command table. */
+enum command_record_id {
+    RECORD_CANCELLED = 0,
+    RECORD_LITERAL = 0xfff0, /* in a group: its one argument is the reply, already written */
+    RECORD_CLIENT_GONE = 0xfff1,
+    RECORD_EXEC = 0xfff2,
+    RECORD_GUARD = 0xfff3, /* first in a guarded group: if it does not hold nothing of it is done */
+    RECORD_OWN = 0xfff4,   /* in a guarded group: a command that its client's node has, and runs */
+    RECORD_ALLOWANCE = 0xfff5, /* first in a batch, from LEVEL_OF_LIMITS on: deferral.h */
+};
+
+/* The one argument of RECORD_ALLOWANCE: i64 ceiling, i64 overshoot, u8 enum allowance_kind. */
+enum { ALLOWANCE_ARGUMENT_SIZE = 17 };
+enum allowance_kind {
+    ALLOWANCE_FIRST,    /* the commands are proposed for the first time */
+    ALLOWANCE_RETRY,    /* they were deferred, and their node has room now */
+    ALLOWANCE_REFUSING, /* they were deferred, and their node cannot make room */
+};
+
+/* In a batch's header flags, from LEVEL_OF_LIMITS on: an earlier batch of its origin was still in
+ * flight when it was sealed. */
+enum { BATCH_FOLLOWS = 1 << 16 };
+
+/* The user of a record that no client sent: neither memory nor rights refuse it. */
+static const uint32_t RECORD_OF_NOBODY = UINT32_MAX;
+
+struct command_record {
+    uint16_t id;
+    uint8_t db, flags;
+    uint64_t client;
+    uint32_t user, count; /* count: arguments without the name */
+    uint32_t size;        /* of the whole record */
+    const char *sizes;    /* count times u32 */
+    const char *bytes;
+};
+
+/* The size a record will have. */
+size_t command_record_size(const struct bytes *args, uint32_t count);
+/* Writes a record of command_record_size() bytes. */
+void command_record_write(char *at, const struct command_record *fields, const struct bytes *args);
+/* The same but for the arguments' bytes, which belong where it returns, one after the other. */
+char *command_record_write_head(char *at, const struct command_record *fields,
+                                const struct bytes *args);
+/* Reads the record at the front of `body`; validates sizes. */
+enum error command_record_read(struct bytes body, struct command_record *record) MUST_USE;
+/* Its arguments into args[0 .. count - 1]. */
+void command_record_arguments(const struct command_record *record, struct bytes *args);
+/* Whether the record may be applied where it stands: a command of the log with arguments
+ * that it can have, or one of the special ids in its form. `group_left`: how many records
+ * the group before it still has. An unknown command gives ERROR_VERSION. */
+enum error command_record_validate(const struct command_record *record,
+                                   const struct command_registry *registry,
+                                   uint32_t group_left) MUST_USE;
+/* A whole foreign body of `count` records: what passes can be applied. */
+enum error batch_validate(struct bytes body, uint32_t count,
+                          const struct command_registry *registry) MUST_USE;
+
+/* A command outside of a transaction, or a transaction's first record. */
+static inline bool command_record_begins_unit(const struct command_record *record) {
+    return record->id != RECORD_CANCELLED && record->id != RECORD_CLIENT_GONE &&
+           record->id != RECORD_ALLOWANCE && (record->flags & RECORD_IN_GROUP) == 0;
+}
+/* Record `ordinal` of an entry, if it is such a one. */
+bool batch_find_command(const char *image, uint32_t ordinal, struct command_record *record);
+/* Whether the entry has a command of the group "scripting", also inside a transaction. */
+bool batch_has_script(const char *image, const struct command_registry *registry);
+
+struct session;
+
+struct batch_slot {
+    struct session *session; /* NULL: nobody waits for this record's reply */
+};
+
+struct batch {
+    struct batch *next;
+    uint64_t number; /* set when sealed; 0 while open */
+    struct chunk *chunk;
+    char *image; /* the entry: header room and body */
+    size_t body_size;
+    size_t body_capacity; /* the room there is in the chunk */
+    uint32_t count;       /* records */
+    struct batch_slot *slots;
+    uint32_t slot_capacity;
+    uint64_t opened_us, sealed_us, sent_us;
+    bool header_used;      /* proposed in place: the image stands in the log */
+    bool unknown;          /* its clients were told -UNKNOWN */
+    bool found_no_room;    /* given up because the leader's disk was full */
+    bool has_allowance;    /* its first record is RECORD_ALLOWANCE */
+    bool is_taken_back;    /* its records were deferred and are in a later batch */
+    struct chunk *instead; /* given up: the empty batch of the same number; NULL while it is not */
+};
+
+/* Opens a batch in what is left of `chunk` (NULL: in a chunk of its own), of which it takes its own
+ * reference. Only one open batch may use a chunk's rest at a time. */
+struct batch *batch_create(struct chunk *chunk, uint64_t now_us);
+void batch_destroy(struct batch *batch);
+
+/* Its records, not counting the allowance. */
+static inline uint32_t batch_commands(const struct batch *batch) {
+    return batch->count - batch->has_allowance;
+}
+
+/* Makes room for `size` more bytes of records. */
+void batch_reserve(struct batch *batch, size_t size);
+/* Removes record `ordinal`, which begins `offset` bytes into the body, from an open batch. Its
+ * session passes to the caller. */
+void batch_remove(struct batch *batch, uint32_t ordinal, size_t offset);
+
+/* Appends a record (count from fields) for `session`. */
+void batch_append(struct batch *batch, const struct command_record *fields,
+                  const struct bytes *args, struct session *session);
+/* Appends a record that stands in another batch, for the session that waits for it there. */
+void batch_append_copy(struct batch *batch, struct bytes record, struct session *session);
+/* For a record that is written in its place (arrival.h). Moves an open batch to this chunk, whose
+ * reference passes to it, so that its image begins at `image`; then the record stands behind the
+ * body so far, and has this size. */
+void batch_move(struct batch *batch, struct chunk *chunk, char *image);
+void batch_note_record(struct batch *batch, size_t size, struct session *session);
+/* The opaque fields of the header; the batch takes no more records. `flags`: REPLICA_ENTRY_BATCH,
+ * and above the low byte the number of CLIENT PAUSE that its node had applied (postponed.c). */
+void batch_seal(struct batch *batch, uint64_t origin, uint64_t number, uint32_t flags,
+                uint64_t now_us);
+/* Makes `instead` of a sealed batch: what its origin sends under its number from now on. */
+void batch_give_up(struct batch *batch);

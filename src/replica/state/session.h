@@ -1,0 +1,170 @@
+/* session.h: one client as the replica sees it: its requests on the way in, its replies on the way
+ * out, and what it selected in between.
+ *
+ * The driver (server or simulator) moves bytes: it reads into session_input_room(), reports them
+ * with replica_client_received(), writes what stands in `output` to the socket and consumes it.
+ * Replies stand there in request order and only when they may leave: a write's reply after its
+ * batch was committed and applied, a read's after its read index.
+ *
+ * Ownership: sessions belong to the replica from replica_client_open() to replica_client_close().
+ * The fields below are open to the commands of src/server (CLIENT, HELLO, AUTH, …); those marked
+ * (replica) are changed by the replica only. */
+#pragma once
+
+#include "base/buffer.h"
+#include "resp/request.h"
+#include "storages/emitter/emitter.h"
+
+struct replica;
+struct watch;
+struct batch;
+struct chunk;
+
+/* Why a session is to be closed by the driver once its output has been written. */
+enum session_ending {
+    SESSION_STAYS,
+    SESSION_ENDS_AFTER_OUTPUT, /* QUIT, protocol error, -UNKNOWN: write what stands, then close */
+    SESSION_ENDS_NOW,          /* output or query buffer over its limit: drop what stands */
+};
+
+/* A client's id begins with its node's number, less one: so no two in a cluster are equal. */
+enum { SESSION_ID_NODE_SHIFT = 48 };
+
+/* Queued reads (output.h). A new client's window is large enough for the usual pipelines. */
+enum { READ_WINDOW_MIN = 4, READ_WINDOW_FIRST = 16, READ_WINDOW_MAX = 1 << 16 };
+
+enum session_reply_mode { SESSION_REPLY_ON, SESSION_REPLY_OFF, SESSION_REPLY_SKIP };
+
+/* What waits for its turn among a client's replies. */
+enum pending_kind {
+    PENDING_WRITE,       /* its reply comes when its batch is applied */
+    PENDING_PARKED,      /* a write that was applied and waits for a key: parked.c */
+    PENDING_READ,        /* an encoded command; runs at its read index, or behind its write */
+    PENDING_LOCAL,       /* an encoded command; runs when it is first in line */
+    PENDING_REPLY,       /* a reply already written */
+    PENDING_CLUSTERDOWN, /* was a write or read that was certainly not executed */
+    PENDING_GIVEN_UP,    /* was a write in whose place an empty batch was applied */
+    PENDING_NO_ROOM,     /* was one of these, and the leader's disk had no room for it */
+};
+
+struct pending {
+    uint8_t kind;
+    bool silent;       /* CLIENT REPLY OFF or SKIP */
+    bool attached;     /* READ: belongs right behind the write before it (SAFETY 1) */
+    bool unsealed;     /* WRITE: its batch is still open */
+    bool waits;        /* nothing behind it is parsed before it is answered */
+    bool is_tracked;   /* what it reads is noted (tracking.h), if it reads */
+    bool is_in_window; /* was queued as a read: counts in `queued_reads` */
+    uint32_t size;     /* bytes in `waiting` */
+    uint64_t context;  /* READ: the read-index request it may run at, or a later one */
+    uint64_t since_us;
+    uint64_t name_case; /* name_case.h */
+};
+
+struct session {
+    uint64_t id;  /* CLIENT ID: unique on this node while the process lives */
+    void *owner;  /* the driver's object */
+    void *server; /* the driver's shared object: for the commands of src/server */
+
+    const struct command_registry *names; /* by which its commands are found */
+
+    uint8_t protocol; /* 2 or 3 */
+    uint8_t db;
+    uint32_t user; /* its number: storages/acl/users.h */
+    bool authenticated;
+    bool is_bound;      /* (replica) rules say what its user may do: rights.h */
+    bool awaits_user;   /* who it is, is found out before its next command is judged: as by AUTH */
+    uint8_t reply_mode; /* enum session_reply_mode */
+    uint8_t ending;     /* enum session_ending */
+    struct buffer name, library_name, library_version; /* CLIENT SETNAME, SETINFO */
+
+    struct request_parser parser; /* (replica) */
+    struct buffer input;          /* (replica) the query buffer */
+    size_t input_consumed;        /* (replica) bytes of it that are parsed */
+    struct chunk *arrival;        /* (replica) what the query buffer lies in: arrival.h; or NULL */
+    struct buffer output;         /* replies that may leave */
+    size_t output_sent;           /* bytes at its front that the driver has sent but not removed */
+    bool has_overflowed; /* (replica) it ends in an incomplete reply: send nothing more of it */
+    bool monitors;       /* MONITOR */
+
+    /* MULTI: (replica) */
+    bool in_multi, multi_failed;
+    uint32_t multi_count;
+    struct buffer multi; /* encoded commands, see batch.h; the client field holds the name's case */
+    struct buffer group_cases; /* u64 name_case of each command of the transaction being applied */
+
+    /* WATCH: (replica) */
+    struct watch *watches; /* watches.h; NULL: none */
+    bool watch_is_hit;     /* one of the keys was touched, or nobody can tell */
+    uint32_t
+        watches_open;  /* WATCHes without an answer: if one is refused, nobody can tell either */
+    struct buffer own; /* a watched group's commands that are this node's affair, encoded */
+    size_t own_consumed;
+
+    uint8_t tracking;         /* (replica) bits of enum tracking_flag; 0: off */
+    uint64_t tracking_target; /* (replica) the client that hears in its place; 0: it does itself */
+
+    uint32_t subscriptions; /* planned when parsed: decide RESP2's subscribed context */
+
+    /* The pending FIFO (replica): a ring. */
+    struct pending *pending;
+    uint32_t pending_first, pending_count, pending_capacity;
+    struct buffer waiting; /* encoded reads and ready replies that wait in the FIFO */
+    size_t waiting_consumed;
+    uint32_t unsealed_writes;           /* writes in the batch that is still open */
+    uint32_t queued_reads, read_window; /* output.h */
+    bool was_held_by_window;            /* since it last had no queued reads */
+
+    /* Facts for CLIENT LIST and INFO. */
+    const struct command *last_command;
+    uint64_t commands_processed, opened_us, last_active_us;
+    uint64_t input_bytes, output_bytes;
+
+    /* Life and lists (replica). A closed session lives on while batches refer to it. */
+    uint32_t references;
+    bool closed;
+    bool dirty;              /* in the list of sessions with new output */
+    bool is_parked;          /* PENDING_PARKED is first, and alone, in the FIFO */
+    bool follows;            /* parked, or about to be, as a follower (waiters.h) */
+    bool is_postponed;       /* one of its writes waits for the end of CLIENT PAUSE */
+    bool is_stopped;         /* its next command does, and is not parsed before */
+    bool holds;              /* has sent more, which waits until what is pending is answered */
+    bool paused;             /* in the list of those that stopped parsing at a bound */
+    bool wants_room;         /* paused: its next command waits for room in what is in flight */
+    bool reader;             /* in the list of those with reads that wait for an index */
+    bool waits_locally;      /* a LOCAL command is first in line and has no answer yet */
+    bool asks;               /* in the list of those whose such commands are run again */
+    uint64_t ask_us;         /* not before that */
+    uint32_t waiting_locals; /* those in the FIFO that parsing stops behind */
+    uint64_t wait_index;     /* WAIT: the index it waits for on other nodes; 0: none */
+    uint8_t unblocked;       /* WAIT: enum command_unblocking */
+    uint64_t wait_save;      /* SAVE: the attempt that it waits for, counted from 1; 0: none */
+    uint64_t wait_change;    /* RAFT REMOVE and kin: the ticket of the change; 0: none */
+    uint64_t wait_number;    /* RAFT …: what its command waits for; 0: it has not begun */
+    uint32_t indexed_reads;  /* PENDING_READs that are not attached */
+    uint64_t memory_barrier; /* before it is passed nobody is told "OOM" (refusal.c); 0: none */
+    bool is_out_of_memory;   /* its node, when it last sent a script */
+    uint64_t memory_asked_us;
+    bool subscribed_ever;
+    bool subscribed_sealed; /* and the cluster may know it: its end has to be told */
+    struct table *topics_planned[TOPIC_KINDS]; /* see subscriptions above; NULL: none */
+    struct session *dirty_next;
+};
+
+/* All that was asked has been answered, and the driver may close once the output is written. */
+static inline bool session_may_end(const struct session *session) {
+    return session->ending == SESSION_ENDS_NOW ||
+           (session->ending == SESSION_ENDS_AFTER_OUTPUT && session->pending_count == 0);
+}
+
+/* Once it is logged in as whoever it is until then. */
+static inline void session_await_user(struct session *session) {
+    session->awaits_user = session->is_bound = true;
+}
+
+/* How much of this kind the client listens to, or will soon. */
+uint32_t session_subscriptions(const struct session *session, enum topic_kind kind);
+
+/* Room for at least `*size` bytes (a hint from the parser when 0); fills *size with what there is.
+ */
+char *session_input_room(struct session *session, size_t *size);

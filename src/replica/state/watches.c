@@ -1,0 +1,164 @@
+/* watches.c: see watches.h. A table of chains by the keys' hashes: many clients may watch one key.
+ */
+#include "src/replica/state/watches.h"
+
+#include "base/memory.h"
+#include "src/replica/state/session.h"
+
+enum { BUCKETS_MIN = 64, GUARD_HEAD = 2 /* database, flags */ };
+enum guard_flag { GUARD_WAS_THERE = 1, GUARD_HAD_EXPIRED = 2 };
+
+void watches_clear(struct watches *watches) {
+    CHECK(watches->count == 0);
+    memory_release(watches->buckets);
+    *watches = (struct watches){0};
+}
+
+/* Two touches of one key may differ in the lowest bit. */
+static struct watch **bucket_of(const struct watches *watches, uint64_t hash) {
+    return &watches->buckets[hash >> 1 & (watches->bucket_count - 1)];
+}
+
+static void link_watch(struct watches *watches, struct watch *watch) {
+    struct watch **bucket = bucket_of(watches, watch->watched.hash);
+    watch->before = bucket;
+    watch->in_bucket = *bucket;
+    if (*bucket != NULL) (*bucket)->before = &watch->in_bucket;
+    *bucket = watch;
+}
+
+static void grow(struct watches *watches) {
+    struct watches old = *watches;
+    watches->bucket_count = old.bucket_count == 0 ? BUCKETS_MIN : old.bucket_count * 2;
+    watches->buckets = memory_allocate_zeroed(watches->bucket_count * sizeof(*watches->buckets));
+    for (uint32_t i = 0; i < old.bucket_count; i++) {
+        struct watch *next;
+        for (struct watch *watch = old.buckets[i]; watch != NULL; watch = next) {
+            next = watch->in_bucket;
+            link_watch(watches, watch);
+        }
+    }
+    memory_release(old.buckets);
+}
+
+/* --- touches ------------------------------------------------------------------------------------
+ */
+
+static void look_at_bucket(struct watch *watch, const struct storages *storages,
+                           struct touch touch) {
+    for (; watch != NULL; watch = watch->in_bucket)
+        if (watched_is_meant(storages, touch, &watch->watched)) watch->session->watch_is_hit = true;
+}
+
+void watches_lose(struct watches *watches, const struct storages *storages) {
+    for (uint32_t i = 0; i < watches->bucket_count && watches->count > 0; i++)
+        for (struct watch *watch = watches->buckets[i]; watch != NULL; watch = watch->in_bucket)
+            watch->session->watch_is_hit = true;
+    watches->seen = storages_touches(storages)->count;
+}
+
+void watches_catch_up(struct watches *watches, const struct storages *storages) {
+    const struct touches *touches = storages_touches(storages);
+    if (watches->count == 0) watches->seen = touches->count;
+    if (touches->count - watches->seen > TOUCHES_KEPT) watches_lose(watches, storages);
+    for (; watches->seen < touches->count; watches->seen++) {
+        struct touch touch = touches_at(touches, watches->seen);
+        if (touch.hash != 0) {
+            look_at_bucket(*bucket_of(watches, touch.hash), storages, touch);
+            continue;
+        }
+        for (uint32_t i = 0; i < watches->bucket_count; i++)
+            look_at_bucket(watches->buckets[i], storages, touch);
+    }
+}
+
+/* --- a session's --------------------------------------------------------------------------------
+ */
+
+static bool is_watched(const struct watches *watches, const struct session *session, uint8_t db,
+                       struct bytes key) {
+    if (watches->count == 0) return false;
+    const struct watch *watch = *bucket_of(watches, touches_hash(db, key));
+    for (; watch != NULL; watch = watch->in_bucket) {
+        const struct watched_key *watched = &watch->watched;
+        if (watch->session == session && watched->db == db && bytes_equal(watched->key, key))
+            return true;
+    }
+    return false;
+}
+
+void watches_add(struct watches *watches, const struct storages *storages, struct session *session,
+                 uint8_t db, struct bytes key) {
+    if (is_watched(watches, session, db, key)) return;
+    watches_catch_up(watches, storages);
+    if (watches->count >= watches->bucket_count) grow(watches);
+    struct watch *watch = memory_allocate_zeroed(sizeof(*watch) + key.size);
+    char *copy = (char *)(watch + 1);
+    if (key.size > 0) memcpy(copy, key.data, key.size);
+    watch->watched = watched_begin(storages, db, bytes_of(copy, key.size));
+    watch->session = session;
+    watch->next = session->watches;
+    session->watches = watch;
+    watches->count++;
+    link_watch(watches, watch);
+}
+
+void watches_remove(struct watches *watches, struct session *session, const struct watch *until) {
+    while (session->watches != until) {
+        struct watch *watch = session->watches;
+        session->watches = watch->next;
+        *watch->before = watch->in_bucket;
+        if (watch->in_bucket != NULL) watch->in_bucket->before = watch->before;
+        watches->count--;
+        memory_release(watch);
+    }
+    if (until == NULL) session->watch_is_hit = false;
+}
+
+/* --- the guard ----------------------------------------------------------------------------------
+ */
+
+uint32_t guard_write(const struct session *session, const struct storages *storages,
+                     struct bytes **args, struct buffer *text) {
+    uint32_t count = 1;
+    buffer_append_u64(text, storages_touches(storages)->count);
+    for (const struct watch *watch = session->watches; watch != NULL; watch = watch->next) {
+        const struct watched_key *watched = &watch->watched;
+        buffer_append_byte(text, (char)watched->db);
+        buffer_append_byte(text, (char)((watched->was_there ? GUARD_WAS_THERE : 0) |
+                                        (watched->had_expired ? GUARD_HAD_EXPIRED : 0)));
+        buffer_append_bytes(text, watched->key);
+        count++;
+    }
+    *args = memory_allocate(count * sizeof(**args));
+    (*args)[0] = bytes_of(text->data, 8);
+    const char *at = text->data + 8;
+    uint32_t i = 1;
+    for (const struct watch *watch = session->watches; watch != NULL; watch = watch->next) {
+        (*args)[i] = bytes_of(at, GUARD_HEAD + watch->watched.key.size);
+        at += (*args)[i++].size;
+    }
+    return count;
+}
+
+bool guard_is_sound(const struct bytes *args, uint32_t count) {
+    if (count < 2 || args[0].size != 8) return false;
+    for (uint32_t i = 1; i < count; i++)
+        if (args[i].size < GUARD_HEAD) return false;
+    return true;
+}
+
+bool guard_holds(const struct storages *storages, const struct bytes *args, uint32_t count) {
+    uint64_t since = load_u64(args[0].data);
+    for (uint32_t i = 1; i < count; i++) {
+        uint8_t db = (uint8_t)args[i].data[0], flags = (uint8_t)args[i].data[1];
+        struct bytes key = bytes_slice(args[i], GUARD_HEAD, SIZE_MAX);
+        struct watched_key watched = {.hash = touches_hash(db, key),
+                                      .db = db,
+                                      .was_there = (flags & GUARD_WAS_THERE) != 0,
+                                      .had_expired = (flags & GUARD_HAD_EXPIRED) != 0,
+                                      .key = key};
+        if (watched_is_hit(storages, since, &watched)) return false;
+    }
+    return true;
+}

@@ -1,0 +1,46 @@
+/* watches.h: the keys that this node's clients watch, until their EXEC (WATCH).
+ *
+ * Each touch that this node applies (storages/keyspace/watched.h) is looked for here, so a watch
+ * may last as long as it likes. EXEC carries a guard, which says the same for what this node has
+ * not applied yet: every node checks it before it does the first command.
+ *
+ * Ownership: a watch is its session's and holds a copy of the key. Pure. */
+#pragma once
+
+#include "storages/keyspace/watched.h"
+
+struct session;
+
+struct watch {
+    struct watch *next;                /* of the same session, the newest first */
+    struct watch *in_bucket, **before; /* of those with the same hash, about: and who points here */
+    struct session *session;
+    struct watched_key watched; /* its key stands behind this struct */
+};
+
+struct watches { /* zeroed: none */
+    struct watch **buckets;
+    uint32_t bucket_count, count;
+    uint64_t seen; /* touches that were looked at */
+};
+void watches_clear(struct watches *watches); /* No session watches any more. */
+
+/* Looks at what was touched since the last time. */
+void watches_catch_up(struct watches *watches, const struct storages *storages);
+/* Nobody can tell what was touched: every watch counts as hit. */
+void watches_lose(struct watches *watches, const struct storages *storages);
+
+/* A key that the session watches already stays as it is. */
+void watches_add(struct watches *watches, const struct storages *storages, struct session *session,
+                 uint8_t db, struct bytes key);
+/* Takes back those that are newer than `until` (NULL: all). */
+void watches_remove(struct watches *watches, struct session *session, const struct watch *until);
+
+/* The guard: its arguments as a record of the log has them. args[0] is how many touches there had
+ * been, each other one a watched key. `args` belongs to the caller to release, with *text, in which
+ * they lie. */
+uint32_t guard_write(const struct session *session, const struct storages *storages,
+                     struct bytes **args, struct buffer *text);
+bool guard_is_sound(const struct bytes *args, uint32_t count);
+/* None of the keys was touched since. */
+bool guard_holds(const struct storages *storages, const struct bytes *args, uint32_t count);

@@ -1,0 +1,366 @@
+/* access.c: see access.h. The file's lines: the cluster's id, the two digests ("-": none), and what
+ * users_save() writes, if anything was ever said of users. Else "founding", as long as a founder's
+ * files have some that the cluster may not know: a start that ends early must not open it to all.
+ */
+#include "src/server/acl/access.h"
+
+#include <errno.h>
+
+#include "base/memory.h"
+#include "src/server/acl/log_arguments.h"
+#include "src/server/os/text_file.h"
+#include "storages/keyspace/storages.h"
+
+static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;
+static const uint64_t PROPOSE_AGAIN_US = 1000 * 1000;
+
+struct access {
+    struct users users;               /* as the file had them; they judge until the log is as far */
+    bool is_over;                     /* they do no more */
+    struct buffer of_file, of_client; /* digests of passwords; empty: none */
+    struct buffer proposed;           /* what redis.conf has, and the cluster is to take over */
+    struct buffer expected;           /* a password, as CONFIG SET has it */
+    bool is_expected;
+    struct session *session;
+    uint64_t proposed_us;
+    uint64_t first_barrier, barrier; /* since it serves; of the next proposal. 0: not begun */
+    uint64_t written_changes;        /* of users */
+    bool is_stale, is_writing, is_founding; /* the last as written */
+    struct buffer text;                     /* lent to the disk while it is written */
+    struct bytes span;
+};
+
+static const struct bytes founding_line = BYTES("founding\n");
+
+static void set(struct buffer *to, struct bytes from) {
+    to->size = 0;
+    buffer_append_bytes(to, from);
+}
+
+static bool is_same(const struct buffer *one, const struct buffer *other) {
+    return bytes_equal(buffer_bytes(one), buffer_bytes(other));
+}
+
+static void digest_of_config(const struct server *server, struct buffer *digest) {
+    struct bytes password = CONFIG_BYTES(&server->config, REQUIREPASS);
+    digest->size = 0;
+    if (password.size == 0) return;
+    password_digest(password, buffer_reserve(digest, PASSWORD_SIZE));
+    digest->size = PASSWORD_SIZE;
+}
+
+/* --- the file -----------------------------------------------------------------------------------
+ */
+
+static void print_cluster(const struct server *server, struct buffer *out) {
+    char text[2 * IDENTITY_ID_SIZE + 1];
+    identity_print_id(server->identity.cluster, IDENTITY_ID_SIZE, text);
+    buffer_append_bytes(out, bytes_of_text(text));
+}
+
+static bool take_line(struct bytes *text, struct bytes *line) {
+    const char *end = text->size == 0 ? NULL : memchr(text->data, '\n', text->size);
+    if (end == NULL) return false;
+    size_t size = (size_t)(end - text->data);
+    *line = bytes_slice(*text, 0, size);
+    *text = bytes_slice(*text, size + 1, SIZE_MAX);
+    return true;
+}
+
+static bool take_digest(struct bytes *text, struct buffer *digest) {
+    struct bytes line;
+    if (!take_line(text, &line)) return false;
+    if (line.size == PASSWORD_SIZE) set(digest, line);
+    return line.size == PASSWORD_SIZE || bytes_equal(line, BYTES("-"));
+}
+
+/* False: it is another cluster's, or damaged. */
+static bool read_text(const struct server *server, struct access *access, struct bytes text) {
+    struct buffer cluster = {0};
+    struct bytes line;
+    print_cluster(server, &cluster);
+    bool is_good = take_line(&text, &line) && bytes_equal(line, buffer_bytes(&cluster)) &&
+                   take_digest(&text, &access->of_file) && take_digest(&text, &access->of_client);
+    access->is_founding = is_good && bytes_equal(text, founding_line);
+    bool has_users = text.size > 0 && !access->is_founding;
+    is_good = is_good && (!has_users || users_load(&access->users, text, 0));
+    buffer_clear(&cluster);
+    return is_good;
+}
+
+static void print_digest(const struct buffer *digest, struct buffer *out) {
+    buffer_append_bytes(out, digest->size == 0 ? BYTES("-") : buffer_bytes(digest));
+    buffer_append_byte(out, '\n');
+}
+
+static bool is_founding(const struct server *server) {
+    return server->tells_users && server->first_users_wait &&
+           storages_users(replica_storages(server->replica))->changes == 0;
+}
+
+static void print_file(struct server *server) {
+    struct access *access = server->access;
+    const struct users *users = storages_users(replica_storages(server->replica));
+    access->written_changes = users->changes;
+    access->is_founding = is_founding(server);
+    access->text.size = 0;
+    print_cluster(server, &access->text);
+    buffer_append_byte(&access->text, '\n');
+    print_digest(&access->of_file, &access->text);
+    print_digest(&access->of_client, &access->text);
+    if (users->changes > 0) users_save(users, &access->text);
+    if (access->is_founding) buffer_append_bytes(&access->text, founding_line);
+}
+
+static void write_file(struct server *server) {
+    struct access *access = server->access;
+    access->is_stale = false;
+    access->is_writing = true;
+    print_file(server);
+    access->span = buffer_bytes(&access->text);
+    struct disk_request request = {.number = ACCESS_REQUEST,
+                                   .call = DISK_REPLACE,
+                                   .name = "access",
+                                   .sync = true,
+                                   .spans = &access->span,
+                                   .span_count = 1};
+    disk_submit(server->disk, &request);
+}
+
+bool access_completed(struct server *server, const struct disk_completion *completion) {
+    if (completion->number != ACCESS_REQUEST) return false;
+    server->access->is_writing = false;
+    if (completion->error != ERROR_NONE) server->access->is_stale = true;
+    return true;
+}
+
+/* --- life ---------------------------------------------------------------------------------------
+ */
+
+void access_open(struct server *server) {
+    struct access *access = server->access = memory_allocate_zeroed(sizeof(*access));
+    struct buffer text = {0}, digest = {0};
+    bool is_there = text_file_read("access", &text);
+    bool is_known = is_there && read_text(server, access, buffer_bytes(&text));
+    if (is_there && !is_known) {
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "%s/access is damaged or another cluster's: it is written anew",
+                 server->directory);
+        users_clear(&access->users);
+    }
+    digest_of_config(server, &digest);
+    bool is_news = is_known && digest.size > 0 && !is_same(&digest, &access->of_file) &&
+                   !is_same(&digest, &access->of_client);
+    if (is_news)
+        set(&access->proposed, buffer_bytes(&digest));
+    else if (digest.size > 0 || !is_known)
+        set(&access->of_file, buffer_bytes(&digest));
+    if (!is_known) access->of_client.size = 0;
+    access->is_stale = true;
+    server->tells_users = server->founded_now || (is_known && access->is_founding);
+    buffer_clear(&text);
+    buffer_clear(&digest);
+    if (!is_founding(server)) return;
+    print_file(server);
+    if (!text_file_replace("access", buffer_bytes(&access->text), 0600))
+        log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/access: %s", server->directory,
+                 strerror(errno));
+}
+
+void access_destroy(struct access *access) {
+    if (access == NULL) return;
+    users_clear(&access->users);
+    buffer_clear(&access->of_file);
+    buffer_clear(&access->of_client);
+    buffer_clear(&access->proposed);
+    buffer_clear(&access->expected);
+    buffer_clear(&access->text);
+    memory_release(access);
+}
+
+/* --- judging ------------------------------------------------------------------------------------
+ */
+
+bool access_judges(const struct server *server) {
+    const struct access *access = server->access;
+    return access != NULL && !access->is_over &&
+           access->users.changes > storages_users(replica_storages(server->replica))->changes;
+}
+
+void access_settle(const struct server *server, struct user *user) {
+    struct bytes password = CONFIG_BYTES(&server->config, REQUIREPASS);
+    char digest[PASSWORD_SIZE];
+    if (password.size > 0) password_digest(password, digest);
+    user_settle_own(user, bytes_of(digest, password.size > 0 ? sizeof(digest) : 0));
+}
+
+/* What was known of the user of this name; false: there was none. */
+static bool load(const struct server *server, struct bytes name, const struct rights *rights,
+                 struct user *user, uint32_t *number) {
+    const struct account *account = users_find(&server->access->users, name);
+    bool is_default = bytes_equal(name, BYTES("default"));
+    if (account == NULL && !is_default) return false;
+    *number = account == NULL ? USER_DEFAULT : account->number;
+    if (account == NULL)
+        user_init_default(user, &(struct user_rules){.rights = rights});
+    else if (!user_load(user, rights, buffer_bytes(&account->text)))
+        return false;
+    if (is_default) access_settle(server, user);
+    return true;
+}
+
+/* Whether the user may log in and do everything; without a digest: without a password. */
+static bool is_free(const struct server *server, struct bytes name, const char *digest,
+                    uint32_t *number) {
+    struct rights *rights = rights_create(server->registry, LEVEL_NEWEST);
+    struct user user;
+    bool is_in = load(server, name, rights, &user, number);
+    if (is_in) {
+        bool is_open = (user.flags & USER_NEEDS_NO_PASSWORD) != 0 && (user.flags & USER_OFF) == 0;
+        is_in = user_is_free(&user) &&
+                (digest == NULL ? is_open : user_accepts(&user, bytes_of(digest, PASSWORD_SIZE)));
+        user_clear(&user);
+    }
+    rights_destroy(rights);
+    return is_in;
+}
+
+bool access_lets_in(const struct server *server) {
+    uint32_t number;
+    return is_free(server, BYTES("default"), NULL, &number);
+}
+
+bool access_accepts(const struct server *server, struct bytes name,
+                    const char digest[static PASSWORD_SIZE], uint32_t *number) {
+    return is_free(server, name, digest, number);
+}
+
+/* --- requirepass --------------------------------------------------------------------------------
+ */
+
+void access_note_password(struct server *server) {
+    if (server->access == NULL) return;
+    digest_of_config(server, &server->access->of_client);
+    server->access->proposed.size = 0; /* this one came later */
+    server->access->is_stale = true;
+}
+
+void access_expect_password(struct server *server, struct bytes password) {
+    CHECK(server->access != NULL);
+    set(&server->access->expected, password);
+    server->access->is_expected = true;
+}
+
+static bool is_in_force(const struct user *user, struct bytes password) {
+    char digest[PASSWORD_SIZE];
+    if (user == NULL || (user->flags & USER_KEEPS_OWN) != 0) return false;
+    bool needs_none = (user->flags & USER_NEEDS_NO_PASSWORD) != 0;
+    if (needs_none || password.size == 0) return needs_none && password.size == 0;
+    password_digest(password, digest);
+    return user_accepts(user, bytes_of(digest, sizeof(digest)));
+}
+
+void access_refresh_password(struct server *server) {
+    struct access *access = server->access;
+    if (access == NULL || !access->is_expected) return;
+    struct bytes password = buffer_bytes(&access->expected);
+    const struct user *user =
+        storages_user(replica_storages(server->replica), server->registry, USER_DEFAULT);
+    if (!is_in_force(user, password)) return;
+    config_set_password(&server->config, password);
+    access->is_expected = false;
+    buffer_clear(&access->expected);
+    access_note_password(server);
+}
+
+static void take_over(struct access *access) {
+    set(&access->of_file, buffer_bytes(&access->proposed));
+    access->proposed.size = 0;
+    access->is_stale = true;
+}
+
+static void propose(struct server *server) {
+    struct access *access = server->access;
+    struct log_arguments arguments = {0};
+    struct buffer rule = {0};
+    buffer_append_byte(&rule, '#');
+    buffer_append_bytes(&rule, buffer_bytes(&access->proposed));
+    const struct bytes words[] = {BYTES("raft"),        BYTES("password"),  BYTES("default"),
+                                  BYTES("allchannels"), BYTES("resetpass"), buffer_bytes(&rule)};
+    for (size_t i = 0; i < COUNT_OF(words); i++)
+        log_arguments_add(&arguments, words[i]);
+    log_arguments_end(&arguments);
+    access->proposed_us = clock_us();
+    access->session = server_propose(server, arguments.args, arguments.count);
+    log_arguments_clear(&arguments);
+    buffer_clear(&rule);
+}
+
+bool access_take_reply(struct server *server, struct session *session) {
+    struct access *access = server->access;
+    if (access == NULL || session != access->session) return false;
+    struct bytes reply = buffer_bytes(&session->output);
+    bool failed = reply.size == 0 || reply.data[0] == '-';
+    log_line(&server->log, failed ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
+             failed ? "The file's requirepass was not taken over: %.*s"
+                    : "The file's requirepass is new: it is the default user's password now%.*s",
+             failed ? (int)reply.size : 0, reply.data);
+    if (!failed && access->proposed.size > 0) take_over(access);
+    access->session = NULL;
+    replica_client_close(server->replica, session);
+    return true;
+}
+
+/* Why the cluster does not take the file's password over; NULL: it does. Where the log says nothing
+ * of passwords each node goes by its own (""). Where it says that none is needed, one edited file
+ * must not lock out the clients of all. */
+static const char *why_not(const struct server *server) {
+    const struct user *user =
+        storages_user(replica_storages(server->replica), server->registry, USER_DEFAULT);
+    if (user == NULL || (user->flags & USER_KEEPS_OWN) != 0) return "";
+    if (CONFIG_STRING(&server->config, ACLFILE)[0] != '\0')
+        return "beside an aclfile it does not count, as in Redis";
+    if ((user->flags & USER_NEEDS_NO_PASSWORD) != 0)
+        return "the cluster's default user needs no password; CONFIG SET requirepass gives it one";
+    return NULL;
+}
+
+/* Whether all that was committed when this was first asked is applied here. */
+static bool has_caught_up(struct server *server, uint64_t *barrier) {
+    if (*barrier == 0) *barrier = replica_barrier_begin(server->replica);
+    return replica_barrier_is_passed(server->replica, *barrier);
+}
+
+/* What others have said of the default user is known before the file's password is proposed. */
+static void tend_password(struct server *server) {
+    struct access *access = server->access;
+    struct storages *storages = replica_storages(server->replica);
+    bool is_due = clock_us() - access->proposed_us >= PROPOSE_AGAIN_US;
+    if (access->proposed.size == 0 || access->session != NULL || !is_due) return;
+    if (storages_level(storages) < LEVEL_OF_USERS) return;
+    if (!has_caught_up(server, &access->barrier)) return;
+    access->barrier = 0;
+    const char *reason = why_not(server);
+    if (reason == NULL) {
+        propose(server);
+        return;
+    }
+    if (reason[0] != '\0')
+        log_line(&server->log, LOG_LEVEL_WARNING, "Without effect: requirepass (%s)", reason);
+    take_over(access);
+}
+
+void access_tend(struct server *server) {
+    struct access *access = server->access;
+    if (access == NULL || !replica_serves(server->replica)) return;
+    /* A log that has lost its end never comes as far as the file. */
+    if (!access->is_over) access->is_over = has_caught_up(server, &access->first_barrier);
+    const struct users *users = storages_users(replica_storages(server->replica));
+    bool is_changed = users->changes != access->written_changes;
+    if (is_changed) access_refresh_password(server);
+    tend_password(server);
+    access->is_stale |= is_changed;
+    access->is_stale |= is_founding(server) != access->is_founding;
+    if (access->is_stale && !access->is_writing && !access_judges(server) && !server->stopping)
+        write_file(server);
+}

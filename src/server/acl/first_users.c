@@ -1,0 +1,292 @@
+/* first_users.c: see first_users.h. */
+#include "src/server/acl/first_users.h"
+
+#include "base/hash.h"
+#include "src/server/acl/logins.h"
+#include "src/server/acl/user_files.h"
+#include "src/server/acl/user_lines.h"
+#include "src/server/client/client.h"
+#include "src/server/control/bootstrap_plan.h"
+#include "storages/acl/users.h"
+#include "storages/keyspace/storages.h"
+
+static const uint64_t TELL_AGAIN_US = 1000 * 1000, GIVEN_TO_TELL_US = 3000 * 1000;
+
+enum { HEAD = 4 }; /* "raft users first resetchannels" */
+
+static bool is_given(const struct server *server) {
+    return CONFIG_STRING(&server->config, ACLFILE)[0] != '\0' ||
+           CONFIG_STRING(&server->config, USER)[0] != '\0';
+}
+
+static struct user_rules rules_by(const struct server *server, const struct rights *rights) {
+    bool is_open = CONFIG_NUMBER(&server->config, ACL_PUBSUB_DEFAULT) == 0 /* allchannels */;
+    return (struct user_rules){.rights = rights, .all_channels = is_open};
+}
+
+/* --- reading ------------------------------------------------------------------------------------
+ */
+
+static const struct bytes *line_of_default(const struct log_arguments *users) {
+    for (uint32_t i = HEAD; i < users->count; i++)
+        if (bytes_equal(user_line_name(users->args[i]), BYTES("default"))) return &users->args[i];
+    return NULL;
+}
+
+static bool lets_anybody_in(struct bytes line, const struct user_rules *by) {
+    struct buffer complaint = {0};
+    struct user user;
+    bool is_open =
+        user_line_read(line, by, &user, &complaint) && user_is_free(&user) &&
+        (user.flags & (USER_ON | USER_NEEDS_NO_PASSWORD)) == (USER_ON | USER_NEEDS_NO_PASSWORD);
+    user_clear(&user);
+    buffer_clear(&complaint);
+    return is_open;
+}
+
+/* Beside `user` lines, of which none is about "default", and where there are none. */
+static void add_password(struct server *server, struct log_arguments *users) {
+    struct bytes password = CONFIG_BYTES(&server->config, REQUIREPASS);
+    struct buffer line = {0}, rule = {0};
+    if (password.size == 0) return;
+    buffer_append_byte(&rule, '>');
+    buffer_append_bytes(&rule, password);
+    buffer_append_bytes(&line, BYTES("default on "));
+    password_hide(buffer_bytes(&rule), &line);
+    buffer_append_bytes(&line, BYTES(" ~* &* +@all"));
+    log_arguments_add(users, buffer_bytes(&line));
+    buffer_clear(&line);
+    buffer_clear(&rule);
+}
+
+static bool read_users(struct server *server, struct log_arguments *users, struct buffer *error) {
+    const char *name = CONFIG_STRING(&server->config, ACLFILE);
+    struct rights *rights = rights_create(server->registry, LEVEL_NEWEST);
+    struct user_rules by = rules_by(server, rights);
+    struct buffer wrong = {0};
+    if (name[0] == '\0') user_lines_add(&server->config, users);
+    bool implies_default = false;
+    bool is_good = name[0] == '\0' || user_files_read(name, &by, users, &implies_default, &wrong);
+    server->first_users_named = users->count - implies_default;
+    log_arguments_end(users);
+    const struct bytes *line = line_of_default(users);
+    if (!is_good)
+        buffer_append_format(error, "Aborting startup because of ACL errors: %.*s", (int)wrong.size,
+                             wrong.data);
+    else if (line == NULL)
+        add_password(server, users);
+    else
+        server->first_users_bind = !lets_anybody_in(*line, &by);
+    log_arguments_end(users);
+    buffer_clear(&wrong);
+    rights_destroy(rights);
+    return is_good;
+}
+
+bool first_users_open(struct server *server, struct buffer *error) {
+    struct log_arguments *users = &server->first_users;
+    const struct config *config = &server->config;
+    bool has_file = CONFIG_STRING(config, ACLFILE)[0] != '\0';
+    bool is_open = CONFIG_NUMBER(config, ACL_PUBSUB_DEFAULT) == 0;
+    if (has_file && CONFIG_STRING(config, USER)[0] != '\0') {
+        buffer_append_format(
+            error, "Configuring Redis with users defined in redis.conf and at the same setting an "
+                   "ACL file path is invalid. This setup is very likely to lead to configuration "
+                   "errors and security holes, please define either an ACL file or declare users "
+                   "directly in your redis.conf, but not both.");
+        return false;
+    }
+    log_arguments_add(users, BYTES("raft"));
+    log_arguments_add(users, BYTES("users"));
+    log_arguments_add(users, BYTES("first"));
+    log_arguments_add(users, is_open ? BYTES("allchannels") : BYTES("resetchannels"));
+    if (!read_users(server, users, error)) return false;
+    server->first_users_wait = users->count > HEAD;
+    server->awaits_users = is_given(server);
+    return true;
+}
+
+void first_users_close(struct server *server) {
+    log_arguments_clear(&server->first_users);
+}
+
+/* --- telling ------------------------------------------------------------------------------------
+ */
+
+void first_users_describe(const struct server *server, struct bootstrap_plan *plan) {
+    const struct log_arguments *users = &server->first_users;
+    if (users->count == HEAD) return;
+    plan->users = is_given(server) ? USERS_FROM_FILE : USERS_FROM_REQUIREPASS;
+    plan->users_hash = server->first_users_named;
+    for (uint32_t i = 0; i < users->count; i++)
+        plan->users_hash = hash_bytes(users->args[i], plan->users_hash);
+    plan->restricts_default =
+        server->first_users_bind || CONFIG_BYTES(&server->config, REQUIREPASS).size > 0;
+}
+
+/* The plan, if it decides on the users. */
+static const struct bootstrap_plan *plan_of(const struct server *server) {
+    const struct bootstrap_plan *plan = server->plan;
+    return plan != NULL && (plan->users_differ || plan->restores_users) ? plan : NULL;
+}
+
+static void log_plan(const struct server *server, const struct bootstrap_plan *plan) {
+    if (plan->restores_users)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Bootstrap: the backup's users are restored, except where the configuration "
+                 "names a user or a password");
+    if (!plan->users_differ) return;
+    const struct identity_member *source = identity_member(&server->identity, plan->users_node);
+    if (source == NULL) return; /* removed since */
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Bootstrap: the nodes differ in their users (user, aclfile, requirepass): those of "
+             "node %u (%s:%u) apply to all",
+             source->id, source->host, source->port);
+}
+
+void first_users_follow_plan(struct server *server) {
+    const struct bootstrap_plan *plan = plan_of(server);
+    if (plan == NULL) return;
+    log_plan(server, plan);
+    bool was_open = server_lets_in(server);
+    server->first_users_wait = server->awaits_users = true;
+    server->first_users_bind = plan->restricts_default || plan->restores_users;
+    if (!was_open) return;
+    /* These clients connected before the node knew that it may require a password. */
+    for (struct client *client = server->clients; client != NULL; client = client->next) {
+        client_log_in(client);
+        client_note_authentication(client);
+    }
+}
+
+void first_users_begin(struct server *server) {
+    const struct bootstrap_plan *plan = plan_of(server);
+    if (plan == NULL) {
+        server->awaits_users &= server->tells_users;
+        return;
+    }
+    struct bootstrap_plan own = {0};
+    first_users_describe(server, &own);
+    bool has_them = plan->users_node == server->identity.id || plan->users_hash == own.users_hash;
+    server->tells_users = plan->users != USERS_NONE && has_them;
+}
+
+static uint64_t changes_before(const struct bootstrap_plan *plan) {
+    return plan->restores_users ? USERS_RESTORED_CHANGES : 0;
+}
+
+static bool are_told(const struct server *server) {
+    const struct bootstrap_plan *plan = plan_of(server);
+    const struct storages *storages = replica_storages(server->replica);
+    uint64_t changes = storages_users(storages)->changes;
+    if (plan == NULL) return changes > 0;
+    /* A backup's rules may name commands that lower levels do not know. */
+    return storages_level(storages) >= LEVEL_OF_PARITY &&
+           changes >= changes_before(plan) + (plan->users != USERS_NONE);
+}
+
+bool first_users_are_pending(const struct server *server) {
+    bool expects = server->tells_users || plan_of(server) != NULL;
+    return server->first_users_wait && expects && !are_told(server);
+}
+
+/* Over a backup, only what the files name is sent: a line implied for "default" would replace the
+ * backup's rules for that user. */
+static struct session *propose_planned(struct server *server, const struct bootstrap_plan *plan) {
+    const struct log_arguments *users = &server->first_users;
+    uint32_t count = plan->restores_users ? server->first_users_named : users->count;
+    bool has_password = count < users->count && CONFIG_STRING(&server->config, ACLFILE)[0] == '\0';
+    struct bytes password = CONFIG_BYTES(&server->config, REQUIREPASS);
+    char changes[NUMBER_TEXT_MAX], rule[1 + PASSWORD_SIZE] = "#";
+    password_digest(password, rule + 1);
+    const struct bytes head[] = {
+        BYTES("raft"),
+        BYTES("users"),
+        BYTES("initial"),
+        users->args[HEAD - 1],
+        bytes_of(changes, number_print_i64(changes, (int64_t)changes_before(plan))),
+        bytes_of(rule, has_password && password.size > 0 ? sizeof(rule) : 0),
+    };
+    struct log_arguments arguments = {0};
+    for (size_t i = 0; i < COUNT_OF(head); i++)
+        log_arguments_add(&arguments, head[i]);
+    for (uint32_t i = HEAD; i < count; i++)
+        log_arguments_add(&arguments, users->args[i]);
+    log_arguments_end(&arguments);
+    struct session *session = server_propose(server, arguments.args, arguments.count);
+    log_arguments_clear(&arguments);
+    return session;
+}
+
+bool first_users_take_reply(struct server *server, struct session *session) {
+    if (session != server->first_users_session) return false;
+    struct bytes reply = buffer_bytes(&session->output);
+    if (reply.size > 0 && reply.data[0] == '-')
+        log_line(&server->log, LOG_LEVEL_WARNING, "The files' users were not taken over: %.*s",
+                 (int)reply.size, reply.data);
+    server->first_users_session = NULL;
+    replica_client_close(server->replica, session);
+    return true;
+}
+
+static void note_difference(struct server *server) {
+    struct storages *storages = replica_storages(server->replica);
+    const struct log_arguments *users = &server->first_users;
+    struct user_rules by = rules_by(server, storages_rights(storages, server->registry));
+    bool has_file = CONFIG_STRING(&server->config, ACLFILE)[0] != '\0';
+    struct user standard;
+    if (!is_given(server)) return;
+    logins_take_default(server, &standard);
+    bool is_same =
+        storages_has_users(storages, &by, &standard, users->args + HEAD, users->count - HEAD);
+    user_clear(&standard);
+    if (is_same) return;
+    log_line(&server->log, LOG_LEVEL_NOTICE, "Without effect: %s (the cluster's users count; %s)",
+             has_file ? CONFIG_STRING(&server->config, ACLFILE) : "lines about users",
+             has_file ? "ACL LOAD gives it those of the file, ACL SAVE writes its own there"
+                      : "ACL SETUSER changes them, CONFIG REWRITE writes them there");
+}
+
+static void propose(struct server *server, uint64_t now_us) {
+    const struct bootstrap_plan *plan = plan_of(server);
+    bool is_due = now_us - server->first_users_told_us >= TELL_AGAIN_US;
+    if (server->first_users_session != NULL || !is_due) return;
+    server->first_users_told_us = now_us;
+    server->first_users_session =
+        plan != NULL ? propose_planned(server, plan)
+                     : server_propose(server, server->first_users.args, server->first_users.count);
+}
+
+static void log_delay(struct server *server) {
+    if (server->first_users_delay_logged) return;
+    server->first_users_delay_logged = true;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Bootstrap: still waiting for the first users: start all nodes. If one is lost, stop "
+             "the others, empty their data directories and bootstrap again");
+}
+
+void first_users_tend(struct server *server) {
+    const struct bootstrap_plan *plan = plan_of(server);
+    if (are_told(server)) server->awaits_users = false;
+    if (!server->first_users_wait || !replica_serves(server->replica)) return;
+    uint32_t level = storages_level(replica_storages(server->replica));
+    bool is_known = level >= (plan != NULL ? LEVEL_OF_PARITY : LEVEL_OF_USERS);
+    bool leads = raft_role(replica_raft(server->replica)) == RAFT_LEADER;
+    uint64_t now_us = clock_us();
+    if ((!is_known && plan == NULL) || server->first_users_since_us == 0)
+        server->first_users_since_us = now_us;
+    bool is_late = now_us - server->first_users_since_us >= GIVEN_TO_TELL_US;
+    bool waits_for_plan = plan != NULL && !are_told(server);
+    if (waits_for_plan && is_late) log_delay(server);
+    if (!is_known) return;
+    /* Without a plan, if the leader has none, another founder's are the first. */
+    bool tells = server->tells_users && (plan != NULL || leads || (is_late && is_given(server)));
+    if (tells && !are_told(server)) {
+        propose(server, now_us);
+        return;
+    }
+    /* Another founder may have others, or a restarted node something to catch up with. */
+    if (!is_late || waits_for_plan) return;
+    server->first_users_wait = false;
+    note_difference(server);
+}

@@ -1,0 +1,24 @@
+/* first_users.h: the users in this node's files, as they are at its start. A bootstrap writes those
+ * of one node to the log in a single entry: the node that the plan names (bootstrap.h), or without
+ * a plan the leader. After that the files have no effect, and a difference is logged. */
+#pragma once
+
+#include "src/server/state/server_state.h"
+
+/* Reads them; false with one line in `error`. */
+bool first_users_open(struct server *server, struct buffer *error) MUST_USE;
+void first_users_close(struct server *server);
+
+/* Fills in the users of this node's own plan. */
+void first_users_describe(const struct server *server, struct bootstrap_plan *plan);
+/* Call this when server->plan has been set. */
+void first_users_follow_plan(struct server *server);
+/* Call this after access_open(), which knows whether an earlier start left the bootstrap open. */
+void first_users_begin(struct server *server);
+/* Whether this node expects the first users and has not applied them yet. */
+bool first_users_are_pending(const struct server *server);
+
+/* At the end of each turn. */
+void first_users_tend(struct server *server);
+/* True: the session was this module's, and is closed. */
+bool first_users_take_reply(struct server *server, struct session *session);

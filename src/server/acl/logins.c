@@ -1,0 +1,101 @@
+/* logins.c: see logins.h. */
+#include "src/server/acl/logins.h"
+
+#include "src/server/acl/access.h"
+#include "src/server/state/server_state.h"
+#include "storages/acl/users.h"
+#include "storages/generic/user_commands.h"
+
+bool server_knows_users(const struct server *server) {
+    return replica_state(server->replica) == REPLICA_RUNNING && !server->awaits_users &&
+           !access_judges(server);
+}
+
+/* --- the default user ---------------------------------------------------------------------------
+ */
+
+void logins_take_default(const struct server *server, struct user *user) {
+    struct storages *storages = replica_storages(server->replica);
+    const struct user *told = storages_user(storages, server->registry, USER_DEFAULT);
+    struct user_rules by = {.rights = storages_rights(storages, server->registry)};
+    if (told == NULL)
+        user_init_default(user, &by);
+    else
+        user_copy(user, told);
+    access_settle(server, user);
+}
+
+static uint32_t flags_of_default(const struct server *server) {
+    struct user user;
+    logins_take_default(server, &user);
+    uint32_t flags = user.flags;
+    user_clear(&user);
+    return flags;
+}
+
+bool server_has_password(const struct server *server) {
+    if (access_judges(server)) return !access_lets_in(server);
+    return (server->first_users_bind && server->awaits_users) ||
+           (flags_of_default(server) & USER_NEEDS_NO_PASSWORD) == 0;
+}
+
+bool server_lets_in(const struct server *server) {
+    return !server_has_password(server) && (flags_of_default(server) & USER_ON) != 0;
+}
+
+/* --- logging in ---------------------------------------------------------------------------------
+ */
+
+bool server_accepts(const struct server *server, struct bytes name, struct bytes password,
+                    uint32_t *number) {
+    struct storages *storages = replica_storages(server->replica);
+    const struct account *account = storages_find_user(storages, name);
+    char digest[PASSWORD_SIZE];
+    password_digest(password, digest);
+    if (access_judges(server)) return access_accepts(server, name, digest, number);
+    *number = account == NULL ? USER_DEFAULT : account->number;
+    struct user user;
+    if (*number == USER_DEFAULT)
+        logins_take_default(server, &user);
+    else
+        user_copy(&user, storages_user(storages, server->registry, *number));
+    bool accepts = user_accepts(&user, bytes_of(digest, sizeof(digest)));
+    user_clear(&user);
+    return accepts && (account != NULL || bytes_equal(name, BYTES("default")));
+}
+
+bool server_knows(const struct server *server, struct bytes name, uint32_t *number) {
+    struct storages *storages = replica_storages(server->replica);
+    const struct account *account = storages_find_user(storages, name);
+    if (account == NULL) return false;
+    *number = account->number;
+    return (storages_user(storages, server->registry, *number)->flags & USER_ON) != 0;
+}
+
+/* --- requirepass --------------------------------------------------------------------------------
+ */
+
+void logins_propose_password(struct command_call *call, struct bytes password) {
+    struct session *session = call->session;
+    struct server *server = session->server;
+    struct log_arguments *arguments = &server->user_arguments;
+    const struct bytes head[] = {BYTES("raft"), BYTES("password"), BYTES("default"),
+                                 BYTES("allchannels"), BYTES("resetpass")};
+    access_expect_password(server, password);
+    log_arguments_clear(arguments);
+    for (size_t i = 0; i < COUNT_OF(head); i++)
+        log_arguments_add(arguments, head[i]);
+    if (password.size == 0) {
+        log_arguments_add(arguments, BYTES("nopass"));
+    } else {
+        struct buffer rule = {0};
+        buffer_append_byte(&rule, '>');
+        buffer_append_bytes(&rule, password);
+        log_arguments_add_rule(arguments, buffer_bytes(&rule));
+        buffer_clear(&rule);
+    }
+    log_arguments_end(arguments);
+    call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_PASSWORD);
+    call->instead_args = arguments->args;
+    call->instead_count = arguments->count;
+}

@@ -1,0 +1,16 @@
+/* user_files.h: the file that `aclfile` names. Errors are in Redis's words; no password stands in
+ * them.
+ *
+ * What is read becomes the arguments of RAFT USERS, a line for each user, passwords as digests. */
+#pragma once
+
+#include "src/server/acl/log_arguments.h"
+
+/* The text of an ACL file. It tells of all users: where it leaves "default" out, that one may do
+ * everything, without a password. False: `errors` says what is wrong in each line. */
+bool user_files_read_text(const char *name, struct bytes text, const struct user_rules *by,
+                          struct log_arguments *arguments, struct buffer *errors) MUST_USE;
+/* The same from a file, which may begin with a byte-order mark. `*implies_default`: the file leaves
+ * "default" out, and the last argument is the line for it. */
+bool user_files_read(const char *name, const struct user_rules *by, struct log_arguments *arguments,
+                     bool *implies_default, struct buffer *errors) MUST_USE;

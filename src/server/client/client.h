@@ -1,0 +1,66 @@
+/* client.h: one client's socket and what the server knows about it; its requests and replies are
+ * in the session.
+ *
+ * Ownership: the server's list owns clients. A client is never freed inside an event or a command:
+ * client_close_later() puts it on a list that is emptied when the turn ends. */
+#pragma once
+
+#include "src/server/net/stream.h"
+#include "src/server/state/server_state.h"
+
+enum { CLIENT_ADDRESS_SIZE = 128 };
+
+struct client {
+    struct ev_io read_watcher, write_watcher;
+    struct server *server;
+    struct session *session;
+    struct client *next, *previous; /* by age */
+    struct client *closing_next, *paused_next, *readable_next;
+    struct stream stream;
+    uint64_t opened_us, active_us;
+    uint64_t soft_limit_since_us; /* 0: below the soft output limit */
+    uint64_t taken_bytes;         /* of its replies, when it was last looked at while stopping; */
+    uint64_t taken_us;            /* and since when it has been as many; 0: not looked at yet */
+    enum client_door door;
+    bool is_local;
+    bool unauthenticated; /* counted as such */
+    bool write_blocked;   /* the socket takes no more: its write watcher runs */
+    bool paused;          /* back-pressure: in the server's paused list */
+    bool input_ended;     /* the client has sent all it will: closed when it is answered */
+    bool closing;
+    bool no_evict;
+};
+
+/* Takes over a fresh non-blocking socket; with TLS its handshake is done. */
+void client_accept(struct server *server, struct stream stream, enum client_door door);
+/* As whoever it is without a word from it: whom its door lets in, or the default user. */
+void client_log_in(struct client *client);
+/* It has logged in; or the default user needs no password any more. */
+bool client_is_in(struct client *client);
+void client_close_later(struct client *client);
+/* Reads from those that this turn's poll found readable, in the order in which it did. */
+void clients_read(struct server *server);
+void clients_close_marked(struct server *server);
+void clients_close_all(struct server *server);
+/* Writes what stands in the session's output: once, whatever the socket takes. */
+void client_flush(struct client *client, struct replica_moment moment);
+/* Whether it has taken any of its replies since this was first asked, or in the last second. */
+bool client_takes_replies(struct client *client, uint64_t now_us);
+/* Reads again from those that back-pressure had stopped and that may go on. */
+void clients_resume(struct server *server);
+/* Time-outs, soft limits, memory: each client about once a second. */
+void clients_cron(struct server *server);
+
+/* Since the last CONFIG RESETSTAT, for all clients. */
+uint64_t clients_commands_processed(const struct server *server);
+
+enum config_client_class client_class(const struct client *client);
+/* "127.0.0.1:1234", "[::1]:1234", "/path:0"; "?:0" if unknown. */
+void client_peer_address(const struct client *client, char text[CLIENT_ADDRESS_SIZE]);
+void client_own_address(const struct client *client, char text[CLIENT_ADDRESS_SIZE]);
+/* The line of CLIENT LIST, without its end. */
+void client_describe(const struct client *client, struct buffer *out);
+/* Begins or ends to show it all commands (MONITOR). */
+void client_set_monitor(struct client *client, bool monitors);
+/* Authentication changed. */
+void client_note_authentication(struct client *client);

@@ -1,0 +1,217 @@
+/* admission.c: see admission.h. */
+#include "src/server/cluster/admission.h"
+
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "src/server/peer/address.h"
+#include "src/server/peer/peers.h"
+
+enum { JOINS_MAX = 8 };
+/* A name server may be as silent as a machine that is gone. */
+static const uint64_t look_us = 10 * 1000 * 1000;
+
+/* A node that asks to join, and what was begun for it. */
+struct join {
+    char uuid[IDENTITY_ID_SIZE]; /* zeros: free */
+    uint64_t ticket;
+    uint64_t asked_us;
+    uint64_t began_us;             /* to look whose place it is at; 0: not begun */
+    struct founding_address place; /* where it is, as members call it */
+};
+
+struct admission {
+    struct join joins[JOINS_MAX];
+    uint64_t move; /* ticket: this node's own address */
+    struct visits *visits;
+};
+
+struct admission *admission_create(void) {
+    struct admission *admission = memory_allocate_zeroed(sizeof(*admission));
+    admission->visits = visits_create();
+    return admission;
+}
+
+void admission_destroy(struct admission *admission) {
+    if (admission == NULL) return;
+    visits_destroy(admission->visits);
+    memory_release(admission);
+}
+
+const struct visit *admission_look(struct server *server, const struct founding_address *address) {
+    return visits_look(server->admission->visits, server, address);
+}
+
+PRINTF_LIKE(3, 4)
+static void answer_with(struct joining_answer *answer, enum joining_state state, const char *format,
+                        ...) {
+    answer->state = state;
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(answer->text, sizeof(answer->text), format, arguments);
+    va_end(arguments);
+}
+
+static const struct member *find_uuid(const struct members *members, const char *uuid) {
+    for (uint32_t i = 0; i < members->count; i++)
+        if (memcmp(members->at[i].uuid, uuid, MEMBER_UUID_SIZE) == 0) return &members->at[i];
+    return NULL;
+}
+
+/* Committed, so that nothing takes it back. */
+static bool give_place(const struct server *server, const struct joining_question *question,
+                       struct joining_answer *answer) {
+    const struct raft *raft = replica_raft(server->replica);
+    const struct members *members = raft_members(raft);
+    const struct member *member = find_uuid(members, question->self.uuid);
+    if (member == NULL || !raft_members_are_committed(raft)) return false;
+    answer->state = JOINING_DONE;
+    struct joining_place place = {
+        .given = &server->identity,
+        .members = members,
+        .index = raft_members_index(raft),
+        .term = raft_term_at(raft, raft_commit_index(raft)),
+        .id = member->id,
+    };
+    joining_make_identity(&place, &answer->identity);
+    return true;
+}
+
+/* The same node's, or one that nobody asks for any more. */
+static struct join *join_of(struct server *server, const char *uuid) {
+    struct join *oldest = &server->admission->joins[0];
+    for (uint32_t i = 0; i < JOINS_MAX; i++) {
+        struct join *join = &server->admission->joins[i];
+        if (memcmp(join->uuid, uuid, IDENTITY_ID_SIZE) == 0) return join;
+        if (join->asked_us < oldest->asked_us) oldest = join;
+    }
+    *oldest = (struct join){0};
+    memcpy(oldest->uuid, uuid, IDENTITY_ID_SIZE);
+    return oldest;
+}
+
+/* True once this node's own address is one under which the new one can reach it. */
+static bool has_address(struct server *server, const struct joining_question *question,
+                        struct joining_answer *answer) {
+    struct admission *admission = server->admission;
+    const struct members *members = replica_members(server->replica);
+    const struct member *self = members_find(members, server->identity.id);
+    struct founding_address wanted;
+    address_of_self(server, question, &wanted);
+    bool is_right = members->count > 1 || self == NULL ||
+                    (self->port == wanted.port && strcmp(self->host, wanted.host) == 0);
+    if (is_right) return true;
+    answer_with(answer, JOINING_WAITS, "its own address is being changed");
+    if (admission->move == 0) {
+        struct replica_change change = {
+            .kind = REPLICA_MOVE, .id = self->id, .member = {.port = wanted.port}};
+        memcpy(change.member.host, wanted.host, sizeof(change.member.host));
+        admission->move = replica_change_members(server->replica, &change, server_moment(server));
+        return false;
+    }
+    if (replica_change_status(server->replica, admission->move).state != REPLICA_CHANGE_OPEN)
+        admission->move = 0;
+    return false;
+}
+
+static struct founding_address place_of(const char *host, uint32_t port) {
+    struct founding_address place = {.port = (uint16_t)port};
+    snprintf(place.host, sizeof(place.host), "%s", host);
+    return place;
+}
+
+static bool is_linked(const struct server *server, uint32_t id) {
+    struct peer_status status;
+    return server->peers != NULL && peers_status(server->peers, id, &status) && status.connected;
+}
+
+static bool answered(const struct visit *visit, const char *uuid) {
+    for (uint32_t i = 0; i < visit->count; i++)
+        if (memcmp(visit->answers[i].uuid, uuid, IDENTITY_ID_SIZE) == 0) return true;
+    return false;
+}
+
+/* Where the node is by its own word, or, if that is another name for the place of a member that is
+ * not heard, by that one's. False: that is not known yet. */
+static bool find_place(struct server *server, const struct joining_question *question,
+                       struct join *join) {
+    const struct members *members = replica_members(server->replica);
+    uint64_t now_us = clock_us();
+    bool is_known = true;
+    if (join->began_us == 0) join->began_us = now_us;
+    join->place = place_of(question->self.host, question->self.port);
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct member *member = &members->at[i];
+        if (member->id == server->identity.id || is_linked(server, member->id)) continue;
+        struct founding_address place = place_of(member->host, member->port);
+        const struct visit *visit = admission_look(server, &place);
+        bool is_news = visit != NULL && visit->began_us >= join->began_us;
+        if (is_news && answered(visit, question->self.uuid)) {
+            join->place = place;
+            return true;
+        }
+        is_known = is_known && is_news && !visit->is_unclear;
+    }
+    return is_known || now_us - join->began_us >= look_us;
+}
+
+static void begin_join(struct server *server, struct join *join) {
+    struct replica_change change = {.kind = REPLICA_ADD, .member = {.port = join->place.port}};
+    memcpy(change.member.uuid, join->uuid, sizeof(change.member.uuid));
+    memcpy(change.member.host, join->place.host, sizeof(change.member.host));
+    join->ticket = replica_change_members(server->replica, &change, server_moment(server));
+    log_line(&server->log, LOG_LEVEL_NOTICE, "Members: a node at %s:%u asks to join",
+             join->place.host, join->place.port);
+}
+
+static void look_at_ticket(struct server *server, struct join *join,
+                           struct joining_answer *answer) {
+    struct replica_change_status status = replica_change_status(server->replica, join->ticket);
+    answer_with(answer, JOINING_WAITS, "%s",
+                status.reason[0] == '\0' ? "the leader is being asked" : status.reason);
+    if (status.state == REPLICA_CHANGE_OPEN) return;
+    join->ticket = join->began_us = 0;
+    if (status.state != REPLICA_CHANGE_REFUSED) return;
+    answer_with(answer, JOINING_REFUSED, "the cluster refuses this node: %s", status.reason);
+    log_line(&server->log, LOG_LEVEL_WARNING, "Members: a node that asks to join is refused: %s",
+             status.reason);
+}
+
+void admission_answer(struct server *server, const struct joining_question *question,
+                      struct joining_answer *answer) {
+    bool runs = server->replica != NULL && replica_state(server->replica) == REPLICA_RUNNING;
+    if (!runs || replica_is_removed(server->replica)) {
+        answer_with(answer, JOINING_WAITS,
+                    runs ? "it is no member itself any more" : "it reads its log or takes no part");
+        return;
+    }
+    /* Without a secret only this machine is heard, where the node has looked its own name up. */
+    if (!server_guards_peers(server) && address_is_beyond(question->self.host)) {
+        answer_with(answer, JOINING_REFUSED,
+                    "a cluster beyond this machine needs a raft-secret or tls-cluster: start the "
+                    "members with it, one after the other, and this node with the same");
+        return;
+    }
+    uint32_t level = storages_level(replica_storages(server->replica));
+    if (question->protocol < level) { /* It would stop at the log's first word of that. */
+        answer_with(answer, JOINING_REFUSED,
+                    "the cluster has gone on to version %u of the peer protocol, and this node "
+                    "speaks %u: install the version that the members run, and take "
+                    "raft-peer-protocol out of its settings",
+                    level, question->protocol);
+        return;
+    }
+    if (give_place(server, question, answer) || !has_address(server, question, answer)) return;
+    struct join *join = join_of(server, question->self.uuid);
+    join->asked_us = clock_us();
+    if (join->ticket == 0 && !find_place(server, question, join)) {
+        answer_with(answer, JOINING_WAITS, "it looks who answers for members that are down");
+        return;
+    }
+    if (join->ticket == 0) begin_join(server, join);
+    if (join->ticket == 0) {
+        answer_with(answer, JOINING_WAITS, "too many changes are open");
+        return;
+    }
+    look_at_ticket(server, join, answer);
+}

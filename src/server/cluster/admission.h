@@ -1,0 +1,21 @@
+/* admission.h: what a member answers to nodes that ask to join (--join).
+ *
+ * It has the leader bind an id to the node's uuid (src/replica/cluster/changes.c), and gives the
+ * node its place once the configuration with it is committed. A lone node, which never had to know
+ * how others reach it, sees to its own address first.
+ *
+ * A node says of itself where it is by a number mostly, while members have names. If one is down it
+ * may be this very machine with an empty disk: who answers at its address is found out first, and
+ * the node goes by the member's name then. */
+#pragma once
+
+#include "src/server/cluster/visits.h"
+#include "src/server/peer/joining.h"
+#include "src/server/state/server_state.h"
+
+struct admission *admission_create(void);
+void admission_destroy(struct admission *admission); /* NULL is allowed. */
+/* What is known of who is at this address (visits.h). */
+const struct visit *admission_look(struct server *server, const struct founding_address *address);
+void admission_answer(struct server *server, const struct joining_question *question,
+                      struct joining_answer *answer);

@@ -1,0 +1,169 @@
+/* evictor.c: see evictor.h. */
+#include "src/server/cluster/evictor.h"
+
+#include "base/memory.h"
+#include "src/server/persistence/saver.h"
+#include "src/server/state/server_state.h"
+#include "storages/generic/eviction.h"
+#include "storages/keyspace/access.h"
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/storages.h"
+
+/* After a round that found too little, and on nodes that only judge. */
+static const uint64_t look_again_us = 100 * 1000;
+
+enum { FREE_FIRST = 16384 }; /* elements at a look: less than a millisecond */
+
+/* Bytes, at least: how far writes may run ahead of eviction (otherwise an eighth of maxmemory), and
+ * how far one command or script may exceed that (otherwise maxmemory once more). */
+static const int64_t margin_min = 4 << 20, overshoot_min = 64 << 20;
+
+/* How long writes wait for eviction that does not lower this node's memory. */
+static const uint64_t patience_us = 1000 * 1000;
+
+struct evictor {
+    struct server *server;
+    struct eviction eviction;
+    struct session *asks;            /* through which RAFT EVICT is under way; NULL: none is */
+    uint64_t rests_until_us;         /* it does not look for keys before that */
+    uint64_t full_since_us, full_us; /* since when; 0: not now. Before that, in all */
+    int64_t tolerated;               /* bytes above maxmemory that eviction did not remove */
+    int64_t least_surplus;           /* since writes began to wait */
+    uint64_t progress_us;            /* when that last fell; 0: writes do not wait */
+};
+
+struct evictor *evictor_create(struct server *server) {
+    struct evictor *evictor = memory_allocate_zeroed(sizeof(*evictor));
+    evictor->server = server;
+    return evictor;
+}
+
+void evictor_destroy(struct evictor *evictor) {
+    if (evictor == NULL) return;
+    eviction_clear(&evictor->eviction);
+    memory_release(evictor);
+}
+
+static bool leads(const struct server *server) {
+    return replica_serves(server->replica) &&
+           raft_role(replica_raft(server->replica)) == RAFT_LEADER;
+}
+
+static bool policy_evicts(const struct server *server) {
+    struct storages *storages = replica_storages(server->replica);
+    return storages_settings(storages)->maxmemory_policy != EVICT_NOTHING &&
+           storages_level(storages) >= LEVEL_OF_EVICTION;
+}
+
+/* The next to go are asked about ahead of need, since each answer takes a moment. */
+static void ask_others(struct evictor *evictor, uint64_t now_us) {
+    struct eviction *eviction = &evictor->eviction;
+    struct replica *replica = evictor->server->replica;
+    struct buffer names = {0};
+    if (!leads(evictor->server) || replica_awaits_uses(replica, now_us)) return;
+    eviction_note_answers(eviction);
+    if (eviction_ask(eviction, &names))
+        eviction->asks_others = replica_ask_uses(replica, buffer_bytes(&names));
+    buffer_clear(&names);
+}
+
+/* Whether that makes room is judged by each node, for its own clients; the leader alone evicts. */
+static void choose(struct evictor *evictor, uint64_t surplus, uint64_t now_us) {
+    struct server *server = evictor->server;
+    struct buffer names = {0};
+    uint64_t chosen =
+        eviction_choose(&evictor->eviction, replica_storages(server->replica), surplus, &names);
+    ask_others(evictor, now_us);
+    /* A few keys that may go make no room for all those that may not: else these grow for ever. */
+    bool waits_for_answers =
+        evictor->eviction.asks_others && replica_awaits_uses(server->replica, now_us);
+    server->room_is_made = chosen >= surplus || eviction_is_full(&names) || waits_for_answers;
+    evictor->rests_until_us = server->room_is_made && leads(server) ? 0 : now_us + look_again_us;
+    const struct bytes args[] = {BYTES("raft"), BYTES("evict"), buffer_bytes(&names)};
+    if (chosen > 0 && leads(server)) evictor->asks = server_propose(server, args, COUNT_OF(args));
+    buffer_clear(&names);
+}
+
+/* A snapshot under way takes up what is evicted before it has read it: that is no reason to evict
+ * still more. */
+static uint64_t counted_memory(const struct server *server) {
+    uint64_t held = saver_progress(server->saver).memory, counted = server_counted_memory(server);
+    return counted > held ? counted - held : 0;
+}
+
+static void note_excess(struct evictor *evictor, bool is_full, uint64_t now_us) {
+    if (is_full == (evictor->full_since_us != 0)) return;
+    if (!is_full) evictor->full_us += now_us - evictor->full_since_us;
+    evictor->full_since_us = is_full ? now_us : 0;
+}
+
+struct evictor_excess evictor_excess(const struct evictor *evictor, uint64_t now_us) {
+    uint64_t present_us = evictor->full_since_us == 0 ? 0 : now_us - evictor->full_since_us;
+    return (struct evictor_excess){evictor->full_us + present_us, present_us};
+}
+
+/* Only the leader evicts, and only for its own memory. A follower that uses more, for its clients'
+ * buffers for example, would wait forever: so it accepts a surplus that does not fall. */
+static int64_t room_with_eviction(struct evictor *evictor, int64_t max, int64_t surplus) {
+    int64_t margin = max / 8 > margin_min ? max / 8 : margin_min;
+    uint64_t now_us = clock_us();
+    if (surplus < evictor->tolerated) evictor->tolerated = surplus > 0 ? surplus : 0;
+    if (surplus <= evictor->tolerated + margin) {
+        evictor->progress_us = 0;
+    } else if (evictor->progress_us == 0 || surplus < evictor->least_surplus) {
+        evictor->least_surplus = surplus;
+        evictor->progress_us = now_us;
+    } else if (now_us - evictor->progress_us >= patience_us) {
+        evictor->tolerated = surplus;
+    }
+    return evictor->tolerated + margin - surplus;
+}
+
+void evictor_report(struct evictor *evictor) {
+    struct server *server = evictor->server;
+    int64_t max = CONFIG_NUMBER(&server->config, MAXMEMORY);
+    if (max == 0) {
+        replica_report_memory(server->replica, NULL);
+        return;
+    }
+    if (max > ALLOWANCE_BYTES_MAX) max = ALLOWANCE_BYTES_MAX;
+    struct replica_memory memory = {
+        .room_bytes = max - (int64_t)server_counted_memory(server),
+        .overshoot_bytes = max > overshoot_min ? max : overshoot_min,
+        .evicts = server->room_is_made,
+        .has_eviction = evictor->asks != NULL,
+    };
+    if (memory.evicts)
+        memory.room_bytes = room_with_eviction(evictor, max, (int64_t)counted_memory(server) - max);
+    replica_report_memory(server->replica, &memory);
+}
+
+static void make_room(struct evictor *evictor) {
+    struct server *server = evictor->server;
+    uint64_t max = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY), now_us = clock_us();
+    uint64_t used = counted_memory(server);
+    bool is_full = max != 0 && used > max;
+    note_excess(evictor, is_full, now_us);
+    if (!is_full || !policy_evicts(server)) {
+        server->room_is_made = policy_evicts(server);
+        evictor->rests_until_us = 0;
+        return;
+    }
+    if (evictor->asks != NULL || now_us < evictor->rests_until_us) return;
+    /* What is deleted and takes long to free comes first: that may be enough. */
+    if (!storages_free_some(replica_storages(server->replica), FREE_FIRST))
+        choose(evictor, used - max, now_us);
+}
+
+void evictor_look(struct evictor *evictor) {
+    make_room(evictor);
+    evictor_report(evictor);
+}
+
+bool evictor_take_reply(struct evictor *evictor, struct session *session) {
+    if (session != evictor->asks) return false;
+    evictor->asks = NULL;
+    evictor->server->memory_looked_us = 0; /* It is looked at again at once. */
+    replica_client_close(evictor->server->replica, session);
+    return true;
+}

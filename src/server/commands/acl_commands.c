@@ -1,0 +1,557 @@
+/* acl_commands.c: ACL: users as they are shown, made and tried; categories of commands.
+ *
+ * SETUSER is on its way into the log here: passwords become digests, and RAFT USER stands there in
+ * its place. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "src/server/acl/logins.h"
+#include "src/server/acl/user_files.h"
+#include "src/server/commands/commands.h"
+#include "src/server/monitor/acl_log.h"
+#include "src/server/os/text_file.h"
+#include "storages/acl/users.h"
+#include "storages/generic/user_commands.h"
+
+/* --- showing users ------------------------------------------------------------------------------
+ */
+
+static const struct rights *rights_of(const struct command_call *call) {
+    return storages_rights(call->storages, call->registry);
+}
+
+/* A copy of what the user of this name has; false: there is none. */
+static bool take_user(const struct command_call *call, struct bytes name, struct user *user) {
+    const struct account *account = storages_find_user(call->storages, name);
+    bool is_default = bytes_equal(name, BYTES("default"));
+    if (is_default)
+        logins_take_default(call_server(call), user);
+    else if (account != NULL)
+        user_copy(user, storages_user(call->storages, call->registry, account->number));
+    return is_default || account != NULL;
+}
+
+static int compare_names(const void *one, const void *other) {
+    return bytes_compare(*(const struct bytes *)one, *(const struct bytes *)other);
+}
+
+/* In Redis's order; the array is the caller's to release. */
+static struct bytes *list_names(const struct command_call *call, uint32_t *count) {
+    const struct users *users = storages_users(call->storages);
+    struct bytes *names = memory_allocate((users_count(users) + 1) * sizeof(*names));
+    *count = 0;
+    if (users->standard == NULL) names[(*count)++] = BYTES("default");
+    for (uint32_t i = 0; i < users_count(users); i++)
+        names[(*count)++] = account_name(users_at(users, i));
+    qsort(names, *count, sizeof(*names), compare_names);
+    return names;
+}
+
+static void run_whoami(struct command_call *call) {
+    reply_bulk(call->reply, storages_user_name(call->storages, call_session(call)->user));
+}
+
+static void run_users(struct command_call *call) {
+    uint32_t count;
+    struct bytes *names = list_names(call, &count);
+    reply_array(call->reply, count);
+    for (uint32_t i = 0; i < count; i++)
+        reply_bulk(call->reply, names[i]);
+    memory_release(names);
+}
+
+/* As a file has it: "user NAME RULES". */
+static void print_user(const struct command_call *call, struct bytes name,
+                       void (*print_rules)(const struct user *, struct buffer *),
+                       struct buffer *line) {
+    struct user user;
+    bool is_there = take_user(call, name, &user);
+    CHECK(is_there);
+    buffer_append_bytes(line, BYTES("user "));
+    buffer_append_bytes(line, name);
+    buffer_append_byte(line, ' ');
+    print_rules(&user, line);
+    user_clear(&user);
+}
+
+static void run_list(struct command_call *call) {
+    uint32_t count;
+    struct bytes *names = list_names(call, &count);
+    reply_array(call->reply, count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct buffer line = {0};
+        print_user(call, names[i], user_print, &line);
+        reply_bulk(call->reply, buffer_bytes(&line));
+        buffer_clear(&line);
+    }
+    memory_release(names);
+}
+
+void acl_print_users(const struct command_call *call, struct buffer *text) {
+    uint32_t count;
+    struct bytes *names = list_names(call, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        print_user(call, names[i], user_print_for_file, text);
+        buffer_append_byte(text, '\n');
+    }
+    memory_release(names);
+}
+
+static void reply_part(struct reply *reply, const char *name, struct buffer *text) {
+    reply_bulk_text(reply, name);
+    reply_bulk(reply, buffer_bytes(text));
+    text->size = 0;
+}
+
+enum { SELECTOR_PARTS = 3 };
+
+static void reply_selector(struct reply *reply, const struct selector *selector) {
+    struct buffer text = {0};
+    command_rules_print(&selector->commands, &text);
+    reply_part(reply, "commands", &text);
+    selector_print_keys(selector, &text);
+    reply_part(reply, "keys", &text);
+    selector_print_channels(selector, &text);
+    reply_part(reply, "channels", &text);
+    buffer_clear(&text);
+}
+
+static void reply_flags(struct reply *reply, uint32_t flags) {
+    reply_bulk_text(reply, "flags");
+    reply_set(reply, (uint64_t)__builtin_popcount(flags));
+    for (uint32_t i = 0; i < USER_FLAGS; i++)
+        if (flags >> i & 1) reply_bulk_text(reply, user_flag_name(i));
+}
+
+static void run_getuser(struct command_call *call) {
+    struct reply *reply = call->reply;
+    struct user user;
+    if (!take_user(call, call->args[2], &user)) {
+        reply_null(reply);
+        return;
+    }
+    reply_map(reply, 3 + SELECTOR_PARTS);
+    reply_flags(reply, user.flags);
+    reply_bulk_text(reply, "passwords");
+    reply_array(reply, user.passwords.size / PASSWORD_SIZE);
+    for (size_t at = 0; at < user.passwords.size; at += PASSWORD_SIZE)
+        reply_bulk(reply, bytes_of(user.passwords.data + at, PASSWORD_SIZE));
+    reply_selector(reply, &user.selectors[0]);
+    reply_bulk_text(reply, "selectors");
+    reply_array(reply, user.selector_count - 1);
+    for (uint32_t i = 1; i < user.selector_count; i++) {
+        reply_map(reply, SELECTOR_PARTS);
+        reply_selector(reply, &user.selectors[i]);
+    }
+    user_clear(&user);
+}
+
+/* --- making and trying them ---------------------------------------------------------------------
+ */
+
+static bool is_open_to_channels(const struct command_call *call) {
+    return CONFIG_NUMBER(&call_server(call)->config, ACL_PUBSUB_DEFAULT) == 0 /* allchannels */;
+}
+
+static bool has_rule(const struct command_call *call, struct bytes hidden) {
+    struct buffer rule = {0};
+    bool is_there = false;
+    for (uint32_t i = 3; i < call->count; i++) {
+        rule.size = 0;
+        password_hide(call->args[i], &rule);
+        is_there |= bytes_equal(buffer_bytes(&rule), hidden);
+    }
+    buffer_clear(&rule);
+    return is_there;
+}
+
+/* "<secret" takes away what this node has of its own: the log has to know of it first. Whether that
+ * counts still is decided there. */
+static void tell_own(const struct command_call *call, struct log_arguments *arguments) {
+    struct bytes password = CONFIG_BYTES(&call_server(call)->config, REQUIREPASS);
+    if (!bytes_equal(call->args[2], BYTES("default")) || password.size == 0) return;
+    char rule[1 + PASSWORD_SIZE] = "!";
+    password_digest(password, rule + 1);
+    if (!has_rule(call, bytes_of(rule, sizeof(rule)))) return;
+    rule[0] = '<';
+    log_arguments_add(arguments, bytes_of(rule, sizeof(rule)));
+}
+
+static void run_setuser(struct command_call *call) {
+    struct server *server = call_server(call);
+    struct log_arguments *arguments = &server->user_arguments;
+    bool is_open = is_open_to_channels(call);
+    log_arguments_clear(arguments);
+    log_arguments_add(arguments, BYTES("raft"));
+    log_arguments_add(arguments, BYTES("user"));
+    log_arguments_add(arguments, call->args[2]);
+    log_arguments_add(arguments, is_open ? BYTES("allchannels") : BYTES("resetchannels"));
+    tell_own(call, arguments);
+    for (uint32_t i = 3; i < call->count; i++)
+        log_arguments_add_rule(arguments, call->args[i]);
+    log_arguments_end(arguments);
+    call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_USER);
+    call->instead_args = arguments->args;
+    call->instead_count = arguments->count;
+}
+
+static void reply_verdict(struct command_call *call, const struct judged *judged,
+                          enum judgement verdict, uint32_t at) {
+    static const char *const kinds[] = {[VERDICT_NO_KEY] = "key", [VERDICT_NO_CHANNEL] = "channel"};
+    struct buffer text = {0};
+    if (verdict == VERDICT_NO_COMMAND)
+        buffer_append_format(&text, "This user has no permissions to run the '%s' command",
+                             judged->command->name);
+    else
+        buffer_append_format(&text, "This user has no permissions to access the '%.*s' %s",
+                             (int)judged->args[at].size, judged->args[at].data, kinds[verdict]);
+    reply_bulk(call->reply, buffer_bytes(&text));
+    buffer_clear(&text);
+}
+
+static void run_dryrun(struct command_call *call) {
+    struct judged judged = {.args = call->args + 3, .count = call->count - 3};
+    struct user user;
+    uint32_t at = 0;
+    judged.command = command_lookup(command_names(call->registry), judged.args, judged.count);
+    if (!take_user(call, call->args[2], &user)) {
+        reply_error_format(call->reply, "ERR User '%.*s' not found", (int)call->args[2].size,
+                           call->args[2].data);
+        return;
+    }
+    if (judged.command == NULL) {
+        reply_error_format(call->reply, "ERR Command '%.*s' not found", (int)judged.args[0].size,
+                           judged.args[0].data);
+    } else if (!command_arity_fits(judged.command, judged.count)) {
+        reply_error_format(call->reply, "ERR wrong number of arguments for '%s' command",
+                           judged.command->name);
+    } else {
+        enum judgement verdict = user_judge(&user, rights_of(call), &judged, &at);
+        if (verdict == VERDICT_ALLOWED)
+            reply_ok(call->reply);
+        else
+            reply_verdict(call, &judged, verdict, at);
+    }
+    user_clear(&user);
+}
+
+/* --- the file -----------------------------------------------------------------------------------
+ */
+
+/* False after an error reply. */
+static bool has_file(struct command_call *call) {
+    if (CONFIG_STRING(&call_server(call)->config, ACLFILE)[0] != '\0') return true;
+    reply_error(call->reply,
+                "ERR This Redis instance is not configured to use an ACL file. You may want to "
+                "specify users via the ACL SETUSER command and then issue a CONFIG REWRITE "
+                "(assuming you have a Redis configuration file set) in order to store users in the "
+                "Redis configuration.");
+    return false;
+}
+
+static void run_load(struct command_call *call) {
+    struct server *server = call_server(call);
+    struct log_arguments *arguments = &server->user_arguments;
+    bool is_open = is_open_to_channels(call);
+    struct user_rules by = {rights_of(call), is_open};
+    struct buffer errors = {0};
+    bool implies_default;
+    if (!has_file(call)) return;
+    log_arguments_clear(arguments);
+    log_arguments_add(arguments, BYTES("raft"));
+    log_arguments_add(arguments, BYTES("users"));
+    log_arguments_add(arguments, BYTES("all"));
+    log_arguments_add(arguments, is_open ? BYTES("allchannels") : BYTES("resetchannels"));
+    if (user_files_read(CONFIG_STRING(&server->config, ACLFILE), &by, arguments, &implies_default,
+                        &errors)) {
+        log_arguments_end(arguments);
+        call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_USERS);
+        call->instead_args = arguments->args;
+        call->instead_count = arguments->count;
+    } else {
+        reply_error_format(call->reply, "ERR %.*s", (int)errors.size, errors.data);
+    }
+    buffer_clear(&errors);
+}
+
+static void run_save(struct command_call *call) {
+    const struct server *server = call_server(call);
+    const char *name = CONFIG_STRING(&server->config, ACLFILE);
+    struct buffer text = {0};
+    if (!has_file(call)) return;
+    if (!server_knows_users(server)) {
+        reply_error(call->reply, commands_still_loading);
+        return;
+    }
+    acl_print_users(call, &text);
+    if (text_file_replace(name, buffer_bytes(&text), 0644)) {
+        reply_ok(call->reply);
+    } else {
+        log_line(&server->log, LOG_LEVEL_WARNING, "ACL SAVE can't write %s: %s", name,
+                 strerror(errno));
+        reply_error(call->reply, "ERR There was an error trying to save the ACLs. Please check the "
+                                 "server logs for more information");
+    }
+    buffer_clear(&text);
+}
+
+/* --- categories and passwords ----------------------------------------------------------------- */
+
+static void reply_category(struct command_call *call, const char *category) {
+    size_t mark = reply_deferred_open(call->reply);
+    uint64_t found = 0;
+    for (uint32_t i = 0; i < command_registry_count(call->registry); i++) {
+        const struct command *command = command_registry_at(call->registry, i);
+        if (command_is_container(call->registry, command)) continue;
+        if (!command_has_category(command, category)) continue;
+        reply_bulk_text(call->reply, command->name);
+        found++;
+    }
+    reply_deferred_array(call->reply, mark, found);
+}
+
+static void run_cat(struct command_call *call) {
+    const char *names[COMMAND_CATEGORIES_MAX];
+    uint32_t count = command_category_names(names);
+    if (call->count > 3) {
+        command_refuse_arguments(call);
+        return;
+    }
+    if (call->count == 2) {
+        reply_array(call->reply, count);
+        for (uint32_t i = 0; i < count; i++)
+            reply_bulk_text(call->reply, names[i]);
+        return;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (!command_option(call, 2, names[i])) continue;
+        reply_category(call, names[i]);
+        return;
+    }
+    reply_error_format(call->reply, "ERR Unknown category '%.*s'", (int)call->args[2].size,
+                       call->args[2].data);
+}
+
+static void run_genpass(struct command_call *call) {
+    enum { BITS_MAX = 4096 };
+    int64_t bits = 256;
+    if (call->count > 3) {
+        command_refuse_arguments(call);
+        return;
+    }
+    if (call->count == 3 && !command_integer(call, 2, &bits)) return;
+    if (bits <= 0 || bits > BITS_MAX) {
+        reply_error(call->reply, "ERR ACL GENPASS argument must be the number of bits for the "
+                                 "output password, a positive number up to 4096");
+        return;
+    }
+    unsigned char random[BITS_MAX / 8];
+    char text[BITS_MAX / 4 + 1];
+    size_t digits = (size_t)(bits + 3) / 4;
+    entropy_fill(random, sizeof(random));
+    for (size_t i = 0; i < digits; i++)
+        text[i] = "0123456789abcdef"[random[i / 2] >> (i % 2 * 4) & 15];
+    reply_bulk(call->reply, bytes_of(text, digits));
+}
+
+static void run_help(struct command_call *call) {
+    static const char *const lines[] = {
+        "CAT [<category>]",
+        "    List all commands that belong to <category>, or all command categories",
+        "    when no category is specified.",
+        "DELUSER <username> [<username> ...]",
+        "    Delete a list of users.",
+        "DRYRUN <username> <command> [<arg> ...]",
+        "    Returns whether the user can execute the given command without executing the command.",
+        "GETUSER <username>",
+        "    Get the user's details.",
+        "GENPASS [<bits>]",
+        "    Generate a secure 256-bit user password. The optional `bits` argument can",
+        "    be used to specify a different size.",
+        "LIST",
+        "    Show users details in config file format.",
+        "LOAD",
+        "    Reload users from the ACL file.",
+        "LOG [<count> | RESET]",
+        "    Show the ACL log entries.",
+        "SAVE",
+        "    Save the current config to the ACL file.",
+        "SETUSER <username> <attribute> [<attribute> ...]",
+        "    Create or modify a user with the specified attributes.",
+        "USERS",
+        "    List all the registered usernames.",
+        "WHOAMI",
+        "    Return the current connection username.",
+    };
+    commands_reply_help(call, lines, COUNT_OF(lines));
+}
+
+/* --- rows ---------------------------------------------------------------------------------------
+ */
+
+#define OPEN_FLAGS (COMMAND_NOSCRIPT | COMMAND_LOADING | COMMAND_STALE)
+#define ADMIN_FLAGS (OPEN_FLAGS | COMMAND_ADMIN)
+
+static const struct command acl_commands[] = {
+    {.id = 820,
+     .name = "acl",
+     .run = command_run_container,
+     .arity = -2,
+     .place = COMMAND_LOCAL,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "Depends on subcommand.",
+     .summary = "A container for Access List Control commands "},
+    {.id = 821,
+     .name = "acl|whoami",
+     .run = run_whoami,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = OPEN_FLAGS,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(1)",
+     .summary = "Return the name of the user associated to the current connection"},
+    {.id = 822,
+     .name = "acl|users",
+     .run = run_users,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS | COMMAND_LOGS_IN,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N). Where N is the number of configured users.",
+     .summary = "List the username of all the configured ACL rules"},
+    {.id = 823,
+     .name = "acl|list",
+     .run = run_list,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS | COMMAND_LOGS_IN,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N). Where N is the number of configured users.",
+     .summary = "List the current ACL rules in ACL config file format"},
+    {.id = 824,
+     .name = "acl|getuser",
+     .run = run_getuser,
+     .arity = 3,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS | COMMAND_LOGS_IN,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N). Where N is the number of password, command and pattern rules that the "
+                   "user has.",
+     .summary = "Get the rules for a specific ACL user",
+     .arguments = "s:username"},
+    {.id = 825,
+     .name = "acl|cat",
+     .run = run_cat,
+     .arity = -2,
+     .place = COMMAND_LOCAL,
+     .flags = OPEN_FLAGS,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(1) since the categories and commands are a fixed set.",
+     .summary = "List the ACL categories or the commands inside a category",
+     .arguments = "s:categoryname?"},
+    {.id = 826,
+     .name = "acl|genpass",
+     .run = run_genpass,
+     .arity = -2,
+     .place = COMMAND_LOCAL,
+     .flags = OPEN_FLAGS,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(1)",
+     .summary = "Generate a pseudorandom secure password to use for ACL users",
+     .arguments = "i:bits?"},
+    {.id = 827,
+     .name = "acl|help",
+     .run = run_help,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_LOADING | COMMAND_STALE,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(1)",
+     .summary = "Show helpful text about the different subcommands"},
+    {.id = 828,
+     .name = "acl|setuser",
+     .run = run_setuser,
+     .arity = -3,
+     .place = COMMAND_SESSION,
+     .level = LEVEL_OF_USERS,
+     .flags = ADMIN_FLAGS,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N). Where N is the number of rules provided.",
+     .summary = "Modify or create the rules for a specific ACL user",
+     .arguments = "s:username s:rule?*"},
+    {.id = 829,
+     .name = "acl|deluser",
+     .run = users_run_delete,
+     .arity = -3,
+     .place = COMMAND_LOG,
+     .level = LEVEL_OF_USERS,
+     .flags = ADMIN_FLAGS,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(1) amortized time considering the typical user.",
+     .summary = "Remove the specified ACL users and the associated rules",
+     .arguments = "s:username*"},
+    {.id = 830,
+     .name = "acl|dryrun",
+     .run = run_dryrun,
+     .arity = -4,
+     .place = COMMAND_LOCAL,
+     .script_level = 5,
+     .flags = ADMIN_FLAGS | COMMAND_LOGS_IN,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(1).",
+     .summary = "Returns whether the user can execute the given command without executing the "
+                "command.",
+     .arguments = "s:username s:command s:arg?*"},
+    {.id = 831,
+     .name = "acl|log",
+     .run = acl_log_run,
+     .arity = -2,
+     .place = COMMAND_LOCAL,
+     .script_level = 5,
+     .flags = ADMIN_FLAGS,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N) with N being the number of entries shown.",
+     .summary = "List latest events denied because of ACLs in place",
+     .arguments = "o:operation?(i:count t:reset=RESET)"},
+    {.id = 832,
+     .name = "acl|load",
+     .run = run_load,
+     .arity = 2,
+     .place = COMMAND_SESSION,
+     .level = LEVEL_OF_USERS,
+     .flags = ADMIN_FLAGS,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N). Where N is the number of configured users.",
+     .summary = "Reload the ACLs from the configured ACL file"},
+    {.id = 833,
+     .name = "acl|save",
+     .run = run_save,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .script_level = 5,
+     .flags = ADMIN_FLAGS | COMMAND_LOGS_IN,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N). Where N is the number of configured users.",
+     .summary = "Save the current ACL rules in the configured ACL file"},
+};
+
+const struct command_family *acl_family(void) {
+    static const struct command_family family = {acl_commands, COUNT_OF(acl_commands)};
+    return &family;
+}

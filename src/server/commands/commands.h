@@ -1,0 +1,78 @@
+/* commands.h: the server's own command families, and what their functions share.
+ *
+ * Their rows are SESSION (they touch the client's session, as soon as they are parsed) or LOCAL
+ * (in their turn among the client's replies). Ids: connection 700-719, CLIENT 720-749, CONFIG
+ * 750-769, server 770-799, SLOWLOG, LATENCY and MONITOR 800-819, ACL 820-839, BGSAVE and kin
+ * 840-849, MIGRATE 850, MEMORY and MODULE 860-869; RAFT 672-679, about members 680-689. */
+#pragma once
+
+#include "src/server/client/client.h"
+#include "storages/command/command.h"
+
+const struct command_family *connection_family(void);
+const struct command_family *client_family(void);
+const struct command_family *tracking_family(void); /* CLIENT TRACKING and its kin */
+const struct command_family *config_family(void);
+const struct command_family *server_family(void);
+const struct command_family *debug_family(void);
+const struct command_family *observer_family(void);
+const struct command_family *acl_family(void);
+const struct command_family *shard_family(void);
+const struct command_family *save_family(void);
+const struct command_family *migrate_family(void);
+const struct command_family *memory_family(void); /* MEMORY, but for a key's; MODULE */
+const struct command_family *raft_family(void);
+const struct command_family *raft_member_family(void);
+const struct command_family *raft_skip_family(void);
+
+enum { COMMANDS_ID_DEBUG = 776, COMMANDS_ID_RAFT_CRASH = 698 }; /* locked by enable-debug-command */
+/* Whether RAFT CRASH aborts this process when it is applied. */
+void commands_allow_crash(bool allowed);
+
+static inline struct session *call_session(const struct command_call *call) {
+    return call->session;
+}
+static inline struct client *call_client(const struct command_call *call) {
+    return call_session(call)->owner;
+}
+static inline struct server *call_server(const struct command_call *call) {
+    return call_session(call)->server;
+}
+
+/* Replica's question between two commands (replica_config.turn_is_long). */
+bool commands_turn_is_long(const struct session *session);
+/* Who may log in is not known yet. */
+extern const char commands_still_loading[];
+/* Replica's admission (replica_config.admit): NOAUTH, OOM, DEBUG's lock. NULL: go on. */
+const char *commands_admit(struct session *session, const struct command *command);
+/* Its "OOM" is to be of now (replica_config.look_at_memory). */
+void commands_look_at_memory(const struct session *session);
+/* Its question about a session that awaits its user (replica_config.log_in): a certificate says who
+ * that is. */
+void commands_log_in_certified(struct session *session, bool users_are_known);
+/* redis.log() of a script. */
+void commands_write_line(const struct session *session, int level, struct bytes text);
+
+/* All users there are, in their order, each a line as redis.conf and ACL files have it. */
+void acl_print_users(const struct command_call *call, struct buffer *text);
+
+/* What a container answers to HELP: the lines between Redis's head and foot. */
+void commands_reply_help(struct command_call *call, const char *const *lines, uint32_t count);
+
+/* A name for a connection or library: printable ASCII without spaces. */
+bool commands_is_plain_name(struct bytes name);
+
+/* By its own word. */
+bool commands_is_leader(const struct server *server);
+/* To clients in Redis's words: the leader, or any node that is to be written to. */
+bool commands_is_master(const struct server *server);
+/* Words for INFO raft and RAFT STATUS. */
+const char *commands_state_name(const struct server *server);
+const char *commands_role_name(const struct server *server);
+const char *commands_snapshot_phase(enum replica_snapshot_phase phase);
+
+/* What the rows of RAFT's subcommands share, but for those that the log runs. */
+#define COMMANDS_RAFT_ROW .place = COMMAND_LOCAL, .group = "server", .since = "7.0.0"
+
+#define COMMANDS_NAME_ERROR                                                                        \
+    "ERR Client names cannot contain spaces, newlines or special characters."

@@ -1,0 +1,394 @@
+/* config_commands.c: CONFIG GET, SET, RESETSTAT, REWRITE, HELP. */
+#include "base/glob.h"
+#include "src/server/acl/access.h"
+#include "src/server/acl/logins.h"
+#include "src/server/commands/commands.h"
+#include "src/server/config/config_file.h"
+#include "src/server/control/cluster_settings.h"
+#include "src/server/control/control.h"
+#include "src/server/control/joint_settings.h"
+#include "storages/acl/users.h"
+#include "storages/generic/settings_commands.h"
+
+static void run_config(struct command_call *call) {
+    CHECK(call == NULL && "the registry answers for the container itself");
+}
+
+static bool is_pattern(struct bytes text) {
+    for (size_t i = 0; i < text.size; i++) {
+        if (memchr("[*?", text.data[i], 3) != NULL) return true;
+    }
+    return false;
+}
+
+/* Whether an argument asks for this name; *shown is the name as Redis answers it: as it was typed,
+ * unless a pattern was. */
+static bool matches_any(const struct command_call *call, const char *name, bool is_hidden,
+                        struct bytes *shown) {
+    for (uint32_t i = 2; i < call->count; i++) {
+        bool by_pattern = is_pattern(call->args[i]);
+        if (by_pattern && is_hidden) continue;
+        if (!glob_match(call->args[i], bytes_of_text(name), true)) continue;
+        *shown = by_pattern ? bytes_of_text(name) : call->args[i];
+        return true;
+    }
+    return false;
+}
+
+static void reply_pair(struct command_call *call, enum config_id id, struct bytes name) {
+    struct buffer value = {0};
+    config_print(&call_server(call)->config, id, &value);
+    reply_bulk(call->reply, name);
+    reply_bulk(call->reply, buffer_bytes(&value));
+    buffer_clear(&value);
+}
+
+/* What is shown, or stays as it is, is what counts. */
+static void refresh(struct server *server) {
+    cluster_settings_refresh(server);
+    access_refresh_password(server);
+}
+
+static void run_get(struct command_call *call) {
+    refresh(call_server(call));
+    uint64_t count = 0;
+    size_t mark = reply_deferred_open(call->reply);
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        const char *const names[] = {config_rows[id].name, config_rows[id].alias};
+        bool is_hidden = (config_rows[id].flags & CONFIG_HIDDEN) != 0;
+        if ((config_rows[id].flags & CONFIG_FILE_ONLY) != 0) continue;
+        for (size_t i = 0; i < COUNT_OF(names); i++) {
+            struct bytes shown;
+            if (names[i] == NULL || !matches_any(call, names[i], is_hidden, &shown)) continue;
+            reply_pair(call, id, shown);
+            count++;
+        }
+    }
+    reply_deferred_map(call->reply, mark, count);
+}
+
+/* --- SET ------------------------------------------------------------------------------------- */
+
+static bool is_known(struct bytes name) {
+    enum config_id id = config_find(name);
+    return id != CONFIG_ROW_COUNT && (config_rows[id].flags & CONFIG_FILE_ONLY) == 0;
+}
+
+/* Why a client may not change this row at all; NULL if it may. */
+static const char *why_locked(const struct command_call *call, enum config_id id) {
+    const struct config_row *row = &config_rows[id];
+    const struct client *client = call->session != NULL ? call_client(call) : NULL;
+    int64_t protection = CONFIG_NUMBER(&client->server->config, ENABLE_PROTECTED_CONFIGS);
+    bool is_open = protection == 1 || (protection == 2 && client->is_local);
+    if ((row->flags & CONFIG_PROTECTED) != 0 && !is_open) return "can't set protected config";
+    bool may_try = (row->flags & (CONFIG_MUTABLE | CONFIG_FIXED | CONFIG_PROTECTED)) != 0;
+    return may_try ? NULL : "can't set immutable config";
+}
+
+static void refuse_set(struct command_call *call, struct bytes name, struct bytes reason) {
+    reply_error_format(call->reply,
+                       "ERR CONFIG SET failed (possibly related to argument '%.*s') - %.*s",
+                       (int)name.size, name.data, (int)reason.size, reason.data);
+}
+
+/* Puts all pairs into `wanted`; false after an error reply. */
+static bool take_pairs(struct command_call *call, struct config *wanted) {
+    bool seen[CONFIG_ROW_COUNT] = {false};
+    if (call->count % 2 != 0) {
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+        return false;
+    }
+    /* Unknown names are told before any value is looked at. */
+    for (uint32_t i = 2; i < call->count; i += 2) {
+        if (is_known(call->args[i])) continue;
+        reply_error_format(call->reply,
+                           "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
+                           (int)call->args[i].size, call->args[i].data);
+        return false;
+    }
+    struct buffer error = {0};
+    for (uint32_t i = 2; i < call->count && error.size == 0; i += 2) {
+        enum config_id id = config_find(call->args[i]);
+        const char *locked = why_locked(call, id);
+        if (seen[id]) locked = "duplicate parameter";
+        seen[id] = true;
+        if (locked != NULL)
+            buffer_append_bytes(&error, bytes_of_text(locked));
+        else if (!config_assign(wanted, id, CONFIG_FROM_CLIENT, &call->args[i + 1], 1, &error))
+            CHECK(error.size > 0);
+        if (error.size > 0) refuse_set(call, call->args[i], buffer_bytes(&error));
+        wanted->names_contents |= (config_rows[id].flags & CONFIG_CONTENTS) != 0;
+    }
+    bool done = error.size == 0;
+    buffer_clear(&error);
+    return done;
+}
+
+static const char *why_without_effect(const struct config *config, const struct config *wanted,
+                                      enum config_id id) {
+    if ((config_rows[id].flags & CONFIG_REFUSED) != 0) return NULL; /* what it says is so */
+    if ((config_rows[id].flags & CONFIG_AT_START) == 0) return config_rows[id].note;
+    if (config_is_equal(config, wanted, id)) return NULL;
+    return "it is chosen at start: appendonly yes and appendfsync in the file of a node that is "
+           "alone; else the log is synced before each reply";
+}
+
+/* What is accepted although it changes nothing is said in the log, and not shown as if it counted.
+ */
+static void note_without_effect(struct command_call *call, struct config *wanted) {
+    struct server *server = call_server(call);
+    for (uint32_t i = 2; i + 1 < call->count; i += 2) {
+        enum config_id id = config_find(call->args[i]);
+        const char *why = why_without_effect(&server->config, wanted, id);
+        if (why == NULL) continue;
+        struct bytes value = config_rows[id].flags & CONFIG_SECRET
+                                 ? BYTES("...")
+                                 : bytes_slice(call->args[i + 1], 0, 128);
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Without effect: CONFIG SET %s %.*s (%s)",
+                 config_rows[id].name, (int)value.size, value.data, why);
+        if (config_rows[id].flags & CONFIG_AT_START)
+            wanted->values[id].number = server->config.values[id].number;
+    }
+}
+
+/* NULL: it is not about requirepass. */
+static const struct bytes *find_password(const struct command_call *call) {
+    for (uint32_t i = 2; i + 1 < call->count; i += 2)
+        if (config_find(call->args[i]) == CONFIG_REQUIREPASS_ROW) return &call->args[i + 1];
+    return NULL;
+}
+
+/* Once all members know users it is the default user's, on every node. */
+static bool sets_password(const struct command_call *call) {
+    return storages_level(call->storages) >= LEVEL_OF_USERS && find_password(call) != NULL;
+}
+
+/* Until a node knows the users it can't say whose password that becomes, nor tell the log. */
+static const char *why_not_yet(const struct command_call *call) {
+    bool is_early = find_password(call) != NULL && !server_knows_users(call_server(call));
+    return is_early ? commands_still_loading : NULL;
+}
+
+/* Both are entries of the log, and one command brings one. */
+static const char *why_not_together(const struct command_call *call) {
+    if (call->instead_count == 0 || !sets_password(call)) return NULL;
+    return "ERR requirepass is the default user's password and can't be set together with "
+           "settings of the cluster";
+}
+
+/* How many words the log's part of it has, the two in front of the pairs included; 0: none. */
+static uint32_t logged_words(const struct command_call *call) {
+    enum { WITH_ONE_PAIR = 4 };
+    return call->instead_count > 0 ? call->instead_count : sets_password(call) ? WITH_ONE_PAIR : 0;
+}
+
+/* This node's own part must not change if the log can't take the other. */
+static const char *why_not_in_part(const struct command_call *call) {
+    const struct replica *replica = call_server(call)->replica;
+    return replica_serves(replica) ? replica_write_refusal(replica) : replica_cut_off_text;
+}
+
+/* This node's part is done. */
+static void answer_set(struct command_call *call) {
+    const struct bytes *password = find_password(call);
+    if (sets_password(call)) { /* the log's part answers */
+        logins_propose_password(call, *password);
+        return;
+    }
+    if (password != NULL) access_note_password(call_server(call));
+    if (call->instead_count > 0)
+        call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_SET);
+    else
+        reply_ok(call->reply);
+}
+
+/* The log's part has to be done too; else this node's, which has changed from `before`, is undone.
+ */
+static void wait_for_log(struct command_call *call, const struct config *before) {
+    joint_settings_begin(call_server(call), call->session, before, server_undo, call->instead_args,
+                         call->instead_count);
+    call->instead = NULL;
+    call->later = true;
+}
+
+static void change(struct command_call *call, const struct config *wanted, bool is_mixed) {
+    struct server *server = call_server(call);
+    struct config before;
+    struct buffer error = {0};
+    enum config_id wrong = 0;
+    config_init(&before);
+    config_copy(&before, &server->config);
+    if (!server_reconfigure(server, wanted, &wrong, &error))
+        refuse_set(call, bytes_of_text(config_rows[wrong].name), buffer_bytes(&error));
+    else
+        answer_set(call);
+    if (call->instead != NULL && is_mixed && !call->in_group) wait_for_log(call, &before);
+    buffer_clear(&error);
+    config_clear(&before);
+}
+
+static void run_set(struct command_call *call) {
+    struct server *server = call_server(call);
+    struct joint_settings *joint = joint_settings_of(server, call->session);
+    if (joint != NULL) {
+        joint_settings_reply(joint, call);
+        return;
+    }
+    struct config wanted;
+    refresh(server);
+    config_init(&wanted);
+    config_copy(&wanted, &server->config);
+    bool is_taken = take_pairs(call, &wanted);
+    const char *problem = is_taken ? why_not_yet(call) : NULL;
+    if (is_taken && problem == NULL) problem = cluster_settings_problem(server, &wanted);
+    if (problem != NULL) {
+        reply_error(call->reply, problem);
+    } else if (is_taken) {
+        note_without_effect(call, &wanted);
+        call->instead_count = cluster_settings_arguments(server, &wanted, &call->instead_args);
+        /* The log's, which may refuse it. */
+        if (sets_password(call))
+            config_set_password(&wanted, CONFIG_BYTES(&server->config, REQUIREPASS));
+        /* All or none, although the log has the last word on a part of them. */
+        uint32_t logged = logged_words(call);
+        bool is_mixed = logged > 0 && logged < call->count;
+        bool is_sound = !is_mixed || call->instead_count == 0 ||
+                        settings_accept(call, call->instead_args, call->instead_count);
+        problem = why_not_together(call);
+        if (problem == NULL && is_mixed) problem = why_not_in_part(call);
+        if (is_sound && problem != NULL) reply_error(call->reply, problem);
+        if (!is_sound || problem != NULL)
+            call->instead_count = 0; /* has answered */
+        else if (call->is_alone && logged > 0)
+            call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_SET);
+        else
+            change(call, &wanted, is_mixed);
+    }
+    config_clear(&wanted);
+}
+
+/* --- the rest -------------------------------------------------------------------------------- */
+
+static void run_resetstat(struct command_call *call) {
+    server_reset_statistics(call_server(call));
+    reply_ok(call->reply);
+}
+
+/* The users in force take the place of the file's lines, but where an ACL file has them. Nothing is
+ * said of "default" as long as requirepass says it all. While a node loads, the lines stay. */
+static void refresh_users(struct command_call *call) {
+    struct server *server = call_server(call);
+    struct config *config = &server->config;
+    bool are_told = storages_users(call->storages)->changes > 0;
+    if (CONFIG_STRING(config, ACLFILE)[0] != '\0' || !server_knows_users(server)) return;
+    if (!are_told && CONFIG_STRING(config, USER)[0] == '\0') return;
+    struct buffer text = {0};
+    acl_print_users(call, &text);
+    config_set_users(config, buffer_bytes(&text));
+    buffer_clear(&text);
+}
+
+static void run_rewrite(struct command_call *call) {
+    struct server *server = call_server(call);
+    struct buffer error = {0};
+    refresh(server);
+    refresh_users(call);
+    if (server->config_path.size == 0) {
+        reply_error(call->reply, "ERR The server is running without a config file");
+    } else if (config_store(&server->config, server->config_path.data, &error)) {
+        log_line(&server->log, LOG_LEVEL_NOTICE, "CONFIG REWRITE executed with success.");
+        reply_ok(call->reply);
+    } else {
+        log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG REWRITE failed: %.*s", (int)error.size,
+                 error.data);
+        reply_error_format(call->reply, "ERR %.*s", (int)error.size, error.data);
+    }
+    buffer_clear(&error);
+}
+
+static void run_help(struct command_call *call) {
+    static const char *const lines[] = {
+        "GET <pattern>",
+        "    Return parameters matching the glob-like <pattern> and their values.",
+        "SET <directive> <value>",
+        "    Set the configuration <directive> to <value>.",
+        "RESETSTAT",
+        "    Reset statistics reported by the INFO command.",
+        "REWRITE",
+        "    Rewrite the configuration file.",
+    };
+    commands_reply_help(call, lines, COUNT_OF(lines));
+}
+
+#define CONFIG_FLAGS (COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_LOADING | COMMAND_STALE)
+
+static const struct command config_commands[] = {
+    {.id = 750,
+     .name = "config",
+     .run = run_config,
+     .arity = -2,
+     .place = COMMAND_LOCAL,
+     .group = "server",
+     .since = "2.0.0",
+     .complexity = "Depends on subcommand.",
+     .summary = "A container for server configuration commands"},
+    {.id = 751,
+     .name = "config|get",
+     .run = run_get,
+     .arity = -3,
+     .place = COMMAND_LOCAL,
+     .flags = CONFIG_FLAGS,
+     .group = "server",
+     .since = "2.0.0",
+     .complexity = "O(N) when N is the number of configuration parameters provided",
+     .summary = "Get the values of configuration parameters",
+     .arguments = "b:parameter*(s:parameter)"},
+    {.id = 752,
+     .name = "config|set",
+     .run = run_set,
+     .arity = -4,
+     .place = COMMAND_SESSION,
+     .waits = true,
+     .flags = CONFIG_FLAGS,
+     .tips = "request_policy:all_nodes response_policy:all_succeeded",
+     .group = "server",
+     .since = "2.0.0",
+     .complexity = "O(N) when N is the number of configuration parameters provided",
+     .summary = "Set configuration parameters to the given values",
+     .arguments = "b:parameter_value*(s:parameter s:value)"},
+    {.id = 753,
+     .name = "config|resetstat",
+     .run = run_resetstat,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = CONFIG_FLAGS,
+     .group = "server",
+     .since = "2.0.0",
+     .complexity = "O(1)",
+     .summary = "Reset the stats returned by INFO"},
+    {.id = 754,
+     .name = "config|rewrite",
+     .run = run_rewrite,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = CONFIG_FLAGS,
+     .group = "server",
+     .since = "2.8.0",
+     .complexity = "O(1)",
+     .summary = "Rewrite the configuration file with the in memory configuration"},
+    {.id = 755,
+     .name = "config|help",
+     .run = run_help,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_LOADING | COMMAND_STALE,
+     .group = "server",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "Show helpful text about the different subcommands"},
+};
+
+const struct command_family *config_family(void) {
+    static const struct command_family family = {config_commands, COUNT_OF(config_commands)};
+    return &family;
+}

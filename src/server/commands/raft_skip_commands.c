@@ -1,0 +1,118 @@
+/* raft_skip_commands.c: RAFT SKIP and RAFT RETRY, an operator's decisions about a command that
+ * crashes the apply (src/replica/state/halt_status.h); and RAFT CRASH, such a command for tests and
+ * drills. */
+#include <stdlib.h>
+
+#include "src/server/commands/commands.h"
+
+/* The apply has no server to ask. enable-debug-command cannot change after start-up. */
+static bool crashes_on_request;
+
+void commands_allow_crash(bool allowed) {
+    crashes_on_request = allowed;
+}
+
+static void run_crash(struct command_call *call) {
+    if (crashes_on_request) abort();
+    reply_ok(call->reply);
+}
+
+/* Only committed decisions are in the list. Another leader may have put its own at that index. */
+static bool is_decided(const struct server *server, const struct replica_operation *operation,
+                       uint64_t decided_index) {
+    const struct skips *skips = replica_skips(server->replica);
+    for (uint32_t i = 0; i < skips->count; i++) {
+        const struct skip *skip = &skips->at[i];
+        bool fits =
+            operation->kind == REPLICA_RETRY ? skip->kind == SKIP_RETRY : skip_omits_command(skip);
+        if (fits && skip->position.index == operation->index &&
+            skip->decided_index == decided_index)
+            return true;
+    }
+    return false;
+}
+
+static void refuse(struct command_call *call, const struct replica_answer *answer) {
+    const char *text = raft_refusal_text(answer->refusal);
+    if (answer->index != 0)
+        reply_error_format(call->reply, "ERR node %u %s", (uint32_t)answer->index, text);
+    else
+        reply_error_format(call->reply, "ERR %s", text);
+}
+
+static void decide(struct command_call *call, enum replica_operation_kind kind) {
+    struct server *server = call_server(call);
+    struct session *session = call->session;
+    int64_t index;
+    if (!command_at_least(call, 2, 1, "ERR index is not a positive integer", &index)) return;
+    struct replica_operation operation = {.kind = kind, .index = (uint64_t)index};
+    if (session->wait_number == 0)
+        session->wait_number = replica_operate(server->replica, &operation);
+    struct replica_answer answer;
+    bool is_answered = replica_operation_answered(server->replica, session->wait_number, &answer);
+    bool is_refused = is_answered && answer.refusal != RAFT_REFUSED_NONE;
+    bool is_done = is_answered && !is_refused && is_decided(server, &operation, answer.index);
+    uint64_t patience_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
+    call->later = !is_done && !is_refused && call->waited_us < patience_us;
+    if (call->later) return;
+    replica_operation_forget(server->replica, session->wait_number);
+    session->wait_number = 0;
+    if (is_done)
+        reply_ok(call->reply);
+    else if (is_refused)
+        refuse(call, &answer);
+    else
+        reply_error(call->reply, "UNKNOWN no leader confirmed the decision in time: check RAFT "
+                                 "STATUS, and repeat the command if the node is still halted");
+}
+
+static void run_skip(struct command_call *call) {
+    if (call->count > 4 || (call->count == 4 && !command_option(call, 3, "force")))
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+    else
+        decide(call, call->count == 4 ? REPLICA_SKIP_FORCE : REPLICA_SKIP);
+}
+
+static void run_retry(struct command_call *call) {
+    decide(call, REPLICA_RETRY);
+}
+
+/* They have no `level`: the entry that raises the level may come after the one that crashes. */
+#define DECISION_ROW                                                                               \
+    COMMANDS_RAFT_ROW,                                                                             \
+        .waits = true, .script_level = LEVEL_OF_SKIPS,                                             \
+        .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_NO_MULTI | COMMAND_IGNORES_PAUSE,      \
+        .complexity = "O(1)"
+
+static const struct command commands[] = {
+    {.id = 678,
+     .name = "raft|skip",
+     .run = run_skip,
+     .arity = -3,
+     DECISION_ROW,
+     .summary = "Skip the command at which the cluster is halted",
+     .arguments = "i:index t:force=FORCE?"},
+    {.id = 679,
+     .name = "raft|retry",
+     .run = run_retry,
+     .arity = 3,
+     DECISION_ROW,
+     .summary = "Try the command at which the cluster is halted again",
+     .arguments = "i:index"},
+    {.id = COMMANDS_ID_RAFT_CRASH,
+     .name = "raft|crash",
+     .run = run_crash,
+     .arity = 2,
+     .place = COMMAND_LOG,
+     .level = LEVEL_OF_SKIPS,
+     .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(1)",
+     .summary = "Abort every node with enable-debug-command when it applies this command"},
+};
+
+const struct command_family *raft_skip_family(void) {
+    static const struct command_family family = {commands, COUNT_OF(commands)};
+    return &family;
+}

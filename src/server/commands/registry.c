@@ -1,0 +1,56 @@
+/* registry.c: see registry.h. */
+#include "src/server/commands/registry.h"
+
+#include "src/lua/script_commands.h"
+#include "src/replica/state/replica.h"
+#include "src/server/commands/commands.h"
+#include "src/server/config/config_text.h"
+#include "storages/acl/command_rights.h"
+#include "storages/keyspace/storages.h"
+
+void registry_fill(struct command_registry *registry) {
+    storages_register(registry);
+    command_registry_add(registry, replica_family());
+    command_registry_add(registry, &script_family);
+    command_registry_add(registry, &function_family);
+    command_registry_add(registry, connection_family());
+    command_registry_add(registry, client_family());
+    command_registry_add(registry, tracking_family());
+    command_registry_add(registry, config_family());
+    command_registry_add(registry, server_family());
+    command_registry_add(registry, debug_family());
+    command_registry_add(registry, observer_family());
+    command_registry_add(registry, acl_family());
+    command_registry_add(registry, shard_family());
+    command_registry_add(registry, save_family());
+    command_registry_add(registry, migrate_family());
+    command_registry_add(registry, memory_family());
+    command_registry_add(registry, raft_family());
+    command_registry_add(registry, raft_member_family());
+    command_registry_add(registry, raft_skip_family());
+}
+
+/* A command of Redis that there is none of here may have any name. */
+static bool is_foreign(const struct command_registry *registry, struct bytes name) {
+    struct rights *rights = rights_create(registry, LEVEL_NEWEST);
+    bool is_known = command_find(registry, name) == NULL && rights_find(rights, name) != 0;
+    rights_destroy(rights);
+    return is_known;
+}
+
+bool registry_rename(struct command_registry *registry, const struct config *config,
+                     struct buffer *error) {
+    struct bytes lines = buffer_bytes(&config->renamings), line;
+    struct config_words words = {0};
+    const char *wrong = NULL;
+    while (wrong == NULL && config_next_line(&lines, &line)) {
+        CHECK(config_split(line, &words) && words.count == 2);
+        wrong = command_rename(registry, words.at[0], words.at[1]);
+        if (wrong != NULL && is_foreign(registry, words.at[0])) wrong = NULL;
+        if (wrong != NULL)
+            buffer_append_format(error, "rename-command %.*s: %s", (int)line.size, line.data,
+                                 wrong);
+    }
+    config_words_clear(&words);
+    return wrong == NULL;
+}

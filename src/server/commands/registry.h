@@ -1,0 +1,11 @@
+/* registry.h: every command that there is. */
+#pragma once
+
+#include "src/server/config/config.h"
+
+struct command_registry;
+
+void registry_fill(struct command_registry *registry);
+/* Gives commands the names that the file has for them. False with one line in `error`. */
+bool registry_rename(struct command_registry *registry, const struct config *config,
+                     struct buffer *error) MUST_USE;

@@ -1,0 +1,269 @@
+/* config_file.c: see config_file.h. */
+#include "src/server/config/config_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "src/server/acl/user_lines.h"
+#include "src/server/config/config_lines.h"
+#include "src/server/os/text_file.h"
+
+enum { INCLUDE_DEPTH_MAX = 16 };
+
+/* What is being read, for error messages. */
+struct place {
+    const char *name;
+    uint32_t line;
+    uint32_t depth;
+    bool skips_includes;
+};
+
+static bool read_text(struct config *config, struct bytes text, struct place *place,
+                      struct buffer *error);
+
+static bool fail_at(const struct place *place, struct bytes line, struct buffer *error) {
+    struct buffer reason = *error;
+    *error = (struct buffer){0};
+    buffer_append_format(error, "*** FATAL CONFIG FILE ERROR (Hamok %s) *** Reading %s, ",
+                         HAMOK_VERSION, place->name);
+    if (place->line > 0) buffer_append_format(error, "at line %u ", place->line);
+    buffer_append_format(error, ">>> '%.*s' %.*s", (int)(line.size < 200 ? line.size : 200),
+                         line.data, (int)reason.size, reason.data);
+    buffer_clear(&reason);
+    return false;
+}
+
+/* The whole of a file, or of standard input. */
+static bool read_whole(struct config *config, struct buffer *file, const char *name, uint32_t depth,
+                       struct buffer *error) {
+    struct place place = {.name = name, .depth = depth};
+    struct bytes text;
+    if (config_begin_text(file, &text)) return read_text(config, text, &place, error);
+    buffer_append_format(error,
+                         "the config file '%s' is saved as UTF-16 or UTF-32: save it as UTF-8, or "
+                         "convert it with iconv",
+                         name);
+    return false;
+}
+
+static bool read_file(struct config *config, const char *name, uint32_t depth,
+                      struct buffer *error) {
+    struct buffer text = {0};
+    bool done = text_file_read(name, &text);
+    if (!done)
+        buffer_append_format(error, "Fatal error, can't open config file '%s': %s", name,
+                             strerror(errno));
+    done = done && read_whole(config, &text, name, depth, error);
+    buffer_clear(&text);
+    return done;
+}
+
+/* A pattern that matches nothing is fine; a plain name that does not exist is not. */
+static bool read_matching(struct config *config, const char *pattern, uint32_t depth,
+                          struct buffer *error) {
+    glob_t found = {0};
+    bool is_pattern = strpbrk(pattern, "*?[") != NULL;
+    bool done = true;
+    if (!is_pattern) {
+        done = read_file(config, pattern, depth, error);
+    } else if (glob(pattern, 0, NULL, &found) == 0) {
+        for (size_t i = 0; i < found.gl_pathc && done; i++)
+            done = read_file(config, found.gl_pathv[i], depth, error);
+    }
+    globfree(&found);
+    return done;
+}
+
+/* Behind a `dir` line, Redis takes relative names from there. Where nothing has that name, they
+ * count from where the server was started. */
+static bool read_included(struct config *config, const char *pattern, uint32_t depth,
+                          struct buffer *error) {
+    if (depth > INCLUDE_DEPTH_MAX) {
+        buffer_append_format(error, "files include each other more than %d deep",
+                             INCLUDE_DEPTH_MAX);
+        return false;
+    }
+    struct buffer below = {0};
+    glob_t found = {0};
+    buffer_append_format(&below, "%s/%s", CONFIG_STRING(config, DIR), pattern);
+    buffer_append_byte(&below, '\0');
+    bool is_below =
+        CONFIG_IS_GIVEN(config, DIR) && pattern[0] != '/' && glob(below.data, 0, NULL, &found) == 0;
+    bool done = read_matching(config, is_below ? below.data : pattern, depth, error);
+    globfree(&found);
+    buffer_clear(&below);
+    return done;
+}
+
+static size_t end_of_word(struct bytes line, size_t at) {
+    while (at < line.size && byte_is_space(line.data[at]))
+        at++;
+    while (at < line.size && !byte_is_space(line.data[at]))
+        at++;
+    return at;
+}
+
+/* Without what may be a password: of a user its name is left, of a secret only whose it is. */
+static struct bytes as_shown(struct bytes line) {
+    size_t size = end_of_word(line, 0);
+    enum config_id id = config_find(config_trimmed(bytes_slice(line, 0, size)));
+    if (id == CONFIG_ROW_COUNT || (config_rows[id].flags & CONFIG_SECRET) == 0) return line;
+    return bytes_slice(line, 0, id == CONFIG_USER_ROW ? end_of_word(line, size) : size);
+}
+
+static bool read_text(struct config *config, struct bytes text, struct place *place,
+                      struct buffer *error) {
+    struct config_words words = {0};
+    struct user_lines users = {0};
+    struct bytes line;
+    bool done = true;
+    config_change_file(config);
+    while (done && config_next_line(&text, &line)) {
+        if (place->depth > 0) place->line++;
+        switch (config_read_line(config, line, &words, error)) {
+        case CONFIG_LINE_NOTHING:
+            break;
+        case CONFIG_LINE_TAKEN:
+            if (config_find(words.at[0]) != CONFIG_USER_ROW) break;
+            done = user_lines_judge(&users, &words, error) || fail_at(place, as_shown(line), error);
+            break;
+        case CONFIG_LINE_WRONG:
+            done = fail_at(place, as_shown(line), error);
+            break;
+        case CONFIG_LINE_INCLUDE: {
+            if (place->skips_includes) break;
+            struct buffer pattern = {0};
+            buffer_append_bytes(&pattern, words.at[1]);
+            buffer_append_byte(&pattern, '\0');
+            done = read_included(config, pattern.data, place->depth + 1, error);
+            buffer_clear(&pattern);
+            break;
+        }
+        }
+    }
+    config_change_file(config);
+    config_words_clear(&words);
+    user_lines_clear(&users);
+    return done;
+}
+
+/* "--port": its value is the next argument, whatever that looks like. Not so "--port 7001" in one
+ * argument, and --save may stand alone. */
+static bool is_bare_name(const char *argument) {
+    struct config_words words = {0};
+    bool is_bare = config_split(bytes_of_text(argument), &words) && words.count == 1 &&
+                   strcasecmp(argument, "--save") != 0;
+    config_words_clear(&words);
+    return is_bare;
+}
+
+/* "--port 7001 --save ''" becomes two lines, each word quoted. */
+static void lines_of_arguments(int count, char *const *arguments, struct buffer *lines) {
+    bool value_is_due = false;
+    for (int i = 0; i < count; i++) {
+        const char *argument = arguments[i];
+        bool has_dashes = strncmp(argument, "--", 2) == 0;
+        if (has_dashes && !value_is_due) {
+            buffer_append_format(lines, "%s%s", lines->size > 0 ? "\n" : "", argument + 2);
+            value_is_due = is_bare_name(argument);
+        } else {
+            buffer_append_byte(lines, ' ');
+            config_print_quoted(lines, bytes_of_text(argument));
+            value_is_due = false;
+        }
+    }
+}
+
+bool config_load(struct config *config, int count, char *const *arguments, struct buffer *path,
+                 struct buffer *error) {
+    bool has_file = count > 0 && arguments[0][0] != '-';
+    bool from_input = false;
+    if (has_file) {
+        char *absolute = realpath(arguments[0], NULL);
+        if (absolute != NULL) buffer_append_bytes(path, bytes_of_text(absolute));
+        buffer_append_byte(path, '\0');
+        path->size--;
+        free(absolute);
+        if (!read_file(config, arguments[0], 1, error)) return false;
+        count--;
+        arguments++;
+    }
+    struct buffer lines = {0};
+    struct buffer input = {0};
+    bool done = true;
+    for (int i = 0; i < count; i++)
+        from_input |= strcmp(arguments[i], "-") == 0 && (i == 0 || i == count - 1);
+    if (from_input) {
+        done = text_file_read_all(STDIN_FILENO, &input) &&
+               read_whole(config, &input, "standard input", 1, error);
+        bool first = strcmp(arguments[0], "-") == 0;
+        count--;
+        arguments += first ? 1 : 0;
+    }
+    /* As in Redis, the first name may stand without its dashes. */
+    if (done && count > 0 && strncmp(arguments[0], "--", 2) != 0 &&
+        config_find(bytes_of_text(arguments[0])) == CONFIG_ROW_COUNT) {
+        buffer_append_format(error,
+                             "can't understand '%s': write hamok-server [/path/to/redis.conf] "
+                             "[--directive value …]",
+                             arguments[0]);
+        done = false;
+    }
+    if (done) {
+        struct place place = {.name = "the command line", .depth = 0};
+        lines_of_arguments(count, arguments, &lines);
+        done = read_text(config, buffer_bytes(&lines), &place, error);
+    }
+    buffer_clear(&lines);
+    buffer_clear(&input);
+    return done;
+}
+
+/* --- CONFIG REWRITE -----------------------------------------------------------------------------
+ */
+
+/* Whether a start would accept this text. Included files are not rewritten, and not checked. */
+static bool would_load(struct bytes text, const char *path, struct buffer *error) {
+    struct config scratch;
+    struct place place = {.name = path, .depth = 1, .skips_includes = true};
+    config_init(&scratch);
+    bool loads = read_text(&scratch, text, &place, error);
+    config_clear(&scratch);
+    return loads;
+}
+
+bool config_store(const struct config *config, const char *path, struct buffer *error) {
+    struct buffer old = {0}, text = {0};
+    struct bytes lines;
+    struct stat status = {.st_mode = 0644};
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool done = fd < 0 ? errno == ENOENT : fstat(fd, &status) == 0 && text_file_read_all(fd, &old);
+    if (fd >= 0) close(fd);
+    if (done && !config_begin_text(&old, &lines)) {
+        done = false;
+        errno = EILSEQ;
+    }
+    struct buffer wrong = {0};
+    if (done) {
+        config_rewrite(config, lines, &text);
+        done = would_load(buffer_bytes(&text), path, &wrong) &&
+               text_file_replace(path, buffer_bytes(&text), status.st_mode & 0777);
+    }
+    if (wrong.size > 0)
+        buffer_append_format(error,
+                             "Rewriting config file: left unchanged, because the result would "
+                             "fail at start-up: %.*s",
+                             (int)wrong.size, wrong.data);
+    else if (!done)
+        buffer_append_format(error, "Rewriting config file: %s", strerror(errno));
+    buffer_clear(&wrong);
+    buffer_clear(&old);
+    buffer_clear(&text);
+    return done;
+}

@@ -1,0 +1,161 @@
+/* config_lines.c: see config_lines.h. */
+#include "src/server/config/config_lines.h"
+
+/* --- directives that are no rows ----------------------------------------------------------------
+ */
+
+static const struct {
+    const char *name, *error;
+} refused_directives[] = {
+    {"loadmodule", "there are no modules: remove it"},
+    {"sentinel",
+     "there is no Sentinel to configure: nodes elect their leader themselves; remove it"},
+};
+
+static enum config_line refuse_unknown(struct bytes name, struct buffer *error) {
+    for (size_t i = 0; i < COUNT_OF(refused_directives); i++) {
+        if (!bytes_equal_ignoring_case(name, bytes_of_text(refused_directives[i].name))) continue;
+        buffer_append_bytes(error, bytes_of_text(refused_directives[i].error));
+        return CONFIG_LINE_WRONG;
+    }
+    buffer_append_format(error, "Bad directive or wrong number of arguments");
+    const char *nearest = config_nearest(name);
+    for (size_t i = 0; i < name.size; i++) {
+        if ((unsigned char)name.data[i] < 128) continue;
+        buffer_append_format(error, ": it holds a blank, a quote or a letter that only looks like "
+                                    "the usual one, type it again");
+        return CONFIG_LINE_WRONG;
+    }
+    if (nearest != NULL)
+        buffer_append_format(error, ": did you mean '%s'?", nearest);
+    else
+        buffer_append_format(error, ": no such directive, remove it");
+    return CONFIG_LINE_WRONG;
+}
+
+/* What the words mean: registry_rename(). */
+static enum config_line note_renaming(struct config *config, const struct config_words *words,
+                                      struct buffer *error) {
+    if (words->count != 3) {
+        buffer_append_format(error, "wrong number of arguments");
+        return CONFIG_LINE_WRONG;
+    }
+    config_quote(&config->renamings, words->at[1]);
+    buffer_append_byte(&config->renamings, ' ');
+    config_quote(&config->renamings, words->at[2]);
+    buffer_append_byte(&config->renamings, '\n');
+    return CONFIG_LINE_TAKEN;
+}
+
+enum config_line config_read_line(struct config *config, struct bytes line,
+                                  struct config_words *words, struct buffer *error) {
+    line = config_trimmed(line);
+    if (line.size == 0 || line.data[0] == '#') return CONFIG_LINE_NOTHING;
+    if (!config_split(line, words)) {
+        buffer_append_format(error, "Unbalanced quotes in configuration line");
+        return CONFIG_LINE_WRONG;
+    }
+    if (words->count == 0) return CONFIG_LINE_NOTHING;
+    if (bytes_equal_ignoring_case(words->at[0], BYTES("include"))) {
+        if (words->count == 2) return CONFIG_LINE_INCLUDE;
+        buffer_append_format(error, "wrong number of arguments");
+        return CONFIG_LINE_WRONG;
+    }
+    if (bytes_equal_ignoring_case(words->at[0], BYTES("rename-command")))
+        return note_renaming(config, words, error);
+    enum config_id id = config_find(words->at[0]);
+    if (id == CONFIG_ROW_COUNT) return refuse_unknown(words->at[0], error);
+    if (!config_assign(config, id, CONFIG_FROM_FILE, words->at + 1, words->count - 1, error))
+        return CONFIG_LINE_WRONG;
+    return CONFIG_LINE_TAKEN;
+}
+
+/* --- CONFIG REWRITE -----------------------------------------------------------------------------
+ */
+
+static void write_users(const struct config *config, struct buffer *out) {
+    struct bytes rest = bytes_of_text(CONFIG_STRING(config, USER)), line;
+    struct offset_index index = {0};
+    while (config_next_user(config, &index, &rest, &line))
+        buffer_append_format(out, "user %.*s\n", (int)line.size, line.data);
+    offset_index_clear(&index);
+}
+
+/* The directive's lines, as many as a file needs for it. */
+static void write_directive(const struct config *config, enum config_id id, struct buffer *out) {
+    if (id == CONFIG_USER_ROW) {
+        write_users(config, out);
+        return;
+    }
+    const struct config_row *row = &config_rows[id];
+    struct buffer value = {0};
+    config_print(config, id, &value);
+    uint32_t group = id == CONFIG_SAVE_ROW                         ? 2
+                     : id == CONFIG_CLIENT_OUTPUT_BUFFER_LIMIT_ROW ? 4
+                                                                   : UINT32_MAX;
+    struct config_words words = {0};
+    bool is_list = row->kind == CONFIG_LIST && value.size > 0;
+    if (is_list) CHECK(config_split(buffer_bytes(&value), &words));
+    for (uint32_t i = 0; i < words.count; i++) {
+        bool starts = i % group == 0;
+        if (starts) buffer_append_format(out, "%s%s", i > 0 ? "\n" : "", row->name);
+        buffer_append_byte(out, ' ');
+        config_quote(out, words.at[i]);
+    }
+    if (!is_list) {
+        buffer_append_format(out, "%s ", row->name);
+        config_quote(out, buffer_bytes(&value));
+    }
+    buffer_append_byte(out, '\n');
+    config_words_clear(&words);
+    buffer_clear(&value);
+}
+
+/* The line already says what is in force: then it stays as its writer put it, units and quotes
+ * included. Lists may have several lines, which only count together. */
+static bool says_the_same(const struct config *config, struct config *scratch, enum config_id id,
+                          const struct config_words *words) {
+    struct buffer error = {0};
+    bool same =
+        config_rows[id].kind != CONFIG_LIST &&
+        config_assign(scratch, id, CONFIG_FROM_FILE, words->at + 1, words->count - 1, &error) &&
+        config_is_equal(config, scratch, id);
+    buffer_clear(&error);
+    return same;
+}
+
+void config_rewrite(const struct config *config, struct bytes old, struct buffer *out) {
+    static const char banner[] = "# Generated by CONFIG REWRITE";
+    bool written[CONFIG_ROW_COUNT] = {false};
+    bool has_banner = false;
+    struct config_words words = {0};
+    struct config scratch;
+    struct bytes line;
+    config_init(&scratch);
+    while (config_next_line(&old, &line)) {
+        has_banner |= bytes_equal(line, bytes_of_text(banner));
+        enum config_id id = CONFIG_ROW_COUNT;
+        if (line.size > 0 && line.data[0] != '#' && config_split(line, &words) && words.count > 0)
+            id = config_find(words.at[0]);
+        /* What is accepted without effect stays as its writer put it. */
+        bool stays = id == CONFIG_ROW_COUNT || (config_rows[id].flags & CONFIG_FIXED) != 0;
+        if (!stays && !written[id] && says_the_same(config, &scratch, id, &words))
+            stays = written[id] = true;
+        if (stays) {
+            buffer_append_bytes(out, line);
+            buffer_append_byte(out, '\n');
+        } else if (!written[id]) {
+            write_directive(config, id, out);
+            written[id] = true;
+        }
+    }
+    config_words_clear(&words);
+    config_clear(&scratch);
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        bool fixed = (config_rows[id].flags & CONFIG_FIXED) != 0;
+        if (written[id] || fixed || config_is_standard(config, id)) continue;
+        if (!has_banner) buffer_append_format(out, "%s\n", banner);
+        has_banner = true;
+        write_directive(config, id, out);
+    }
+}

@@ -1,0 +1,254 @@
+/* cluster_settings.c: see cluster_settings.h. */
+#include "src/server/control/cluster_settings.h"
+
+#include "base/number.h"
+#include "storages/generic/settings_commands.h"
+#include "storages/keyspace/storages.h"
+
+static const uint64_t PROPOSE_AGAIN_US = 1000 * 1000, GIVEN_TO_FOUND_US = 3000 * 1000;
+
+const char cluster_settings_older[] =
+    "ERR a member runs an older version that does not know this, or has not been heard of since "
+    "this node's start: bring all nodes to one version first";
+
+static int64_t *field_of(struct server *server, enum config_id id) {
+    if ((config_rows[id].flags & CONFIG_CLUSTER) == 0) return NULL;
+    int64_t *field = settings_field(storages_settings(replica_storages(server->replica)),
+                                    bytes_of_text(config_rows[id].name));
+    CHECK(field != NULL);
+    return field;
+}
+
+static uint32_t protocol_of(enum config_id id) {
+    return settings_protocol(bytes_of_text(config_rows[id].name));
+}
+
+static uint32_t level_of(const struct server *server) {
+    return storages_level(replica_storages(server->replica));
+}
+
+/* Older logs may leave the timing open; then it is this node's own. */
+static bool is_told(const struct server *server, enum config_id id) {
+    return protocol_of(id) > LEVEL_RELEASED ||
+           settings_is_told(storages_settings(replica_storages(server->replica)),
+                            bytes_of_text(config_rows[id].name));
+}
+
+/* What the node's file says is still needed when the config shows the cluster's values. */
+static void keep_file(struct server *server) {
+    if (server->settings_of_file_kept) return;
+    server->settings_of_file_kept = true;
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
+        server->settings_of_file[id] = server->config.values[id].number;
+}
+
+int64_t cluster_settings_replace_initial(struct server *server, enum config_id id, int64_t value) {
+    keep_file(server);
+    int64_t previous = server->settings_of_file[id];
+    server->settings_of_file[id] = value;
+    return previous;
+}
+
+void cluster_settings_refresh(struct server *server) {
+    keep_file(server);
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        const int64_t *field = field_of(server, id);
+        if (field != NULL && is_told(server, id)) server->config.values[id].number = *field;
+    }
+}
+
+/* What is in force; what the log has not told yet is this node's own. */
+static int64_t value_in_force(struct server *server, enum config_id id) {
+    return is_told(server, id) ? *field_of(server, id) : server->config.values[id].number;
+}
+
+/* A member that does not know it would go on with another state (docs/design.md, 7). */
+bool cluster_settings_are_held_back(const struct server *server) {
+    enum { PROTOCOL_OF_RECENT = 3 };
+    return replica_older_members(server->replica, PROTOCOL_OF_RECENT) != 0;
+}
+
+static bool is_held_back(const struct server *server, enum config_id id) {
+    uint32_t protocol = protocol_of(id);
+    if (protocol > LEVEL_RELEASED) return protocol > level_of(server);
+    return protocol > 0 && cluster_settings_are_held_back(server);
+}
+
+const char *cluster_settings_problem(struct server *server, const struct config *wanted) {
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        if (field_of(server, id) == NULL) continue;
+        bool is_news = wanted->values[id].number != value_in_force(server, id);
+        if (is_news && is_held_back(server, id)) return cluster_settings_older;
+    }
+    return NULL;
+}
+
+/* --- RAFT SET -----------------------------------------------------------------------------------
+ */
+
+static uint32_t begin_arguments(struct server *server, bool only_untold) {
+    uint32_t count = 0;
+    server->settings_arguments[count++] = BYTES("raft");
+    server->settings_arguments[count++] = BYTES("set");
+    if (only_untold) server->settings_arguments[count++] = BYTES("nx");
+    return count;
+}
+
+static uint32_t add_pair(struct server *server, uint32_t count, enum config_id id, int64_t value) {
+    CHECK(count + 2 <= SETTINGS_ARGUMENTS_MAX);
+    char *text = server->settings_texts[count / 2];
+    size_t size = number_print_i64(text, value);
+    server->settings_arguments[count++] = bytes_of_text(config_rows[id].name);
+    server->settings_arguments[count++] = bytes_of(text, size);
+    return count;
+}
+
+uint32_t cluster_settings_arguments(struct server *server, struct config *wanted,
+                                    const struct bytes **arguments) {
+    uint32_t none = begin_arguments(server, false), count = none;
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        if (field_of(server, id) == NULL || is_held_back(server, id)) continue;
+        int64_t value = value_in_force(server, id);
+        if (wanted->values[id].number == value) continue;
+        count = add_pair(server, count, id, wanted->values[id].number);
+        wanted->values[id].number = value;
+    }
+    *arguments = server->settings_arguments;
+    return count == none ? 0 : count;
+}
+
+/* --- founding -----------------------------------------------------------------------------------
+ *
+ * The leader tells the log what its file says, or the plan (bootstrap.h), as soon as all members
+ * understand it. Another founder takes its place if it dies before. */
+
+/* The first word to a new log names the timing, which is never 0. */
+static bool has_begun(const struct server *server) {
+    return server->founding_begun ||
+           storages_settings(replica_storages(server->replica))->raft_heartbeat_interval != 0;
+}
+
+/* Above the default, `databases` is raised by more_databases.c or by an import. */
+static bool is_more_databases(enum config_id id, int64_t value) {
+    return id == CONFIG_DATABASES_ROW && value > STORAGES_DATABASES_DEFAULT;
+}
+
+static bool is_wanted(struct server *server, enum config_id id) {
+    const int64_t *field = field_of(server, id);
+    if (field == NULL || server->settings_of_file[id] == *field) return false;
+    if (is_more_databases(id, server->settings_of_file[id]) || is_more_databases(id, *field))
+        return false;
+    /* The log would refuse this, and with it all other settings of the same entry. */
+    if (id == CONFIG_DATABASES_ROW &&
+        storages_has_keys_from(replica_storages(server->replica), server->settings_of_file[id]))
+        return false;
+    const struct storages_settings *settings = storages_settings(replica_storages(server->replica));
+    bool is_open = protocol_of(id) == 0
+                       ? !has_begun(server)
+                       : !settings_is_told(settings, bytes_of_text(config_rows[id].name));
+    return is_open && !is_held_back(server, id);
+}
+
+/* The arguments for what the file wants and nobody has told; 0: nothing. */
+static uint32_t make_founding(struct server *server) {
+    uint32_t none = begin_arguments(server, has_begun(server)), count = none;
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
+        if (is_wanted(server, id))
+            count = add_pair(server, count, id, server->settings_of_file[id]);
+    return count == none ? 0 : count;
+}
+
+/* What the file says and does not count. */
+static void note_without_effect(struct server *server) {
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        int64_t wanted = server->settings_of_file[id];
+        if (field_of(server, id) == NULL || wanted == value_in_force(server, id)) continue;
+        if (is_more_databases(id, wanted) && wanted > value_in_force(server, id)) continue;
+        struct buffer value = {0};
+        config_print_number(id, wanted, &value);
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Without effect: %s %.*s (the cluster's value counts; %s SET changes it)",
+                 config_rows[id].name, (int)value.size, value.data,
+                 id == CONFIG_DATABASES_ROW ? "RAFT" : "CONFIG");
+        buffer_clear(&value);
+    }
+}
+
+static bool all_is_understood(const struct server *server) {
+    return level_of(server) >= LEVEL_NEWEST && !cluster_settings_are_held_back(server);
+}
+
+static void finish_if_understood(struct server *server) {
+    server->founding_waits = !all_is_understood(server);
+    if (!server->founding_waits) note_without_effect(server);
+}
+
+static void lead_founding(struct server *server) {
+    uint32_t count = make_founding(server);
+    if (count == 0) {
+        finish_if_understood(server);
+        return;
+    }
+    server->settings_proposed_us = clock_us();
+    (void)server_propose(server, server->settings_arguments, count);
+}
+
+/* Without a plan it can't see that the leader has said all, so it gives it time. */
+static void follow_founding(struct server *server) {
+    if (!has_begun(server) || !all_is_understood(server))
+        server->settings_proposed_us = clock_us();
+    else if (clock_us() - server->settings_proposed_us > GIVEN_TO_FOUND_US ||
+             (server->plan != NULL && make_founding(server) == 0))
+        server->founding_waits = false;
+    if (!server->founding_waits) note_without_effect(server);
+}
+
+void cluster_settings_tend(struct server *server) {
+    if (!server->founding_waits) return;
+    bool leads =
+        replica_serves(server->replica) && raft_role(replica_raft(server->replica)) == RAFT_LEADER;
+    /* All at once, if that is possible soon: then a part is never lost. */
+    bool may_tell_all = leads && all_is_understood(server);
+    bool is_news = may_tell_all && !server->founding_is_open;
+    server->founding_is_open = may_tell_all;
+    if (!leads)
+        follow_founding(server);
+    else if (is_news || clock_us() - server->settings_proposed_us >= PROPOSE_AGAIN_US)
+        lead_founding(server);
+}
+
+void cluster_settings_take_reply(struct server *server, struct bytes reply) {
+    bool failed = reply.size > 0 && reply.data[0] == '-';
+    if (failed)
+        log_line(&server->log, LOG_LEVEL_WARNING, "The file's settings were not taken over: %.*s",
+                 (int)reply.size, reply.data);
+    server->founding_begun |= !failed;
+    if (!failed && server->founding_waits && make_founding(server) == 0)
+        finish_if_understood(server);
+}
+
+/* A founder's first run was over before anything was told: so all settings are as they always
+ * begin. */
+static bool is_untold(struct server *server) {
+    if (has_begun(server)) return false;
+    struct config usual;
+    config_init(&usual);
+    bool is_usual = true;
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        const int64_t *field = field_of(server, id);
+        if (field != NULL && protocol_of(id) == 0 && !is_more_databases(id, *field))
+            is_usual &= *field == usual.values[id].number;
+    }
+    config_clear(&usual);
+    return is_usual;
+}
+
+void cluster_settings_found(struct server *server) {
+    keep_file(server);
+    server->founding_waits = server->founded_now || server->plan != NULL || is_untold(server);
+    server->settings_proposed_us = clock_us();
+    if (server->founding_waits)
+        cluster_settings_tend(server);
+    else
+        note_without_effect(server);
+}

@@ -1,0 +1,278 @@
+/* control.c: see control.h. */
+#include "src/server/control/control.h"
+
+#include "src/replica/session/tracking.h"
+#include "src/server/acl/access.h"
+#include "src/server/client/client.h"
+#include "src/server/client/listener.h"
+#include "src/server/cluster/evictor.h"
+#include "src/server/config/daemon.h"
+#include "src/server/monitor/observer.h"
+#include "src/server/net/credentials.h"
+#include "src/server/os/crash.h"
+#include "src/server/os/memory_usage.h"
+#include "src/server/state/output_limits.h"
+
+uint32_t server_unfit(const struct server *server) {
+    uint32_t unfit = server->is_leaving ? RAFT_UNFIT_STOPS : 0;
+    if (CONFIG_NUMBER(&server->config, RAFT_PRIORITY) == 0) unfit |= RAFT_UNFIT_PRIORITY;
+    return unfit;
+}
+
+void server_tell_unfit(struct server *server) {
+    replica_set_unfit(server->replica, server_unfit(server), server_moment(server));
+}
+
+void server_reset_statistics(struct server *server) {
+    server->commands_before += clients_commands_processed(server);
+    server->errors_before = replica_statistics(server->replica)->error_replies;
+    observer_reset(server->observer);
+    disk_reset_sync_times(server->disk);
+    memset(replica_error_counts(server->replica), 0, sizeof(struct reply_error_counts));
+    memset(&server->statistics, 0, sizeof(server->statistics));
+    memset(storages_statistics(replica_storages(server->replica)), 0,
+           sizeof(struct storages_statistics));
+}
+
+void server_let_parent_go(struct server *server) {
+    if (server->has_begun) return;
+    server->has_begun = true;
+    if (server->report >= 0) daemon_report(server->report, (struct bytes){0}, server->log.path);
+    daemon_write_pid(&server->config, &server->log);
+}
+
+/* --- CONFIG SET ------------------------------------------------------------------------------ */
+
+static bool apply_listen(struct server *server, const struct config *wanted, struct buffer *error) {
+    bool is_port = !config_is_equal(&server->config, wanted, CONFIG_PORT_ROW) ||
+                   !config_is_equal(&server->config, wanted, CONFIG_TLS_PORT_ROW);
+    if (config_own_port(&server->config) != config_own_port(wanted) && server->peers != NULL) {
+        buffer_append_format(error, "the other nodes know this one by its port: it can't change "
+                                    "while the node runs");
+        return false;
+    }
+    struct buffer reason = {0};
+    bool done = listeners_change(server, wanted, &reason);
+    if (!done) {
+        buffer_append_format(error, "%s",
+                             is_port ? "Unable to listen on this port. Check server logs."
+                                     : "Failed to bind to specified addresses.");
+    }
+    buffer_clear(&reason);
+    return done;
+}
+
+static bool apply_maxclients(struct server *server, const struct config *wanted,
+                             struct buffer *error) {
+    uint64_t number = (uint64_t)CONFIG_NUMBER(wanted, MAXCLIENTS);
+    uint64_t fit = daemon_raise_files(&server->log, number);
+    if (fit < number) {
+        buffer_append_format(error,
+                             "The operating system is not able to handle the specified number of "
+                             "clients, try with %llu",
+                             (unsigned long long)fit);
+        return false;
+    }
+    server->maxclients = number;
+    return true;
+}
+
+static bool apply_hz(struct server *server, const struct config *wanted, struct buffer *error) {
+    (void)error;
+    double period_s = 1.0 / (double)CONFIG_NUMBER(wanted, HZ);
+    ev_timer_stop(server->loop, &server->cron_timer);
+    ev_timer_set(&server->cron_timer, period_s, period_s);
+    ev_timer_start(server->loop, &server->cron_timer);
+    return true;
+}
+
+static bool apply_log_level(struct server *server, const struct config *wanted,
+                            struct buffer *error) {
+    (void)error;
+    server->log.least = (enum log_level)CONFIG_NUMBER(wanted, LOGLEVEL);
+    return true;
+}
+
+static bool apply_crash_log(struct server *server, const struct config *wanted,
+                            struct buffer *error) {
+    (void)server;
+    (void)error;
+    crash_set_enabled(CONFIG_IS_ON(wanted, CRASH_LOG_ENABLED));
+    return true;
+}
+
+static bool apply_background_thread(struct server *server, const struct config *wanted,
+                                    struct buffer *error) {
+    (void)server;
+    (void)error;
+    memory_give_back_in_background(CONFIG_IS_ON(wanted, JEMALLOC_BG_THREAD));
+    return true;
+}
+
+static bool apply_query_limit(struct server *server, const struct config *wanted,
+                              struct buffer *error) {
+    (void)error;
+    replica_set_query_limit(server->replica,
+                            (size_t)CONFIG_NUMBER(wanted, CLIENT_QUERY_BUFFER_LIMIT));
+    return true;
+}
+
+static bool apply_output_limits(struct server *server, const struct config *wanted,
+                                struct buffer *error) {
+    (void)error;
+    replica_set_output_limits(server->replica, output_limits_of(wanted, memory_of_process()));
+    return true;
+}
+
+static bool apply_tracking_limit(struct server *server, const struct config *wanted,
+                                 struct buffer *error) {
+    (void)error;
+    replica_set_tracked_keys_max(server->replica,
+                                 (uint64_t)CONFIG_NUMBER(wanted, TRACKING_TABLE_MAX_KEYS));
+    return true;
+}
+
+struct replica_snapshot_limits server_snapshot_limits(const struct config *config) {
+    return (struct replica_snapshot_limits){
+        .log_min = (uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_LOG_MIN),
+        .log_ratio = (uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_LOG_RATIO),
+        .log_retain = (uint64_t)CONFIG_NUMBER(config, RAFT_LOG_RETAIN),
+        .replay_ms = (uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_REPLAY_TIME),
+    };
+}
+
+static bool apply_snapshot_limits(struct server *server, const struct config *wanted,
+                                  struct buffer *error) {
+    (void)error;
+    replica_set_snapshot_limits(server->replica, server_snapshot_limits(wanted));
+    return true;
+}
+
+/* dir is protected, and a directory in use can't be left. */
+static bool apply_never(struct server *server, const struct config *wanted, struct buffer *error) {
+    (void)server;
+    (void)wanted;
+    buffer_append_format(error, "the log lives here: it can't move while the server runs");
+    return false;
+}
+
+static const struct {
+    enum config_id id;
+    bool (*apply)(struct server *server, const struct config *wanted, struct buffer *error);
+} hooks[] = {
+    {CONFIG_DIR_ROW, apply_never},
+    {CONFIG_MAXCLIENTS_ROW, apply_maxclients},
+    {CONFIG_HZ_ROW, apply_hz},
+    {CONFIG_LOGLEVEL_ROW, apply_log_level},
+    {CONFIG_CRASH_LOG_ENABLED_ROW, apply_crash_log},
+    {CONFIG_JEMALLOC_BG_THREAD_ROW, apply_background_thread},
+    {CONFIG_CLIENT_QUERY_BUFFER_LIMIT_ROW, apply_query_limit},
+    {CONFIG_CLIENT_OUTPUT_BUFFER_LIMIT_ROW, apply_output_limits},
+    {CONFIG_MAXMEMORY_ROW, apply_output_limits},
+    {CONFIG_TRACKING_TABLE_MAX_KEYS_ROW, apply_tracking_limit},
+    {CONFIG_RAFT_SNAPSHOT_LOG_MIN_ROW, apply_snapshot_limits},
+    {CONFIG_RAFT_SNAPSHOT_LOG_RATIO_ROW, apply_snapshot_limits},
+    {CONFIG_RAFT_SNAPSHOT_REPLAY_TIME_ROW, apply_snapshot_limits},
+    {CONFIG_RAFT_LOG_RETAIN_ROW, apply_snapshot_limits},
+    {CONFIG_BIND_ROW, apply_listen},
+    {CONFIG_PORT_ROW, apply_listen},
+    {CONFIG_TLS_PORT_ROW, apply_listen}, /* the last ones, because they are those that fail */
+};
+
+/* What new connections by TLS are made of. */
+static const enum config_id tls_rows[] = {
+    CONFIG_TLS_PORT_ROW,
+    CONFIG_TLS_CLUSTER_ROW,
+    CONFIG_TLS_REPLICATION_ROW,
+    CONFIG_TLS_CERT_FILE_ROW,
+    CONFIG_TLS_KEY_FILE_ROW,
+    CONFIG_TLS_KEY_FILE_PASS_ROW,
+    CONFIG_TLS_CLIENT_CERT_FILE_ROW,
+    CONFIG_TLS_CLIENT_KEY_FILE_ROW,
+    CONFIG_TLS_CLIENT_KEY_FILE_PASS_ROW,
+    CONFIG_TLS_CA_CERT_FILE_ROW,
+    CONFIG_TLS_CA_CERT_DIR_ROW,
+    CONFIG_TLS_DH_PARAMS_FILE_ROW,
+    CONFIG_TLS_AUTH_CLIENTS_ROW,
+    CONFIG_TLS_PROTOCOLS_ROW,
+    CONFIG_TLS_CIPHERS_ROW,
+    CONFIG_TLS_CIPHERSUITES_ROW,
+    CONFIG_TLS_PREFER_SERVER_CIPHERS_ROW,
+    CONFIG_TLS_SESSION_CACHING_ROW,
+    CONFIG_TLS_SESSION_CACHE_SIZE_ROW,
+    CONFIG_TLS_SESSION_CACHE_TIMEOUT_ROW,
+};
+
+static enum config_id changed_tls_row(const struct server *server, const struct config *wanted) {
+    for (size_t i = 0; i < COUNT_OF(tls_rows); i++)
+        if (!config_is_equal(&server->config, wanted, tls_rows[i])) return tls_rows[i];
+    return wanted->names_contents ? CONFIG_TLS_CERT_FILE_ROW : CONFIG_ROW_COUNT;
+}
+
+/* Reads the files before anything changes. False with an error in Redis's words. */
+static bool read_credentials(const struct server *server, const struct config *wanted,
+                             struct credentials_contexts *contexts, struct buffer *error) {
+    struct buffer reason = {0};
+    bool done = credentials_read(wanted, contexts, &reason);
+    if (!done)
+        buffer_append_format(error, "Unable to update TLS configuration. Check server logs.");
+    if (reason.size > 0)
+        log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)reason.size, reason.data);
+    buffer_clear(&reason);
+    return done;
+}
+
+/* All hooks of directives that differ between the config and `wanted`; undone in reverse order when
+ * one fails. */
+bool server_reconfigure(struct server *server, const struct config *wanted, enum config_id *wrong,
+                        struct buffer *error) {
+    size_t count = COUNT_OF(hooks), i = 0;
+    bool listened = false;
+    struct credentials_contexts contexts = {0};
+    *wrong = changed_tls_row(server, wanted);
+    bool renews = *wrong != CONFIG_ROW_COUNT;
+    if (renews && !read_credentials(server, wanted, &contexts, error)) return false;
+    for (; i < count; i++) {
+        if (config_is_equal(&server->config, wanted, hooks[i].id)) continue;
+        if (hooks[i].apply == apply_listen && listened) continue;
+        listened |= hooks[i].apply == apply_listen;
+        if (!hooks[i].apply(server, wanted, error)) break;
+    }
+    if (i == count) {
+        config_copy(&server->config, wanted);
+        if (renews) credentials_use(server, &contexts);
+        server_look_at_memory(server);
+        evictor_report(server->evictor);
+        server_tell_unfit(server);
+        return true;
+    }
+    credentials_clear(&contexts);
+    *wrong = hooks[i].id;
+    struct buffer ignored = {0};
+    while (i-- > 0)
+        if (!config_is_equal(&server->config, wanted, hooks[i].id))
+            CHECK(hooks[i].apply(server, &server->config, &ignored));
+    buffer_clear(&ignored);
+    return false;
+}
+
+void server_undo(struct server *server, const struct config *before, const struct config *after) {
+    struct config wanted;
+    struct buffer error = {0};
+    enum config_id wrong = 0;
+    config_init(&wanted);
+    config_copy(&wanted, &server->config);
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        bool is_meant =
+            !config_is_equal(before, after, id) && config_is_equal(&server->config, after, id);
+        if (is_meant) config_copy_value(&wanted, before, id);
+    }
+    bool is_about_password = !config_is_equal(&server->config, &wanted, CONFIG_REQUIREPASS_ROW);
+    if (!server_reconfigure(server, &wanted, &wrong, &error))
+        log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG SET can't be undone: %s: %.*s",
+                 config_rows[wrong].name, (int)error.size, error.data);
+    else if (is_about_password)
+        access_note_password(server);
+    buffer_clear(&error);
+    config_clear(&wanted);
+}

@@ -1,0 +1,32 @@
+/* trickle.h: a large file, written so that the log's writes hardly wait for it.
+ *
+ * A write of the log that meets a piece of the file on its way to the disk comes behind it. So the
+ * pieces are small, each is on the disk before the next one comes, and between two of them the log,
+ * if it is being written, gets more time than the piece took. Nothing is synced on the way: that
+ * would make the disk flush, and the log's writes wait for that.
+ *
+ * The pieces pass by the page cache, where the file system lets them: it has better things to hold,
+ * and its new pages would cost more than all else about the file. */
+#pragma once
+
+#include "src/server/disk/disk.h"
+
+enum { TRICKLE_PIECE = 128 << 10 }; /* bytes */
+
+struct trickle {
+    int fd;
+    uint64_t size;           /* of the file so far */
+    const struct disk *disk; /* the log's */
+    uint64_t appends;        /* to the log, when that was last looked at */
+    char *room;              /* for what is not written yet: the last `used` bytes of `size` */
+    size_t used;
+};
+
+/* The file is empty, and stays the caller's to sync and to close. */
+void trickle_begin(struct trickle *trickle, int fd, const struct disk *disk);
+/* Adds a copy of the bytes at the file's end. `hurries`: others wait for this file, so that it does
+ * not wait for the log; from then on all that follow do. False: errno tells why. */
+bool trickle_write(struct trickle *trickle, struct bytes bytes, bool hurries) MUST_USE;
+/* Writes what is left. False: errno tells why. */
+bool trickle_finish(struct trickle *trickle) MUST_USE;
+void trickle_clear(struct trickle *trickle); /* a zeroed one is clear */

@@ -1,0 +1,171 @@
+/* halt_log.c: see halt_log.h. */
+#include "src/server/monitor/halt_log.h"
+
+#include "base/hash.h"
+#include "storages/acl/users.h"
+
+enum {
+    USER_NAME_MAX = 64,
+    /* The other nodes halt within seconds: until then, what this one waits for is no news. */
+    LOG_AGAIN_US = 1000 * 1000,
+};
+
+static const char *const kind_names[HALT_KINDS] = {
+    [HALT_NONE] = "none",
+    [HALT_PENDING] = "never-applied",
+    [HALT_PROMISED] = "never-applied",
+    [HALT_UNSURE] = "may-have-applied",
+    [HALT_COMPLETED] = "applied-before",
+    [HALT_DIVERGED] = "diverged",
+};
+
+static void append_user(const struct server *server, uint32_t user, struct buffer *out) {
+    if (user >= USER_OPERATOR) {
+        buffer_append_format(out, user == USER_OPERATOR ? "the admin socket" : "the server itself");
+        return;
+    }
+    struct bytes name = storages_user_name(replica_storages(server->replica), user);
+    buffer_append_format(out, "user '");
+    for (size_t i = 0; i < name.size && i < USER_NAME_MAX; i++)
+        buffer_append_byte(out, name.data[i] > ' ' && name.data[i] <= '~' ? name.data[i] : '?');
+    buffer_append_byte(out, '\'');
+}
+
+static void append_command(const struct server *server, const char *name, uint32_t user,
+                           struct buffer *out) {
+    buffer_append_format(out, "command '%s' of ", name == NULL ? "?" : name);
+    append_user(server, user, out);
+}
+
+static void append_remedy(const struct server *server, const struct halt_status *status,
+                          struct buffer *out) {
+    unsigned long long index = status->position.index;
+    bool is_own = status->node == server->identity.id;
+    switch (status->wait) {
+    case HALT_WAITS_FOR_DECISION:
+        buffer_append_format(out, "No node has applied it: the leader skips it automatically");
+        break;
+    case HALT_WAITS_FOR_SNAPSHOT:
+        buffer_append_format(out, "Node %u got past it: this node continues from its snapshot",
+                             status->node);
+        break;
+    case HALT_SOURCE_FAILS:
+        buffer_append_format(out,
+                             "Node %u got past it, but cannot write the snapshot that this node "
+                             "needs. Give that node more memory or disk space: its log says which",
+                             status->node);
+        break;
+    case HALT_WAITS_FOR_PROMISE:
+        buffer_append_format(out, "It is skipped automatically when every member has halted there");
+        if (!is_own) buffer_append_format(out, "; node %u has not yet", status->node);
+        break;
+    case HALT_WAITS_FOR_MEMBER:
+        buffer_append_format(out,
+                             "It is skipped automatically when every member has halted there; "
+                             "waiting for node %u. Only if that node is lost permanently, run RAFT "
+                             "SKIP %llu FORCE, which may lose an acknowledged write",
+                             status->node, index);
+        break;
+    case HALT_MEMBER_IS_OLDER:
+        buffer_append_format(out, "Node %u %s", status->node,
+                             raft_refusal_text(RAFT_REFUSED_OLDER_NODE));
+        break;
+    case HALT_MEMBER_IS_UNSURE:
+        buffer_append_format(
+            out,
+            "Node %u may have applied it before a reboot, a repair, an upgrade or a forced skip. "
+            "Remove the cause "
+            "and run RAFT RETRY %llu, or run RAFT SKIP %llu FORCE, which may lose an acknowledged "
+            "write",
+            status->node, index, index);
+        break;
+    case HALT_MEMBER_COMPLETED:
+        buffer_append_format(out,
+                             "Node %u applied it earlier, so it may be acknowledged and is never "
+                             "skipped. Restart %s node with more memory, or with the version that "
+                             "applied it",
+                             status->node, is_own ? "this" : "that");
+        break;
+    case HALT_TOO_MANY_SKIPS:
+        buffer_append_format(out,
+                             "%d commands were skipped without a successful write between them. "
+                             "Stop the client, then run RAFT SKIP %llu or RAFT RETRY %llu",
+                             HALT_AUTOMATIC_SKIPS_MAX, index, index);
+        break;
+    case HALT_NO_SOURCE:
+        buffer_append_format(out, "It discards that state when a node with a correct one is "
+                                  "reachable. If there is none, restart this node");
+        break;
+    }
+}
+
+void halt_describe(const struct server *server, struct buffer *out) {
+    struct halt_status status = replica_halt_status(server->replica);
+    if (status.kind == HALT_NONE) return;
+    buffer_append_format(out, "Halted at index %llu, record %u: ",
+                         (unsigned long long)status.position.index, status.position.record);
+    if (status.kind == HALT_DIVERGED) {
+        buffer_append_format(out, "this node's state includes a command that the cluster skipped");
+    } else {
+        append_command(server, status.command, status.user, out);
+        buffer_append_format(out, " crashed this node %d times", HALT_AFTER_CRASHES);
+    }
+    buffer_append_format(out, ". ");
+    append_remedy(server, &status, out);
+}
+
+static void log_skip(const struct server *server, const struct skip *skip) {
+    static const char *const reasons[] = {[SKIP_AUTOMATIC] = "automatically",
+                                          [SKIP_REQUESTED] = "by RAFT SKIP",
+                                          [SKIP_FORCED] = "by RAFT SKIP FORCE"};
+    struct buffer text = {0};
+    append_command(server, replica_command_name(server->replica, skip->command), skip->user, &text);
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Skipped index %llu, record %u: %.*s crashed the apply. Decided %s at index %llu",
+             (unsigned long long)skip->position.index, skip->position.record, (int)text.size,
+             text.data, reasons[skip->kind], (unsigned long long)skip->decided_index);
+    buffer_clear(&text);
+}
+
+static void log_halt(struct server *server) {
+    uint64_t now_us = clock_us();
+    if (server->halt_logged != 0 && now_us - server->halt_logged_us < LOG_AGAIN_US) return;
+    struct buffer text = {0};
+    halt_describe(server, &text);
+    uint64_t hash = hash_bytes(buffer_bytes(&text), 0) | 1;
+    if (hash != server->halt_logged)
+        log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)text.size, text.data);
+    server->halt_logged = hash;
+    server->halt_logged_us = now_us;
+    buffer_clear(&text);
+}
+
+void halt_log_update(struct server *server) {
+    struct skip skip;
+    if (UNLIKELY(replica_skips_were_corrupt(server->replica)))
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "%s/" SKIPS_NAME " is corrupt: it is rebuilt from the log", server->directory);
+    while (replica_next_skip(server->replica, &skip))
+        log_skip(server, &skip);
+    if (UNLIKELY(replica_is_halted(server->replica))) {
+        log_halt(server);
+    } else if (UNLIKELY(server->halt_logged != 0)) {
+        server->halt_logged = 0;
+        log_line(&server->log, LOG_LEVEL_NOTICE, "No longer halted: this node applies its log");
+    }
+}
+
+void halt_print_info(const struct server *server, struct buffer *out) {
+    struct halt_status status = replica_halt_status(server->replica);
+    const struct skips *skips = replica_skips(server->replica);
+    uint64_t last_skipped = 0;
+    for (uint32_t i = 0; i < skips->count; i++)
+        if (skip_omits_command(&skips->at[i]) && skips->at[i].position.index > last_skipped)
+            last_skipped = skips->at[i].position.index;
+    buffer_append_format(out,
+                         "raft_halt:%s\r\nraft_halt_index:%llu\r\nraft_halt_command:%s\r\n"
+                         "raft_last_skipped_index:%llu\r\n",
+                         kind_names[status.kind], (unsigned long long)status.position.index,
+                         status.command == NULL ? "" : status.command,
+                         (unsigned long long)last_skipped);
+}

@@ -1,0 +1,13 @@
+/* halt_log.h: what operators read about commands that crash the apply
+ * (src/replica/state/halt_status.h).
+ */
+#pragma once
+
+#include "src/server/state/server_state.h"
+
+/* At the end of each event-loop iteration: logs halts, their changes, and skipped commands. */
+void halt_log_update(struct server *server);
+/* One line with the cause and the remedy. Appends nothing if the node is not halted. */
+void halt_describe(const struct server *server, struct buffer *out);
+/* The lines of INFO raft. */
+void halt_print_info(const struct server *server, struct buffer *out);

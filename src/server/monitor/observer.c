@@ -1,0 +1,345 @@
+/* observer.c: see observer.h. The hot path is observer_ran(): a few additions to memory of the
+ * command's own, and two comparisons. */
+#include "src/server/monitor/observer.h"
+
+#include <time.h>
+
+#include "base/memory.h"
+#include "src/replica/state/name_case.h"
+#include "src/server/client/client.h"
+#include "src/server/commands/commands.h"
+#include "src/server/config/config_text.h"
+
+/* As in Redis: so much of a slow command's arguments is kept. */
+enum { SLOW_ARGS_MAX = 32, SLOW_ARG_BYTES = 128 };
+
+struct observer {
+    struct command_figures figures[COMMAND_IDS];
+    struct slow_command *slow; /* newest first */
+    uint64_t slow_count, next_slow_id;
+    struct latency_samples latencies[LATENCY_EVENTS];
+    struct buffer script; /* for monitors: the script that runs, and what it has called */
+    struct buffer name;   /* scratch space of shown_name() */
+};
+
+/* --- life ------------------------------------------------------------------------------------ */
+
+struct observer *observer_create(void) {
+    struct observer *observer = memory_allocate_zeroed(sizeof(*observer));
+    observer->latencies[LATENCY_COMMAND].name = "command";
+    observer->latencies[LATENCY_FAST_COMMAND].name = "fast-command";
+    return observer;
+}
+
+void observer_destroy(struct observer *observer) {
+    if (observer == NULL) return;
+    observer_reset(observer);
+    observer_forget_slow(observer);
+    buffer_clear(&observer->script);
+    buffer_clear(&observer->name);
+    memory_release(observer);
+}
+
+const struct command_figures *observer_figures(const struct observer *observer,
+                                               const struct command *command) {
+    return &observer->figures[command->id];
+}
+
+void observer_reset(struct observer *observer) {
+    for (size_t id = 0; id < COMMAND_IDS; id++)
+        memory_release(observer->figures[id].latencies);
+    memset(observer->figures, 0, sizeof(observer->figures));
+}
+
+/* --- arguments that are shown ----------------------------------------------------------------- */
+
+/* From which argument on a command's are secret, and how many; count: none are. */
+struct secret {
+    uint32_t from, until;
+};
+
+/* MIGRATE … AUTH password, or AUTH2 user password. */
+static struct secret secret_of_migrate(const struct replica_observed *observed) {
+    const struct bytes *args = observed->args;
+    for (uint32_t i = 6; i + 1 < observed->count; i++) {
+        if (bytes_equal_ignoring_case(args[i], BYTES("keys"))) break;
+        if (bytes_equal_ignoring_case(args[i], BYTES("auth"))) return (struct secret){i + 1, i + 2};
+        if (bytes_equal_ignoring_case(args[i], BYTES("auth2")))
+            return (struct secret){i + 1, i + 3};
+    }
+    return (struct secret){observed->count, observed->count};
+}
+
+static struct secret secret_of(const struct replica_observed *observed) {
+    const char *name = observed->command->name;
+    uint32_t count = observed->count;
+    if (strcmp(name, "auth") == 0) return (struct secret){1, count};
+    if (strcmp(name, "acl|setuser") == 0) return (struct secret){2, count};
+    if (strcmp(name, "raft|user") == 0) return (struct secret){2, count};
+    if (strcmp(name, "raft|users") == 0) return (struct secret){4, count};
+    if (strcmp(name, "raft|password") == 0) return (struct secret){2, count};
+    if (strcmp(name, "acl|dryrun") == 0) return (struct secret){4, count}; /* of any command */
+    if (strcmp(name, "migrate") == 0) return secret_of_migrate(observed);
+    for (uint32_t i = 2; strcmp(name, "hello") == 0 && i + 2 < count; i++)
+        if (bytes_equal_ignoring_case(observed->args[i], BYTES("auth")))
+            return (struct secret){i + 1, i + 3};
+    return (struct secret){count, count};
+}
+
+/* As its client called it; of what has waited meanwhile only the row's name is known. A
+ * subcommand's row has that of its container, too. */
+static struct bytes called_name(const struct command_registry *registry,
+                                const struct replica_observed *observed) {
+    struct bytes arg = observed->args[0];
+    const char *own = observed->command->name, *bar = memchr(arg.data, '|', arg.size);
+    struct bytes name = bar == NULL ? arg : bytes_of(arg.data, (size_t)(bar - arg.data));
+    bool is_own = bytes_equal_ignoring_case(name, bytes_of(own, strcspn(own, "|")));
+    if (command_names(registry) == registry || observed->in_script || !is_own) return name;
+    struct bytes called = command_called(registry, observed->command);
+    return called.size > 0 ? called : name;
+}
+
+/* The name in the letter case in which the client typed it. Valid until the next call. */
+static struct bytes shown_name(struct server *server, const struct replica_observed *observed) {
+    struct buffer *name = &server->observer->name;
+    name->size = 0;
+    buffer_append_bytes(name, called_name(server->registry, observed));
+    name_case_apply(observed->name_case | name_case_of(observed->args[0]), name->data, name->size);
+    return buffer_bytes(name);
+}
+
+/* The argument as people may see it. */
+static struct bytes shown_argument(struct server *server, const struct replica_observed *observed,
+                                   uint32_t at) {
+    if (at == 0) return shown_name(server, observed);
+    struct bytes arg = observed->args[at];
+    struct secret secret = secret_of(observed);
+    bool is_value = strcmp(observed->command->name, "config|set") == 0 && at >= 3 && at % 2 == 1;
+    enum config_id id = is_value ? config_find(observed->args[at - 1]) : CONFIG_ROW_COUNT;
+    bool is_secret = id != CONFIG_ROW_COUNT && (config_rows[id].flags & CONFIG_SECRET) != 0;
+    if (is_secret || (at >= secret.from && at < secret.until)) return BYTES("(redacted)");
+    return arg;
+}
+
+/* --- the slow log ------------------------------------------------------------------------------
+ */
+
+static void slow_command_destroy(struct slow_command *slow) {
+    for (uint32_t i = 0; i < slow->count; i++)
+        buffer_clear(&slow->args[i]);
+    memory_release(slow->args);
+    buffer_clear(&slow->address);
+    buffer_clear(&slow->name);
+    memory_release(slow);
+}
+
+static void keep_slow(struct observer *observer, uint64_t count) {
+    struct slow_command **at = &observer->slow;
+    for (uint64_t i = 0; i < count && *at != NULL; i++)
+        at = &(*at)->older;
+    while (*at != NULL) {
+        struct slow_command *slow = *at;
+        *at = slow->older;
+        slow_command_destroy(slow);
+        observer->slow_count--;
+    }
+}
+
+static void copy_arguments(struct server *server, struct slow_command *slow,
+                           const struct replica_observed *observed) {
+    bool cut = observed->count > SLOW_ARGS_MAX;
+    slow->count = cut ? SLOW_ARGS_MAX : observed->count;
+    slow->args = memory_allocate_zeroed(slow->count * sizeof(*slow->args));
+    for (uint32_t i = 0; i < slow->count; i++) {
+        struct buffer *out = &slow->args[i];
+        if (cut && i == SLOW_ARGS_MAX - 1) {
+            buffer_append_format(out, "... (%u more arguments)",
+                                 observed->count - SLOW_ARGS_MAX + 1);
+            continue;
+        }
+        struct bytes arg = shown_argument(server, observed, i);
+        buffer_append_bytes(out, bytes_slice(arg, 0, SLOW_ARG_BYTES));
+        if (arg.size > SLOW_ARG_BYTES)
+            buffer_append_format(out, "... (%zu more bytes)", arg.size - SLOW_ARG_BYTES);
+    }
+}
+
+static void note_slow(struct server *server, const struct session *session,
+                      const struct replica_observed *observed) {
+    struct observer *observer = server->observer;
+    struct slow_command *slow = memory_allocate_zeroed(sizeof(*slow));
+    char address[CLIENT_ADDRESS_SIZE];
+    slow->id = observer->next_slow_id++;
+    slow->took_us = observed->took_ns / 1000;
+    slow->time_s = wall_clock_ms() / 1000;
+    copy_arguments(server, slow, observed);
+    client_peer_address(session->owner, address);
+    buffer_append_bytes(&slow->address, bytes_of_text(address));
+    buffer_append_bytes(&slow->name, buffer_bytes(&session->name));
+    slow->older = observer->slow;
+    observer->slow = slow;
+    observer->slow_count++;
+    keep_slow(observer, (uint64_t)CONFIG_NUMBER(&server->config, SLOWLOG_MAX_LEN));
+}
+
+const struct slow_command *observer_slow_commands(const struct observer *observer) {
+    return observer->slow;
+}
+
+uint64_t observer_slow_count(const struct observer *observer) {
+    return observer->slow_count;
+}
+
+void observer_forget_slow(struct observer *observer) {
+    keep_slow(observer, 0);
+}
+
+/* --- latency events ----------------------------------------------------------------------------
+ */
+
+struct latency_samples *observer_latencies(struct observer *observer, enum latency_event event) {
+    return &observer->latencies[event];
+}
+
+void observer_forget_latencies(struct latency_samples *samples) {
+    samples->max_ms = samples->at = samples->count = 0;
+}
+
+static void note_latency(struct latency_samples *samples, uint64_t took_ms) {
+    uint64_t time_s = wall_clock_ms() / 1000;
+    struct latency_sample *last =
+        &samples->samples[(samples->at + LATENCY_SAMPLES - 1) % LATENCY_SAMPLES];
+    if (took_ms > samples->max_ms) samples->max_ms = took_ms;
+    if (samples->count > 0 && last->time_s == time_s) {
+        if (took_ms > last->took_ms) last->took_ms = took_ms;
+        return;
+    }
+    samples->samples[samples->at] = (struct latency_sample){time_s, took_ms};
+    samples->at = (samples->at + 1) % LATENCY_SAMPLES;
+    if (samples->count < LATENCY_SAMPLES) samples->count++;
+}
+
+/* --- MONITOR -----------------------------------------------------------------------------------
+ */
+
+/* +1339518083.107412 [0 127.0.0.1:60866] "set" "a" "b" */
+static void print_monitored(const struct session *session, const struct replica_observed *observed,
+                            struct buffer *line) {
+    const struct client *client = session->owner;
+    char address[CLIENT_ADDRESS_SIZE];
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    client_peer_address(client, address);
+    size_t path_size = strlen(address) - strlen(":0");
+    buffer_append_format(line, "+%lld.%06ld [%u ", (long long)now.tv_sec, now.tv_nsec / 1000,
+                         observed->db);
+    if (observed->in_script)
+        buffer_append_format(line, "lua]");
+    else if (client->door != DOOR_PORT)
+        buffer_append_format(line, "unix:%.*s]", (int)path_size, address);
+    else
+        buffer_append_format(line, "%s]", address);
+    for (uint32_t i = 0; i < observed->count; i++) {
+        buffer_append_byte(line, ' ');
+        config_print_quoted(line, shown_argument(client->server, observed, i));
+    }
+    buffer_append(line, "\r\n", 2);
+}
+
+static void feed_monitors(struct server *server, struct buffer *lines) {
+    for (struct client *client = server->clients; client != NULL; client = client->next)
+        if (client->session->monitors && !client->closing)
+            replica_client_push(server->replica, client->session, buffer_bytes(lines));
+    buffer_clear(lines);
+}
+
+/* A script is shown before the commands that it calls. They wait for its end, since one that turns
+ * out to write begins once more. */
+static void observer_begins(struct session *session, const struct replica_observed *observed) {
+    struct server *server = session->server;
+    struct buffer *script = &server->observer->script;
+    buffer_clear(script);
+    if (session->owner != NULL && server->monitor_count > 0)
+        print_monitored(session, observed, script);
+}
+
+static void show_monitors(struct server *server, const struct session *session,
+                          const struct replica_observed *observed) {
+    enum { HELD_MAX = 65536 };
+    struct buffer *script = &server->observer->script, line = {0};
+    if (observed->in_script) {
+        print_monitored(session, observed, script);
+        if (script->size > HELD_MAX) feed_monitors(server, script);
+    } else if ((observed->command->flags & COMMAND_SCRIPTED) != 0) {
+        feed_monitors(server, script);
+    } else {
+        print_monitored(session, observed, &line);
+        feed_monitors(server, &line);
+    }
+}
+
+/* --- what the replica calls --------------------------------------------------------------------
+ */
+
+static uint64_t clock_ns(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+static void note_seldom(struct server *server, struct session *session,
+                        const struct replica_observed *observed) {
+    const struct config *config = &server->config;
+    uint32_t flags = observed->command->flags;
+    uint64_t slower_us = (uint64_t)CONFIG_NUMBER(config, SLOWLOG_LOG_SLOWER_THAN);
+    int64_t threshold_ms = CONFIG_NUMBER(config, LATENCY_MONITOR_THRESHOLD);
+    uint64_t took_us = observed->took_ns / 1000, took_ms = took_us / 1000;
+    bool is_slow = took_us >= slower_us;
+    if (is_slow && (flags & COMMAND_SKIP_SLOWLOG) == 0) note_slow(server, session, observed);
+    if (threshold_ms > 0 && took_ms >= (uint64_t)threshold_ms)
+        note_latency(observer_latencies(server->observer, flags & COMMAND_FAST
+                                                              ? LATENCY_FAST_COMMAND
+                                                              : LATENCY_COMMAND),
+                     took_ms);
+    bool is_shown = (flags & (COMMAND_SKIP_MONITOR | COMMAND_ADMIN)) == 0 ||
+                    (flags & COMMAND_SCRIPTED) != 0; /* as in Redis, in spite of its flag */
+    if (server->monitor_count > 0 && is_shown) show_monitors(server, session, observed);
+}
+
+static void observer_ran(struct session *session, const struct replica_observed *observed) {
+    struct server *server = session->server;
+    if (session->owner == NULL) return; /* the server asks itself (cluster_settings.c) */
+    struct command_figures *figures = &server->observer->figures[observed->command->id];
+    figures->calls++;
+    figures->time_ns += observed->took_ns;
+    figures->failed += observed->errors > 0;
+    if (CONFIG_IS_ON(&server->config, LATENCY_TRACKING)) {
+        if (UNLIKELY(figures->latencies == NULL))
+            figures->latencies = memory_allocate_zeroed(sizeof(*figures->latencies));
+        histogram_add(figures->latencies, observed->took_ns);
+    }
+    uint64_t slower_us = (uint64_t)CONFIG_NUMBER(&server->config, SLOWLOG_LOG_SLOWER_THAN);
+    bool is_slow = observed->took_ns / 1000 >= slower_us; /* a negative one is beyond all */
+    if (UNLIKELY(is_slow || server->monitor_count > 0 ||
+                 CONFIG_NUMBER(&server->config, LATENCY_MONITOR_THRESHOLD) > 0))
+        note_seldom(server, session, observed);
+}
+
+static void observer_refused(struct session *session, const struct command *command) {
+    const struct server *server = session->server;
+    server->observer->figures[command->id].refused++;
+}
+
+static void observer_failed(struct session *session, const struct command *command) {
+    const struct server *server = session->server;
+    server->observer->figures[command->id].failed++;
+}
+
+const struct replica_observer *observer_hooks(void) {
+    static const struct replica_observer hooks = {.clock_ns = clock_ns,
+                                                  .ran = observer_ran,
+                                                  .refused = observer_refused,
+                                                  .failed = observer_failed,
+                                                  .begins = observer_begins};
+    return &hooks;
+}

@@ -1,0 +1,271 @@
+/* credentials.c: see credentials.h. */
+#include "src/server/net/credentials.h"
+
+#include <sys/stat.h>
+
+#include "base/memory.h"
+
+/* What tells one state of a file from another. */
+struct stamp {
+    dev_t device;
+    ino_t inode;
+    off_t size;
+    struct timespec modified;
+    struct timespec changed; /* also by chown, chmod and setfacl */
+};
+
+static const enum config_id file_rows[] = {
+    CONFIG_TLS_CERT_FILE_ROW,       CONFIG_TLS_KEY_FILE_ROW,     CONFIG_TLS_CLIENT_CERT_FILE_ROW,
+    CONFIG_TLS_CLIENT_KEY_FILE_ROW, CONFIG_TLS_CA_CERT_FILE_ROW, CONFIG_TLS_CA_CERT_DIR_ROW,
+    CONFIG_TLS_DH_PARAMS_FILE_ROW,
+};
+enum { FILES = COUNT_OF(file_rows) };
+
+/* The certificates that a node shows. */
+enum certificate { SERVER_CERTIFICATE, CLIENT_CERTIFICATE, CERTIFICATES };
+static const enum config_id certificate_rows[CERTIFICATES] = {CONFIG_TLS_CERT_FILE_ROW,
+                                                              CONFIG_TLS_CLIENT_CERT_FILE_ROW};
+
+static const int64_t retry_s = 60;
+static const uint64_t look_us = 1000 * 1000;
+static const int64_t day_s = 24 * 60 * 60;
+static const int64_t warning_days = 30;
+
+struct credentials {
+    struct credentials_contexts contexts;
+    struct stamp loaded[FILES], seen[FILES];
+    uint64_t looked_us;
+    int64_t retry_at_s; /* Unix time at which a failed reload is repeated; 0: none has failed */
+    int64_t told_day[CERTIFICATES]; /* the last day on which its expiry was logged */
+};
+
+static void stamp_files(const struct config *config, struct stamp stamps[static FILES]) {
+    memset(stamps, 0, FILES * sizeof(stamps[0]));
+    for (size_t i = 0; i < FILES; i++) {
+        struct stat status;
+        const char *path = config->values[file_rows[i]].text;
+        if (path[0] == '\0' || stat(path, &status) != 0) continue;
+        stamps[i].device = status.st_dev;
+        stamps[i].inode = status.st_ino;
+        stamps[i].size = status.st_size;
+        stamps[i].modified = status.st_mtim;
+        stamps[i].changed = status.st_ctim;
+    }
+}
+
+struct credentials *credentials_create(void) {
+    return memory_allocate_zeroed(sizeof(struct credentials));
+}
+
+void credentials_clear(struct credentials_contexts *contexts) {
+    tls_context_destroy(contexts->clients);
+    tls_context_destroy(contexts->accepting);
+    tls_context_destroy(contexts->dialling);
+    *contexts = (struct credentials_contexts){0};
+}
+
+void credentials_destroy(struct credentials *credentials) {
+    if (credentials == NULL) return;
+    credentials_clear(&credentials->contexts);
+    memory_release(credentials);
+}
+
+static struct tls_settings settings_of(const struct config *config) {
+    return (struct tls_settings){
+        .certificate = CONFIG_STRING(config, TLS_CERT_FILE),
+        .key = CONFIG_STRING(config, TLS_KEY_FILE),
+        .key_password = CONFIG_STRING(config, TLS_KEY_FILE_PASS),
+        .authorities = CONFIG_STRING(config, TLS_CA_CERT_FILE),
+        .authorities_directory = CONFIG_STRING(config, TLS_CA_CERT_DIR),
+        .protocols = CONFIG_STRING(config, TLS_PROTOCOLS),
+        .ciphers = CONFIG_STRING(config, TLS_CIPHERS),
+        .suites = CONFIG_STRING(config, TLS_CIPHERSUITES),
+        .groups = CONFIG_STRING(config, TLS_DH_PARAMS_FILE),
+        .authentication = (enum tls_authentication)CONFIG_NUMBER(config, TLS_AUTH_CLIENTS),
+        .directive = "tls-auth-clients",
+        .prefers_own_ciphers = CONFIG_IS_ON(config, TLS_PREFER_SERVER_CIPHERS),
+        .remembers_sessions = CONFIG_IS_ON(config, TLS_SESSION_CACHING),
+        .sessions_max = (long)CONFIG_NUMBER(config, TLS_SESSION_CACHE_SIZE),
+        .session_seconds = (long)CONFIG_NUMBER(config, TLS_SESSION_CACHE_TIMEOUT),
+    };
+}
+
+/* Nodes always show each other a certificate. */
+static bool read_for_nodes(const struct config *config, struct credentials_contexts *contexts,
+                           struct buffer *error) {
+    struct tls_settings settings = settings_of(config);
+    settings.authentication = TLS_CLIENTS_NEED_CERTIFICATE;
+    settings.directive = "tls-cluster";
+    settings.remembers_sessions = false;
+    contexts->accepting = tls_context_create(&settings, error);
+    if (contexts->accepting == NULL) return false;
+    if (!config_encrypts_links(config)) return true;
+    if (CONFIG_STRING(config, TLS_CLIENT_CERT_FILE)[0] != '\0') {
+        settings.is_client_certificate = true;
+        settings.certificate = CONFIG_STRING(config, TLS_CLIENT_CERT_FILE);
+        settings.key = CONFIG_STRING(config, TLS_CLIENT_KEY_FILE);
+        settings.key_password = CONFIG_STRING(config, TLS_CLIENT_KEY_FILE_PASS);
+    }
+    contexts->dialling = tls_context_create(&settings, error);
+    return contexts->dialling != NULL;
+}
+
+static bool has_authority(const struct config *config) {
+    return CONFIG_STRING(config, TLS_CA_CERT_FILE)[0] != '\0' ||
+           CONFIG_STRING(config, TLS_CA_CERT_DIR)[0] != '\0';
+}
+
+bool credentials_read(const struct config *config, struct credentials_contexts *contexts,
+                      struct buffer *error) {
+    bool serves_clients = CONFIG_NUMBER(config, TLS_PORT) != 0;
+    bool dials = config_encrypts_links(config);
+    bool may_accept = CONFIG_STRING(config, TLS_CERT_FILE)[0] != '\0' && has_authority(config);
+    struct tls_settings settings = settings_of(config);
+    *contexts = (struct credentials_contexts){0};
+    if (serves_clients) contexts->clients = tls_context_create(&settings, error);
+    bool is_good = !serves_clients || contexts->clients != NULL;
+    if (is_good && (dials || may_accept)) is_good = read_for_nodes(config, contexts, error);
+    if (is_good || !(serves_clients || dials)) return true;
+    credentials_clear(contexts);
+    return false;
+}
+
+void credentials_use(struct server *server, const struct credentials_contexts *contexts) {
+    struct credentials *credentials = server->credentials;
+    credentials_clear(&credentials->contexts);
+    credentials->contexts = *contexts;
+    credentials->retry_at_s = 0;
+    memset(credentials->told_day, 0, sizeof(credentials->told_day));
+    stamp_files(&server->config, credentials->loaded);
+    memcpy(credentials->seen, credentials->loaded, sizeof(credentials->seen));
+}
+
+const struct credentials_contexts *credentials_contexts(const struct credentials *credentials) {
+    return &credentials->contexts;
+}
+
+/* NULL if that certificate is not in use. */
+static const struct tls_context *context_of(const struct credentials_contexts *contexts,
+                                            enum certificate which) {
+    if (which == CLIENT_CERTIFICATE) return contexts->dialling;
+    return contexts->clients != NULL ? contexts->clients : contexts->accepting;
+}
+
+int64_t credentials_expiry(const struct credentials *credentials) {
+    const struct tls_context *context = context_of(&credentials->contexts, SERVER_CERTIFICATE);
+    return context == NULL ? 0 : tls_context_expiry(context);
+}
+
+/* Even if it could not be used so far. */
+static bool names_certificate(const struct server *server) {
+    return CONFIG_STRING(&server->config, TLS_CERT_FILE)[0] != '\0';
+}
+
+static void tell_of_use(struct server *server) {
+    const struct credentials_contexts *contexts = &server->credentials->contexts;
+    const char *path = CONFIG_STRING(&server->config, TLS_CERT_FILE);
+    if (contexts->clients == NULL && contexts->accepting == NULL)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Nobody gets the certificate %s: there is neither a tls-port nor an authority for "
+                 "other nodes (tls-ca-cert-file)",
+                 path);
+    else
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "New connections%s get the certificate that %s holds now",
+                 contexts->clients == NULL ? " of other nodes" : "", path);
+}
+
+static const char *path_of(const struct server *server, enum certificate which) {
+    return server->config.values[certificate_rows[which]].text;
+}
+
+static int64_t now_s(void) {
+    return (int64_t)(wall_clock_ms() / 1000);
+}
+
+static bool is_valid(const struct tls_context *context, int64_t at_s) {
+    return context != NULL && tls_context_valid_from(context) <= at_s &&
+           at_s < tls_context_expiry(context);
+}
+
+/* False, with a line in `error`, if `fresh` would replace a valid certificate by an invalid one.
+ * For one that is not valid yet, *retry_at_s moves up to the start of its validity. */
+static bool check_validity(const struct server *server, const struct credentials_contexts *fresh,
+                           int64_t *retry_at_s, struct buffer *error) {
+    int64_t at_s = now_s();
+    for (enum certificate which = 0; which < CERTIFICATES; which++) {
+        const struct tls_context *context = context_of(fresh, which);
+        if (context == NULL || path_of(server, which)[0] == '\0' || is_valid(context, at_s) ||
+            !is_valid(context_of(&server->credentials->contexts, which), at_s))
+            continue;
+        int64_t from_s = tls_context_valid_from(context);
+        if (from_s > at_s && from_s < *retry_at_s) *retry_at_s = from_s;
+        buffer_append_format(error, "%s %s: the certificate %s",
+                             config_rows[certificate_rows[which]].name, path_of(server, which),
+                             from_s > at_s ? "is not valid yet" : "has expired");
+        return false;
+    }
+    return true;
+}
+
+/* A retry that fails again logs nothing. */
+static void reload(struct server *server, bool is_retry) {
+    struct credentials *credentials = server->credentials;
+    struct credentials_contexts contexts;
+    struct buffer error = {0};
+    struct stamp before[FILES]; /* so that a change during the read causes another reload */
+    stamp_files(&server->config, before);
+    credentials->retry_at_s = now_s() + retry_s;
+    if (credentials_read(&server->config, &contexts, &error) && error.size == 0 &&
+        check_validity(server, &contexts, &credentials->retry_at_s, &error)) {
+        credentials_use(server, &contexts);
+        tell_of_use(server);
+    } else {
+        credentials_clear(&contexts);
+        if (!is_retry)
+            log_line(&server->log, LOG_LEVEL_WARNING,
+                     "The files of the tls- directives can't be used, what they held before stays "
+                     "in force: %.*s",
+                     (int)error.size, error.data);
+    }
+    memcpy(credentials->loaded, before, sizeof(before));
+    buffer_clear(&error);
+}
+
+void credentials_renew(struct server *server) {
+    if (names_certificate(server)) reload(server, false);
+}
+
+/* Once a day. */
+static void tell_of_expiry(struct server *server, enum certificate which) {
+    struct credentials *credentials = server->credentials;
+    const struct tls_context *context = context_of(&credentials->contexts, which);
+    const char *path = path_of(server, which);
+    if (context == NULL || path[0] == '\0') return;
+    int64_t at_s = now_s(), today = at_s / day_s;
+    int64_t expiry = tls_context_expiry(context), days = expiry / day_s - today;
+    if (today == credentials->told_day[which] || days > warning_days) return;
+    credentials->told_day[which] = today;
+    if (expiry <= at_s)
+        log_line(&server->log, LOG_LEVEL_WARNING, "The certificate %s has expired: renew it", path);
+    else
+        log_line(&server->log, LOG_LEVEL_WARNING, "The certificate %s expires in %lld days", path,
+                 (long long)days);
+}
+
+void credentials_cron(struct server *server) {
+    struct credentials *credentials = server->credentials;
+    uint64_t now_us = clock_us();
+    if (!names_certificate(server) || now_us - credentials->looked_us < look_us) return;
+    credentials->looked_us = now_us;
+    struct stamp now[FILES];
+    stamp_files(&server->config, now);
+    /* Whoever replaces a certificate and its key does it one after the other. */
+    bool rests = memcmp(now, credentials->seen, sizeof(now)) == 0;
+    memcpy(credentials->seen, now, sizeof(now));
+    bool has_changed = memcmp(now, credentials->loaded, sizeof(now)) != 0;
+    bool is_retry_due = credentials->retry_at_s != 0 && now_s() >= credentials->retry_at_s;
+    if (rests && (has_changed || is_retry_due)) reload(server, !has_changed);
+    for (enum certificate which = 0; which < CERTIFICATES; which++)
+        tell_of_expiry(server, which);
+}

@@ -1,0 +1,40 @@
+/* credentials.h: the certificate, key and authorities that `tls-…` directives name, in force on
+ * this node.
+ *
+ * They are read at the start, when CONFIG SET names them (the same name again, too), at SIGHUP, and
+ * when the files have changed and then rested for a second. Each time they count for new
+ * connections; those that live go on. If the files cannot be loaded, the old ones stay in use and
+ * the load is retried. Only CONFIG SET replaces a valid certificate by one that is not valid now.
+ */
+#pragma once
+
+#include "src/server/net/tls.h"
+#include "src/server/state/server_state.h"
+
+struct credentials;
+
+struct credentials *credentials_create(void);
+void credentials_destroy(struct credentials *credentials); /* NULL is allowed. */
+
+/* Each is NULL where there is none. */
+struct credentials_contexts {
+    struct tls_context *clients;   /* who come to tls-port */
+    struct tls_context *accepting; /* other nodes that dial this one */
+    struct tls_context *dialling;  /* other nodes: as tls-cluster wants it */
+};
+
+/* What `config` names. False with one line in `error`. True with such a line: nothing that is
+ * wanted needs the files, but they can't be used. */
+bool credentials_read(const struct config *config, struct credentials_contexts *contexts,
+                      struct buffer *error) MUST_USE;
+void credentials_clear(struct credentials_contexts *contexts);
+/* Puts them in force, and takes them over. */
+void credentials_use(struct server *server, const struct credentials_contexts *contexts);
+
+const struct credentials_contexts *credentials_contexts(const struct credentials *credentials);
+/* When the certificate is no longer valid, Unix time in seconds; 0: there is none. */
+int64_t credentials_expiry(const struct credentials *credentials);
+/* SIGHUP. */
+void credentials_renew(struct server *server);
+/* About once a second: looks at the files, and tells of a certificate that soon expires. */
+void credentials_cron(struct server *server);

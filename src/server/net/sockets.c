@@ -1,0 +1,189 @@
+/* sockets.c: see sockets.h. */
+#include "src/server/net/sockets.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "src/server/config/config_text.h"
+
+/* --- TCP ------------------------------------------------------------------------------------- */
+
+static int listen_at(const struct addrinfo *info, int backlog) {
+    int fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) return -1;
+    int on = 1;
+    if (info->ai_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    if (bind(fd, info->ai_addr, info->ai_addrlen) == 0 && listen(fd, backlog) == 0) return fd;
+    int reason = errno;
+    close(fd);
+    errno = reason;
+    return -1;
+}
+
+/* Where IPv6 is switched off, as in many containers, its sockets are there and its loopback is
+ * not. */
+static bool has_six(void) {
+    struct sockaddr_in6 loopback = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+    int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool has = fd >= 0 && bind(fd, (const struct sockaddr *)&loopback, sizeof(loopback)) == 0;
+    if (fd >= 0) close(fd);
+    return has;
+}
+
+/* This machine has no such protocol. */
+static bool is_unsupported(int family, int reason) {
+    return reason == ENOPROTOOPT || reason == EPROTONOSUPPORT || reason == ESOCKTNOSUPPORT ||
+           reason == EPFNOSUPPORT || reason == EAFNOSUPPORT ||
+           (reason == EADDRNOTAVAIL && family == AF_INET6 && !has_six());
+}
+
+/* localhost is 127.0.0.1 to whoever connects to it by number, though ::1 may stand first. 0, or
+ * getaddrinfo()'s error. */
+static int resolve(const char *host, uint16_t port, struct addrinfo **found) {
+    char service[8];
+    snprintf(service, sizeof(service), "%u", port);
+    struct addrinfo hints = {
+        .ai_family = AF_INET, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
+    if (getaddrinfo(host, service, &hints, found) == 0) return 0;
+    hints.ai_family = AF_UNSPEC;
+    return getaddrinfo(host, service, &hints, found);
+}
+
+/* One word of `bind`. */
+static bool open_word(const struct sockets_wanted *wanted, const char *word, const struct log *log,
+                      struct sockets *sockets, struct buffer *error) {
+    bool is_optional = word[0] == '-';
+    if (is_optional) word++;
+    const char *host = strcmp(word, "*") == 0 ? "0.0.0.0" : strcmp(word, "::*") == 0 ? "::" : word;
+    struct addrinfo *found = NULL;
+    int wrong = resolve(host, wanted->port, &found);
+    if (wrong != 0) {
+        if (is_optional) return true;
+        buffer_append_format(error, "can't listen on '%s'%s: %s: mend the bind directive", word,
+                             wanted->purpose, gai_strerror(wrong));
+        return false;
+    }
+    int fd = listen_at(found, wanted->backlog), reason = errno, family = found->ai_family;
+    freeaddrinfo(found);
+    if (fd >= 0) {
+        CHECK(sockets->count < SOCKETS_MAX);
+        sockets->fds[sockets->count++] = fd;
+        return true;
+    }
+    if (is_unsupported(family, reason) || (is_optional && reason == EADDRNOTAVAIL)) {
+        log_line(log, is_optional ? LOG_LEVEL_VERBOSE : LOG_LEVEL_WARNING,
+                 "Not listening on %s port %u%s: %s", host, wanted->port, wanted->purpose,
+                 strerror(reason));
+        return true;
+    }
+    buffer_append_format(error, "can't listen on %s port %u%s: %s: %s", host, wanted->port,
+                         wanted->purpose, strerror(reason),
+                         reason == EADDRINUSE
+                             ? "stop the server that uses it, or choose another --port"
+                             : "mend the bind and port directives");
+    return false;
+}
+
+bool sockets_open(const struct sockets_wanted *wanted, const struct log *log,
+                  struct sockets *sockets, struct buffer *error) {
+    struct config_words words = {0};
+    CHECK(config_split(bytes_of_text(wanted->addresses), &words));
+    *sockets = (struct sockets){0};
+    bool done = true;
+    for (uint32_t i = 0; i < words.count && done; i++) {
+        char word[NI_MAXHOST];
+        snprintf(word, sizeof(word), "%.*s", (int)words.at[i].size, words.at[i].data);
+        done = open_word(wanted, word, log, sockets, error);
+    }
+    config_words_clear(&words);
+    for (uint32_t i = 0; i < sockets->count && !done; i++)
+        close(sockets->fds[i]);
+    return done;
+}
+
+bool sockets_set_source(int fd, int family, const char *source) {
+    struct addrinfo hints = {
+        .ai_family = family, .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
+    struct addrinfo *found = NULL;
+    int on = 1;
+    if (source[0] == '\0') return true;
+    if (getaddrinfo(source, NULL, &hints, &found) != 0) {
+        errno = EAFNOSUPPORT;
+        return false;
+    }
+    setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof(on));
+    bool done = bind(fd, found->ai_addr, found->ai_addrlen) == 0;
+    int reason = errno;
+    freeaddrinfo(found);
+    errno = reason;
+    return done;
+}
+
+/* --- unix ------------------------------------------------------------------------------------ */
+
+/* Why the file there can't give way; NULL: it can, or there is none. A socket that nobody listens
+ * on refuses; one whose queue is full says to come again. */
+static const char *why_taken(const struct sockaddr_un *address) {
+    struct stat status;
+    if (stat(address->sun_path, &status) == 0 && !S_ISSOCK(status.st_mode))
+        return "there is a file that is no socket";
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int reason = 0;
+    if (fd < 0 || connect(fd, (const struct sockaddr *)address, sizeof(*address)) != 0)
+        reason = errno;
+    if (fd >= 0) close(fd);
+    if (reason == ECONNREFUSED || reason == ENOENT) return NULL;
+    bool is_alive = reason == 0 || reason == EAGAIN || reason == EPROTOTYPE;
+    return is_alive ? "a server that runs uses it" : strerror(reason);
+}
+
+static int listen_at_path(const struct sockaddr_un *address, const struct unix_socket *wanted) {
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) return -1;
+    bool is_bound = bind(fd, (const struct sockaddr *)address, sizeof(*address)) == 0;
+    if (is_bound && (wanted->mode == 0 || chmod(wanted->path, wanted->mode) == 0) &&
+        listen(fd, wanted->backlog) == 0)
+        return fd;
+    int reason = errno;
+    close(fd);
+    if (is_bound) unlink(wanted->path);
+    errno = reason;
+    return -1;
+}
+
+static bool make_address(const char *path, struct sockaddr_un *address) {
+    *address = (struct sockaddr_un){.sun_family = AF_UNIX};
+    size_t size = strlen(path) + 1;
+    if (size > sizeof(address->sun_path)) return false;
+    memcpy(address->sun_path, path, size);
+    return true;
+}
+
+int sockets_open_unix(const struct unix_socket *wanted, struct buffer *error) {
+    struct sockaddr_un address;
+    const char *reason = "the path is too long";
+    if (make_address(wanted->path, &address)) reason = why_taken(&address);
+    if (reason == NULL) {
+        unlink(wanted->path);
+        int fd = listen_at_path(&address, wanted);
+        if (fd >= 0) return fd;
+        reason = strerror(errno);
+    }
+    buffer_append_format(error, "can't listen on unixsocket '%s': %s: choose another path",
+                         wanted->path, reason);
+    return -1;
+}
+
+/* Unless it has become another server's. */
+void sockets_remove_unix(const char *path) {
+    struct sockaddr_un address;
+    if (make_address(path, &address) && why_taken(&address) == NULL) unlink(path);
+}

@@ -1,0 +1,180 @@
+/* memory_usage.c: see memory_usage.h. jemalloc is linked by the build unless a sanitizer is. */
+#include "src/server/os/memory_usage.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+static uint64_t read_resident_set(void) {
+    unsigned long pages = 0;
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (file != NULL) {
+        if (fscanf(file, "%*u %lu", &pages) != 1) pages = 0;
+        fclose(file);
+    }
+    return (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+#ifdef HAMOK_JEMALLOC
+#include <jemalloc/jemalloc.h>
+
+/* jemalloc keeps the addresses of pages that it returns to the system, which is faster. But they
+ * count against RLIMIT_DATA, so under that limit a node could fail with most of its memory free. */
+const char *malloc_conf;
+
+static void configure_allocator(void) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
+        malloc_conf = "retain:false";
+}
+
+/* jemalloc reads its options in a constructor of its library; this section runs before those. */
+__attribute__((section(".preinit_array"),
+               used)) static void (*const before_allocator)(void) = configure_allocator;
+
+static uint64_t jemalloc_figure(const char *name) {
+    size_t value = 0, size = sizeof(value);
+    return mallctl(name, &value, &size, NULL, 0) == 0 ? value : 0;
+}
+
+static void jemalloc_refresh(void) {
+    uint64_t epoch = 1;
+    size_t size = sizeof(epoch);
+    mallctl("epoch", &epoch, &size, &epoch, size);
+}
+
+/* One thread does for all arenas. It sleeps while there is nothing to give back. Where it can't be
+ * had, memory goes back when more is asked for or freed, as it does without it. */
+void memory_give_back_in_background(bool on) {
+    size_t threads_max = 1;
+    mallctl("max_background_threads", NULL, NULL, &threads_max, sizeof(threads_max));
+    mallctl("background_thread", NULL, NULL, &on, sizeof(on));
+}
+
+uint64_t memory_used(void) {
+    jemalloc_refresh();
+    return jemalloc_figure("stats.allocated");
+}
+
+static void read_allocator(struct memory_usage *usage) {
+    jemalloc_refresh();
+    usage->allocated = jemalloc_figure("stats.allocated");
+    usage->active = jemalloc_figure("stats.active");
+    usage->resident = jemalloc_figure("stats.resident");
+}
+
+void memory_give_back(void) {
+    char name[32];
+    snprintf(name, sizeof(name), "arena.%u.purge", (unsigned)MALLCTL_ARENAS_ALL);
+    mallctl(name, NULL, NULL, NULL, 0);
+}
+
+void memory_trim(uint64_t expected_bytes) {
+    uint64_t resident = jemalloc_figure("stats.resident"), slack = expected_bytes / 2;
+    if (resident > expected_bytes + slack && resident > jemalloc_figure("stats.active") + slack)
+        memory_give_back();
+}
+
+static void append_report(void *out, const char *text) {
+    buffer_append_bytes(out, bytes_of_text(text));
+}
+
+void memory_describe_allocator(struct buffer *out) {
+    malloc_stats_print(append_report, out, NULL);
+}
+
+const char *memory_allocator(void) {
+#define TEXT_OF(value) TEXT_OF_EXPANDED(value)
+#define TEXT_OF_EXPANDED(value) #value
+    return "jemalloc-" TEXT_OF(JEMALLOC_VERSION_MAJOR) "." TEXT_OF(
+        JEMALLOC_VERSION_MINOR) "." TEXT_OF(JEMALLOC_VERSION_BUGFIX);
+#undef TEXT_OF
+#undef TEXT_OF_EXPANDED
+}
+#else
+void memory_give_back_in_background(bool on) {
+    (void)on;
+}
+
+/* A sanitizer's allocator does not tell; the kernel does. */
+void memory_trim(uint64_t expected_bytes) {
+    (void)expected_bytes;
+}
+
+uint64_t memory_used(void) {
+    return read_resident_set();
+}
+
+static void read_allocator(struct memory_usage *usage) {
+    usage->allocated = usage->active = usage->resident = read_resident_set();
+}
+
+void memory_give_back(void) {}
+
+void memory_describe_allocator(struct buffer *out) {
+    buffer_append_bytes(out, BYTES("Stats not supported for the current allocator"));
+}
+
+const char *memory_allocator(void) {
+    return "libc";
+}
+#endif
+
+void memory_usage_read(struct memory_usage *usage) {
+    read_allocator(usage);
+    usage->resident_set = read_resident_set();
+}
+
+uint64_t memory_of_system(void) {
+    return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+static uint64_t least(uint64_t one, uint64_t other) {
+    return one < other ? one : other;
+}
+
+/* UINT64_MAX if the file is missing or has no number ("max"). */
+static uint64_t read_limit(const char *root, const char *group, const char *name) {
+    char path[PATH_MAX], text[32] = "";
+    if (snprintf(path, sizeof(path), "%s%s/%s", root, group, name) >= PATH_MAX) return UINT64_MAX;
+    FILE *file = fopen(path, "re");
+    if (file == NULL) return UINT64_MAX;
+    bool is_number = fgets(text, sizeof(text), file) != NULL && text[0] >= '0' && text[0] <= '9';
+    (void)fclose(file);
+    return is_number ? strtoull(text, NULL, 10) : UINT64_MAX;
+}
+
+/* Of the group and its ancestors: a container may see only the last of them. Shortens `group`. */
+static uint64_t limit_of_group(const char *root, char *group, const char *name) {
+    uint64_t limit = read_limit(root, group, name);
+    for (char *slash; (slash = strrchr(group, '/')) != NULL;) {
+        *slash = '\0';
+        limit = least(limit, read_limit(root, group, name));
+    }
+    return limit;
+}
+
+static uint64_t limit_of_groups(void) {
+    FILE *file = fopen("/proc/self/cgroup", "re");
+    if (file == NULL) return UINT64_MAX;
+    uint64_t limit = UINT64_MAX;
+    for (char line[PATH_MAX]; fgets(line, sizeof(line), file) != NULL;) {
+        line[strcspn(line, "\n")] = '\0';
+        char *version_1 = strstr(line, ":memory:");
+        if (strncmp(line, "0::", 3) == 0)
+            limit = least(limit, limit_of_group("/sys/fs/cgroup", line + 3, "memory.max"));
+        else if (version_1 != NULL)
+            limit = least(limit, limit_of_group("/sys/fs/cgroup/memory", version_1 + 8,
+                                                "memory.limit_in_bytes"));
+    }
+    (void)fclose(file);
+    return limit;
+}
+
+uint64_t memory_of_process(void) {
+    struct rlimit data;
+    uint64_t limit = least(memory_of_system(), limit_of_groups());
+    return getrlimit(RLIMIT_DATA, &data) == 0 ? least(limit, data.rlim_cur) : limit;
+}

@@ -1,0 +1,52 @@
+/* text_file.c: see text_file.h. */
+#include "src/server/os/text_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "src/server/os/open_file.h"
+
+enum { FILE_BYTES_MAX = 16 << 20 };
+
+bool text_file_read_all(int fd, struct buffer *text) {
+    for (;;) {
+        char *room = buffer_reserve(text, 64 * 1024);
+        ssize_t count = read(fd, room, 64 * 1024);
+        if (count < 0 && errno == EINTR) continue;
+        if (count <= 0) return count == 0;
+        text->size += (size_t)count;
+        if (text->size > FILE_BYTES_MAX) {
+            errno = EFBIG;
+            return false;
+        }
+    }
+}
+
+bool text_file_read(const char *path, struct buffer *text) {
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool done = fd >= 0 && text_file_read_all(fd, text);
+    int reason = errno;
+    if (fd >= 0) close(fd);
+    errno = reason;
+    return done;
+}
+
+bool text_file_replace(const char *path, struct bytes text, mode_t mode) {
+    struct buffer name = {0};
+    buffer_append_format(&name, "%s-%d.tmp", path, (int)getpid());
+    buffer_append_byte(&name, '\0');
+    int fd = open(name.data, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
+    bool done = fd >= 0 && write_all(fd, text) && fsync(fd) == 0;
+    int reason = errno;
+    if (fd >= 0) close(fd);
+    if (done) {
+        done = rename(name.data, path) == 0;
+        reason = errno;
+    }
+    if (!done) unlink(name.data);
+    buffer_clear(&name);
+    errno = reason;
+    return done;
+}

@@ -1,0 +1,228 @@
+/* address.c: see address.h. */
+#include "src/server/peer/address.h"
+
+#include <arpa/inet.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+static const char any_port[] = "9"; /* where only the route counts */
+
+static bool same_address(const struct sockaddr *a, const struct sockaddr *b) {
+    if (a->sa_family != b->sa_family) return false;
+    if (a->sa_family == AF_INET) {
+        return ((const struct sockaddr_in *)a)->sin_addr.s_addr ==
+               ((const struct sockaddr_in *)b)->sin_addr.s_addr;
+    }
+    return a->sa_family == AF_INET6 &&
+           memcmp(&((const struct sockaddr_in6 *)a)->sin6_addr,
+                  &((const struct sockaddr_in6 *)b)->sin6_addr, sizeof(struct in6_addr)) == 0;
+}
+
+bool address_is_of_loopback(const struct sockaddr *address) {
+    if (address->sa_family == AF_INET) {
+        return ntohl(((const struct sockaddr_in *)address)->sin_addr.s_addr) >> 24 == 127;
+    }
+    if (address->sa_family != AF_INET6) return false;
+    const struct in6_addr *in = &((const struct sockaddr_in6 *)address)->sin6_addr;
+    return IN6_IS_ADDR_LOOPBACK(in) || (IN6_IS_ADDR_V4MAPPED(in) && in->s6_addr[12] == 127);
+}
+
+struct own_end {
+    struct sockaddr_storage address;
+    socklen_t size;
+};
+
+static const struct sockaddr *address_of(const struct own_end *end) {
+    return (const struct sockaddr *)&end->address;
+}
+
+static bool read_own_end(int fd, struct own_end *end) {
+    *end = (struct own_end){.size = sizeof(end->address)};
+    return getsockname(fd, (struct sockaddr *)&end->address, &end->size) == 0;
+}
+
+/* The address from which this machine would talk to that one. A datagram socket that is connected
+ * has looked up its route, and sent nothing. */
+static bool find_source(const struct addrinfo *to, struct own_end *source) {
+    int fd = socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return false;
+    bool found = connect(fd, to->ai_addr, to->ai_addrlen) == 0 && read_own_end(fd, source);
+    close(fd);
+    return found;
+}
+
+/* A machine talks to itself from the very address that it calls. To ask for the list of its
+ * addresses takes a netlink socket, which a service may be denied; to try and bind one deceives
+ * where the system lets foreign ones be bound. */
+static bool is_own_address(const struct addrinfo *address) {
+    struct own_end source;
+    return address_is_of_loopback(address->ai_addr) ||
+           (find_source(address, &source) && same_address(address_of(&source), address->ai_addr));
+}
+
+/* At start-up only: a name may take its time to resolve. */
+static struct addrinfo *resolve_host(const char *host) {
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
+    return getaddrinfo(host, any_port, &hints, &found) == 0 ? found : NULL;
+}
+
+bool address_is_own_host(const char *host) {
+    struct addrinfo *found = resolve_host(host);
+    bool own = false;
+    for (const struct addrinfo *at = found; at != NULL && !own; at = at->ai_next) {
+        own = is_own_address(at);
+    }
+    if (found != NULL) freeaddrinfo(found);
+    return own;
+}
+
+bool address_resolves_to_loopback(const char *host) {
+    struct addrinfo *found = resolve_host(host);
+    bool loopback = found != NULL;
+    for (const struct addrinfo *at = found; at != NULL && loopback; at = at->ai_next) {
+        loopback = address_is_of_loopback(at->ai_addr);
+    }
+    if (found != NULL) freeaddrinfo(found);
+    return loopback;
+}
+
+bool address_read_announced(const struct server *server, struct founding_address *announced,
+                            bool *given, struct buffer *error) {
+    const char *announce = CONFIG_STRING(&server->config, ANNOUNCE);
+    *given = announce[0] != '\0';
+    if (!*given) return true;
+    struct founding_address list[RAFT_NODES_MAX];
+    uint32_t count = 0;
+    enum error wrong = founding_parse_list(bytes_of_text(announce), list, &count);
+    if (wrong == ERROR_NONE && count == 1) {
+        *announced = list[0];
+        return true;
+    }
+    buffer_append_format(error, "--announce '%s' is not one host:port", announce);
+    return false;
+}
+
+bool address_is_near(int fd) {
+    struct sockaddr_storage address = {0};
+    socklen_t size = sizeof(address);
+    return getpeername(fd, (struct sockaddr *)&address, &size) == 0 &&
+           address_is_of_loopback((const struct sockaddr *)&address);
+}
+
+bool address_is_number(const char *host) {
+    struct in_addr four;
+    return strchr(host, ':') != NULL || inet_pton(AF_INET, host, &four) == 1;
+}
+
+bool address_is_loopback(const char *host) {
+    struct in_addr four;
+    struct in6_addr six;
+    if (inet_pton(AF_INET, host, &four) == 1) return ntohl(four.s_addr) >> 24 == 127;
+    if (inet_pton(AF_INET6, host, &six) == 1) return IN6_IS_ADDR_LOOPBACK(&six);
+    return strcasecmp(host, "localhost") == 0;
+}
+
+bool address_is_beyond(const char *host) {
+    return address_is_number(host) && !address_is_loopback(host);
+}
+
+/* Every loopback address is this machine's, but two numbers may be two nodes on it. */
+static bool has_in_common(const struct addrinfo *of, const struct addrinfo *others, bool by_name) {
+    for (const struct addrinfo *at = of; at != NULL; at = at->ai_next) {
+        for (const struct addrinfo *other = others; other != NULL; other = other->ai_next) {
+            if (same_address(at->ai_addr, other->ai_addr)) return true;
+            if (by_name && address_is_of_loopback(at->ai_addr) &&
+                address_is_of_loopback(other->ai_addr))
+                return true;
+        }
+    }
+    return false;
+}
+
+enum address_likeness address_compare(const char *host, const char *other) {
+    if (strcasecmp(host, other) == 0) return ADDRESS_IS_SAME;
+    struct addrinfo *first = resolve_host(host), *second = resolve_host(other);
+    bool by_name = !address_is_number(host) || !address_is_number(other);
+    enum address_likeness likeness = first == NULL || second == NULL ? ADDRESS_DOES_NOT_RESOLVE
+                                     : has_in_common(first, second, by_name) ? ADDRESS_IS_SAME
+                                                                             : ADDRESS_DIFFERS;
+    if (first != NULL) freeaddrinfo(first);
+    if (second != NULL) freeaddrinfo(second);
+    return likeness;
+}
+
+static bool is_any(const struct sockaddr *address) {
+    return address->sa_family == AF_INET
+               ? ((const struct sockaddr_in *)address)->sin_addr.s_addr == htonl(INADDR_ANY)
+               : IN6_IS_ADDR_UNSPECIFIED(&((const struct sockaddr_in6 *)address)->sin6_addr);
+}
+
+/* Where others reach this node that talks to them from `source`: there, if it listens there, else
+ * where it does. False: nowhere. */
+static bool find_reachable(const struct server *server, const struct own_end *source,
+                           struct own_end *reachable) {
+    bool found = false, is_near = address_is_of_loopback(address_of(source));
+    for (uint32_t i = 0; i < server->listener_count; i++) {
+        struct own_end end;
+        if (server->listeners[i].door != DOOR_PORT || !read_own_end(server->listeners[i].fd, &end))
+            continue;
+        const struct sockaddr *address = address_of(&end);
+        bool is_all = address->sa_family == address_of(source)->sa_family && is_any(address);
+        if (is_all || same_address(address, address_of(source))) {
+            *reachable = *source;
+            return true;
+        }
+        if (found || is_any(address) || address_is_of_loopback(address) != is_near) continue;
+        *reachable = end;
+        found = true;
+    }
+    return found;
+}
+
+bool address_towards(const struct server *server, const struct founding_address *member,
+                     struct founding_address *own, struct buffer *error) {
+    bool given;
+    if (!address_read_announced(server, own, &given, error)) return false;
+    if (given) return true;
+    own->port = (uint16_t)config_own_port(&server->config);
+    struct addrinfo *found = resolve_host(member->host);
+    struct own_end source, reachable;
+    bool has_way = false, known = false;
+    for (const struct addrinfo *at = found; at != NULL && !known; at = at->ai_next) {
+        if (!find_source(at, &source)) continue;
+        has_way = true;
+        known = find_reachable(server, &source, &reachable) &&
+                getnameinfo(address_of(&reachable), reachable.size, own->host, sizeof(own->host),
+                            NULL, 0, NI_NUMERICHOST) == 0;
+    }
+    if (found != NULL) freeaddrinfo(found);
+    if (known) return true;
+    buffer_append_format(error,
+                         has_way ? "%s could not reach this node, which listens elsewhere: add the "
+                                   "address that it has there to bind, or give --announce host:port"
+                                 : "can't tell under which address %s reaches this node: say so by "
+                                   "--announce host:port",
+                         member->host);
+    return false;
+}
+
+void address_of_self(const struct server *server, const struct joining_question *question,
+                     struct founding_address *address) {
+    struct buffer ignored = {0};
+    bool given;
+    bool sound = address_read_announced(server, address, &given, &ignored);
+    buffer_clear(&ignored);
+    if (sound && given) return;
+    const struct member *member =
+        members_find(replica_members(server->replica), server->identity.id);
+    *address = (struct founding_address){.port = (uint16_t)config_own_port(&server->config)};
+    snprintf(address->host, sizeof(address->host), "%s", member == NULL ? "" : member->host);
+    /* A lone node never had to know how others reach it. */
+    bool reached = question != NULL && address_is_loopback(address->host) &&
+                   !address_is_loopback(question->via_host);
+    if (!reached) return;
+    memcpy(address->host, question->via_host, sizeof(address->host));
+    address->port = question->via_port;
+}

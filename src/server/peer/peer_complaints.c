@@ -1,0 +1,64 @@
+/* peer_complaints.c: what keeps nodes apart is told on both sides: at once, and again while it
+ * lasts, but the same line no more often than every ten seconds, and another one not within the
+ * same second. */
+#include <stdio.h>
+
+#include "src/server/peer/peers_internal.h"
+
+static const double same_line_seconds = 10, other_line_seconds = 0.9;
+
+PRINTF_LIKE(3, 4) static void say(struct peers *peers, bool warning, const char *format, ...) {
+    char text[FOUNDING_TEXT_SIZE];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    peers->handlers.log(peers->handlers.context, warning, text);
+}
+
+void complain(struct peers *peers, struct complaint *complaint, const char *text) {
+    double now = ev_now(peers->config.loop), elapsed = now - complaint->told_at;
+    bool same = strcmp(complaint->text, text) == 0;
+    if (elapsed >= 0 && elapsed < (same ? same_line_seconds : other_line_seconds)) return;
+    snprintf(complaint->text, sizeof(complaint->text), "%s", text);
+    complaint->told_at = now;
+    say(peers, true, "%s", text);
+}
+
+void note_problem(struct link *link, const char *format, ...) {
+    struct peer *peer = &link->peers->peer[link->position];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(peer->problem, sizeof(peer->problem), format, arguments);
+    va_end(arguments);
+}
+
+void complain_of(struct link *link, const char *problem) {
+    struct peer *peer = &link->peers->peer[link->position];
+    char text[FOUNDING_TEXT_SIZE];
+    note_problem(link, "%s", problem);
+    snprintf(text, sizeof(text), "%s:%u %s", peer->status.host, peer->status.port, problem);
+    peer->status.refusals++;
+    complain(link->peers, &peer->complaint, text);
+}
+
+void complain_of_accepted(struct link *link, const char *problem) {
+    char text[FOUNDING_TEXT_SIZE];
+    snprintf(text, sizeof(text), "a node at %s %s", link->address, problem);
+    complain(link->peers, &link->peers->refused, text);
+}
+
+void complain_of_handshake(struct link *link, const char *failure) {
+    const char *host = link->accepted ? NULL : link->peers->peer[link->position].status.host;
+    struct buffer text = {0};
+    if (host != NULL && strcmp(host, link->address) != 0)
+        buffer_append_format(&text, "at %s ", link->address);
+    buffer_append_format(&text, "failed the TLS handshake: %s; ", failure);
+    tls_describe_names(link->stream.tls, host, &text);
+    buffer_append_byte(&text, '\0');
+    if (link->accepted)
+        complain_of_accepted(link, text.data);
+    else
+        complain_of(link, text.data);
+    buffer_clear(&text);
+}

@@ -1,0 +1,320 @@
+/* peer_guests.c: how a node that belongs to no cluster yet founds one with others, or joins one;
+ * and what it is answered.
+ *
+ * A link of purpose FOUNDING carries ANSWER frames both ways until the cluster is founded, one of
+ * purpose JOIN questions and answers (joining.h); an accepted one counts as unproved and ends when
+ * no question comes. */
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "src/server/control/bootstrap_plan.h"
+#include "src/server/peer/peers_internal.h"
+
+enum { PROTOCOL_OF_PLANS = 8 };
+
+static const double founding_seconds = 0.1;
+static const double question_seconds = 5; /* an accepted FOUNDING link ends after such a silence */
+
+struct guest {
+    uint32_t list_count; /* founding; joining: 1 */
+    struct joining_question question;
+    bool joins;
+    struct founding founding;
+    uint64_t list_hash;
+    bool decided;
+    struct complaint missing;
+    struct bootstrap_plan plans[RAFT_NODES_MAX]; /* by position; each precedes its node's answer */
+    bool has_plan[RAFT_NODES_MAX];
+};
+
+void await_question(struct link *link) {
+    ev_timer_stop(link->peers->config.loop, &link->timer);
+    ev_timer_set(&link->timer, question_seconds, 0);
+    ev_timer_start(link->peers->config.loop, &link->timer);
+}
+
+/* --- joining ---------------------------------------------------------------------------------- */
+
+static void ask_to_join(struct link *link) {
+    struct buffer body = {0};
+    joining_question_encode(&link->peers->guest->question, &body);
+    send_text_frame(link, FRAME_JOIN, buffer_bytes(&body));
+    buffer_clear(&body);
+}
+
+bool take_join(struct link *link, struct bytes body) {
+    struct peers *peers = link->peers;
+    struct joining_question question;
+    if (!peers->founded || joining_question_decode(body, &question) != ERROR_NONE) {
+        link_close(link);
+        return false;
+    }
+    question.protocol = link->protocol;
+    struct joining_answer answer = {.state = JOINING_REFUSED};
+    if (is_at_host(link, question.self.host)) {
+        peers->handlers.join_asked(peers->handlers.context, &question, &answer);
+    } else {
+        static const char refusal[] = "the cluster refuses this node: it ";
+        char text[FOUNDING_TEXT_SIZE];
+        complain_of_accepted(link, describe_other_host(link, question.self.host, text));
+        snprintf(answer.text, sizeof(answer.text), "%s%.*s", refusal,
+                 (int)(sizeof(answer.text) - sizeof(refusal)), text);
+    }
+    struct buffer out = {0};
+    joining_answer_encode(&answer, &out);
+    send_text_frame(link, FRAME_JOINED, buffer_bytes(&out));
+    buffer_clear(&out);
+    if (link->stream.fd >= 0) await_question(link);
+    return link->stream.fd >= 0;
+}
+
+bool take_joined(struct link *link, struct bytes body) {
+    struct peers *peers = link->peers;
+    struct joining_answer answer;
+    bool is_sound = joining_answer_decode(body, &answer) == ERROR_NONE &&
+                    (answer.state != JOINING_DONE ||
+                     memcmp(answer.identity.node, own(peers)->node, IDENTITY_ID_SIZE) == 0);
+    if (!is_sound || peers->guest->decided) {
+        link_close(link);
+        return false;
+    }
+    switch (answer.state) {
+    case JOINING_WAITS:
+        note_problem(link, "%s", answer.text);
+        break;
+    case JOINING_DONE:
+        peers->guest->decided = true;
+        peers->handlers.founded(peers->handlers.context, &answer.identity);
+        break;
+    case JOINING_REFUSED:
+        peers->guest->decided = true;
+        peers->handlers.refused(peers->handlers.context, answer.text);
+        break;
+    }
+    return link->stream.fd >= 0;
+}
+
+/* --- founding --------------------------------------------------------------------------------- */
+
+static void send_answer(struct link *link) {
+    struct founding_answer answer;
+    founding_own_answer(own(link->peers), link->peers->guest->list_hash, &answer);
+    struct buffer body = {0};
+    founding_answer_encode(&answer, &body);
+    send_text_frame(link, FRAME_ANSWER, buffer_bytes(&body));
+    buffer_clear(&body);
+}
+
+bool take_plan(struct link *link, struct bytes body) {
+    struct peers *peers = link->peers;
+    if (link->accepted) {
+        if (peers->config.plan == NULL) return true;
+        struct buffer text = {0};
+        bootstrap_plan_encode(peers->config.plan, &text);
+        send_text_frame(link, FRAME_PLAN, buffer_bytes(&text));
+        buffer_clear(&text);
+    } else if (bootstrap_plan_decode(body, &peers->guest->plans[link->position])) {
+        peers->guest->has_plan[link->position] = true;
+    } else {
+        link_close(link);
+    }
+    return link->stream.fd >= 0;
+}
+
+/* A node that has completed the bootstrap may have restarted without its backup or with other
+ * files. Then the plan that this node stored with its promise stays. */
+static bool report_plans(struct peers *peers, const struct identity *identity) {
+    struct guest *guest = peers->guest;
+    bool is_complete = true;
+    if (peers->config.plan == NULL) return true;
+    guest->plans[guest->founding.self] = *peers->config.plan;
+    for (uint32_t i = 0; i < guest->founding.count; i++) {
+        if (i == guest->founding.self || !guest->founding.answered[i]) continue;
+        if (guest->founding.answers[i].phase == IDENTITY_FOUNDED) return true;
+        is_complete &= guest->has_plan[i];
+    }
+    return peers->handlers.planned(peers->handlers.context, identity,
+                                   is_complete ? guest->plans : NULL);
+}
+
+static void decide(struct peers *peers) {
+    if (peers->founded || peers->guest->decided) return;
+    struct identity identity;
+    char text[FOUNDING_TEXT_SIZE];
+    enum founding_decision decision = founding_decide(&peers->guest->founding, &identity, text);
+    bool goes_on = decision == FOUNDING_PREPARE || decision == FOUNDING_DONE;
+    if (goes_on && !report_plans(peers, &identity)) {
+        peers->guest->decided = true;
+        return;
+    }
+    switch (decision) {
+    case FOUNDING_WAITS:
+        return;
+    case FOUNDING_PREPARE:
+        peers->handlers.founded(peers->handlers.context, &identity);
+        if (own(peers)->phase != IDENTITY_PREPARED) {
+            peers->guest->decided = true; /* It could not be made durable. */
+            return;
+        }
+        founding_note_prepared(&peers->guest->founding, &identity);
+        decide(peers);
+        return;
+    case FOUNDING_DONE:
+        peers->guest->decided = true;
+        peers->handlers.founded(peers->handlers.context, &identity);
+        return;
+    case FOUNDING_REFUSED:
+        peers->guest->decided = true;
+        peers->handlers.refused(peers->handlers.context, text);
+        return;
+    }
+}
+
+/* Whoever asks decides for itself; here it is only told. */
+static void look_at_question(struct link *link, const struct founding_answer *question) {
+    struct peers *peers = link->peers;
+    if (peers->founded) {
+        bool is_member = false;
+        for (uint32_t i = 0; i < RAFT_NODES_MAX; i++) {
+            const struct peer *peer = &peers->peer[i];
+            is_member |= peer->used && memcmp(peer->uuid, question->node, IDENTITY_ID_SIZE) == 0;
+        }
+        if (!is_member) {
+            complain_of_accepted(link, "wants to found a cluster, and its data directory is not "
+                                       "that of a member of ours: bring the old one back");
+        }
+        return; /* Its time runs: one answer is enough for it. */
+    }
+    if (question->list_hash != peers->guest->list_hash) {
+        complain_of_accepted(link, "was given another --cluster list: give all nodes the same one");
+    }
+    await_question(link);
+}
+
+bool take_answer(struct link *link, struct bytes body) {
+    struct founding_answer answer;
+    if (founding_answer_decode(body, &answer) != ERROR_NONE) {
+        link_close(link);
+        return false;
+    }
+    struct peers *peers = link->peers;
+    if (link->accepted) { /* a question: ours is the answer */
+        look_at_question(link, &answer);
+        send_answer(link);
+        return link->stream.fd >= 0;
+    }
+    if (peers->founded) return true;
+    founding_note_answer(&peers->guest->founding, link->position, &answer);
+    decide(peers);
+    return link->stream.fd >= 0;
+}
+
+void guest_forget_answer(struct peers *peers, uint32_t position) {
+    founding_forget_answer(&peers->guest->founding, position);
+    peers->guest->has_plan[position] = false;
+}
+
+/* --- asking ----------------------------------------------------------------------------------- */
+
+static void ask_again(struct link *link) {
+    ev_timer_stop(link->peers->config.loop, &link->timer);
+    ev_timer_set(&link->timer, founding_seconds, 0);
+    ev_timer_start(link->peers->config.loop, &link->timer);
+}
+
+static void ask_to_found(struct link *link) {
+    const struct peers *peers = link->peers;
+    bool wants_plan = peers->config.plan != NULL && link->protocol >= PROTOCOL_OF_PLANS &&
+                      !peers->guest->has_plan[link->position];
+    if (wants_plan) send_text_frame(link, FRAME_PLAN, BYTES(""));
+    if (link->stream.fd >= 0) send_answer(link);
+}
+
+void ask_as_guest(struct link *link) {
+    if (link->purpose == LINK_JOIN)
+        ask_to_join(link);
+    else
+        ask_to_found(link);
+    if (link->stream.fd >= 0 && link->state == LINK_READY) ask_again(link);
+}
+
+static void look_at_joining(struct peers *peers) {
+    const struct peer *peer = &peers->peer[0];
+    char text[FOUNDING_TEXT_SIZE];
+    snprintf(text, sizeof(text), "waits to be let in by %s:%u: %s", peer->status.host,
+             peer->status.port, peer->problem[0] == '\0' ? "no answer yet" : peer->problem);
+    complain(peers, &peers->guest->missing, text);
+}
+
+void guest_look(struct peers *peers) {
+    const char *problems[RAFT_NODES_MAX];
+    char text[FOUNDING_TEXT_SIZE];
+    if (peers->guest->decided || peers->founded) return;
+    if (peers->guest->joins) {
+        look_at_joining(peers);
+        return;
+    }
+    for (uint32_t i = 0; i < peers->guest->list_count; i++)
+        problems[i] = peers->peer[i].problem;
+    if (founding_describe(&peers->guest->founding, problems, text)) {
+        complain(peers, &peers->guest->missing, text);
+    }
+}
+
+/* --- life ------------------------------------------------------------------------------------- */
+
+static void dial_as_guest(struct peers *peers, uint32_t position, enum link_purpose purpose) {
+    struct peer *peer = &peers->peer[position];
+    peer->used = true;
+    link_init(&peer->control, peers, purpose, position);
+    link_init(&peer->bulk, peers, LINK_BULK, position);
+    link_dial(&peer->control);
+}
+
+static void begin_founding(struct peers *peers, const struct peers_config *config) {
+    peers->guest->list_count = config->list_count;
+    peers->self = config->list_self;
+    peers->guest->list_hash = founding_list_hash(config->list, config->list_count);
+    peers->guest->founding =
+        (struct founding){.count = config->list_count, .self = config->list_self};
+    memcpy(peers->guest->founding.list, config->list, sizeof(peers->guest->founding.list));
+    memcpy(peers->guest->founding.node, config->identity->node, IDENTITY_ID_SIZE);
+    peers->guest->founding.initial = config->identity->initial;
+    if (config->identity->phase == IDENTITY_PREPARED) {
+        founding_note_prepared(&peers->guest->founding, config->identity);
+    }
+    for (uint32_t i = 0; i < config->list_count; i++) {
+        set_address(peers, i, config->list[i].host, config->list[i].port);
+        if (i == peers->self) continue;
+        dial_as_guest(peers, i, LINK_FOUNDING);
+    }
+}
+
+static void begin_joining(struct peers *peers) {
+    peers->guest->joins = true;
+    peers->guest->list_count = 1;
+    peers->self = RAFT_NODES_MAX;
+    set_address(peers, 0, peers->guest->question.via_host, peers->guest->question.via_port);
+    dial_as_guest(peers, 0, LINK_JOIN);
+}
+
+void guest_create(struct peers *peers) {
+    peers->guest = memory_allocate_zeroed(sizeof(*peers->guest));
+}
+
+void guest_destroy(struct peers *peers) {
+    memory_release(peers->guest);
+}
+
+void guest_begin(struct peers *peers, const struct peers_config *config) {
+    if (config->question == NULL) {
+        begin_founding(peers, config);
+        return;
+    }
+    peers->guest->question = *config->question;
+    begin_joining(peers);
+}
+
+void guest_end(struct peers *peers) {
+    peers->guest->joins = false;
+}

@@ -1,0 +1,280 @@
+/* peer_introductions.c: what two nodes say before either believes the other. The handshake
+ * (handshake.h), all frames with their whole body in the head:
+ *
+ *     dialler  HELLO   version, purpose, cluster, node, id, nonce
+ *     acceptor HELLO   the same of its own, and its proof
+ *     dialler  PROOF   its proof
+ *     acceptor WELCOME, or REFUSAL with a text
+ *
+ * A member then says on its control link where it is (ADDRESS): whoever does not know it yet can
+ * answer. */
+#include <stdio.h>
+
+#include "src/replica/state/mend.h"
+#include "src/server/peer/address.h"
+#include "src/server/peer/peers_internal.h"
+
+enum {
+    PROTOCOL_ADDRESS = 3, /* the version that brought FRAME_ADDRESS */
+    /* Different long doubles compute different INCRBYFLOATs (SAFETY 22): not one cluster. */
+    FLOAT_MODEL = __LDBL_MANT_DIG__,
+};
+
+static enum handshake_side own_side(const struct link *link) {
+    return link->accepted ? HANDSHAKE_ACCEPTOR : HANDSHAKE_DIALLER;
+}
+
+static enum handshake_side other_side(const struct link *link) {
+    return link->accepted ? HANDSHAKE_DIALLER : HANDSHAKE_ACCEPTOR;
+}
+
+/* While one of two nodes has not founded yet there is no common cluster to prove: a node that
+ * crashed between answer and founding asks the others. */
+static struct handshake_terms terms_of(const struct link *link) {
+    return (struct handshake_terms){
+        .secret = link->peers->config.secret,
+        .dialler_nonce = link->accepted ? link->other_nonce : link->nonce,
+        .acceptor_nonce = link->accepted ? link->nonce : link->other_nonce,
+        .purpose = link->purpose,
+        .cluster = is_guest(link) ? NULL : own(link->peers)->cluster,
+    };
+}
+
+static void make_proof(const struct link *link, char proof[static HANDSHAKE_PROOF_SIZE]) {
+    struct handshake_terms terms = terms_of(link);
+    handshake_make_proof(&terms, own_side(link), proof);
+}
+
+static bool proof_holds(const struct link *link, struct bytes proof) {
+    struct handshake_terms terms = terms_of(link);
+    return handshake_proof_holds(&terms, other_side(link), proof);
+}
+
+/* The acceptor has heard the dialler's, and proves itself with its own. */
+void send_hello(struct link *link) {
+    const struct identity *identity = own(link->peers);
+    struct hello hello = {.version = link->accepted ? link->protocol : PEER_PROTOCOL_OLDEST,
+                          .float_model = FLOAT_MODEL,
+                          .purpose = link->purpose,
+                          .id = identity->id,
+                          .newest = link->peers->config.protocol};
+    memcpy(hello.probes, link->peers->config.probes, sizeof(hello.probes));
+    memcpy(hello.cluster, identity->cluster, IDENTITY_ID_SIZE);
+    memcpy(hello.node, identity->node, IDENTITY_ID_SIZE);
+    memcpy(hello.nonce, link->nonce, HANDSHAKE_NONCE_SIZE);
+    if (link->accepted) make_proof(link, hello.proof);
+    struct buffer body = {0};
+    handshake_put_hello(&hello, own_side(link), &body);
+    send_text_frame(link, FRAME_HELLO, buffer_bytes(&body));
+    buffer_clear(&body);
+}
+
+static uint32_t agree_on_protocol(const struct link *link, const struct hello *hello) {
+    return handshake_version(hello, other_side(link), link->peers->config.protocol);
+}
+
+static bool has_secret(const struct peers *peers) {
+    return peers->config.secret.size > 0;
+}
+
+bool is_at_host(const struct link *link, const char *host) {
+    return link->stream.tls == NULL || has_secret(link->peers) ||
+           tls_is_named(link->stream.tls, host);
+}
+
+const char *describe_other_host(const struct link *link, const char *host,
+                                char text[static FOUNDING_TEXT_SIZE]) {
+    struct buffer names = {0};
+    tls_describe_names(link->stream.tls, host, &names);
+    snprintf(text, FOUNDING_TEXT_SIZE,
+             "shows a certificate that does not name its address (%.*s): give it one that does, or "
+             "all nodes a raft-secret",
+             (int)names.size, names.data);
+    buffer_clear(&names);
+    return text;
+}
+
+static const char other_secret[] = "does not know our raft-secret: set the same one on all nodes";
+static const char came_too_early[] = "came before this node has founded its cluster";
+static const char no_member[] = "is not a member of this cluster";
+
+/* Why the member with this id cannot be talked to; NULL if it can. */
+static const char *member_problem(const struct peers *peers, const struct hello *hello,
+                                  uint32_t expected_id) {
+    if (hello->id == 0 || hello->id > RAFT_NODES_MAX) return no_member;
+    if (expected_id != 0 && expected_id != hello->id) return "is another node than was looked for";
+    if (hello->id - 1 == peers->self)
+        return "claims to be this node: two processes of one directory";
+    const struct peer *peer = &peers->peer[hello->id - 1];
+    if (!peer->used) return no_member;
+    if (memcmp(peer->uuid, hello->node, IDENTITY_ID_SIZE) == 0) return NULL;
+    return "has another data directory than the member it claims to be: bring the old one back, "
+           "or " MEND_REPLACE("id");
+}
+
+/* Why the other node cannot be talked to; NULL if it can. */
+static const char *hello_problem(const struct link *link, const struct hello *hello,
+                                 uint32_t expected_id) {
+    const struct peers *peers = link->peers;
+    const struct identity *identity = own(peers);
+    bool is_unprotected = !has_secret(peers) && link->stream.tls == NULL;
+    if (is_unprotected && contexts_of(peers)->dialling != NULL) {
+        return "does not speak TLS, and no raft-secret is set: set tls-cluster yes on all nodes";
+    }
+    if (is_unprotected && link->accepted && !address_is_near(link->stream.fd)) {
+        return "comes from another machine, and no raft-secret is set: set the same one on all "
+               "nodes";
+    }
+    if (agree_on_protocol(link, hello) == 0) {
+        return "speaks no version of the peer protocol that this node speaks: bring all nodes to "
+               "the same version, one release after the other";
+    }
+    if (hello->float_model != FLOAT_MODEL) {
+        return "has another floating-point format: nodes of one cluster must be of one "
+               "architecture";
+    }
+    if (link->accepted &&
+        handshake_scripts_differ(hello, peers->config.probes, peers->config.protocol)) {
+        return "would come to other results in scripts: install the same build on all nodes";
+    }
+    if (peers->config.secret_required && is_unprotected) {
+        return "is not a loopback cluster and no raft-secret is set: set the same one on all nodes";
+    }
+    if (hello->purpose == LINK_FOUNDING || hello->purpose == LINK_JOIN) return NULL;
+    if (hello->purpose != LINK_CONTROL && hello->purpose != LINK_BULK) return "is not understood";
+    if (memcmp(hello->cluster, identity->cluster, IDENTITY_ID_SIZE) != 0) {
+        return "belongs to another cluster: check addresses and data directories";
+    }
+    return member_problem(peers, hello, expected_id);
+}
+
+static void refuse(struct link *link, const char *problem) {
+    if (problem != came_too_early) complain_of_accepted(link, problem);
+    send_text_frame(link, FRAME_REFUSAL, bytes_of_text(problem));
+    if (link->state != LINK_CLOSED && link->stream.fd >= 0) {
+        link->closing = true;
+        link_flush(link);
+    }
+}
+
+/* --- frames ----------------------------------------------------------------------------------- */
+
+bool dialler_takes_hello(struct link *link, struct bytes body) {
+    struct hello hello;
+    if (handshake_take_hello(body, &hello) != ERROR_NONE) {
+        link_close(link);
+        return false;
+    }
+    memcpy(link->other_nonce, hello.nonce, HANDSHAKE_NONCE_SIZE);
+    if (!proof_holds(link, bytes_of(hello.proof, HANDSHAKE_PROOF_SIZE))) {
+        complain_of(link, other_secret);
+        link_close(link);
+        return false;
+    }
+    hello.purpose = link->purpose;
+    const char *problem = hello_problem(link, &hello, link->position + 1);
+    if (problem != NULL) {
+        complain_of(link, problem);
+        link_close(link);
+        return false;
+    }
+    char proof[HANDSHAKE_PROOF_SIZE];
+    make_proof(link, proof);
+    link->protocol = agree_on_protocol(link, &hello);
+    link->state = LINK_PROOF;
+    send_text_frame(link, FRAME_PROOF, bytes_of(proof, sizeof(proof)));
+    return link->stream.fd >= 0;
+}
+
+bool acceptor_takes_hello(struct link *link, struct bytes body) {
+    struct hello hello;
+    if (handshake_take_hello(body, &hello) != ERROR_NONE) {
+        link_close(link);
+        return false;
+    }
+    bool early = hello.purpose != LINK_FOUNDING && !link->peers->founded;
+    const char *problem = early ? came_too_early : hello_problem(link, &hello, 0);
+    bool is_member =
+        problem == NULL && hello.purpose != LINK_FOUNDING && hello.purpose != LINK_JOIN;
+    char text[FOUNDING_TEXT_SIZE];
+    const char *host = is_member ? link->peers->peer[hello.id - 1].status.host : NULL;
+    if (is_member && !is_at_host(link, host)) problem = describe_other_host(link, host, text);
+    link->is_trusted = is_member || link->stream.tls == NULL || has_secret(link->peers);
+    /* A member of a configuration that this node has not heard of yet, or of an old one. */
+    bool is_unknown = problem == no_member && hello.id >= 1 && hello.id <= RAFT_NODES_MAX;
+    if (problem != NULL && !is_unknown) {
+        refuse(link, problem);
+        return false;
+    }
+    link->is_outsider =
+        is_unknown && link->peers->handlers.is_in_touch(link->peers->handlers.context, hello.id);
+    link->members_index = link->peers->members_index;
+    link->purpose = (uint8_t)hello.purpose;
+    link->position = hello.id;
+    memcpy(link->other_uuid, hello.node, IDENTITY_ID_SIZE);
+    link->protocol = agree_on_protocol(link, &hello);
+    memcpy(link->other_nonce, hello.nonce, HANDSHAKE_NONCE_SIZE);
+    link->state = LINK_PROOF;
+    send_hello(link);
+    return link->stream.fd >= 0;
+}
+
+bool acceptor_takes_proof(struct link *link, struct bytes body) {
+    if (!proof_holds(link, body)) {
+        refuse(link, other_secret);
+        return false;
+    }
+    if (link->is_outsider) {
+        struct buffer text = {0};
+        handshake_put_removal(link->members_index, &text);
+        buffer_append_byte(&text, '\0');
+        refuse(link, text.data);
+        buffer_clear(&text);
+        return false;
+    }
+    link_ready(link);
+    send_text_frame(link, FRAME_WELCOME, (struct bytes){0});
+    return link->stream.fd >= 0;
+}
+
+static void send_address(struct link *link) {
+    const struct peers *peers = link->peers;
+    if (peers->own_host[0] == '\0') return;
+    struct buffer body = {0};
+    handshake_put_address(peers->own_host, peers->own_port, &body);
+    send_text_frame(link, FRAME_ADDRESS, buffer_bytes(&body));
+    buffer_clear(&body);
+}
+
+bool dialler_takes_welcome(struct link *link) {
+    link_ready(link);
+    if (is_guest(link)) {
+        ask_as_guest(link);
+        return link->stream.fd >= 0;
+    }
+    bool wants_address = link->purpose == LINK_CONTROL && link->protocol >= PROTOCOL_ADDRESS;
+    if (wants_address) send_address(link);
+    if (link->stream.fd >= 0) tell_up_or_down(link->peers, link->position);
+    return link->stream.fd >= 0;
+}
+
+/* Whoever says so has proved to be a member: its HELLO came with its proof. */
+static void look_at_removal(struct link *link, struct bytes body) {
+    uint64_t index;
+    bool tells = link->state == LINK_PROOF && handshake_take_removal(body, &index) == ERROR_NONE;
+    if (tells) link->peers->handlers.outside(link->peers->handlers.context, index);
+}
+
+bool take_refusal(struct link *link, struct bytes body) {
+    look_at_removal(link, body);
+    if (!bytes_equal(body, bytes_of_text(came_too_early))) {
+        struct buffer text = {0};
+        buffer_append_format(&text, "refuses this node: it ");
+        handshake_put_refusal(body, &text); /* Whoever says so may have proved nothing yet. */
+        buffer_append_byte(&text, '\0');
+        complain_of(link, text.data);
+        buffer_clear(&text);
+    }
+    link_close(link);
+    return false;
+}

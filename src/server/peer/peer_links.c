@@ -1,0 +1,501 @@
+/* peer_links.c: one connection between two nodes: dialling, accepting, encrypting, reading,
+ * writing, and its end.
+ *
+ * The dialler's goes CLOSED -> RESOLVING -> CONNECTING -> HELLO -> PROOF -> READY; the acceptor's
+ * HELLO -> PROOF -> READY. With TLS both are GREETING before HELLO, while the greeter has the
+ * socket. */
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "src/server/config/config.h"
+#include "src/server/net/greeter.h"
+#include "src/server/net/sockets.h"
+#include "src/server/peer/peers_internal.h"
+#include "src/server/peer/resolver.h"
+#include "src/server/peer/watchdog.h"
+
+enum {
+    PROTOCOL_BUSY = 3,   /* the version that brought BUSY */
+    UNPROVED_MAX = 64,   /* accepted connections that have not proved who they are */
+    GREETINGS_MAX = 128, /* TLS handshakes under way, also of links that were closed meanwhile */
+    UNPROVED_FRAME_MAX = 8192, /* bytes */
+    JOINED_FRAME_MAX = 65536,  /* an identity of all members there can be */
+};
+static const double handshake_seconds = 3;
+static const double backoff_first = 0.02, backoff_max = 1.0;
+static const uint64_t frame_size_max = 2ull << 30;
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+/* The watchdog writes to control connections, too (SAFETY 16). */
+static bool link_is_watched(const struct link *link) {
+    return link->peers->config.watchdog != NULL && !link->accepted &&
+           link->purpose == LINK_CONTROL && link->state == LINK_READY;
+}
+
+/* Between these two the watchdog keeps away; a frame that it could not finish goes first. */
+static void begin_write(struct link *link) {
+    if (!link_is_watched(link)) return;
+    struct buffer rest = {0};
+    watchdog_begin_write(link->peers->config.watchdog, link->position + 1, &rest);
+    if (rest.size > 0) frame_queue_add_first(&link->out, rest);
+}
+
+static void end_write(struct link *link) {
+    if (!link_is_watched(link)) return;
+    watchdog_end_write(link->peers->config.watchdog, link->position + 1, link->out.offset == 0);
+}
+
+void link_flush(struct link *link) {
+    if (link->stream.fd < 0 || link->state < LINK_HELLO) return;
+    uint64_t written = 0;
+    begin_write(link);
+    enum flushed flushed = frame_queue_write(&link->out, &link->stream, &written);
+    end_write(link);
+    if (!link->accepted) link->peers->peer[link->position].status.bytes_out += written;
+    struct ev_loop *loop = link->peers->config.loop;
+    if (flushed == FLUSHED_SOME) {
+        ev_io_start(loop, &link->writer);
+        return;
+    }
+    ev_io_stop(loop, &link->writer);
+    if (flushed == FLUSH_FAILED || link->closing) link_close(link);
+}
+
+void send_text_frame(struct link *link, enum frame_kind kind, struct bytes body) {
+    frame_queue_add(&link->out, kind, body);
+    link_flush(link);
+}
+
+/* --- up and down ------------------------------------------------------------------------------ */
+
+void link_ready(struct link *link) {
+    struct peers *peers = link->peers;
+    link->state = LINK_READY;
+    ev_timer_stop(peers->config.loop, &link->timer);
+    if (!link->accepted) {
+        struct peer *peer = &peers->peer[link->position];
+        link->backoff = backoff_first;
+        link->attempts--; /* the address that was good is tried first again */
+        peer->status.connects++;
+        peer->status.protocol = link->protocol;
+        peer->problem[0] = '\0';
+        if (link_is_watched(link) && link->protocol >= PROTOCOL_BUSY)
+            watchdog_open_line(peers->config.watchdog, link->position + 1, &link->stream);
+    } else if (is_guest(link)) {
+        await_question(link);
+    } else {
+        peers->unproved--;
+    }
+}
+
+void link_reset(struct link *link) {
+    struct ev_loop *loop = link->peers->config.loop;
+    ev_io_stop(loop, &link->reader);
+    ev_io_stop(loop, &link->writer);
+    ev_timer_stop(loop, &link->timer);
+    if (link_is_watched(link)) {
+        watchdog_close_line(link->peers->config.watchdog, link->position + 1);
+    }
+    if (link->stream.fd >= 0) stream_close(&link->stream);
+    frame_queue_clear(&link->out);
+    chunk_release(link->in);
+    link->in = NULL;
+    link->in_start = 0;
+    link->closing = false;
+}
+
+static void link_forget_accepted(struct link *link) {
+    struct peers *peers = link->peers;
+    struct link **at = &peers->accepted;
+    while (*at != link)
+        at = &(*at)->next_accepted;
+    *at = link->next_accepted;
+    if (link->state != LINK_READY || is_guest(link)) peers->unproved--;
+    link->state = LINK_CLOSED;
+    link->next_accepted = peers->gone;
+    peers->gone = link;
+}
+
+void release_gone(struct peers *peers) {
+    while (peers->gone != NULL) {
+        struct link *link = peers->gone;
+        peers->gone = link->next_accepted;
+        memory_release(link);
+    }
+}
+
+void link_close(struct link *link) {
+    struct peers *peers = link->peers;
+    if (link->accepted && link->state == LINK_CLOSED) return;
+    if (link->accepted) {
+        link_reset(link);
+        link_forget_accepted(link);
+        return;
+    }
+    bool was_ready = link->state == LINK_READY;
+    link_reset(link);
+    link->state = LINK_CLOSED;
+    if (link->purpose == LINK_FOUNDING) guest_forget_answer(peers, link->position);
+    if (was_ready) tell_up_or_down(peers, link->position);
+    peers->generation[link->position * 2 + (link == &peers->peer[link->position].bulk)]++;
+    if (!peers->peer[link->position].used) return; /* forgotten */
+    ev_timer_set(&link->timer, link->backoff, 0);
+    ev_timer_start(peers->config.loop, &link->timer);
+    link->backoff = link->backoff * 2 > backoff_max ? backoff_max : link->backoff * 2;
+}
+
+/* --- frames in -------------------------------------------------------------------------------- */
+
+/* The chunk has room for `size` bytes from in_start on afterwards. */
+static void input_reserve(struct link *link, size_t size) {
+    size_t rest = link->in == NULL ? 0 : link->in->used - link->in_start;
+    if (link->in != NULL && link->in->capacity - link->in_start >= size &&
+        link->in->capacity > link->in->used) {
+        return;
+    }
+    size_t wanted = link->state == LINK_READY ? CHUNK_SIZE / 4 : UNPROVED_FRAME_MAX;
+    if (size > wanted) wanted = size;
+    struct chunk *chunk = chunk_create(wanted + FRAME_HEADER_SIZE);
+    if (rest > 0) memcpy(chunk->data, link->in->data + link->in_start, rest);
+    chunk->used = rest;
+    chunk_release(link->in);
+    link->in = chunk;
+    link->in_start = 0;
+}
+
+static uint64_t frame_max(const struct link *link) {
+    if (link->state != LINK_READY) return UNPROVED_FRAME_MAX;
+    if (!is_guest(link)) return frame_size_max;
+    return link->purpose == LINK_JOIN && !link->accepted ? JOINED_FRAME_MAX : UNPROVED_FRAME_MAX;
+}
+
+/* Takes in all whole frames; false when the link is gone. */
+static bool take_frames(struct link *link) {
+    for (;;) {
+        struct bytes rest =
+            bytes_of(link->in->data + link->in_start, link->in->used - link->in_start);
+        struct frame frame;
+        switch (frame_read(rest, frame_max(link), &frame)) {
+        case FRAME_MALFORMED:
+            link_close(link);
+            return false;
+        case FRAME_PARTIAL:
+            input_reserve(link, frame.size);
+            return true;
+        case FRAME_WHOLE:
+            break;
+        }
+        link->in_start += frame.size;
+        if (!take_frame(link, &frame)) return false;
+    }
+}
+
+/* --- encrypted links ------------------------------------------------------------------------- */
+
+/* How a connection by TLS begins; a HELLO begins with its size. */
+enum { TLS_HANDSHAKE = 0x16 };
+_Static_assert((HANDSHAKE_HELLO_SIZE & 0xff) != TLS_HANDSHAKE, "else nobody could tell them apart");
+
+static void link_open(struct link *link, struct stream stream);
+static void link_begin_handshake(struct link *link);
+
+static struct link *link_of_greeting(struct peers *peers, uint64_t greeting) {
+    for (uint32_t i = 0; i < RAFT_NODES_MAX; i++) {
+        struct link *const links[] = {&peers->peer[i].control, &peers->peer[i].bulk};
+        for (size_t j = 0; j < COUNT_OF(links); j++)
+            if (links[j]->state == LINK_GREETING && links[j]->greeting == greeting) return links[j];
+    }
+    for (struct link *link = peers->accepted; link != NULL; link = link->next_accepted)
+        if (link->state == LINK_GREETING && link->greeting == greeting) return link;
+    return NULL;
+}
+
+static void on_greeted(void *context, uint64_t greeting, struct stream stream,
+                       const char *failure) {
+    struct peers *peers = context;
+    struct link *link = link_of_greeting(peers, greeting);
+    if (link == NULL) { /* it has taken too long, or is not wanted any more */
+        stream_close(&stream);
+        return;
+    }
+    link_open(link, stream);
+    if (failure != NULL) {
+        complain_of_handshake(link, failure);
+        link_close(link);
+        return;
+    }
+    link_begin_handshake(link);
+    if (!link->accepted) send_hello(link);
+}
+
+/* The greeter has the socket until on_greeted(). */
+static void greet(struct link *link, struct tls *tls) {
+    struct peers *peers = link->peers;
+    if (peers->greeter == NULL) {
+        struct greeter_handlers handlers = {.context = peers, .done = on_greeted};
+        peers->greeter = greeter_create(peers->config.loop, &handlers);
+    }
+    link->stream.tls = tls;
+    if (peers->greeter == NULL || greeter_count(peers->greeter) >= GREETINGS_MAX) {
+        link_close(link);
+        return;
+    }
+    ev_io_stop(peers->config.loop, &link->reader);
+    ev_io_stop(peers->config.loop, &link->writer);
+    link->state = LINK_GREETING;
+    link->greeting = ++peers->greetings;
+    struct stream stream = link->stream;
+    link->stream = (struct stream){.fd = -1};
+    greeter_take(peers->greeter, stream, link->greeting);
+}
+
+/* Whoever dials decides. True: it is being greeted, or gone. */
+static bool begins_with_tls(struct link *link) {
+    char first = 0;
+    if (recv(link->stream.fd, &first, 1, MSG_PEEK) != 1 || first != TLS_HANDSHAKE) return false;
+    const struct tls_context *context = contexts_of(link->peers)->accepting;
+    if (context != NULL) {
+        greet(link, tls_create(context, link->stream.fd));
+        return true;
+    }
+    complain_of_accepted(link, "speaks TLS, and this node has no certificate: set tls-cert-file, "
+                               "tls-key-file and tls-ca-cert-file");
+    link_close(link);
+    return true;
+}
+
+/* --- reading -----------------------------------------------------------------------------------
+ */
+
+/* As read(); *has_more: the stream has more, and no poll will tell of it. */
+static ssize_t read_stream(struct link *link, bool *has_more) {
+    bool is_shared = link->stream.tls != NULL && link_is_watched(link);
+    if (is_shared) begin_write(link);
+    struct chunk *in = link->in;
+    ssize_t size = stream_read(&link->stream, in->data + in->used, in->capacity - in->used);
+    *has_more = size > 0 && stream_has_input(&link->stream);
+    if (is_shared) end_write(link);
+    return size;
+}
+
+/* False when there is nothing more to read, or the link is gone. */
+static bool read_once(struct link *link) {
+    bool has_more;
+    input_reserve(link, FRAME_HEADER_SIZE);
+    ssize_t size = read_stream(link, &has_more);
+    if (size < 0 && (errno == EAGAIN || errno == EINTR)) return false;
+    if (size <= 0) {
+        link_close(link);
+        return false;
+    }
+    link->in->used += (size_t)size;
+    if (link->accepted && link->state == LINK_READY && !is_guest(link)) {
+        link->peers->peer[link->position - 1].status.bytes_in += (uint64_t)size;
+    }
+    return take_frames(link) && has_more;
+}
+
+static void on_readable(struct ev_loop *loop, ev_io *watcher, int events) {
+    (void)loop, (void)events;
+    struct link *link = watcher->data;
+    bool is_fresh = link->accepted && link->state == LINK_HELLO && link->in == NULL;
+    if (is_fresh && link->stream.tls == NULL && begins_with_tls(link)) return;
+    while (read_once(link))
+        continue;
+}
+
+/* --- connecting ------------------------------------------------------------------------------ */
+
+/* A peer from which nothing is heard for so long, be it that its machine or the way to it is gone,
+ * is dialled anew: TCP alone would try the old connection for minutes, at ever longer intervals. */
+static void set_socket_options(const struct peers *peers, int fd) {
+    int patience_ms = (int)peers->config.patience_ms;
+    int idle_s = patience_ms / 2000, pause_s = 1;
+    if (idle_s < 1) idle_s = 1;
+    int on = 1;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &pause_s, sizeof(pause_s));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_ms, sizeof(patience_ms));
+}
+
+static void note_address(struct link *link) {
+    struct sockaddr_storage address = {0};
+    socklen_t size = sizeof(address);
+    if (getpeername(link->stream.fd, (struct sockaddr *)&address, &size) != 0 ||
+        getnameinfo((struct sockaddr *)&address, size, link->address, sizeof(link->address), NULL,
+                    0, NI_NUMERICHOST) != 0)
+        snprintf(link->address, sizeof(link->address), "?");
+}
+
+static void link_begin_handshake(struct link *link) {
+    struct ev_loop *loop = link->peers->config.loop;
+    link->state = LINK_HELLO;
+    entropy_fill(link->nonce, HANDSHAKE_NONCE_SIZE);
+    ev_io_start(loop, &link->reader);
+    ev_timer_stop(loop, &link->timer);
+    ev_timer_set(&link->timer, handshake_seconds, 0);
+    ev_timer_start(loop, &link->timer);
+}
+
+static void on_connected(struct link *link) {
+    int error = 0;
+    socklen_t size = sizeof(error);
+    if (getsockopt(link->stream.fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0 || error != 0) {
+        link->peers->peer[link->position].status.connect_errors++;
+        note_problem(link, "can't connect: %s", strerror(error));
+        link_close(link);
+        return;
+    }
+    ev_io_stop(link->peers->config.loop, &link->writer);
+    set_socket_options(link->peers, link->stream.fd);
+    note_address(link);
+    const struct tls_context *context = contexts_of(link->peers)->dialling;
+    if (context != NULL) {
+        const char *host = link->peers->peer[link->position].status.host;
+        greet(link, tls_dial(context, link->stream.fd, host));
+        return;
+    }
+    link_begin_handshake(link);
+    send_hello(link);
+}
+
+static void on_writable(struct ev_loop *loop, ev_io *watcher, int events) {
+    (void)loop, (void)events;
+    struct link *link = watcher->data;
+    if (link->state == LINK_CONNECTING) {
+        on_connected(link);
+    } else {
+        link_flush(link);
+    }
+}
+
+static void link_open(struct link *link, struct stream stream) {
+    link->stream = stream;
+    ev_io_set(&link->reader, stream.fd, EV_READ);
+    ev_io_set(&link->writer, stream.fd, EV_WRITE);
+}
+
+static void link_connect(struct link *link, const struct sockaddr_storage *address,
+                         socklen_t size) {
+    int fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        note_problem(link, "can't connect: %s", strerror(errno));
+        link_close(link);
+        return;
+    }
+    const char *source = CONFIG_STRING(link->peers->config.directives, BIND_SOURCE_ADDR);
+    if (!sockets_set_source(fd, address->ss_family, source))
+        note_problem(link, "can't connect from bind-source-addr %s: %s", source, strerror(errno));
+    link_open(link, (struct stream){.fd = fd});
+    link->state = LINK_CONNECTING;
+    if (connect(fd, (const struct sockaddr *)address, size) < 0 && errno != EINPROGRESS) {
+        link->peers->peer[link->position].status.connect_errors++;
+        note_problem(link, "can't connect: %s", strerror(errno));
+        link_close(link);
+        return;
+    }
+    ev_io_start(link->peers->config.loop, &link->writer);
+    ev_timer_stop(link->peers->config.loop, &link->timer);
+    ev_timer_set(&link->timer, handshake_seconds, 0);
+    ev_timer_start(link->peers->config.loop, &link->timer);
+}
+
+/* An answer is for the attempt that has asked: by the link's key and generation. */
+static uint64_t ticket_of(const struct link *link) {
+    const struct peers *peers = link->peers;
+    uint32_t is_bulk = link == &peers->peer[link->position].bulk;
+    uint64_t key = link->position * 2 + is_bulk;
+    return peers->generation[key] << 8 | key;
+}
+
+static void on_resolved(void *context, uint64_t ticket, const struct sockaddr_storage *address,
+                        socklen_t size) {
+    struct peers *peers = context;
+    struct peer *peer = &peers->peer[(ticket & 255) / 2];
+    struct link *link = ticket % 2 == 1 ? &peer->bulk : &peer->control;
+    if (link->state != LINK_RESOLVING || ticket_of(link) != ticket) return;
+    if (address != NULL) {
+        link_connect(link, address, size);
+        return;
+    }
+    peer->status.connect_errors++;
+    note_problem(link, "its name does not resolve");
+    link_close(link);
+}
+
+void link_dial(struct link *link) {
+    struct peers *peers = link->peers;
+    const struct peer_status *status = &peers->peer[link->position].status;
+    struct founding_address address = {.port = status->port};
+    memcpy(address.host, status->host, sizeof(address.host));
+    link->state = LINK_RESOLVING;
+    if (!resolver_ask(peers->resolver, ticket_of(link), &address, link->attempts++))
+        link_close(link);
+}
+
+static void on_timer(struct ev_loop *loop, ev_timer *watcher, int events) {
+    (void)loop, (void)events;
+    struct link *link = watcher->data;
+    if (!link->accepted && link->state == LINK_CLOSED) {
+        link_dial(link);
+    } else if (link->state == LINK_READY && is_guest(link) && !link->accepted) {
+        ask_as_guest(link);
+    } else {
+        if (!link->accepted) {
+            note_problem(link, link->state == LINK_CONNECTING ? "can't connect: no answer"
+                                                              : "does not answer");
+        }
+        link_close(link); /* it took too long */
+    }
+}
+
+void link_init(struct link *link, struct peers *peers, enum link_purpose purpose,
+               uint32_t position) {
+    *link = (struct link){.peers = peers,
+                          .purpose = (uint8_t)purpose,
+                          .state = LINK_CLOSED,
+                          .position = position,
+                          .stream = {.fd = -1},
+                          .backoff = backoff_first};
+    ev_io_init(&link->reader, on_readable, -1, EV_READ);
+    ev_io_init(&link->writer, on_writable, -1, EV_WRITE);
+    ev_timer_init(&link->timer, on_timer, 0, 0);
+    ev_set_priority(&link->reader, 1); /* sockets before timers (SAFETY 16) */
+    link->reader.data = link->writer.data = link->timer.data = link;
+}
+
+void link_accept(struct peers *peers, int fd) {
+    if (peers->unproved >= UNPROVED_MAX) {
+        close(fd);
+        return;
+    }
+    set_socket_options(peers, fd);
+    struct link *link = memory_allocate(sizeof(*link));
+    link_init(link, peers, LINK_CONTROL, 0);
+    link->accepted = true;
+    link->next_accepted = peers->accepted;
+    peers->accepted = link;
+    peers->unproved++;
+    link_open(link, (struct stream){.fd = fd});
+    note_address(link);
+    link_begin_handshake(link);
+}
+
+void links_begin(struct peers *peers) {
+    peers->resolver = resolver_create(
+        peers->config.loop, &(struct resolver_handlers){.context = peers, .done = on_resolved});
+}
+
+void links_end(struct peers *peers) {
+    greeter_destroy(peers->greeter);
+    resolver_destroy(peers->resolver);
+}

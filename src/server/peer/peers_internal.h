@@ -1,0 +1,179 @@
+/* peers_internal.h: what the parts of peers.h share. A part asks another one by the functions
+ * below; who is dialled, and what comes of a frame, is decided in peers.c. */
+#pragma once
+
+#include <netinet/in.h>
+
+#include "src/server/net/credentials.h"
+#include "src/server/peer/frame_queue.h"
+#include "src/server/peer/peers.h"
+
+enum link_purpose { LINK_CONTROL = 1, LINK_BULK, LINK_FOUNDING, LINK_JOIN };
+enum link_state {
+    LINK_CLOSED,
+    LINK_RESOLVING,
+    LINK_CONNECTING,
+    LINK_GREETING,
+    LINK_HELLO,
+    LINK_PROOF,
+    LINK_READY
+};
+
+struct link {
+    struct peers *peers;
+    struct link *next_accepted;
+    bool accepted;
+    uint8_t purpose, state;
+    uint32_t protocol;    /* the version agreed upon */
+    uint32_t position;    /* dialler: of the other node in the list; acceptor: id of the member */
+    struct stream stream; /* fd -1: none, or the greeter has it */
+    uint64_t greeting;    /* its ticket */
+    /* The other end's IP address, kept because a socket that was reset no longer reports it. */
+    char address[INET6_ADDRSTRLEN];
+    ev_io reader, writer;
+    ev_timer timer; /* CLOSED: back-off; handshake: its bound; FOUNDING: the next question */
+    double backoff;
+    uint32_t attempts; /* to connect: a name may have several addresses */
+    char nonce[HANDSHAKE_NONCE_SIZE], other_nonce[HANDSHAKE_NONCE_SIZE];
+    char other_uuid[IDENTITY_ID_SIZE]; /* acceptor: the dialler's */
+    bool is_outsider;                  /* acceptor: no member any more, and to be told so */
+    bool is_trusted; /* acceptor: without a secret only who shows a certificate for its address */
+    /* acceptor: the configuration that is_outsider is about. A later one may list the dialler. */
+    uint64_t members_index;
+
+    struct frame_queue out;
+    struct chunk *in; /* bytes in_start .. in->used are not yet taken in */
+    size_t in_start;
+    bool closing; /* after what is queued has been written */
+};
+
+/* A line of the log that would come again and again. */
+struct complaint {
+    char text[FOUNDING_TEXT_SIZE];
+    double told_at;
+};
+
+struct peer {
+    bool used;
+    bool is_tentative; /* not known as a member: of a newer configuration, perhaps */
+    char uuid[IDENTITY_ID_SIZE];
+    struct link control, bulk;
+    struct peer_status status;
+    bool is_up;
+    char problem[256]; /* why its links do not get ready; empty: nothing is known */
+    struct complaint complaint;
+};
+
+struct peers {
+    struct peers_config config;
+    struct peers_handlers handlers;
+    char *secret;
+    struct peer peer[RAFT_NODES_MAX]; /* founding: by position in the list; then by id - 1 */
+    uint32_t self;                    /* likewise */
+    uint64_t members_index;
+    char own_host[IDENTITY_HOST_SIZE]; /* as a member; empty: not known */
+    uint16_t own_port;
+    bool founded;
+    struct guest *guest; /* peer_guests.c: this node, before it is a member */
+    struct link *accepted;
+    struct link *gone; /* accepted and closed: freed when nobody can be inside of them */
+    ev_timer look;     /* while founding */
+    struct complaint refused, not_accepted;
+    uint32_t unproved;
+    struct peer_port *port;
+    struct greeter *greeter; /* NULL: no link was encrypted yet */
+    uint64_t greetings;
+    struct resolver *resolver;
+    uint64_t generation[RAFT_NODES_MAX * 2];
+};
+
+static inline const struct identity *own(const struct peers *peers) {
+    return peers->config.identity;
+}
+
+static inline const struct credentials_contexts *contexts_of(const struct peers *peers) {
+    return credentials_contexts(peers->config.credentials);
+}
+
+/* Of a node that belongs to no cluster yet. */
+static inline bool is_guest(const struct link *link) {
+    return link->purpose == LINK_FOUNDING || link->purpose == LINK_JOIN;
+}
+
+/* --- peer_complaints.c: what keeps nodes apart, in the log ------------------------------------ */
+
+/* Says it, unless the same was said a moment ago. */
+void complain(struct peers *peers, struct complaint *complaint, const char *text);
+/* Of a node that was dialled. */
+PRINTF_LIKE(2, 3) void note_problem(struct link *link, const char *format, ...);
+/* One that a person has to mend. */
+void complain_of(struct link *link, const char *problem);
+/* Where an accepted connection comes from, as far as is known: its port says nothing. */
+void complain_of_accepted(struct link *link, const char *problem);
+/* Of either kind of link, whose TLS handshake has failed. */
+void complain_of_handshake(struct link *link, const char *failure);
+
+/* --- peer_links.c: one connection ------------------------------------------------------------- */
+
+/* What all links share: names become addresses, and connections encrypted, by threads. */
+void links_begin(struct peers *peers);
+void links_end(struct peers *peers);
+
+void link_init(struct link *link, struct peers *peers, enum link_purpose purpose,
+               uint32_t position);
+void link_dial(struct link *link);
+/* Another node has dialled. */
+void link_accept(struct peers *peers, int fd);
+/* Both sides have proved who they are. */
+void link_ready(struct link *link);
+void send_text_frame(struct link *link, enum frame_kind kind, struct bytes body);
+void link_flush(struct link *link);
+/* An accepted link is at its end; a dialled one is dialled again after its back-off. Any send may
+ * come here: who goes on after one looks at link->stream.fd first. */
+void link_close(struct link *link);
+/* Nothing more happens on it. */
+void link_reset(struct link *link);
+/* Frees the accepted ones that were closed, when nobody can be inside of them. */
+void release_gone(struct peers *peers);
+
+/* --- peer_introductions.c: who may talk ------------------------------------------------------- */
+
+void send_hello(struct link *link);
+/* Each returns false when the link is gone. */
+bool dialler_takes_hello(struct link *link, struct bytes body);
+bool acceptor_takes_hello(struct link *link, struct bytes body);
+bool acceptor_takes_proof(struct link *link, struct bytes body);
+bool dialler_takes_welcome(struct link *link);
+bool take_refusal(struct link *link, struct bytes body);
+/* An accepted link's other end is at that host, as its secret or its certificate proves. */
+bool is_at_host(const struct link *link, const char *host);
+/* The complaint if it is not. Returns `text`. */
+const char *describe_other_host(const struct link *link, const char *host,
+                                char text[static FOUNDING_TEXT_SIZE]);
+
+/* --- peer_guests.c: founding and joining over links ------------------------------------------- */
+
+void guest_create(struct peers *peers);
+void guest_destroy(struct peers *peers);
+/* With an empty directory, or one that has promised itself to a cluster. */
+void guest_begin(struct peers *peers, const struct peers_config *config);
+/* It is a member now. */
+void guest_end(struct peers *peers);
+/* Founding takes a moment, or waits for somebody: then for whom? */
+void guest_look(struct peers *peers);
+/* A node that was asked is not there any more. */
+void guest_forget_answer(struct peers *peers, uint32_t position);
+bool take_plan(struct link *link, struct bytes body);
+void ask_as_guest(struct link *link);
+/* An accepted link of a guest waits for its next question. */
+void await_question(struct link *link);
+bool take_answer(struct link *link, struct bytes body);
+bool take_join(struct link *link, struct bytes body);
+bool take_joined(struct link *link, struct bytes body);
+
+/* --- peers.c ---------------------------------------------------------------------------------- */
+
+void tell_up_or_down(struct peers *peers, uint32_t position);
+void set_address(struct peers *peers, uint32_t position, const char *host, uint16_t port);
+/* False when the link is gone. */
+bool take_frame(struct link *link, const struct frame *frame);

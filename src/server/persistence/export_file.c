@@ -1,0 +1,97 @@
+/* export_file.c: see export_file.h. */
+#include "src/server/persistence/export_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "src/server/os/directory.h"
+#include "src/server/os/memory_usage.h"
+#include "src/server/os/open_file.h"
+#include "src/server/os/version.h"
+#include "storages/snapshot/rdb_write.h"
+
+enum { PIECE_SIZE = 1 << 20 };
+#define TEMPORARY_SUFFIX ".XXXXXX"
+
+static bool refuse(const char *name, const char *reason, struct buffer *error) {
+    buffer_append_format(error, "can't write %s: %s", name, reason);
+    return false;
+}
+
+/* False with errno. */
+static bool resolve(struct export_file *file, const char *name) {
+    const char *slash = strrchr(name, '/'), *base = slash == NULL ? name : slash + 1;
+    char parent[PATH_MAX];
+    errno = ENAMETOOLONG;
+    if (snprintf(parent, sizeof(parent), "%.*s.", (int)(base - name), name) >= PATH_MAX)
+        return false;
+    if (realpath(parent, file->directory) == NULL) return false;
+    errno = ENAMETOOLONG;
+    return snprintf(file->path, sizeof(file->path), "%s/%s", file->directory, base) < PATH_MAX;
+}
+
+static bool is_same_file(const char *one, const char *other) {
+    struct stat a, b;
+    return stat(one, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
+bool export_file_prepare(struct export_file *file, const char *name, const char *data_directory,
+                         struct buffer *error) {
+    if (!resolve(file, name)) return refuse(name, strerror(errno), error);
+    if (is_same_file(file->directory, data_directory))
+        return refuse(name, "an export never changes the data directory: choose a path outside it",
+                      error);
+    struct stat status;
+    if (lstat(file->path, &status) == 0 && !S_ISREG(status.st_mode))
+        return refuse(name, "it exists and is not a regular file", error);
+    return access(file->directory, W_OK | X_OK) == 0 || refuse(name, strerror(errno), error);
+}
+
+static bool write_rdb(int fd, const struct storages *storages) {
+    struct rdb_write_options options = {.redis_version = BYTES(REDIS_VERSION),
+                                        .created_s = time(NULL),
+                                        .used_memory = memory_used(),
+                                        .compress = true};
+    struct rdb_writer *writer = rdb_writer_create(storages, &options);
+    struct buffer piece = {0};
+    bool is_last = false, is_written = true;
+    while (is_written && !is_last) {
+        piece.size = 0;
+        is_last = rdb_writer_next(writer, &piece, PIECE_SIZE);
+        is_written = write_all(fd, buffer_bytes(&piece));
+    }
+    int reason = errno;
+    buffer_clear(&piece);
+    rdb_writer_destroy(writer);
+    errno = reason;
+    return is_written;
+}
+
+static bool sync_directory(const char *path) {
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return false;
+    bool is_synced = directory_sync(fd);
+    return close(fd) == 0 && is_synced;
+}
+
+bool export_file_write(const struct export_file *file, const struct storages *storages,
+                       struct buffer *error) {
+    char temporary[PATH_MAX + sizeof(TEMPORARY_SUFFIX)];
+    snprintf(temporary, sizeof(temporary), "%s" TEMPORARY_SUFFIX, file->path);
+    int fd = mkostemp(temporary, O_CLOEXEC);
+    if (fd < 0) return refuse(file->path, strerror(errno), error);
+    bool is_done = write_rdb(fd, storages) && fsync(fd) == 0 &&
+                   rename(temporary, file->path) == 0 && sync_directory(file->directory);
+    if (!is_done) {
+        (void)refuse(file->path, strerror(errno), error);
+        unlink(temporary);
+    }
+    close(fd);
+    return is_done;
+}

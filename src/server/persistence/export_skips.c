@@ -1,0 +1,74 @@
+/* export_skips.c: see export_skips.h. */
+#include "src/server/persistence/export_skips.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "src/replica/state/batch.h"
+#include "src/server/disk/marker_file.h"
+
+/* The only command or transaction of an entry. False: it has several, or none. */
+static bool find_only_command(const char *image, uint32_t *record) {
+    if (!entry_is_of_kind(image, REPLICA_ENTRY_BATCH)) return false;
+    uint32_t found = 0, ordinal = 0;
+    struct command_record next;
+    for (struct bytes body = entry_body(image); command_record_read(body, &next) == ERROR_NONE;
+         body = bytes_slice(body, next.size, SIZE_MAX), ordinal++) {
+        if (!command_record_begins_unit(&next)) continue;
+        found++;
+        *record = ordinal;
+    }
+    return found == 1;
+}
+
+static void add_requested(struct export_skips *skips, struct export_skip wanted,
+                          const char *image) {
+    struct command_record record;
+    if (wanted.record == EXPORT_ANY_RECORD && entry_is_of_kind(image, REPLICA_ENTRY_BATCH) &&
+        !find_only_command(image, &wanted.record) &&
+        !marker_file_find_crash(wanted.index, &wanted.record)) {
+        snprintf(skips->problem, sizeof(skips->problem),
+                 "entry %" PRIu64 " has several commands: use --skip %" PRIu64
+                 ":RECORD with the record that the crash report names",
+                 wanted.index, wanted.index);
+    } else if (!batch_find_command(image, wanted.record, &record)) {
+        snprintf(skips->problem, sizeof(skips->problem),
+                 "--skip names no command or transaction in entry %" PRIu64, wanted.index);
+    } else {
+        struct skip skip = {.position = {wanted.index, entry_hash(image), wanted.record},
+                            .kind = SKIP_FORCED,
+                            .decided_index = UINT64_MAX};
+        (void)skips_add(&skips->skips, &skip);
+    }
+}
+
+void export_skips_inspect(struct export_skips *skips, const struct export_options *options,
+                          const char *image) {
+    struct skip decision;
+    if (skip_of_entry(image, &decision) && skip_omits_command(&decision))
+        (void)skips_add(&skips->skips, &decision);
+    for (uint32_t i = 0; i < options->skip_count; i++) {
+        if (options->skips[i].index != entry_index(image)) continue;
+        skips->is_found[i] = true;
+        add_requested(skips, options->skips[i], image);
+    }
+}
+
+const char *export_skips_install(struct export_skips *skips, const struct export_options *options,
+                                 struct replay *replay) {
+    uint64_t start = replay_position(replay).index;
+    for (uint32_t i = 0; i < options->skip_count; i++) {
+        uint64_t index = options->skips[i].index;
+        if (index > start && skips->is_found[i]) continue;
+        snprintf(skips->problem, sizeof(skips->problem), "--skip %" PRIu64 ": %s", index,
+                 index <= start ? "the snapshot already includes that entry"
+                                : "the Raft log ends before that entry");
+    }
+    for (uint32_t i = 0; i < skips->skips.count; i++)
+        replay_skip(replay, &skips->skips.at[i]);
+    return skips->problem[0] == '\0' ? NULL : skips->problem;
+}
+
+void export_skips_clear(struct export_skips *skips) {
+    skips_clear(&skips->skips);
+}

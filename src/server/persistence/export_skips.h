@@ -1,0 +1,20 @@
+/* export_skips.h: the commands that an export omits: those that the log has decided to skip, and
+ * those that --skip names. A zeroed struct is empty. */
+#pragma once
+
+#include "src/replica/replay.h"
+#include "src/server/persistence/export_options.h"
+
+struct export_skips {
+    struct skips skips;
+    bool is_found[EXPORT_SKIPS_MAX]; /* by option: its entry was seen */
+    char problem[256];               /* empty: none */
+};
+
+/* For each entry of the first pass. */
+void export_skips_inspect(struct export_skips *skips, const struct export_options *options,
+                          const char *image);
+/* Before the replay applies its first entry. Returns NULL, or why it cannot omit them (lent). */
+const char *export_skips_install(struct export_skips *skips, const struct export_options *options,
+                                 struct replay *replay) MUST_USE;
+void export_skips_clear(struct export_skips *skips);

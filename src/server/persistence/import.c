@@ -1,0 +1,373 @@
+/* import.c: see import.h. Both halves are done a piece a turn of the loop, so that clients get
+ * their -LOADING; nothing else of this node waits meanwhile. */
+#include "src/server/persistence/import.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "src/replica/state/snapshot.h"
+#include "src/server/control/bootstrap.h"
+#include "src/server/disk/known_dumps.h"
+#include "src/server/os/directory.h"
+#include "src/server/os/file_access.h"
+#include "src/server/os/open_file.h"
+#include "src/server/os/version.h"
+#include "src/server/persistence/redis_log.h"
+#include "src/server/persistence/restore.h"
+#include "storages/keyspace/storages.h"
+#include "storages/snapshot/aof_read.h"
+#include "storages/snapshot/rdb_read.h"
+
+enum { PIECE_SIZE = 1 << 20 };
+static const uint64_t progress_every_us = 1000 * 1000;
+
+#define TEMPORARY_NAME "snapshot-import.tmp"
+
+struct import {
+    struct server *server;
+    struct ev_idle idle;
+    bool (*step)(struct import *import); /* true: done, or failed */
+    bool failed;
+    struct buffer *error;
+
+    const char *name;
+    int fd;
+    uint64_t size, done;
+    uint64_t told_us;
+    char *piece;
+    struct storages *storages;
+    struct rdb_reader *reader;
+    struct aof_reader *log_reader; /* in its place, of append-only files */
+    struct buffer parts;           /* of struct aof_part: those files */
+    size_t part;                   /* where in them the next one stands */
+    struct snapshot_writer *writer;
+    struct buffer out;
+    uint64_t digest;
+};
+
+bool import_is_missing(const struct server *server) {
+    const struct identity *identity = &server->identity;
+    return identity->phase == IDENTITY_FOUNDED && identity->initial != 0 &&
+           access(SNAPSHOT_NAME, F_OK) != 0;
+}
+
+const char *import_name(const struct server *server) {
+    if (restore_is_wanted(server)) return RESTORE_NAME;
+    if (access(RESTORE_UNDER_WAY, F_OK) == 0) return RESTORE_UNDER_WAY;
+    return server->redis_log != NULL ? server->redis_log
+                                     : CONFIG_STRING(&server->config, DBFILENAME);
+}
+
+bool import_is_wanted(const struct server *server) {
+    const char *name = import_name(server);
+    bool is_new = !identity_is_founded(&server->identity);
+    if (!is_new && !import_is_missing(server)) return false;
+    if (name[0] == '\0' || !file_may_exist(name)) return false;
+    /* What a node wrote later is not what it began with. */
+    return is_new || known_dumps_judge(name) != DUMP_OWN;
+}
+
+/* --- the loop ------------------------------------------------------------------------------------
+ */
+
+static void on_idle(struct ev_loop *loop, struct ev_idle *watcher, int events) {
+    (void)events;
+    struct import *import = watcher->data;
+    if (import->server->stopping || import->step(import)) ev_break(loop, EVBREAK_ALL);
+}
+
+static bool run(struct import *import, bool (*step)(struct import *import)) {
+    struct ev_loop *loop = import->server->loop;
+    import->step = step;
+    import->done = 0;
+    ev_idle_init(&import->idle, on_idle);
+    import->idle.data = import;
+    ev_idle_start(loop, &import->idle);
+    ev_run(loop, 0);
+    ev_idle_stop(loop, &import->idle);
+    return !import->failed;
+}
+
+static bool fail(struct import *import, const char *what) {
+    import->failed = true;
+    bool has_node = access("node", F_OK) == 0;
+    buffer_append_format(import->error,
+                         "%s/%s can't be taken over: %s: move it away to start %s, or choose "
+                         "another --dir",
+                         import->server->directory, import->name, what,
+                         has_node ? "with what is here" : "empty");
+    return true;
+}
+
+/* After a system call failed. The file's contents may be sound, so it should stay in place. */
+static bool fail_to_read(struct import *import, const char *path) {
+    int cause = errno;
+    import->failed = true;
+    buffer_append_format(import->error, "can't read %s/%s: ", import->server->directory, path);
+    if (cause == EACCES)
+        file_explain_denial(path, import->error);
+    else
+        buffer_append_format(import->error, "%s: fix that, and start again", strerror(cause));
+    return true;
+}
+
+static void tell_progress(struct import *import, const char *doing) {
+    uint64_t now_us = clock_us();
+    if (now_us - import->told_us < progress_every_us) return;
+    import->told_us = now_us;
+    log_line(&import->server->log, LOG_LEVEL_NOTICE, "%s: %llu of %llu MiB", doing,
+             (unsigned long long)(import->done >> 20), (unsigned long long)(import->size >> 20));
+}
+
+/* --- reading -------------------------------------------------------------------------------------
+ */
+
+static void take_digest(struct import *import) {
+    import->digest = storages_digest(import->storages);
+    if (import->digest == 0) import->digest = 1; /* 0 says that there is none */
+    /* So that nodes with other data have another rolling digest from the beginning. */
+    storages_mix_digest(import->storages, import->digest);
+}
+
+static bool finish_reading(struct import *import) {
+    enum error error = rdb_reader_end(import->reader);
+    if (error != ERROR_NONE) return fail(import, rdb_reader_error(import->reader));
+    if (!bootstrap_take_backup(import->server, import->reader, import->storages))
+        return fail(import, "its users are corrupt");
+    take_digest(import);
+    struct rdb_read_statistics statistics = rdb_reader_statistics(import->reader);
+    log_line(&import->server->log, LOG_LEVEL_NOTICE, "%s was read: %llu keys, %llu MiB",
+             import->name, (unsigned long long)statistics.keys,
+             (unsigned long long)((import->size + (1 << 20) - 1) >> 20));
+    if (statistics.keys_empty + statistics.keys_expired > 0)
+        log_line(&import->server->log, LOG_LEVEL_NOTICE,
+                 "Left out of it, as Redis does: %llu keys without elements, %llu that expired "
+                 "before 1970",
+                 (unsigned long long)statistics.keys_empty,
+                 (unsigned long long)statistics.keys_expired);
+    rdb_reader_destroy(import->reader);
+    import->reader = NULL;
+    return true;
+}
+
+static bool read_piece(struct import *import) {
+    ssize_t count = read(import->fd, import->piece, PIECE_SIZE);
+    if (count < 0 && errno == EINTR) return false;
+    if (count < 0) return fail_to_read(import, import->name);
+    if (count == 0) return finish_reading(import);
+    enum error error = rdb_reader_feed(import->reader, bytes_of(import->piece, (size_t)count));
+    if (error != ERROR_NONE) return fail(import, rdb_reader_error(import->reader));
+    import->done += (uint64_t)count;
+    tell_progress(import, "Reading the dump");
+    return false;
+}
+
+/* --- append-only files --------------------------------------------------------------------------
+ */
+
+static bool finish_log(struct import *import) {
+    struct aof_statistics statistics = aof_reader_statistics(import->log_reader);
+    take_digest(import);
+    log_line(&import->server->log, LOG_LEVEL_NOTICE,
+             "%s was read: %llu commands ran behind its base, %llu MiB", import->name,
+             (unsigned long long)statistics.commands,
+             (unsigned long long)((import->size + (1 << 20) - 1) >> 20));
+    if (statistics.failed_scripts > 0)
+        log_line(&import->server->log, LOG_LEVEL_WARNING,
+                 "%llu scripts in the AOF returned an error, as they may have done in Redis",
+                 (unsigned long long)statistics.failed_scripts);
+    return true;
+}
+
+static const char *part_name(const struct import *import) {
+    return import->parts.data + import->part - sizeof(struct aof_part);
+}
+
+static bool fail_in_part(struct import *import, const char *what) {
+    import->failed = true;
+    buffer_append_format(import->error,
+                         "%s/%s can't be taken over: %s; nothing was imported: load the AOF with "
+                         "the server that wrote it, run SAVE, and start with that dump instead",
+                         import->server->directory, part_name(import), what);
+    return true;
+}
+
+/* A crash may have torn the last file; any other is whole, or damaged. */
+static bool end_part(struct import *import) {
+    uint64_t torn;
+    if (!aof_reader_end_file(import->log_reader, &torn))
+        return fail_in_part(import, aof_reader_error(import->log_reader));
+    if (torn == 0) return false;
+    bool is_last = import->part == import->parts.size;
+    if (!is_last || !CONFIG_IS_ON(&import->server->config, AOF_LOAD_TRUNCATED))
+        return fail_in_part(import, "it ends in the middle of a command");
+    log_line(&import->server->log, LOG_LEVEL_WARNING,
+             "%s ends in the middle of a command: its last %llu bytes were left out",
+             part_name(import), (unsigned long long)torn);
+    return false;
+}
+
+/* True: there is none, or it can't be opened. */
+static bool open_next_part(struct import *import) {
+    if (import->fd >= 0) close(import->fd);
+    import->fd = -1;
+    if (import->part == import->parts.size) return finish_log(import);
+    import->part += sizeof(struct aof_part);
+    import->fd = open(part_name(import), O_RDONLY | O_CLOEXEC);
+    return import->fd < 0 && fail_to_read(import, part_name(import));
+}
+
+static bool read_log_piece(struct import *import) {
+    if (import->fd < 0) return open_next_part(import);
+    ssize_t count = read(import->fd, import->piece, PIECE_SIZE);
+    if (count < 0 && errno == EINTR) return false;
+    if (count < 0) return fail_to_read(import, part_name(import));
+    if (count == 0) return end_part(import) || open_next_part(import);
+    if (!aof_reader_feed(import->log_reader, bytes_of(import->piece, (size_t)count)))
+        return fail_in_part(import, aof_reader_error(import->log_reader));
+    import->done += (uint64_t)count;
+    tell_progress(import, "Reading the append-only files");
+    return false;
+}
+
+static bool read_log(struct import *import) {
+    struct buffer wrong = {0};
+    if (access(import->name, R_OK) != 0) {
+        (void)fail_to_read(import, import->name);
+        return false;
+    }
+    if (!redis_log_parts(import->name, &import->parts, &import->size, &wrong)) {
+        buffer_append_byte(&wrong, 0);
+        (void)fail(import, wrong.data);
+        buffer_clear(&wrong);
+        return false;
+    }
+    import->log_reader = aof_reader_create(import->storages, import->server->registry);
+    return run(import, read_log_piece);
+}
+
+/* --- either -------------------------------------------------------------------------------------
+ */
+
+bool import_read(struct server *server, struct buffer *error) {
+    struct import *import = memory_allocate_zeroed(sizeof(*import));
+    server->import = import;
+    import->server = server;
+    import->error = error;
+    import->name = import_name(server);
+    import->fd = -1;
+    import->piece = memory_allocate(PIECE_SIZE);
+    import->storages = storages_create(1);
+    import->told_us = clock_us();
+    if (import->name == server->redis_log) {
+        log_line(&server->log, LOG_LEVEL_NOTICE, "%s is the first state of this new node",
+                 import->name);
+        return read_log(import);
+    }
+    import->fd = open(import->name, O_RDONLY | O_CLOEXEC);
+    struct stat status;
+    if (import->fd < 0 || fstat(import->fd, &status) != 0) {
+        (void)fail_to_read(import, import->name);
+        return false;
+    }
+    import->size = (uint64_t)status.st_size;
+    import->reader = rdb_reader_create(&(struct rdb_read_options){.storages = import->storages,
+                                                                  .mode = RDB_IMPORT,
+                                                                  .keeps_configuration = true,
+                                                                  .bytes_total = import->size});
+    log_line(&server->log, LOG_LEVEL_NOTICE,
+             "%s is the first state of this new node: %llu MiB are read", import->name,
+             (unsigned long long)((import->size + (1 << 20) - 1) >> 20));
+    if (!run(import, read_piece)) return false;
+    bool restores = import->digest != 0 && strcmp(import->name, RESTORE_NAME) == 0;
+    return !restores || restore_make_room(server, error);
+}
+
+uint64_t import_digest(const struct import *import) {
+    return import == NULL ? 0 : import->digest;
+}
+
+struct import_progress import_progress(const struct import *import) {
+    if (import == NULL) return (struct import_progress){0};
+    return (struct import_progress){import->done, import->size};
+}
+
+/* --- writing -------------------------------------------------------------------------------------
+ */
+
+static bool fail_writing(struct import *import) {
+    import->failed = true;
+    buffer_append_format(import->error,
+                         "can't write %s/" SNAPSHOT_NAME ": %s: make it writable, or make room",
+                         import->server->directory, strerror(errno));
+    return true;
+}
+
+static bool finish_writing(struct import *import) {
+    int directory = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool good = directory >= 0 && fsync(import->fd) == 0 &&
+                rename(TEMPORARY_NAME, SNAPSHOT_NAME) == 0 && directory_sync(directory);
+    if (!good) (void)fail_writing(import);
+    if (directory >= 0) close(directory);
+    if (good) restore_finish(import->server);
+    return true;
+}
+
+static bool write_piece(struct import *import) {
+    bool last = snapshot_writer_next(import->writer, &import->out, PIECE_SIZE);
+    if (!write_all(import->fd, buffer_bytes(&import->out))) return fail_writing(import);
+    import->done += import->out.size;
+    import->out.size = 0;
+    tell_progress(import, "Writing the first snapshot");
+    return last ? finish_writing(import) : false;
+}
+
+/* It is nobody's: whoever finds it ahead of its log restarts that behind it. */
+static struct snapshot_head first_head(const struct server *server,
+                                       const struct storages *storages) {
+    struct snapshot_head head = {
+        .position = {.index = 1, .term = 1, .hash = identity_base_hash(&server->identity)}};
+    head.digest = origins_digest(&head.origins, storages_rolling_digest(storages));
+    memcpy(head.cluster, server->identity.cluster, sizeof(head.cluster));
+    identity_founders(&server->identity, &head.members);
+    return head;
+}
+
+bool import_write(struct server *server, struct buffer *error) {
+    struct import *import = server->import;
+    const char *dump = CONFIG_STRING(&server->config, DBFILENAME);
+    import->error = error;
+    if (import->fd >= 0) close(import->fd);
+    /* Before there is a snapshot: from then on starts ask about dumps that they don't know. */
+    if (strcmp(import->name, dump) == 0) known_dumps_note_taken(dump);
+    import->fd = open(TEMPORARY_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (import->fd < 0) {
+        (void)fail_writing(import);
+        return false;
+    }
+    struct snapshot_head head = first_head(server, import->storages);
+    struct snapshot_options options = {
+        .redis_version = BYTES(REDIS_VERSION),
+        .created_s = (int64_t)(wall_clock_ms() / 1000),
+        .compress = CONFIG_IS_ON(&server->config, RDBCOMPRESSION),
+    };
+    import->writer = snapshot_writer_create(import->storages, &head, &options);
+    return run(import, write_piece);
+}
+
+void import_destroy(struct import *import) {
+    if (import == NULL) return;
+    if (import->fd >= 0) close(import->fd);
+    snapshot_writer_destroy(import->writer);
+    rdb_reader_destroy(import->reader);
+    aof_reader_destroy(import->log_reader);
+    storages_destroy(import->storages);
+    buffer_clear(&import->out);
+    buffer_clear(&import->parts);
+    memory_release(import->piece);
+    memory_release(import);
+}

@@ -1,0 +1,27 @@
+/* offline_log.h: reads the Raft log of a stopped node, in the current directory, without changing
+ * a file. */
+#pragma once
+
+#include "base/buffer.h"
+#include "src/server/peer/identity.h"
+
+/* Receives each entry's image, lent for the call, in order. Returns false to end the pass. */
+struct offline_log_visitor {
+    bool (*visit)(void *context, const char *image);
+    void *context;
+};
+
+struct offline_log_report {
+    struct raft_position start; /* of the entry before the first one */
+    /* NONE; DAMAGED: the log is corrupt after the visited entries; else it could not be read. */
+    enum error error;
+    char problem[512];
+    bool lost_entries; /* an earlier start found corruption that was never repaired */
+};
+
+/* One pass over all entries, committed or not. An incomplete write at the end is ignored, as at a
+ * start. `snapshot_index` is where the directory's snapshot ends, or 0: a log that begins later is
+ * corrupt. */
+struct offline_log_report offline_log_visit(const struct identity *identity,
+                                            uint64_t snapshot_index,
+                                            struct offline_log_visitor visitor);

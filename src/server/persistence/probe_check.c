@@ -1,0 +1,141 @@
+/* probe_check.c: see probe_check.h. The log is searched only at the first start of a build that
+ * differs. */
+#include "src/server/persistence/probe_check.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "src/replica/state/batch.h"
+#include "src/replica/state/snapshot.h"
+#include "src/server/disk/probe_file.h"
+#include "src/server/persistence/offline_log.h"
+
+struct script_search {
+    const struct command_registry *registry;
+    uint64_t snapshot_index;
+    uint64_t last_covered;   /* the last entry with a script that the snapshot includes; 0: none */
+    uint64_t first_replayed; /* the first one after the snapshot; 0: none */
+};
+
+static struct probe_record own_record(const struct server *server) {
+    struct probe_record record = {0};
+    for (uint32_t i = 0; i < HANDSHAKE_PROBES && i < LEVEL_NEWEST; i++) {
+        uint32_t level = LEVEL_NEWEST - i;
+        record.probes[level] = server->script_probes[level % HANDSHAKE_PROBES];
+    }
+    return record;
+}
+
+static bool compute_alike(const struct probe_record *one, const struct probe_record *other) {
+    for (uint32_t level = 0; level <= LEVEL_NEWEST; level++) {
+        bool is_known = one->probes[level] != 0 && other->probes[level] != 0;
+        if (is_known && one->probes[level] != other->probes[level]) return false;
+    }
+    return true;
+}
+
+/* 0 without a readable snapshot, because the whole log is replayed then. */
+static uint64_t read_snapshot_index(void) {
+    enum { HEAD_SIZE = 1 << 20 };
+    int fd = open(SNAPSHOT_NAME, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return 0;
+    struct buffer room = {0};
+    char *bytes = buffer_reserve(&room, HEAD_SIZE);
+    ssize_t size = read(fd, bytes, HEAD_SIZE);
+    close(fd);
+    uint64_t index = 0;
+    struct snapshot_head head;
+    if (size > 0 && snapshot_head_peek(bytes_of(bytes, (size_t)size), &head) == ERROR_NONE) {
+        index = head.position.index;
+        snapshot_head_clear(&head);
+    }
+    buffer_clear(&room);
+    return index;
+}
+
+static bool inspect_entry(void *context, const char *image) {
+    struct script_search *search = context;
+    if (!batch_has_script(image, search->registry)) return true;
+    if (entry_index(image) <= search->snapshot_index)
+        search->last_covered = entry_index(image);
+    else
+        search->first_replayed = entry_index(image);
+    return search->first_replayed == 0;
+}
+
+/* Decides whether this build may take the directory over from one that computes differently. */
+static bool take_over(struct server *server, struct probe_record *own, struct buffer *error) {
+    struct script_search search = {.registry = server->registry,
+                                   .snapshot_index = read_snapshot_index()};
+    struct offline_log_report log =
+        offline_log_visit(&server->identity, search.snapshot_index,
+                          (struct offline_log_visitor){inspect_entry, &search});
+    /* The recovery uses only the intact part of a corrupt log, and that part was searched. */
+    if (log.error != ERROR_NONE && log.error != ERROR_DAMAGED) {
+        buffer_append_format(error, "can't search the Raft log in %s for scripts: %s",
+                             server->directory, log.problem);
+        return false;
+    }
+    if (search.last_covered > own->foreign_script_index)
+        own->foreign_script_index = search.last_covered;
+    if (search.first_replayed == 0) {
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "This build's Lua computes differently from the previous one's. No script has to "
+                 "be replayed, so the data is unchanged");
+        return true;
+    }
+    char probe[sizeof("12345678")];
+    snprintf(probe, sizeof(probe), "%08x", own->probes[LEVEL_NEWEST]);
+    if (strcmp(CONFIG_STRING(&server->config, LUA_ACCEPT_PROBE), probe) == 0) {
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Replaying scripts with a Lua that computes differently, as lua-accept-probe "
+                 "allows: the data may change from index %" PRIu64 " on",
+                 search.first_replayed);
+        return true;
+    }
+    buffer_append_format(error,
+                         "this build's Lua computes differently from the one that ran the scripts "
+                         "in the Raft log in %s (from index %" PRIu64 "): start the previous build "
+                         "with its libraries, run CLIENT PAUSE 600000 WRITE, SAVE and SHUTDOWN, "
+                         "then start this build; or accept that the data may change with "
+                         "--lua-accept-probe %s",
+                         server->directory, search.first_replayed, probe);
+    return false;
+}
+
+bool probe_check(struct server *server, uint64_t *foreign_script_index, struct buffer *error) {
+    struct probe_record stored, own = own_record(server);
+    enum error problem = probe_file_read(&server->identity, &stored);
+    if (problem == ERROR_IO) {
+        buffer_append_format(
+            error, "can't read %s/" PROBE_FILE_NAME ": %s: make it readable for this user",
+            server->directory, strerror(errno));
+        return false;
+    }
+    if (problem == ERROR_MALFORMED)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "%s/" PROBE_FILE_NAME
+                 " is corrupt: assuming that this build ran the log's scripts",
+                 server->directory);
+    own.foreign_script_index = stored.foreign_script_index;
+    bool is_alike = compute_alike(&stored, &own);
+    if (!is_alike && !take_over(server, &own, error)) return false;
+    *foreign_script_index = own.foreign_script_index;
+
+    if (memcmp(stored.probes, own.probes, sizeof(own.probes)) == 0) return true;
+    if (probe_file_write(&server->identity, &own)) return true;
+    if (!is_alike) { /* The file would attribute this build's scripts to the previous one. */
+        buffer_append_format(error,
+                             "can't write %s/" PROBE_FILE_NAME ": %s: make room on that disk",
+                             server->directory, strerror(errno));
+        return false;
+    }
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Can't write %s/" PROBE_FILE_NAME ": %s. The next start tries again",
+             server->directory, strerror(errno));
+    return true;
+}

@@ -1,0 +1,11 @@
+/* probe_check.h: keeps a build whose Lua computes differently from replaying another build's
+ * scripts, which would silently give other data. See "Scripts" in docs/design.md. */
+#pragma once
+
+#include "src/server/state/server_state.h"
+
+/* Call it once the node's identity is settled and before its log is read. Compares this build with
+ * the directory's record (probe_file.h), updates the record, and returns the value for
+ * replica_config.foreign_script_index. False, with a message: the node must not start. */
+bool probe_check(struct server *server, uint64_t *foreign_script_index,
+                 struct buffer *error) MUST_USE;

@@ -1,0 +1,283 @@
+/* saver.c: see saver.h.
+ */
+#include "src/server/persistence/saver.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "src/server/os/memory_usage.h"
+#include "src/server/os/thread.h"
+#include "src/server/os/version.h"
+#include "src/server/persistence/dumper.h"
+
+struct saver {
+    struct server *server;
+    struct ev_async watcher;
+    struct scribe *scribe; /* of the snapshot under way */
+    char name[DISK_NAME_SIZE];
+    struct scribe_report report; /* of the last one */
+    bool is_put_off;             /* the one under way: another one follows at once */
+    bool was_put_off;            /* the one before: so this one is not */
+    uint64_t began_us;
+    uint64_t changes;     /* so far when it began */
+    uint64_t used_memory; /* then, bytes */
+    uint64_t made_told, failed_told;
+
+    struct dumper *dumper;
+    bool is_saving;      /* a save was asked for, and has not ended */
+    bool in_background;  /* likewise, by BGSAVE */
+    bool is_for_save;    /* the snapshot under way: it began after that */
+    uint64_t counted_us; /* since when the save directive counts */
+    uint64_t failed_us;  /* when the last save failed; its points pause */
+    unsigned failures;   /* in a row */
+    struct saver_figures figures;
+};
+
+/* --- snapshots -------------------------------------------------------------------------------- */
+
+/* The scribe is done with its file, or has given it up. */
+static void end_writing(struct saver *saver) {
+    struct server *server = saver->server;
+    const struct scribe_report *report = &saver->report;
+    scribe_destroy(saver->scribe);
+    saver->scribe = NULL;
+    if (saver->is_put_off) {
+        saver->is_put_off = false;
+        replica_snapshot_put_off(server->replica);
+        return;
+    }
+    saver->was_put_off = false;
+    if (report->error != ERROR_NONE)
+        log_line(&server->log, LOG_LEVEL_WARNING, "Background saving error: writing %s: %s",
+                 saver->name,
+                 report->error == ERROR_CANCELLED ? error_text(report->error)
+                                                  : strerror(report->error_number));
+    saver->figures.last_early_bytes = report->early_bytes;
+    replica_snapshot_written(server->replica, report->error, report->size, server_moment(server));
+}
+
+static void begin(struct saver *saver) {
+    struct server *server = saver->server;
+    struct snapshot_options options = {
+        .redis_version = BYTES(REDIS_VERSION),
+        .created_s = (int64_t)(wall_clock_ms() / 1000),
+        .used_memory = memory_used(),
+        .compress = CONFIG_IS_ON(&server->config, RDBCOMPRESSION),
+    };
+    saver->changes = replica_statistics(server->replica)->commands_changing;
+    saver->used_memory = options.used_memory;
+    saver->is_for_save = saver->is_saving;
+    saver->began_us = clock_us();
+    saver->figures.began_ms = wall_clock_ms();
+    struct snapshot_writer *writer = replica_snapshot_begin(server->replica, &options, saver->name);
+    struct scribe_options scribe = {
+        .name = saver->name,
+        .compress = options.compress,
+        .disk = server->disk,
+        .memory_max = (size_t)CONFIG_NUMBER(&server->config, RAFT_SNAPSHOT_MEMORY),
+        .loop = server->loop,
+        .watcher = &saver->watcher,
+    };
+    saver->scribe = scribe_start(writer, &scribe);
+    saver->figures.begin_us = clock_us() - saver->began_us;
+    if (saver->scribe == NULL) {
+        log_line(&server->log, LOG_LEVEL_WARNING, "Can't save in background: there is no thread");
+        replica_snapshot_written(server->replica, ERROR_IO, 0, server_moment(server));
+        return;
+    }
+    saver->figures.started++;
+    log_line(&server->log, LOG_LEVEL_NOTICE, "Background saving started: %llu keys",
+             (unsigned long long)scribe_progress(saver->scribe).keys);
+}
+
+/* The file that users look for is as new as the snapshot; or there will be none this time. */
+static void end_save(struct saver *saver, enum error error) {
+    struct saver_figures *figures = &saver->figures;
+    saver->is_saving = saver->is_for_save = false;
+    figures->saves_finished++;
+    figures->last_took_ms = (clock_us() - saver->began_us) / 1000;
+    figures->began_ms = 0;
+    figures->last_save_error = error;
+    if (error == ERROR_NONE) {
+        figures->changes_at_save = saver->changes;
+        saver->counted_us = clock_us();
+        saver->failures = 0;
+    } else {
+        saver->failed_us = clock_us();
+        saver->failures++;
+    }
+}
+
+static void on_dumped(void *context, enum error error, uint64_t saved_s) {
+    struct saver *saver = context;
+    if (error == ERROR_NONE) saver->figures.last_save_s = saved_s;
+    end_save(saver, error);
+}
+
+/* The replica has given the file its name, or given it up. */
+static void tell_end(struct saver *saver, const struct replica_snapshot_status *status) {
+    const struct log *log = &saver->server->log;
+    struct saver_figures *figures = &saver->figures;
+    uint64_t took_ms = (clock_us() - saver->began_us) / 1000;
+    bool good = status->made > saver->made_told;
+    saver->made_told = status->made;
+    saver->failed_told = status->failed;
+    figures->finished++;
+    figures->last_took_ms = took_ms;
+    if (!saver->is_for_save) figures->began_ms = 0;
+    figures->last_error = good ? ERROR_NONE : status->last_error;
+    if (!good) {
+        log_line(log, LOG_LEVEL_WARNING,
+                 "No snapshot was made: %s. The log is kept; another attempt follows",
+                 error_text(status->last_error));
+        if (saver->is_for_save) end_save(saver, status->last_error);
+        return;
+    }
+    log_line(
+        log, LOG_LEVEL_NOTICE,
+        "Background saving terminated with success: " SNAPSHOT_NAME
+        " up to index %llu: %llu keys, %llu MiB (after %llu ms, of which the loop stood still for "
+        "%llu us at its beginning)",
+        (unsigned long long)status->position.index, (unsigned long long)saver->report.keys,
+        (unsigned long long)(status->size >> 20), (unsigned long long)took_ms,
+        (unsigned long long)figures->begin_us);
+    if (saver->is_for_save)
+        dumper_begin(saver->dumper, saver->in_background ? figures->last_save_s : 0);
+}
+
+/* Another snapshot follows the one under way, at once; but that one goes on to its end. */
+static void put_off(struct saver *saver) {
+    if (saver->scribe == NULL || !scribe_reads(saver->scribe) || saver->was_put_off) return;
+    saver->is_put_off = saver->was_put_off = true;
+    scribe_give_up(saver->scribe);
+}
+
+/* What was flushed stays until it has been read. Where that is more than memory is meant for,
+ * another snapshot takes less: it has nothing of it. */
+static bool holds_too_much(const struct saver *saver) {
+    struct scribe_progress progress = scribe_progress(saver->scribe);
+    if (progress.kept_keys == 0) return false;
+    double share = (double)progress.kept_keys / (double)progress.keys;
+    return share * (double)saver->used_memory >
+           (double)CONFIG_NUMBER(&saver->server->config, RAFT_SNAPSHOT_MEMORY);
+}
+
+void saver_tend(struct saver *saver) {
+    struct replica *replica = saver->server->replica;
+    if (saver->scribe != NULL && holds_too_much(saver)) put_off(saver);
+    if (saver->scribe != NULL && scribe_tend(saver->scribe, &saver->report)) end_writing(saver);
+    if (saver->scribe != NULL && replica_snapshot_is_late(replica)) scribe_hurry(saver->scribe);
+    struct replica_snapshot_status status = replica_snapshot_status(replica);
+    if (status.made > saver->made_told || status.failed > saver->failed_told)
+        tell_end(saver, &status);
+    bool may_begin = saver->scribe == NULL && !dumper_is_busy(saver->dumper);
+    if (may_begin && replica_snapshot_is_due(replica)) begin(saver);
+}
+
+bool saver_yields(struct saver *saver) {
+    put_off(saver);
+    return saver->scribe == NULL || !scribe_reads(saver->scribe);
+}
+
+bool saver_is_behind(const struct saver *saver) {
+    return saver->scribe != NULL && scribe_is_behind(saver->scribe);
+}
+
+bool saver_is_busy(const struct saver *saver) {
+    struct replica_snapshot_status status = replica_snapshot_status(saver->server->replica);
+    return status.asked_for || status.phase > REPLICA_SNAPSHOT_IDLE || saver->is_saving;
+}
+
+bool saver_is_saving(const struct saver *saver) {
+    return saver->is_saving;
+}
+
+bool saver_is_rewriting(const struct saver *saver) {
+    return saver_is_busy(saver) && !saver->is_saving;
+}
+
+bool saver_rewrites_next(const struct saver *saver) {
+    return saver->is_for_save && replica_snapshot_status(saver->server->replica).asked_for;
+}
+
+void saver_save(struct saver *saver, bool in_background) {
+    CHECK(!saver->is_saving);
+    saver->is_saving = true;
+    saver->in_background = in_background;
+    replica_snapshot_ask(saver->server->replica);
+}
+
+/* After a failure Redis's pause; after several longer ones, since each takes a whole snapshot. */
+static bool has_paused(const struct saver *saver) {
+    enum { PAUSE_S = 5, DOUBLED_MAX = 9 };
+    if (saver->failures == 0) return true;
+    unsigned doubled = saver->failures - 1 < DOUBLED_MAX ? saver->failures - 1 : DOUBLED_MAX;
+    return clock_us() - saver->failed_us >= (PAUSE_S * 1000 * 1000ull) << doubled;
+}
+
+/* save SECONDS CHANGES …: as Redis does it. */
+void saver_cron(struct saver *saver) {
+    const struct server *server = saver->server;
+    if (saver_is_busy(saver) || !replica_snapshot_may_begin(server->replica)) return;
+    if (!has_paused(saver)) return;
+    uint64_t waited_s = (clock_us() - saver->counted_us) / 1000000;
+    uint64_t changes =
+        replica_statistics(server->replica)->commands_changing - saver->figures.changes_at_save;
+    const char *points = CONFIG_STRING(&server->config, SAVE);
+    char *end;
+    for (; *points != '\0'; points = end) {
+        uint64_t after_s = strtoull(points, &end, 10);
+        uint64_t wanted = strtoull(end, &end, 10);
+        if (end == points) return;
+        if (changes < wanted || waited_s <= after_s) continue;
+        log_line(&server->log, LOG_LEVEL_NOTICE, "%llu changes in %llu seconds. Saving...",
+                 (unsigned long long)wanted, (unsigned long long)after_s);
+        saver_save(saver, false);
+        return;
+    }
+}
+
+struct scribe_progress saver_progress(const struct saver *saver) {
+    return saver->scribe == NULL ? (struct scribe_progress){0} : scribe_progress(saver->scribe);
+}
+
+const struct saver_figures *saver_figures(const struct saver *saver) {
+    return &saver->figures;
+}
+
+/* --- life ---------------------------------------------------------------------------------------
+ */
+
+/* That there is a turn is all that is wanted of it. */
+static void on_scribe(struct ev_loop *loop, struct ev_async *watcher, int events) {
+    (void)loop;
+    (void)watcher;
+    (void)events;
+}
+
+struct saver *saver_create(struct server *server) {
+    struct saver *saver = memory_allocate_zeroed(sizeof(*saver));
+    saver->server = server;
+    ev_async_init(&saver->watcher, on_scribe);
+    saver->watcher.data = saver;
+    ev_async_start(server->loop, &saver->watcher);
+    saver->dumper = dumper_create(server, on_dumped, saver);
+    saver->counted_us = server->started_us;
+    uint64_t started_s = server->started_wall_ms / 1000, present_s = dumper_present_s(server);
+    saver->figures.last_save_s = present_s > 0 && present_s < started_s ? present_s : started_s;
+    return saver;
+}
+
+void saver_destroy(struct saver *saver) {
+    if (saver == NULL) return;
+    dumper_destroy(saver->dumper);
+    if (saver->scribe != NULL) {
+        scribe_destroy(saver->scribe);
+        unlink(saver->name);
+    }
+    thread_join_released();
+    ev_async_stop(saver->server->loop, &saver->watcher);
+    memory_release(saver);
+}

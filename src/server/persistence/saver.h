@@ -1,0 +1,56 @@
+/* saver.h: snapshots of the state, written by a thread while the loop goes on (SAFETY 13).
+ *
+ * The replica says when one is due; the loop records the state as it was then, a thread writes it
+ * to a temporary file and syncs that (scribe.h); the replica checks the file and gives it its name
+ * (src/replica/snapshot/snapshots.c). One at a time.
+ *
+ * A save, in Redis's sense, is a snapshot that somebody asked for, by BGSAVE, SAVE or the directive
+ * `save`. It ends when the file that `dbfilename` names is as new (dumper.h): only then LASTSAVE
+ * tells of it. Snapshots made for the log's sake, or by RAFT SNAPSHOT, leave both as they are. */
+#pragma once
+
+#include "src/server/persistence/scribe.h"
+
+struct saver *saver_create(struct server *server);
+/* Gives up the snapshot under way and removes its file. NULL is allowed. */
+void saver_destroy(struct saver *saver);
+
+/* At the end of a turn: begins what is due, tells what has become of the last one. */
+void saver_tend(struct saver *saver);
+/* Once a cron call: the save directive's points. */
+void saver_cron(struct saver *saver);
+/* A snapshot or a save is wanted or under way. */
+bool saver_is_busy(const struct saver *saver);
+
+/* Somebody else wants to read the state: true if that is free, or has just been given up for it.
+ * Then another snapshot follows, which goes on to its end. */
+bool saver_yields(struct saver *saver) MUST_USE;
+/* scribe_is_behind() */
+bool saver_is_behind(const struct saver *saver);
+
+/* A save is wanted or under way. */
+bool saver_is_saving(const struct saver *saver);
+/* A snapshot for the log's sake is. */
+bool saver_is_rewriting(const struct saver *saver);
+/* Another one was asked for, and waits for the save's. */
+bool saver_rewrites_next(const struct saver *saver);
+/* Requires that no save is. The one that follows has all that was committed before.
+ * `in_background`: who waits for its end looks at LASTSAVE, so that changes, even if it takes a
+ * second. */
+void saver_save(struct saver *saver, bool in_background);
+
+struct saver_figures {
+    uint64_t started;     /* so far */
+    uint64_t begin_us;    /* how long the beginning of the last one held the loop */
+    uint64_t last_save_s; /* since 1970: of the last save; at first, of the file, or the start */
+    uint64_t last_took_ms, began_ms; /* of the last one; of that under way: its wall clock, or 0 */
+    uint64_t last_early_bytes;       /* copied meanwhile because they were about to change */
+    uint64_t changes_at_save;        /* commands_changing when the last good save began */
+    uint64_t finished;               /* good and failed ones so far */
+    enum error last_error;           /* of the last one */
+    uint64_t saves_finished;         /* good and failed */
+    enum error last_save_error;
+};
+const struct saver_figures *saver_figures(const struct saver *saver);
+/* Of the snapshot under way; all 0 without. */
+struct scribe_progress saver_progress(const struct saver *saver);

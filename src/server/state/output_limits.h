@@ -1,0 +1,12 @@
+/* output_limits.h: how much unsent output a client may have before a reply is abandoned. */
+#pragma once
+
+#include "src/replica/state/replica.h"
+#include "src/server/config/config.h"
+
+/* Lower limits of client-output-buffer-limit count as this one. */
+enum { OUTPUT_LIMIT_MIN_BYTES = 64 * 1024 };
+
+/* The hard limits of client-output-buffer-limit. A class without one gets a limit that follows from
+ * maxmemory and from `memory_bytes`, the memory that the process may use. */
+struct replica_output_limits output_limits_of(const struct config *config, uint64_t memory_bytes);

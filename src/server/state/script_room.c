@@ -1,0 +1,31 @@
+/* script_room.c: see script_room.h. */
+#include "src/server/state/script_room.h"
+
+#include "base/region.h"
+#include "src/lua/probe.h"
+
+/* The last versions, of which links compare the one that they speak (handshake.h). */
+static void probe(struct server *server) {
+    for (uint32_t i = 0; i < HANDSHAKE_PROBES && LEVEL_NEWEST - i >= LEVEL_OF_SCRIPTS; i++) {
+        uint32_t level = LEVEL_NEWEST - i;
+        server->script_probes[level % HANDSHAKE_PROBES] =
+            probe_programs(server->script_region, level);
+    }
+}
+
+bool script_room_open(struct server *server, struct buffer *error) {
+    server->script_region = region_reserve();
+    if (server->script_region == NULL) {
+        buffer_append_format(error,
+                             "can't reserve address space for scripts: 8 GiB have to be free, of "
+                             "which no memory is taken: raise the limit (ulimit -v, LimitAS)");
+        return false;
+    }
+    probe(server);
+    return true;
+}
+
+void script_room_close(struct server *server) {
+    region_destroy(server->script_region);
+    server->script_region = NULL;
+}

@@ -1,0 +1,225 @@
+/* server_state.h: what the parts of one running server share.
+ *
+ * The struct is open to the files of src/server, each of which owns its part: listener.c the
+ * listeners, client.c the clients, server.c the loop. One thread touches it. */
+#pragma once
+
+#include <ev.h>
+#include <netinet/in.h>
+
+#include "base/number.h"
+#include "src/replica/state/replica.h"
+#include "src/server/acl/log_arguments.h"
+#include "src/server/config/config.h"
+#include "src/server/disk/disk.h"
+#include "src/server/os/log.h"
+#include "src/server/peer/handshake.h"
+#include "src/server/peer/identity.h"
+
+struct acl_log;
+struct access;
+struct admission;
+struct bootstrap;
+struct bootstrap_plan;
+struct client;
+struct credentials;
+struct greeter;
+struct login_log;
+struct membership;
+struct observer;
+struct peers;
+struct saver;
+struct verifier;
+struct watchdog;
+
+enum { LISTENERS_MAX = 36, HISTORY_SIZE = 16, SETTINGS_ARGUMENTS_MAX = 48 };
+
+/* By which kind of socket clients come: bind's, unixsocket, admin-socket. */
+enum client_door { DOOR_PORT, DOOR_UNIX, DOOR_ADMIN };
+
+struct listener {
+    struct ev_io watcher;
+    struct server *server;
+    int fd;
+    enum client_door door;
+    bool is_tls;
+};
+
+/* A rate over the last cron calls, as Redis's instantaneous metrics. */
+struct rate {
+    uint64_t last_count, last_us;
+    uint64_t samples[HISTORY_SIZE];
+    uint32_t at;
+};
+
+enum refusal_reason {
+    REFUSAL_AUTH,
+    REFUSAL_COMMAND,
+    REFUSAL_KEY,
+    REFUSAL_CHANNEL,
+    REFUSAL_CERTIFICATE,
+    REFUSAL_REASONS
+};
+
+struct server_statistics { /* reset by CONFIG RESETSTAT */
+    uint64_t connections_received, connections_rejected;
+    uint64_t input_bytes, output_bytes, reads, writes;
+    uint64_t query_limit_closes, output_limit_closes;
+    uint64_t refusals[REFUSAL_REASONS];
+};
+
+enum stop_phase { STOP_NONE, STOP_HANDING_OVER, STOP_DRAINING, STOP_CLOSING };
+
+struct more_databases {
+    int64_t wanted;          /* by the file; 0: the cluster has that many */
+    struct session *session; /* of the proposal in flight, or NULL */
+    uint64_t propose_us;     /* the earliest time of the next proposal */
+};
+
+struct server {
+    struct ev_loop *loop;
+    struct config config;
+    struct buffer config_path; /* of the file, with a zero; empty: none */
+    struct log log;
+    char directory[1024]; /* absolute, the data directory, where the process works */
+    struct identity identity;
+    struct members founders; /* of it; lent to the replica's configuration */
+    struct membership *membership;
+    struct admission *admission;
+    struct command_registry *registry;
+    struct replica *replica;
+    struct apply_marker *apply_marker; /* marker_file.h; NULL: there is no file */
+    struct disk *disk;
+    struct saver *saver;
+    struct verifier *verifier;
+    struct more_databases more_databases;
+    struct peers *peers;                 /* NULL in a cluster of one */
+    struct watchdog *watchdog;           /* so is this */
+    struct founding_wait *founding_wait; /* while the cluster is being founded */
+    bool founded_now;                    /* by this start */
+    uint64_t level_tried_us; /* when the level was last to be written into the identity */
+    /* cluster_settings.c: what this founder's file says is not all told to the log; a part of it is
+     */
+    bool founding_waits, founding_begun;
+    bool founding_is_open; /* at the last look all could be told */
+    uint64_t settings_proposed_us;
+    bool settings_of_file_kept;
+    int64_t settings_of_file[CONFIG_ROW_COUNT]; /* by enum config_id */
+    struct log_arguments first_users; /* first_users.c: of this node's files, for the log */
+    bool first_users_wait;            /* to be told, or compared with the cluster's */
+    bool first_users_bind;            /* "default" is among them, and is not open to all */
+    bool awaits_users; /* the cluster is being founded with such: who may log in is not known yet */
+    bool first_users_delay_logged;
+    struct session *first_users_session;
+    uint32_t first_users_named; /* arguments of first_users, without a line implied for "default" */
+    struct bootstrap *bootstrap;
+    const struct bootstrap_plan *plan; /* bootstrap.h: being carried out, or NULL */
+    uint64_t first_users_told_us, first_users_since_us;
+    struct evictor *evictor;
+    void *script_region; /* script_room.h */
+    uint32_t script_probes[HANDSHAKE_PROBES];
+    struct migration *migrations;          /* under way: migration.h */
+    struct joint_settings *joint_settings; /* likewise: joint_settings.h */
+    const char *redis_log; /* redis_log.h; NULL: there is none, or it does not count */
+    char redis_log_name[512];
+
+    struct ev_prepare end_watcher;
+    struct ev_check begin_watcher, read_watcher;
+    struct ev_timer replica_timer, cron_timer;
+    struct ev_io disk_watcher;
+    struct ev_signal signal_watchers[2], renew_watcher;
+    uint64_t timer_deadline_us; /* what replica_timer is set to */
+    struct ev_idle no_wait;     /* active: the replica has work at once, so poll must not block */
+    uint64_t wall_ms, turn_began_us; /* of this turn's beginning */
+    bool owes_tick;                  /* the last one came too late in its turn to be believed */
+
+    struct credentials *credentials;
+    struct greeter *greeter; /* NULL: no client has come by TLS yet */
+    struct listener listeners[LISTENERS_MAX];
+    uint32_t listener_count;
+
+    struct client *clients, *clients_last; /* by age */
+    uint64_t client_count, unauthenticated_count, monitor_count;
+    struct observer *observer;  /* what commands cost; slow ones; MONITOR */
+    struct client *cron_cursor; /* the next client that the cron looks at */
+    struct client *closing;     /* to be closed at the end of the turn */
+    struct client *readable;    /* found so by this turn's poll, and not yet read from */
+    struct client *paused;      /* not read from: back-pressure */
+    uint64_t rejected_until_us; /* the accept watchers rest: no file descriptor was left */
+    uint64_t maxclients;        /* in force: the limit on open files may be lower */
+
+    uint64_t started_us, started_wall_ms;
+    uint64_t turns;
+    uint64_t commands_gone; /* processed for clients that have left */
+    uint64_t commands_before;
+    uint64_t cron_calls;
+    char run_id[41];
+    int report;     /* a daemon's line to its parent: daemon_report()'s to close; -1: no daemon */
+    bool has_begun; /* that was said, or there is nobody to say it to; the pid is told */
+    enum stop_phase stop_phase; /* stop.c */
+    uint64_t stop_since_us, stop_deadline_us;
+    bool is_leaving;         /* is to lead no more: it stops */
+    bool stopping, stop_now; /* CLOSING; and that at once */
+    bool has_served, ready_announced, trouble_told;
+    bool disk_is_full;         /* no room for the log's next segment */
+    const char *write_refusal; /* the error while no node has room for writes; else NULL */
+    bool clock_is_ahead;       /* of the log's time, as it was told (clock_log.c) */
+    bool offset_is_known, clock_is_wrong;
+    int64_t offset_told_ms;
+    uint64_t clock_wrong_since_us;        /* 0: it is right */
+    uint64_t heartbeat_ms, election_ms;   /* in force, as told last; 0: not yet */
+    bool losses_told, is_damaged;         /* what the disk has lost; it is not supplied again yet */
+    bool has_unreadable;                  /* some of the log, while it runs */
+    uint32_t untold_told;                 /* the vote is lost: who had not told its term */
+    uint64_t halt_logged, halt_logged_us; /* halt_log.c: the last line's hash, or 0; when */
+    uint64_t progress_told_us;
+    uint64_t fetches_failed_told, fetch_problem_told; /* a count; a text's hash */
+    struct import *import;       /* the dump.rdb that this start takes over; else NULL */
+    uint32_t receive_phase_told; /* of another node's snapshot */
+    uint64_t installed_told, receives_failed_told;
+    bool unloaded_data_is_purged;
+    uint64_t reloads_logged, reloads_failed_logged;
+    uint64_t loaded_us; /* the last turn in which the node had its data: replica_is_unloaded() */
+    int exit_status;
+
+    struct server_statistics statistics;
+    struct bytes settings_arguments[SETTINGS_ARGUMENTS_MAX]; /* scratch of cluster_settings.c */
+    char settings_texts[SETTINGS_ARGUMENTS_MAX / 2][NUMBER_TEXT_MAX];
+    struct log_arguments user_arguments; /* scratch of acl_commands.c */
+    struct acl_log *acl_log;
+    struct login_log *login_log;
+    struct rate command_rate, input_rate, output_rate;
+    uint64_t used_memory, peak_memory; /* bytes, as of the last look */
+    uint64_t startup_memory;
+    uint64_t memory_looked_us;
+    uint64_t errors_before; /* error replies before the last reset of the statistics */
+    bool over_memory;       /* above maxmemory: commands that add are refused */
+    bool room_is_made;      /* above it keys are evicted, here or by the leader (evictor.h) */
+    size_t max_input_bytes, max_output_bytes; /* lately, of one client */
+    struct access *access;                    /* NULL before the node knows its cluster */
+    bool tells_users; /* its files' are the first: a founder, until the cluster has some */
+};
+
+/* Now. The clock that counts suspend is read at each call, the wall clock once a turn. */
+struct replica_moment server_moment(const struct server *server);
+uint64_t clock_us(void); /* CLOCK_BOOTTIME */
+uint64_t wall_clock_ms(void);
+
+uint64_t rate_of(const struct rate *rate); /* per second */
+void rate_sample(struct rate *rate, uint64_t count, uint64_t now_us);
+/* Sessions of the server's own, through which it asks as a client would. Who has one hears the
+ * replies, and closes it. */
+struct session *server_open_session(struct server *server);
+void server_ask(struct server *server, struct session *own, struct bytes requests);
+/* One command, through a new one. */
+struct session *server_propose(struct server *server, const struct bytes *args, uint32_t count);
+/* Asks the allocator; decides whether maxmemory is reached. */
+void server_look_at_memory(struct server *server);
+/* What counts for maxmemory, as of the last look. */
+uint64_t server_counted_memory(const struct server *server);
+
+/* Other nodes have to prove who they are: by a secret, or by a certificate for their address. */
+static inline bool server_guards_peers(const struct server *server) {
+    return CONFIG_STRING(&server->config, RAFT_SECRET)[0] != '\0' ||
+           config_encrypts_links(&server->config);
+}

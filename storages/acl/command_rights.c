@@ -1,0 +1,247 @@
+/* command_rights.c: see command_rights.h. */
+#include "storages/acl/command_rights.h"
+
+#include "base/buffer.h"
+#include "base/memory.h"
+#include "storages/keyspace/storages.h"
+
+/* --- commands of Redis 7.0 that are not here ----------------------------------------------------
+ */
+
+#define FOR_ADMINS "admin dangerous slow"
+
+/* Names that rules may have: they allow or forbid nothing. One that comes to be here after level 5
+ * stays in this list, too: below its level it is foreign still. */
+static const struct {
+    const char *name, *categories;
+} foreign_commands[] = {
+    {"acl|load", FOR_ADMINS},
+    {"acl|save", FOR_ADMINS},
+    {"bgrewriteaof", FOR_ADMINS},
+    {"cluster|addslots", FOR_ADMINS},
+    {"cluster|addslotsrange", FOR_ADMINS},
+    {"cluster|bumpepoch", FOR_ADMINS},
+    {"cluster|count-failure-reports", FOR_ADMINS},
+    {"cluster|countkeysinslot", "slow"},
+    {"cluster|delslots", FOR_ADMINS},
+    {"cluster|delslotsrange", FOR_ADMINS},
+    {"cluster|failover", FOR_ADMINS},
+    {"cluster|flushslots", FOR_ADMINS},
+    {"cluster|forget", FOR_ADMINS},
+    {"cluster|getkeysinslot", "slow"},
+    {"cluster|help", "slow"},
+    {"cluster|info", "slow"},
+    {"cluster|keyslot", "slow"},
+    {"cluster|links", "slow"},
+    {"cluster|meet", FOR_ADMINS},
+    {"cluster|myid", "slow"},
+    {"cluster|nodes", "slow"},
+    {"cluster|replicas", FOR_ADMINS},
+    {"cluster|replicate", FOR_ADMINS},
+    {"cluster|reset", FOR_ADMINS},
+    {"cluster|saveconfig", FOR_ADMINS},
+    {"cluster|set-config-epoch", FOR_ADMINS},
+    {"cluster|setslot", FOR_ADMINS},
+    {"cluster|shards", "slow"},
+    {"cluster|slaves", FOR_ADMINS},
+    {"cluster|slots", "slow"},
+    {"latency|doctor", FOR_ADMINS},
+    {"latency|graph", FOR_ADMINS},
+    {"memory|doctor", "slow"},
+    {"memory|malloc-stats", "slow"},
+    {"memory|purge", "slow"},
+    {"memory|stats", "slow"},
+    {"module", "slow"},
+    {"module|help", "slow"},
+    {"module|list", FOR_ADMINS},
+    {"module|load", FOR_ADMINS},
+    {"module|loadex", FOR_ADMINS},
+    {"module|unload", FOR_ADMINS},
+    {"psync", FOR_ADMINS},
+    {"replconf", FOR_ADMINS},
+    {"replicaof", FOR_ADMINS},
+    {"script|debug", "slow scripting"},
+    {"slaveof", FOR_ADMINS},
+    {"sync", FOR_ADMINS},
+};
+_Static_assert(COMMAND_IDS + COUNT_OF(foreign_commands) <= RIGHTS_NUMBERS, "they fit");
+
+/* --- what texts of rows say --------------------------------------------------------------------
+ */
+
+uint32_t rights_category(struct bytes name) {
+    const char *names[COMMAND_CATEGORIES_MAX];
+    uint32_t count = command_category_names(names);
+    for (uint32_t i = 0; i < count; i++)
+        if (bytes_equal_ignoring_case(name, bytes_of_text(names[i]))) return UINT32_C(1) << i;
+    return 0;
+}
+
+static bool take_word(struct bytes *text, char separator, struct bytes *word) {
+    while (text->size > 0 && *text->data == ' ')
+        *text = bytes_slice(*text, 1, SIZE_MAX);
+    if (text->size == 0) return false;
+    const char *end = memchr(text->data, separator, text->size);
+    size_t size = end == NULL ? text->size : (size_t)(end - text->data);
+    *word = bytes_slice(*text, 0, size);
+    *text = bytes_slice(*text, end == NULL ? size : size + 1, SIZE_MAX);
+    return true;
+}
+
+static uint32_t read_categories(struct bytes text) {
+    uint32_t categories = 0;
+    for (struct bytes word; take_word(&text, ' ', &word);)
+        categories |= rights_category(word);
+    return categories;
+}
+
+uint8_t rights_access(struct bytes flags) {
+    uint8_t access = 0;
+    for (struct bytes word; take_word(&flags, ' ', &word);) {
+        if (bytes_equal(word, BYTES("ACCESS"))) access |= KEY_READ;
+        if (bytes_equal(word, BYTES("INSERT")) || bytes_equal(word, BYTES("DELETE")) ||
+            bytes_equal(word, BYTES("UPDATE")))
+            access |= KEY_WRITE;
+    }
+    return access;
+}
+
+static void note_keys(struct command_rights *rights, const struct command *command) {
+    if (command->key_flags == NULL || strcmp(command->key_flags, "NOT_KEY") == 0) return;
+    struct bytes text = bytes_of_text(command->key_flags), spec;
+    rights->has_keys = true;
+    rights->key_varies = strstr(command->key_flags, "VARIABLE_FLAGS") != NULL;
+    for (uint32_t number = 0; take_word(&text, ';', &spec); number++) {
+        bool is_searched = command->keys.behind != NULL && number > 0;
+        uint8_t access = rights_access(spec);
+        if (is_searched)
+            rights->searched_keys = access; /* SORT: the last is STORE's */
+        else
+            rights->other_keys = access;
+        if (number == 0) rights->first_key = access;
+    }
+}
+
+static enum command_channels channels_of(const char *name) {
+    static const struct {
+        const char *name;
+        enum command_channels channels;
+    } rows[] = {
+        {"publish", CHANNELS_FIRST},       {"spublish", CHANNELS_FIRST},
+        {"subscribe", CHANNELS_EACH},      {"ssubscribe", CHANNELS_EACH},
+        {"psubscribe", CHANNELS_PATTERNS},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
+        if (strcmp(rows[i].name, name) == 0) return rows[i].channels;
+    return CHANNELS_NONE;
+}
+
+/* --- the array ----------------------------------------------------------------------------------
+ */
+
+static void note_row(struct rights *rights, const struct command *command) {
+    const char *categories[COMMAND_CATEGORIES_MAX];
+    struct command_rights *row = &rights->of[command->id];
+    row->name = command->name;
+    for (uint32_t i = command_categories(command, categories); i > 0; i--)
+        row->categories |= rights_category(bytes_of_text(categories[i - 1]));
+    row->is_open = (command->flags & COMMAND_NO_AUTH) != 0;
+    row->channels = (uint8_t)channels_of(command->name);
+    note_keys(row, command);
+}
+
+static void note_containers(struct rights *rights) {
+    for (uint32_t i = 1; i < RIGHTS_NUMBERS; i++) {
+        const char *name = rights->of[i].name;
+        const char *bar = name == NULL ? NULL : strchr(name, '|');
+        if (bar == NULL) continue;
+        uint16_t container = rights_find(rights, bytes_of(name, (size_t)(bar - name)));
+        if (container == 0) continue; /* of a family that is not in this program */
+        rights->of[i].container = container;
+        rights->of[container].has_parts = true;
+        /* CLUSTER: it answers the same to all of them. */
+        const struct command *row = command_by_id(rights->registry, container);
+        if (row != NULL && !command_is_container(rights->registry, row))
+            rights->of[container].splits = true;
+    }
+}
+
+/* What is said of a container's category is said of its subcommands. */
+static void note_categories(struct rights *rights) {
+    for (uint32_t i = 1; i < RIGHTS_NUMBERS; i++) {
+        const struct command_rights *row = &rights->of[i];
+        if (row->name == NULL) continue;
+        command_set_add(&rights->all, i);
+        uint32_t categories = row->categories;
+        if (row->container != 0) categories |= rights->of[row->container].categories;
+        for (; categories != 0; categories &= categories - 1)
+            command_set_add(&rights->of_category[__builtin_ctz(categories)], i);
+    }
+}
+
+/* What clients call, and what their node puts into the log in its place. */
+static void note_substitutes(struct rights *rights) {
+    static const struct {
+        const char *name, *called;
+    } rows[] = {{"raft|set", "config|set"},
+                {"raft|user", "acl|setuser"},
+                {"raft|password", "config|set"},
+                {"raft|users", "acl|load"}};
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        uint16_t number = rights_find(rights, bytes_of_text(rows[i].name));
+        if (number != 0)
+            rights->of[number].counts_as = rights_find(rights, bytes_of_text(rows[i].called));
+    }
+}
+
+struct rights *rights_create(const struct command_registry *registry, uint32_t level) {
+    struct rights *rights = memory_allocate_zeroed(sizeof(*rights));
+    rights->registry = registry;
+    rights->level = level;
+    for (uint32_t i = 0; i < command_registry_count(registry); i++) {
+        const struct command *command = command_registry_at(registry, i);
+        /* A rule must not name a command that an older member does not know. */
+        bool is_new = command->script_level > LEVEL_OF_USERS && command->script_level > level;
+        if (command->level <= level && !is_new) note_row(rights, command);
+    }
+    for (size_t i = 0; i < COUNT_OF(foreign_commands); i++) {
+        struct bytes name = bytes_of_text(foreign_commands[i].name);
+        if (rights_find(rights, name) != 0) continue;
+        rights->of[COMMAND_IDS + i] = (struct command_rights){
+            .name = foreign_commands[i].name,
+            .categories = read_categories(bytes_of_text(foreign_commands[i].categories)),
+        };
+    }
+    note_containers(rights);
+    note_categories(rights);
+    note_substitutes(rights);
+    return rights;
+}
+
+void rights_destroy(struct rights *rights) {
+    memory_release(rights);
+}
+
+uint16_t rights_find(const struct rights *rights, struct bytes name) {
+    const struct command *command = command_find(rights->registry, name);
+    if (command != NULL && rights->of[command->id].name != NULL) return command->id;
+    for (uint32_t i = COMMAND_IDS; i < RIGHTS_NUMBERS; i++) {
+        const char *foreign = rights->of[i].name;
+        if (foreign != NULL && bytes_equal_ignoring_case(name, bytes_of_text(foreign)))
+            return (uint16_t)i;
+    }
+    return 0;
+}
+
+uint16_t rights_number(const struct rights *rights, const struct command *command,
+                       const struct bytes *args, uint32_t count) {
+    const struct command_rights *row = &rights->of[command->id];
+    if (UNLIKELY(row->counts_as != 0)) return row->counts_as;
+    if (LIKELY(!row->splits) || count < 2) return command->id;
+    struct buffer name = {0};
+    buffer_append_format(&name, "%s|", command->name);
+    buffer_append_bytes(&name, args[1]);
+    uint16_t number = rights_find(rights, buffer_bytes(&name));
+    buffer_clear(&name);
+    return number == 0 ? command->id : number;
+}

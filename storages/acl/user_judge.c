@@ -1,0 +1,167 @@
+/* user_judge.c: see user_judge.h. */
+#include "storages/acl/user_judge.h"
+
+#include <stdio.h>
+
+#include "storages/command/command_docs.h"
+
+/* --- commands -----------------------------------------------------------------------------------
+ */
+
+static bool allows_command(const struct selector *selector, const struct rights *rights,
+                           const struct judged *judged) {
+    uint16_t number = rights_number(rights, judged->command, judged->args, judged->count);
+    if (LIKELY(command_rules_have(&selector->commands, number))) return true;
+    if (rights->of[number].is_open) return true;
+    return judged->count > 1 &&
+           command_rules_allow_argument(&selector->commands, rights, number, judged->args[1]);
+}
+
+/* --- keys ---------------------------------------------------------------------------------------
+ */
+
+/* What is done to the key at this position. */
+static uint8_t access_at(const struct command_rights *row, const struct judged *judged,
+                         uint32_t position) {
+    const struct command_keys *keys = &judged->command->keys;
+    if (UNLIKELY(row->key_varies))
+        return rights_access(command_varying_flags(judged->command, judged->args, judged->count));
+    if (position == (uint32_t)keys->first) return row->first_key;
+    bool is_searched = keys->behind != NULL && (int64_t)position > keys->last;
+    return is_searched ? row->searched_keys : row->other_keys;
+}
+
+static bool allows_key(const struct selector *selector, const struct command_rights *row,
+                       const struct judged *judged, uint32_t at) {
+    /* To find out what is done takes longer than to see that everything may be. */
+    if (row->key_varies && patterns_match(&selector->keys, KEY_ALL, judged->args[at])) return true;
+    return patterns_match(&selector->keys, access_at(row, judged, at), judged->args[at]);
+}
+
+/* Of those whose places the row says: from one to another. */
+static bool allows_range(const struct selector *selector, const struct command_rights *row,
+                         const struct judged *judged, uint32_t *at) {
+    const struct command_keys *keys = &judged->command->keys;
+    int64_t last = keys->last < 0 ? (int64_t)judged->count + keys->last : keys->last;
+    for (int64_t i = keys->first; i <= last && i < judged->count; i += keys->step) {
+        *at = (uint32_t)i;
+        if (!allows_key(selector, row, judged, *at)) return false;
+    }
+    return true;
+}
+
+/* Where the arguments don't say which are keys the command comes to nothing, and says so itself. */
+static bool allows_found(const struct selector *selector, const struct command_rights *row,
+                         const struct judged *judged, uint32_t *at) {
+    struct buffer positions = {0};
+    bool allows = true;
+    if (!command_key_positions(judged->command, judged->args, judged->count, &positions))
+        positions.size = 0;
+    for (size_t i = 0; allows && i < positions.size; i += sizeof(uint32_t)) {
+        *at = load_u32(positions.data + i);
+        allows = allows_key(selector, row, judged, *at);
+    }
+    buffer_clear(&positions);
+    return allows;
+}
+
+static bool allows_keys(const struct selector *selector, const struct rights *rights,
+                        const struct judged *judged, uint32_t *at) {
+    const struct command_rights *row = &rights->of[judged->command->id];
+    const struct command_keys *keys = &judged->command->keys;
+    if (selector->all_keys || !row->has_keys) return true;
+    bool is_plain = keys->numkeys_at == 0 && keys->behind == NULL && keys->list_behind == NULL &&
+                    keys->all_behind == NULL;
+    return is_plain ? allows_range(selector, row, judged, at)
+                    : allows_found(selector, row, judged, at);
+}
+
+/* --- channels -----------------------------------------------------------------------------------
+ */
+
+/* A pattern is allowed by the same pattern only. */
+static bool allows_channel(const struct selector *selector, struct bytes channel, bool is_pattern) {
+    struct bytes rest = buffer_bytes(&selector->channels);
+    if (selector->all_channels) return true;
+    if (!is_pattern) return patterns_match(&selector->channels, 0, channel);
+    for (struct pattern pattern; pattern_next(&rest, &pattern);)
+        if (bytes_equal(pattern.text, channel)) return true;
+    return false;
+}
+
+static bool allows_channels(const struct selector *selector, const struct rights *rights,
+                            const struct judged *judged, uint32_t *at) {
+    enum command_channels channels = rights->of[judged->command->id].channels;
+    if (LIKELY(channels == CHANNELS_NONE)) return true;
+    /* redis.acl_check_cmd() may leave the channel out. */
+    uint32_t end = channels == CHANNELS_FIRST && judged->count > 2 ? 2 : judged->count;
+    for (uint32_t i = 1; i < end; i++) {
+        *at = i;
+        if (!allows_channel(selector, judged->args[i], channels == CHANNELS_PATTERNS)) return false;
+    }
+    return true;
+}
+
+const char *judgement_text(enum judgement verdict, const struct command *command,
+                           char room[JUDGEMENT_TEXT_SIZE]) {
+    if (verdict == VERDICT_NO_KEY)
+        return "NOPERM this user has no permissions to access one of the keys used as arguments";
+    if (verdict == VERDICT_NO_CHANNEL)
+        return "NOPERM this user has no permissions to access one of the channels used as "
+               "arguments";
+    snprintf(room, JUDGEMENT_TEXT_SIZE,
+             "NOPERM this user has no permissions to run the '%s' command", command->name);
+    return room;
+}
+
+/* --- all of it ----------------------------------------------------------------------------------
+ */
+
+static enum judgement selector_judge(const struct selector *selector, const struct rights *rights,
+                                     const struct judged *judged, uint32_t *at) {
+    if (!allows_command(selector, rights, judged)) return VERDICT_NO_COMMAND;
+    if (!allows_keys(selector, rights, judged, at)) return VERDICT_NO_KEY;
+    if (!allows_channels(selector, rights, judged, at)) return VERDICT_NO_CHANNEL;
+    return VERDICT_ALLOWED;
+}
+
+enum judgement user_judge(const struct user *user, const struct rights *rights,
+                          const struct judged *judged, uint32_t *at) {
+    enum judgement told = VERDICT_NO_COMMAND;
+    uint32_t told_at = 0;
+    for (uint32_t i = 0; i < user->selector_count; i++) {
+        uint32_t found_at = 0;
+        enum judgement verdict = selector_judge(&user->selectors[i], rights, judged, &found_at);
+        if (LIKELY(verdict == VERDICT_ALLOWED)) return verdict;
+        if (verdict < told || (verdict == told && found_at <= told_at)) continue;
+        told = verdict;
+        told_at = found_at;
+    }
+    if (at != NULL) *at = told_at;
+    return told;
+}
+
+static bool reads_every_key(const struct selector *selector) {
+    struct bytes rest = buffer_bytes(&selector->keys);
+    for (struct pattern pattern; pattern_next(&rest, &pattern);)
+        if ((pattern.access & KEY_READ) != 0 && bytes_equal(pattern.text, BYTES("*"))) return true;
+    return selector->all_keys;
+}
+
+bool user_reads_every_key(const struct user *user, const struct rights *rights,
+                          const struct judged *judged) {
+    for (uint32_t i = 0; i < user->selector_count; i++) {
+        const struct selector *selector = &user->selectors[i];
+        uint32_t at;
+        if (reads_every_key(selector) &&
+            selector_judge(selector, rights, judged, &at) == VERDICT_ALLOWED)
+            return true;
+    }
+    return false;
+}
+
+bool user_may_hear(const struct user *user, struct bytes channel, bool is_pattern) {
+    for (uint32_t i = 0; i < user->selector_count; i++)
+        if (allows_channel(&user->selectors[i], channel, is_pattern)) return true;
+    return false;
+}

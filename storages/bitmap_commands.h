@@ -1,6 +1,0 @@
-/* bitmap_commands.h: the commands on the bits of strings. */
-#pragma once
-
-#include "storages/command.h"
-
-extern const struct command_family bitmap_family;

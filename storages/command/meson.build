@@ -1,0 +1,6 @@
+storages_sources += files(
+  'command.c',
+  'command_docs.c',
+  'sample.c',
+  'scan.c',
+)

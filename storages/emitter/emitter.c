@@ -1,0 +1,269 @@
+/* emitter.c: topics (channels and the like) and subscribers, each knowing the other by a dense
+ * table, so that subscribing, leaving and publishing cost what they touch. Orders are those of the
+ * dense tables: equal on every node. */
+#include "storages/emitter/emitter.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "storages/emitter/emitter_internal.h"
+#include "storages/keyspace/costs.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/work.h"
+
+struct bytes topic_key(const void *entry) {
+    const struct topic *topic = entry;
+    return bytes_of(topic->name, topic->size);
+}
+
+struct bytes subscriber_key(const void *entry) {
+    const struct subscriber *subscriber = entry;
+    return bytes_of(&subscriber->id, sizeof(subscriber->id));
+}
+
+struct emitter *emitter_create(struct storages *storages, uint64_t hash_seed) {
+    struct emitter *emitter = memory_allocate_zeroed(sizeof(*emitter));
+    emitter->storages = storages;
+    emitter->hash_seed = hash_seed;
+    for (int kind = 0; kind < TOPIC_KINDS; kind++)
+        emitter->topics[kind] = table_create(topic_key, hash_seed);
+    emitter->subscribers = table_create(subscriber_key, hash_seed);
+    return emitter;
+}
+
+/* --- one subscription ------------------------------------------------------------------------ */
+
+struct topic *topic_open(struct emitter *emitter, enum topic_kind kind, struct bytes name) {
+    struct topic *topic = table_get(emitter->topics[kind], name);
+    if (topic != NULL) return topic;
+    topic = memory_allocate(sizeof(*topic) + name.size);
+    topic->subscribers = table_create(subscriber_key, emitter->hash_seed);
+    topic->size = name.size;
+    if (name.size > 0) memcpy(topic->name, name.data, name.size);
+    (void)table_add(emitter->topics[kind], topic);
+    return topic;
+}
+
+struct subscriber *subscriber_find(const struct emitter *emitter, struct subscriber_id id) {
+    return table_get(emitter->subscribers, bytes_of(&id, sizeof(id)));
+}
+
+struct subscriber *subscriber_open(struct emitter *emitter, struct subscriber_id id) {
+    struct subscriber *subscriber = subscriber_find(emitter, id);
+    if (subscriber != NULL) return subscriber;
+    subscriber = memory_allocate(sizeof(*subscriber));
+    subscriber->id = id;
+    for (int kind = 0; kind < TOPIC_KINDS; kind++)
+        subscriber->topics[kind] = table_create(topic_key, emitter->hash_seed);
+    (void)table_add(emitter->subscribers, subscriber);
+    return subscriber;
+}
+
+static void topic_release(struct topic *topic) {
+    table_destroy(topic->subscribers);
+    memory_release(topic);
+}
+
+static void subscriber_release(struct subscriber *subscriber) {
+    for (int kind = 0; kind < TOPIC_KINDS; kind++)
+        table_destroy(subscriber->topics[kind]);
+    memory_release(subscriber);
+}
+
+static void take_out(struct table *table, struct bytes key) {
+    uint32_t position = table_find(table, key);
+    CHECK(position != TABLE_NONE);
+    (void)table_remove(table, position);
+}
+
+uint32_t subscriber_count(const struct subscriber *subscriber, enum topic_kind kind) {
+    return subscriber == NULL ? 0 : table_size(subscriber->topics[kind]);
+}
+
+uint32_t subscriber_count_all(const struct subscriber *subscriber) {
+    uint32_t count = 0;
+    for (int kind = 0; kind < TOPIC_KINDS; kind++)
+        count += subscriber_count(subscriber, kind);
+    return count;
+}
+
+static void note_change(struct emitter *emitter, struct subscriber_id id, enum topic_kind kind,
+                        struct bytes name, bool added) {
+    uint64_t value = hash_chain(id.origin, id.client);
+    value = hash_chain(value, (uint64_t)kind * 2 + added);
+    storages_mix_digest(emitter->storages, hash_chain(value, hash_bytes(name, 0)));
+}
+
+void emitter_subscribe(struct emitter *emitter, struct subscriber_id id, enum topic_kind kind,
+                       struct bytes name) {
+    struct subscriber *subscriber = subscriber_open(emitter, id);
+    if (table_get(subscriber->topics[kind], name) != NULL) return;
+    struct topic *topic = topic_open(emitter, kind, name);
+    (void)table_add(subscriber->topics[kind], topic);
+    (void)table_add(topic->subscribers, subscriber);
+    note_change(emitter, id, kind, name, true);
+}
+
+static void topic_leave(struct emitter *emitter, enum topic_kind kind, struct topic *topic,
+                        struct subscriber *subscriber) {
+    note_change(emitter, subscriber->id, kind, topic_key(topic), false);
+    take_out(topic->subscribers, subscriber_key(subscriber));
+    take_out(subscriber->topics[kind], topic_key(topic));
+    if (table_size(topic->subscribers) > 0) return;
+    take_out(emitter->topics[kind], topic_key(topic));
+    topic_release(topic);
+}
+
+static void subscriber_release_if_idle(struct emitter *emitter, struct subscriber *subscriber) {
+    if (subscriber_count_all(subscriber) > 0) return;
+    take_out(emitter->subscribers, subscriber_key(subscriber));
+    subscriber_release(subscriber);
+}
+
+void emitter_unsubscribe(struct emitter *emitter, struct subscriber *subscriber,
+                         enum topic_kind kind, struct topic *topic) {
+    topic_leave(emitter, kind, topic, subscriber);
+    subscriber_release_if_idle(emitter, subscriber);
+}
+
+static void subscriber_leave_all(struct emitter *emitter, struct subscriber *subscriber) {
+    for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+        struct table *topics = subscriber->topics[kind];
+        while (table_size(topics) > 0) {
+            topic_leave(emitter, kind, table_at(topics, table_size(topics) - 1), subscriber);
+        }
+    }
+    subscriber_release_if_idle(emitter, subscriber);
+}
+
+bool emitter_has_subscriber(const struct emitter *emitter, uint64_t origin, uint64_t client) {
+    return subscriber_find(emitter, (struct subscriber_id){origin, client}) != NULL;
+}
+
+void emitter_remove_client(struct emitter *emitter, uint64_t origin, uint64_t client) {
+    struct subscriber *subscriber =
+        subscriber_find(emitter, (struct subscriber_id){origin, client});
+    if (subscriber != NULL) subscriber_leave_all(emitter, subscriber);
+}
+
+void emitter_remove_origin(struct emitter *emitter, uint64_t origin) {
+    for (uint32_t at = table_size(emitter->subscribers); at-- > 0;) {
+        struct subscriber *subscriber = table_at(emitter->subscribers, at);
+        if (subscriber->id.origin == origin) subscriber_leave_all(emitter, subscriber);
+    }
+}
+
+void emitter_destroy(struct emitter *emitter) {
+    if (emitter == NULL) return;
+    for (uint32_t i = 0; i < table_size(emitter->subscribers); i++)
+        subscriber_release(table_at(emitter->subscribers, i));
+    table_destroy(emitter->subscribers);
+    for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+        for (uint32_t i = 0; i < table_size(emitter->topics[kind]); i++)
+            topic_release(table_at(emitter->topics[kind], i));
+        table_destroy(emitter->topics[kind]);
+    }
+    memory_release(emitter);
+}
+
+/* All orders count: they decide in which order messages are delivered. */
+static uint64_t topics_digest(const struct table *topics, uint64_t chain) {
+    chain = hash_chain(chain, table_size(topics));
+    for (uint32_t i = 0; i < table_size(topics); i++) {
+        const struct topic *topic = table_at(topics, i);
+        chain = hash_chain(chain, hash_bytes(topic_key(topic), 0));
+        for (uint32_t k = 0; k < table_size(topic->subscribers); k++)
+            chain =
+                hash_chain(chain, hash_bytes(subscriber_key(table_at(topic->subscribers, k)), 0));
+    }
+    return chain;
+}
+
+uint64_t emitter_digest(const struct emitter *emitter) {
+    uint64_t chain = table_size(emitter->subscribers);
+    for (uint32_t i = 0; i < table_size(emitter->subscribers); i++) {
+        const struct subscriber *subscriber = table_at(emitter->subscribers, i);
+        chain = hash_chain(chain, hash_bytes(subscriber_key(subscriber), 0));
+        for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+            const struct table *topics = subscriber->topics[kind];
+            for (uint32_t k = 0; k < table_size(topics); k++)
+                chain = hash_chain(chain, hash_bytes(topic_key(table_at(topics, k)), 0));
+        }
+    }
+    chain = topics_digest(emitter->topics[TOPIC_CHANNEL], chain);
+    chain = topics_digest(emitter->topics[TOPIC_PATTERN], chain);
+    /* They came later: files without them keep their digest. */
+    const struct table *sharded = emitter->topics[TOPIC_SHARDED];
+    return table_size(sharded) == 0 ? chain : topics_digest(sharded, chain);
+}
+
+/* Every subscription is known to both sides, and none is kept that is empty. */
+void emitter_check(const struct emitter *emitter) {
+    table_check(emitter->subscribers);
+    uint64_t subscriptions[TOPIC_KINDS] = {0};
+    for (uint32_t i = 0; i < table_size(emitter->subscribers); i++) {
+        const struct subscriber *subscriber = table_at(emitter->subscribers, i);
+        CHECK(subscriber_count_all(subscriber) > 0);
+        for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+            const struct table *topics = subscriber->topics[kind];
+            subscriptions[kind] += table_size(topics);
+            for (uint32_t k = 0; k < table_size(topics); k++) {
+                const struct topic *topic = table_at(topics, k);
+                CHECK(table_get(emitter->topics[kind], topic_key(topic)) == topic);
+                CHECK(table_get(topic->subscribers, subscriber_key(subscriber)) == subscriber);
+            }
+        }
+    }
+    for (int kind = 0; kind < TOPIC_KINDS; kind++) {
+        table_check(emitter->topics[kind]);
+        for (uint32_t i = 0; i < table_size(emitter->topics[kind]); i++) {
+            const struct topic *topic = table_at(emitter->topics[kind], i);
+            CHECK(table_size(topic->subscribers) > 0);
+            CHECK(table_size(topic->subscribers) <= subscriptions[kind]);
+            subscriptions[kind] -= table_size(topic->subscribers);
+        }
+        CHECK(subscriptions[kind] == 0);
+    }
+}
+
+/* --- messages -------------------------------------------------------------------------------- */
+
+static uint32_t address_all(struct storages *storages, const struct topic *topic,
+                            struct bytes text) {
+    struct outbox *outbox = storages_outbox(storages);
+    uint32_t count = table_size(topic->subscribers);
+    work_add(storages,
+             COST_MESSAGE + text.size / 6 + count * (COST_RECIPIENT + cost_of_bytes(text.size)));
+    for (uint32_t i = 0; i < count; i++) {
+        const struct subscriber *subscriber = table_at(topic->subscribers, i);
+        outbox_address(outbox, subscriber->id.origin, subscriber->id.client);
+    }
+    return count;
+}
+
+uint64_t emitter_publish_to(struct emitter *emitter, enum topic_kind kind, struct bytes channel,
+                            struct bytes text) {
+    struct outbox *outbox = storages_outbox(emitter->storages);
+    const struct topic *topic = table_get(emitter->topics[kind], channel);
+    if (topic == NULL) return 0;
+    outbox_write(outbox, kind == TOPIC_SHARDED ? LETTER_SHARDED_MESSAGE : LETTER_MESSAGE, channel,
+                 text);
+    return address_all(emitter->storages, topic, text);
+}
+
+uint64_t emitter_publish(struct emitter *emitter, struct bytes channel, struct bytes text) {
+    struct outbox *outbox = storages_outbox(emitter->storages);
+    uint64_t count = emitter_publish_to(emitter, TOPIC_CHANNEL, channel, text);
+    const struct table *patterns = emitter->topics[TOPIC_PATTERN];
+    for (uint32_t i = 0; i < table_size(patterns); i++) {
+        const struct topic *pattern = table_at(patterns, i);
+        if (!work_match_linear(emitter->storages, topic_key(pattern), channel)) continue;
+        if (count == 0) outbox_write(outbox, LETTER_MESSAGE, channel, text);
+        outbox_write_again(outbox, topic_key(pattern));
+        count += address_all(emitter->storages, pattern, text);
+    }
+    return count;
+}
+
+uint32_t emitter_topics(const struct emitter *emitter, enum topic_kind kind) {
+    return table_size(emitter->topics[kind]);
+}

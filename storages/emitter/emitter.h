@@ -1,0 +1,36 @@
+/* emitter.h: who listens to which channel, in the whole cluster; what was published to whom.
+ *
+ * Part of the replicated state: SUBSCRIBE, PUBLISH and their kin are log entries, so every node
+ * knows all subscribers, and a PUBLISH that begins after a SUBSCRIBE was confirmed reaches it,
+ * wherever both are connected (docs/design.md, "Publish and subscribe"). A subscriber is (origin,
+ * client). What it is told goes through the outbox (outbox.h). */
+#pragma once
+
+#include "storages/command/command.h"
+
+struct emitter;
+
+enum topic_kind { TOPIC_CHANNEL, TOPIC_PATTERN, TOPIC_SHARDED, TOPIC_KINDS };
+
+/* The emitter of these storages. */
+struct emitter *storages_emitter(struct storages *storages);
+
+/* Writes to all who listen to the channel, or to a pattern that it fits, in Redis's order. Returns
+ * how many that are. */
+uint64_t emitter_publish(struct emitter *emitter, struct bytes channel, struct bytes text);
+
+/* A client went away; an origin was closed. Applied like commands, on every node alike. */
+void emitter_remove_client(struct emitter *emitter, uint64_t origin, uint64_t client);
+void emitter_remove_origin(struct emitter *emitter, uint64_t origin);
+
+/* Whether the client listens to anything. */
+bool emitter_has_subscriber(const struct emitter *emitter, uint64_t origin, uint64_t client);
+/* How many of these somebody in the cluster listens to. */
+uint32_t emitter_topics(const struct emitter *emitter, enum topic_kind kind);
+
+/* What a command with COMMAND_SUBSCRIBES does. */
+struct subscribing {
+    enum topic_kind kind;
+    bool ends;
+};
+struct subscribing emitter_subscribing(const struct command *command);

@@ -1,0 +1,5 @@
+storages_sources += files(
+  'emitter.c',
+  'emitter_saved.c',
+  'outbox.c',
+)

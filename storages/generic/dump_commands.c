@@ -1,0 +1,189 @@
+/* dump_commands.c: see dump_commands.h. A dump is a value as RDB files have it (rdb_codec.h),
+ * sealed (rdb_dump.h). */
+#include "storages/generic/dump_commands.h"
+
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/costs.h"
+#include "storages/keyspace/expiry.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/work.h"
+#include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_dump.h"
+
+static void run_dump(struct command_call *call) {
+    const struct item *item = keyspace_find(call, call->args[1]);
+    if (item == NULL) {
+        reply_null(call->reply);
+        return;
+    }
+    if (!work_try(call, cost_of_dump(item))) return;
+    struct buffer dump = {0};
+    rdb_write_value(call->storages, item, &dump);
+    dump_seal(&dump);
+    reply_bulk(call->reply, buffer_bytes(&dump));
+    buffer_clear(&dump);
+}
+
+struct restoring {
+    bool replaces, is_date;
+    int64_t idle_s, frequency; /* -1: not told */
+};
+
+static bool refuse(struct command_call *call, const char *text) {
+    reply_error(call->reply, text);
+    return false;
+}
+
+static bool parse_options(struct command_call *call, struct restoring *restoring) {
+    *restoring = (struct restoring){.idle_s = -1, .frequency = -1};
+    for (uint32_t at = 4; at < call->count; at++) {
+        bool has_value = at + 1 < call->count;
+        if (command_option(call, at, "replace")) {
+            restoring->replaces = true;
+        } else if (command_option(call, at, "absttl")) {
+            restoring->is_date = true;
+        } else if (has_value && command_option(call, at, "idletime") && restoring->frequency < 0) {
+            if (!command_integer(call, ++at, &restoring->idle_s)) return false;
+            if (restoring->idle_s < 0)
+                return refuse(call, "ERR Invalid IDLETIME value, must be >= 0");
+        } else if (has_value && command_option(call, at, "freq") && restoring->idle_s < 0) {
+            if (!command_integer(call, ++at, &restoring->frequency)) return false;
+            if (restoring->frequency < 0 || restoring->frequency > 255)
+                return refuse(call, "ERR Invalid FREQ value, must be >= 0 and <= 255");
+        } else {
+            return refuse(call, REPLY_SYNTAX_ERROR);
+        }
+    }
+    return true;
+}
+
+/* 0: none. */
+static bool parse_deadline(struct command_call *call, bool is_date, struct deadline *deadline) {
+    int64_t ttl_ms;
+    struct expiry_unit unit = {.is_date = is_date};
+    *deadline = no_deadline;
+    if (!command_integer(call, 2, &ttl_ms)) return false;
+    if (ttl_ms < 0) return refuse(call, "ERR Invalid TTL value, must be >= 0");
+    if (ttl_ms == 0 || expiry_deadline(call, ttl_ms, unit, deadline)) return true;
+    deadline->at_ms = INT64_MAX;
+    return true;
+}
+
+/* The key would be gone at once. */
+static void delete_instead(struct command_call *call) {
+    if (keyspace_delete(call, call->args[1])) keyspace_changed(call, call->args[1], "del", 0);
+}
+
+static void note_use(struct command_call *call, struct bytes key,
+                     const struct restoring *restoring) {
+    const struct access *access = &call->storages->access;
+    struct item *item = keyspace_physical(call->storages, call->db, key);
+    if (restoring->idle_s >= 0) access_set_idle(access, item, restoring->idle_s);
+    if (restoring->frequency >= 0) access_set_frequency(access, item, restoring->frequency);
+}
+
+static void run_restore(struct command_call *call) {
+    struct restoring restoring;
+    struct deadline deadline;
+    struct bytes key = call->args[1], dump = call->args[3];
+    if (!parse_options(call, &restoring)) return;
+    if (!restoring.replaces && keyspace_find(call, key) != NULL) {
+        reply_error(call->reply, "BUSYKEY Target key name already exists.");
+        return;
+    }
+    if (!parse_deadline(call, restoring.is_date, &deadline)) return;
+    if (!dump_open(&dump)) {
+        reply_error(call->reply, "ERR DUMP payload version or checksum are wrong");
+        return;
+    }
+    bool is_too_large;
+    struct item *item =
+        rdb_read_value_within(call->storages, key, dump, allowance_room(call), &is_too_large);
+    if (is_too_large) {
+        allowance_refuse(call);
+        return;
+    }
+    if (item == NULL) {
+        work_add(call->storages, dump.size);
+        reply_error(call->reply, "ERR Bad data format");
+        return;
+    }
+    work_add(call->storages, cost_of_restore(item, dump.size));
+    if (deadline.at_ms >= 0 && expiry_has_passed(call, deadline)) {
+        keyspace_release(call->storages, item);
+        delete_instead(call);
+    } else {
+        keyspace_restore(call, item, deadline);
+        keyspace_changed(call, key, "restore", 0);
+        note_use(call, key, &restoring);
+    }
+    reply_ok(call->reply);
+}
+
+/* --- rows ------------------------------------------------------------------------------------ */
+
+#define RESTORE_COMPLEXITY                                                                         \
+    "O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, where " \
+    "N is the number of Redis objects composing the value and M their average size. For small "    \
+    "string values the time complexity is thus O(1)+O(1*M) where M is small, so simply O(1). "     \
+    "However for sorted set values the complexity is O(N*M*log(N)) because inserting values into " \
+    "sorted sets is O(log(N))."
+#define RESTORE_ARGUMENTS                                                                          \
+    "k:key#0 i:ttl s:serialized-value t:replace=REPLACE@3.0.0? t:absttl=ABSTTL@5.0.0? "            \
+    "i:seconds=IDLETIME@5.0.0? i:frequency=FREQ@5.0.0?"
+
+static const struct command commands[] = {
+    {.id = 134,
+     .name = "dump",
+     .run = run_dump,
+     .arity = 2,
+     .place = COMMAND_READ,
+     .level = LEVEL_OF_DATA,
+     .flags = COMMAND_READONLY,
+     .keys = {.first = 1, .last = 1, .step = 1},
+     .key_flags = "RO ACCESS",
+     .categories = "keyspace",
+     .group = "generic",
+     .since = "2.6.0",
+     .complexity = "O(1) to access the key and additional O(N*M) to serialize it, where N is the "
+                   "number of Redis objects composing the value and M their average size. For "
+                   "small string values the time complexity is thus O(1)+O(1*M) where M is small, "
+                   "so simply O(1).",
+     .summary = "Return a serialized version of the value stored at the specified key.",
+     .tips = "nondeterministic_output",
+     .arguments = "k:key#0"},
+    {.id = 135,
+     .name = "restore",
+     .run = run_restore,
+     .growth = GROWTH_UNPACKS,
+     .arity = -4,
+     .place = COMMAND_LOG,
+     .level = LEVEL_OF_DATA,
+     .flags = COMMAND_WRITE | COMMAND_DENYOOM,
+     .keys = {.first = 1, .last = 1, .step = 1},
+     .key_flags = "OW UPDATE",
+     .categories = "keyspace dangerous",
+     .group = "generic",
+     .since = "2.6.0",
+     .complexity = RESTORE_COMPLEXITY,
+     .summary = "Create a key using the provided serialized value, previously obtained using DUMP.",
+     .arguments = RESTORE_ARGUMENTS},
+    {.id = 136,
+     .name = "restore-asking",
+     .run = run_restore,
+     .growth = GROWTH_UNPACKS,
+     .arity = -4,
+     .place = COMMAND_LOG,
+     .level = LEVEL_OF_ASKING,
+     .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_ASKING | COMMAND_INTERNAL,
+     .keys = {.first = 1, .last = 1, .step = 1},
+     .key_flags = "OW UPDATE",
+     .categories = "keyspace dangerous",
+     .group = "server",
+     .since = "3.0.0",
+     .complexity = RESTORE_COMPLEXITY,
+     .summary = "An internal command for migrating keys in a cluster",
+     .arguments = RESTORE_ARGUMENTS},
+};
+
+const struct command_family dump_family = {commands, COUNT_OF(commands)};

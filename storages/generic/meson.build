@@ -1,0 +1,11 @@
+storages_sources += files(
+  'dump_commands.c',
+  'emitter_commands.c',
+  'eviction.c',
+  'keys.c',
+  'pause_commands.c',
+  'settings_commands.c',
+  'sort_commands.c',
+  'user_commands.c',
+  'value_digest.c',
+)

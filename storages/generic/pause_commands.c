@@ -1,0 +1,46 @@
+/* pause_commands.c: CLIENT PAUSE and UNPAUSE: what they do to the state. */
+#include "base/number.h"
+#include "storages/keyspace/pause.h"
+#include "storages/keyspace/state.h"
+
+/* A pause under way gets neither shorter nor weaker. */
+static void extend(struct pause *pause, int64_t until_ms, uint8_t mode) {
+    bool is_on = pause->mode != PAUSE_NONE;
+    if (!is_on || until_ms > pause->until_ms) pause->until_ms = until_ms;
+    if (mode > pause->mode) pause->mode = mode;
+    pause->count++;
+}
+
+void pause_run(struct command_call *call) {
+    int64_t span_ms;
+    uint8_t mode = PAUSE_ALL;
+    if (call->count > 4) {
+        command_refuse_arguments(call);
+        return;
+    }
+    if (call->count == 4 && command_option(call, 3, "write")) {
+        mode = PAUSE_WRITE;
+    } else if (call->count == 4 && !command_option(call, 3, "all")) {
+        reply_error(call->reply, "ERR CLIENT PAUSE mode must be WRITE or ALL");
+        return;
+    }
+    if (!number_parse_i64(call->args[2], &span_ms)) {
+        reply_error(call->reply, "ERR timeout is not an integer or out of range");
+        return;
+    }
+    if (span_ms < 0) {
+        reply_error(call->reply, "ERR timeout is negative");
+        return;
+    }
+    struct storages *storages = call->storages;
+    /* An end beyond 64 bits is in the past for Redis: nothing is paused. */
+    if (span_ms <= INT64_MAX - storages->now_ms)
+        extend(&storages->pause, storages->now_ms + span_ms, mode);
+    pause_tend(&storages->pause, storages->now_ms);
+    reply_ok(call->reply);
+}
+
+void pause_run_unpause(struct command_call *call) {
+    call->storages->pause.mode = PAUSE_NONE;
+    reply_ok(call->reply);
+}

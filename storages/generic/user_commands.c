@@ -1,0 +1,154 @@
+/* user_commands.c: see user_commands.h. */
+#include "storages/generic/user_commands.h"
+
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/waiters.h"
+
+/* The word at args[3] is acl-pubsub-default of the client's node. */
+static bool take_word(struct command_call *call, struct user_rules *by) {
+    by->rights = storages_rights(call->storages, call->registry);
+    by->all_channels = command_option(call, 3, "allchannels");
+    return by->all_channels || command_option(call, 3, "resetchannels");
+}
+
+/* Who waits for a key by rights that he has no more is told so. */
+static void answer(struct command_call *call, bool is_done, const struct buffer *complaint) {
+    if (!is_done) {
+        reply_error_format(call->reply, "ERR %.*s", (int)complaint->size, complaint->data);
+        return;
+    }
+    waiters_judge(call->storages, call->registry);
+    reply_ok(call->reply);
+}
+
+/* RAFT USER name allchannels|resetchannels rule … */
+static void run_user(struct command_call *call) {
+    struct user_rules by;
+    struct buffer complaint = {0};
+    if (!take_word(call, &by)) {
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+        return;
+    }
+    answer(call,
+           storages_change_user(call->storages, &by, call->args[2], call->args + 4, call->count - 4,
+                                &complaint),
+           &complaint);
+    buffer_clear(&complaint);
+}
+
+/* RAFT PASSWORD default allchannels|resetchannels resetpass nopass|#digest. No more than that: it
+ * counts as CONFIG SET, whose user may not have a say in what others may do. */
+static void run_password(struct command_call *call) {
+    struct bytes password = call->args[5];
+    bool is_password =
+        bytes_equal(call->args[2], BYTES("default")) && command_option(call, 4, "resetpass") &&
+        (command_option(call, 5, "nopass") || (password.size > 0 && password.data[0] == '#'));
+    if (is_password)
+        run_user(call);
+    else
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+}
+
+/* RAFT USERS initial allchannels|resetchannels changes #hash|"" line … : adds the users of a node's
+ * files to those of a backup, if any, and sets the default user's password. Several nodes may send
+ * it, and send it again, so it takes effect only while the users have had exactly `changes`. */
+static void run_initial_users(struct command_call *call) {
+    enum { CHANGES = 4, PASSWORD, LINES };
+    struct user_rules by;
+    int64_t changes;
+    if (call->count < LINES || !take_word(call, &by)) {
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+        return;
+    }
+    if (!command_integer(call, CHANGES, &changes)) return;
+    if (storages_users(call->storages)->changes != (uint64_t)changes) {
+        reply_ok(call->reply);
+        return;
+    }
+    struct buffer complaint = {0};
+    const struct bytes rules[] = {BYTES("resetpass"), call->args[PASSWORD]};
+    bool is_done = storages_add_users(call->storages, &by, call->args + LINES, call->count - LINES,
+                                      &complaint) &&
+                   (call->args[PASSWORD].size == 0 ||
+                    storages_change_user(call->storages, &by, BYTES("default"), rules,
+                                         COUNT_OF(rules), &complaint));
+    answer(call, is_done, &complaint);
+    buffer_clear(&complaint);
+}
+
+/* RAFT USERS all|first allchannels|resetchannels line … : all users there are; "first": only where
+ * nobody has said anything of users. */
+static void run_users(struct command_call *call) {
+    struct user_rules by;
+    struct buffer complaint = {0};
+    if (storages_level(call->storages) >= LEVEL_OF_PARITY && command_option(call, 2, "initial")) {
+        run_initial_users(call);
+        return;
+    }
+    bool are_first = command_option(call, 2, "first");
+    if ((!are_first && !command_option(call, 2, "all")) || !take_word(call, &by)) {
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+        return;
+    }
+    bool is_too_late = are_first && storages_users(call->storages)->changes > 0;
+    answer(call,
+           is_too_late ||
+               storages_set_users(call->storages, &by, call->args + 4, call->count - 4, &complaint),
+           &complaint);
+    buffer_clear(&complaint);
+}
+
+void users_run_delete(struct command_call *call) {
+    int64_t deleted = 0;
+    for (uint32_t i = 2; i < call->count; i++) {
+        if (!bytes_equal(call->args[i], BYTES("default"))) continue;
+        reply_error(call->reply, "ERR The 'default' user cannot be removed");
+        return;
+    }
+    for (uint32_t i = 2; i < call->count; i++)
+        deleted += storages_delete_user(call->storages, call->args[i]);
+    if (deleted > 0) waiters_judge(call->storages, call->registry);
+    reply_integer(call->reply, deleted);
+}
+
+#define SUBSTITUTE_FLAGS                                                                           \
+    (COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SKIP_SLOWLOG | COMMAND_SUBSTITUTE)
+
+static const struct command commands[] = {
+    {.id = COMMAND_ID_RAFT_USER,
+     .name = "raft|user",
+     .run = run_user,
+     .arity = -4,
+     .place = COMMAND_LOG,
+     .level = LEVEL_OF_USERS,
+     .flags = SUBSTITUTE_FLAGS,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of rules",
+     .summary = "Make or change a user of the cluster: what ACL SETUSER becomes in the log"},
+    {.id = COMMAND_ID_RAFT_PASSWORD,
+     .name = "raft|password",
+     .run = run_password,
+     .arity = 6,
+     .place = COMMAND_LOG,
+     .level = LEVEL_OF_USERS,
+     .flags = SUBSTITUTE_FLAGS | COMMAND_IGNORES_PAUSE,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(1)",
+     .summary = "Set the default user's password: what CONFIG SET requirepass becomes in the log"},
+    {.id = COMMAND_ID_RAFT_USERS,
+     .name = "raft|users",
+     .run = run_users,
+     .arity = -5,
+     .place = COMMAND_LOG,
+     .level = LEVEL_OF_USERS,
+     .flags = SUBSTITUTE_FLAGS,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of rules",
+     .summary = "Make these all the users of the cluster: what ACL LOAD becomes in the log"},
+};
+
+const struct command_family user_family = {commands, COUNT_OF(commands)};

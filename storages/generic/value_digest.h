@@ -1,0 +1,8 @@
+/* value_digest.h: 160 bits of a value: Redis's DEBUG DIGEST-VALUE. Equal contents give equal
+ * digests, here and there, however they came about, are encoded, or stand in a hash table. */
+#pragma once
+
+#include "base/sha1.h"
+#include "storages/keyspace/item.h"
+
+void value_digest(const struct item *item, char digest[static SHA1_SIZE]);

@@ -1,6 +1,0 @@
-/* hyperloglog_commands.h: the commands on estimates of how many there are. */
-#pragma once
-
-#include "storages/command.h"
-
-extern const struct command_family hyperloglog_family;

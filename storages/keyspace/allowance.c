@@ -1,0 +1,193 @@
+/* allowance.c: see allowance.h. A write is measured by the logical sizes of the keys that it names,
+ * before and after it runs. So no command can forget to report what it added. */
+#include "storages/keyspace/allowance.h"
+
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+
+struct meter *storages_meter(struct storages *storages) {
+    return &storages->meter;
+}
+
+uint64_t meter_digest(const struct meter *meter, uint64_t digest) {
+    if (meter->growth == 0 && meter->deferred_nodes == 0) return digest;
+    return hash_chain(hash_chain(digest, (uint64_t)meter->growth), meter->deferred_nodes);
+}
+
+/* --- admitting -------------------------------------------------------------------------------- */
+
+void allowance_begin(struct storages *storages, const struct allowance *allowance) {
+    CHECK(allowance_is_in_range(allowance->ceiling));
+    CHECK(allowance_is_in_range(allowance->overshoot));
+    struct meter *meter = &storages->meter;
+    meter->is_active = true;
+    meter->has_refused = false;
+    meter->allowance = *allowance;
+    meter->unit_limit = allowance->ceiling + allowance->overshoot;
+}
+
+void allowance_end(struct storages *storages) {
+    storages->meter.is_active = false;
+    storages_mix_digest(storages, (uint64_t)storages->meter.growth);
+}
+
+enum unit_admission allowance_admit(struct storages *storages, enum demand demand) {
+    struct meter *meter = &storages->meter;
+    const struct allowance *allowance = &meter->allowance;
+    int64_t limit = allowance->ceiling + allowance->overshoot;
+    int64_t least = meter->growth + ALLOWANCE_MINIMUM_BYTES;
+    meter->unit_limit = limit > least ? limit : least;
+    if (LIKELY(meter->growth <= allowance->ceiling) || demand == DEMAND_NONE) return ADMISSION_RUN;
+    if (!allowance->refuses) return ADMISSION_DEFER;
+    return demand == DEMAND_SCRIPT ? ADMISSION_RUN_OUT_OF_MEMORY : ADMISSION_REFUSE;
+}
+
+/* --- measuring -------------------------------------------------------------------------------- */
+
+/* Deleted values are credited at once but freed in pieces. Freeing in proportion to what is
+ * allocated keeps a loop of COPY and DEL from piling them up. It affects no result. */
+static void free_garbage_for(struct storages *storages, uint64_t bytes) {
+    const uint64_t bytes_per_element = 8;
+    if (UNLIKELY(storages->garbage.size > 0))
+        (void)storages_free_some(storages, bytes / bytes_per_element);
+}
+
+static uint64_t size_of_one_key(const struct command_call *call) {
+    const struct table *table = call->storages->databases[call->db].table;
+    uint32_t position = table_find_hashed(table, call->args[1], call->key_hash);
+    uint64_t size = table_logical_size(table);
+    if (position == TABLE_NONE) return size;
+    return size + keyspace_logical_size(call->storages, table_at(table, position));
+}
+
+static int compare_addresses(const void *one, const void *other) {
+    uint64_t a = load_u64(one), b = load_u64(other);
+    return a < b ? -1 : a > b;
+}
+
+/* A key that is named twice counts once. */
+static uint64_t size_in_database(const struct command_call *call, uint8_t db,
+                                 struct bytes positions) {
+    const struct table *table = call->storages->databases[db].table;
+    if (table_size(table) == 0) return table_logical_size(table);
+    struct buffer items = {0};
+    for (size_t at = 0; at < positions.size; at += sizeof(uint32_t)) {
+        struct bytes key = call->args[load_u32(positions.data + at)];
+        const struct item *item = keyspace_physical(call->storages, db, key);
+        if (item != NULL) buffer_append_u64(&items, (uintptr_t)item);
+    }
+    size_t count = items.size / sizeof(uint64_t);
+    if (count > 1) qsort(items.data, count, sizeof(uint64_t), compare_addresses);
+    uint64_t size = table_logical_size(table), previous = 0;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t address = load_u64(items.data + i * sizeof(uint64_t));
+        if (address != previous)
+            size += keyspace_logical_size(call->storages, (const struct item *)(uintptr_t)address);
+        previous = address;
+    }
+    buffer_clear(&items);
+    return size;
+}
+
+static uint64_t size_of_keys(const struct command_call *call, struct bytes positions) {
+    if (call->command->id != COMMAND_ID_COPY && call->command->id != COMMAND_ID_MOVE)
+        return size_in_database(call, call->db, positions);
+    uint64_t size = 0;
+    for (unsigned db = 0; db < storages_database_count(call->storages); db++)
+        size += size_in_database(call, (uint8_t)db, positions);
+    return size;
+}
+
+static bool names_one_key(const struct command *command) {
+    const struct command_keys *keys = &command->keys;
+    return keys->first == 1 && keys->last == 1 && keys->numkeys_at == 0 && keys->behind == NULL &&
+           command->id != COMMAND_ID_MOVE;
+}
+
+static int64_t run_on_one_key(struct command_call *call) {
+    if (call->key_hash == 0) call->key_hash = storages_key_hash(call->storages, call->args[1]);
+    uint64_t before = size_of_one_key(call);
+    call->command->run(call);
+    return (int64_t)(size_of_one_key(call) - before);
+}
+
+static int64_t run_on_keys(struct command_call *call) {
+    struct buffer positions = {0};
+    /* With malformed arguments the command changes nothing, so any subset of its keys will do. */
+    (void)command_key_positions(call->command, call->args, call->count, &positions);
+    uint64_t before = size_of_keys(call, buffer_bytes(&positions));
+    call->command->run(call);
+    uint64_t after = size_of_keys(call, buffer_bytes(&positions));
+    buffer_clear(&positions);
+    return (int64_t)(after - before);
+}
+
+void meter_run_measured(struct command_call *call) {
+    const struct command *command = call->command;
+    struct storages *storages = call->storages;
+    /* A script is no write itself: the commands that it calls are measured. */
+    if (!(command->flags & COMMAND_WRITE) || call->only_reads) {
+        command->run(call);
+        return;
+    }
+    if (UNLIKELY(command->key_flags == NULL)) {
+        /* FLUSHALL and the like free an unknown amount: the next refusal needs a new allowance. */
+        storages->meter.allowance.refuses = false;
+        command->run(call);
+        return;
+    }
+    int64_t growth = names_one_key(command) ? run_on_one_key(call) : run_on_keys(call);
+    storages->meter.growth += growth;
+    if (growth > 0) free_garbage_for(storages, (uint64_t)growth);
+}
+
+/* --- limiting --------------------------------------------------------------------------------- */
+
+uint64_t allowance_room(const struct command_call *call) {
+    const struct meter *meter = &call->storages->meter;
+    /* A client's reads may run between the commands of an entry, on its own node only. */
+    bool is_applied = !call->only_reads && (call->command->place == COMMAND_LOG || call->in_script);
+    if (LIKELY(!meter->is_active) || !is_applied) return UINT64_MAX;
+    return meter->growth < meter->unit_limit ? (uint64_t)(meter->unit_limit - meter->growth) : 0;
+}
+
+bool allowance_require(struct command_call *call, uint64_t bytes) {
+    uint64_t room = allowance_room(call);
+    if (LIKELY(room == UINT64_MAX)) return true;
+    if (bytes > room) {
+        allowance_refuse(call);
+        return false;
+    }
+    free_garbage_for(call->storages, bytes);
+    return true;
+}
+
+void allowance_refuse(struct command_call *call) {
+    call->storages->meter.has_refused = true;
+    reply_error(call->reply, REPLY_TOO_LARGE);
+}
+
+void allowance_charge(struct command_call *call, uint64_t bytes) {
+    if (allowance_room(call) != UINT64_MAX) call->storages->meter.growth += (int64_t)bytes;
+}
+
+bool allowance_run_in_script(struct command_call *call) {
+    const struct meter *meter = &call->storages->meter;
+    if (LIKELY(!meter->is_active)) {
+        storages_run(call);
+        return true;
+    }
+    /* A script can pass one large string thousands of times in a single call. */
+    if (call->command->flags & COMMAND_DENYOOM) {
+        uint64_t bytes = 0;
+        for (uint32_t i = 1; i < call->count; i++)
+            bytes += call->args[i].size;
+        if (bytes > allowance_room(call)) return false;
+    }
+    int64_t before = meter->growth;
+    storages_run(call);
+    return meter->growth <= before || meter->growth <= meter->unit_limit;
+}

@@ -1,0 +1,83 @@
+/* allowance.h: limits how much the keyspace grows while one log entry is applied, equally on all
+ * nodes (docs/design.md, "maxmemory in the apply").
+ *
+ * The state has a counter, its *growth*: the net change in logical size (keyspace.h) of all writes
+ * that ran under an allowance. An allowance names the growth at which maxmemory is reached. No
+ * function here looks at a node's real memory.
+ *
+ *     allowance_begin(storages, &allowance);
+ *     for each command or transaction:
+ *         if (allowance_admit(storages, demand) == ADMISSION_RUN)   and forecast.h for a MULTI
+ *             storages_run() each of its commands;
+ *     allowance_end(storages);
+ *
+ * Without an allowance nothing is measured and nothing is limited. */
+#pragma once
+
+#include "storages/command/command.h"
+#include "storages/keyspace/meter.h"
+
+#define REPLY_NO_MEMORY "OOM command not allowed when used memory > 'maxmemory'."
+#define REPLY_TOO_LARGE "OOM command not allowed when its result would far exceed 'maxmemory'."
+
+/* Every command or transaction that starts may add this many bytes, however full memory is. */
+enum { ALLOWANCE_MINIMUM_BYTES = 64 << 10 };
+
+/* Sums of a few such numbers cannot overflow. */
+static const int64_t ALLOWANCE_BYTES_MAX = INT64_MAX / 8;
+static inline bool allowance_is_in_range(int64_t bytes) {
+    return bytes >= -ALLOWANCE_BYTES_MAX && bytes <= ALLOWANCE_BYTES_MAX;
+}
+
+struct meter *storages_meter(struct storages *storages);
+uint64_t meter_digest(const struct meter *meter, uint64_t digest);
+
+/* --- for the code that applies entries -------------------------------------------------------- */
+
+/* Requires numbers that are in range. */
+void allowance_begin(struct storages *storages, const struct allowance *allowance);
+void allowance_end(struct storages *storages);
+
+/* In ascending order: a transaction has the highest demand among its commands. */
+enum demand {
+    DEMAND_NONE,   /* Redis runs it above maxmemory too */
+    DEMAND_SCRIPT, /* runs above maxmemory, but with command_call.is_out_of_memory */
+    DEMAND_MEMORY,
+};
+static inline enum demand demand_of(const struct command *command) {
+    if (command->flags & COMMAND_DENYOOM) return DEMAND_MEMORY;
+    return command->flags & COMMAND_SCRIPTED ? DEMAND_SCRIPT : DEMAND_NONE;
+}
+
+enum unit_admission {
+    ADMISSION_RUN,
+    ADMISSION_RUN_OUT_OF_MEMORY, /* set command_call.is_out_of_memory */
+    ADMISSION_REFUSE,            /* reply with REPLY_NO_MEMORY */
+    ADMISSION_DEFER,             /* do not run it; it needs a newer allowance */
+};
+/* Call before each command or transaction; sets meter.unit_limit. */
+enum unit_admission allowance_admit(struct storages *storages, enum demand demand) MUST_USE;
+
+/* Calls the command's function, and adds what it changed to the growth. */
+void meter_run_measured(struct command_call *call);
+static inline void meter_run(const struct meter *meter, struct command_call *call) {
+    if (UNLIKELY(meter->is_active))
+        meter_run_measured(call);
+    else
+        call->command->run(call);
+}
+
+/* --- for commands whose result can be much larger than their arguments ------------------------ */
+
+/* How many more bytes the command may allocate; UINT64_MAX without an allowance. */
+uint64_t allowance_room(const struct command_call *call);
+/* Call before changing anything. False after an -OOM reply. */
+bool allowance_require(struct command_call *call, uint64_t bytes) MUST_USE;
+/* That reply alone. */
+void allowance_refuse(struct command_call *call);
+/* Adds memory outside the keyspace to the growth. `bytes` must be equal on all nodes. */
+void allowance_charge(struct command_call *call, uint64_t bytes);
+
+/* Like storages_run(), for a command that a script calls. False if the script has to be stopped
+ * because of its limit; the command may or may not have run then. */
+bool allowance_run_in_script(struct command_call *call) MUST_USE;

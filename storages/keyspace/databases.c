@@ -1,0 +1,613 @@
+/* databases.c: the keyspace: finding, adding, replacing and deleting items; what stands where, and
+ * the digest of every structural change.
+ *
+ * Deleting leaves a hole until the atomic unit ends (storages_unit_end), so that a key that is
+ * deleted and added again within one unit keeps its position (SAFETY 25). An overwrite replaces
+ * the item in its position. An item that grows may move in memory: item_moved() then tells the
+ * table and the heap of deadlines. */
+#include "base/hash.h"
+#include "storages/keyspace/costs.h"
+#include "storages/keyspace/events.h"
+#include "storages/keyspace/forecast.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/waiters.h"
+#include "storages/keyspace/work.h"
+#include "storages/queue/queue.h"
+#include "storages/snapshot/view.h"
+
+/* What a structural change was, in the rolling digest. */
+enum change {
+    CHANGE_ADD = 1,
+    CHANGE_REPLACE,
+    CHANGE_DELETE,
+    CHANGE_EXPIRE,
+    CHANGE_DEADLINE,
+    CHANGE_FLUSH,
+    CHANGE_SWAP,
+    CHANGE_DATE, /* a deadline in wall time */
+};
+
+static void mix_change(struct storages *storages, enum change change, uint8_t db, uint64_t value) {
+    uint64_t what = (uint64_t)change << 8 | db;
+    storages_mix_digest(storages, hash_chain(what, value));
+}
+
+/* --- looking up ----------------------------------------------------------------------------- */
+
+static struct database *call_database(const struct command_call *call) {
+    return &call->storages->databases[call->db];
+}
+
+/* For its database's table. The caller has hashed a command's key already, if it looked ahead. */
+static inline uint64_t hash_key(const struct command_call *call, struct bytes key) {
+    bool is_known =
+        call->key_hash != 0 && key.data == call->args[1].data && key.size == call->args[1].size;
+    return is_known ? call->key_hash : storages_key_hash(call->storages, key);
+}
+
+struct item *keyspace_physical(const struct storages *storages, uint8_t db, struct bytes key) {
+    return table_get(storages->databases[db].table, key);
+}
+
+/* In log time. */
+static int64_t expires_at_ms(const struct storages *storages, const struct item *item) {
+    const struct item_expiry *expiry = item_expiry(item);
+    return storages_log_ms(storages, (struct deadline){expiry->deadline_ms, expiry->is_date});
+}
+
+bool keyspace_has_expired(const struct storages *storages, const struct item *item) {
+    return item->flags & ITEM_DEADLINE && expires_at_ms(storages, item) <= storages->now_ms;
+}
+
+bool keyspace_item_is_live(struct command_call *call, const struct item *item) {
+    if (LIKELY(!(item->flags & ITEM_DEADLINE))) return true;
+    int64_t deadline_ms = expires_at_ms(call->storages, item);
+    if (deadline_ms <= call->storages->now_ms) return false;
+    if (call->deadline_met_ms == 0 || deadline_ms < call->deadline_met_ms)
+        call->deadline_met_ms = deadline_ms;
+    return true;
+}
+
+static void signal_miss(struct command_call *call, struct bytes key) {
+    uint64_t before = call->storages->outbox.count;
+    keyspace_signal(call->storages, call->db, key, "keymiss");
+    call->letters += (uint32_t)(call->storages->outbox.count - before);
+}
+
+void keyspace_note_source(struct command_call *call, struct bytes key) {
+    bool is_read = call->command->place == COMMAND_READ || call->only_reads;
+    if (LIKELY(!call->storages->listening) || is_read) return;
+    const struct item *item = keyspace_physical(call->storages, call->db, key);
+    if (item == NULL || keyspace_has_expired(call->storages, item)) signal_miss(call, key);
+}
+
+static inline struct item *find(struct command_call *call, struct bytes key, bool is_signalled) {
+    struct storages_statistics *statistics = &call->storages->statistics;
+    const struct table *table = call_database(call)->table;
+    bool may_change = call->command->place == COMMAND_LOG;
+    uint32_t position = table_find_hashed(table, key, hash_key(call, key));
+    struct item *item = position == TABLE_NONE ? NULL : table_at(table, position);
+    if (item == NULL && UNLIKELY(call->storages->meter.dry_run != NULL))
+        return forecast_find_original(call, key);
+    if (item != NULL && !keyspace_item_is_live(call, item)) item = NULL;
+    if (may_change && item != NULL) table_touch(table, position);
+    if (item != NULL && !call->command->looks_only) access_note(&call->storages->access, item);
+    if (call->command->place == COMMAND_READ || call->only_reads) {
+        statistics->keyspace_hits += item != NULL;
+        statistics->keyspace_misses += item == NULL;
+        if (item == NULL && is_signalled) signal_miss(call, key);
+    }
+    return item;
+}
+
+struct item *keyspace_find(struct command_call *call, struct bytes key) {
+    return find(call, key, true);
+}
+
+struct item *keyspace_find_silently(struct command_call *call, struct bytes key) {
+    return find(call, key, false);
+}
+
+struct item *keyspace_find_typed(struct command_call *call, struct bytes key, enum item_type type,
+                                 bool *wrong_type) {
+    struct item *item = keyspace_find(call, key);
+    *wrong_type = item != NULL && item_type_of(item) != type;
+    if (!*wrong_type) return item;
+    reply_error(call->reply, REPLY_WRONG_TYPE);
+    return NULL;
+}
+
+void *keyspace_open(struct command_call *call, struct bytes key, enum item_type type,
+                    bool *wrong_type) {
+    struct item *item = keyspace_find_typed(call, key, type, wrong_type);
+    return item == NULL ? NULL : item_value(item);
+}
+
+/* --- items ---------------------------------------------------------------------------------- */
+
+enum item_type item_type(const struct item *item) {
+    return item_type_of(item);
+}
+
+struct bytes item_key(const struct item *item) {
+    return item_key_span(item);
+}
+
+struct deadline item_deadline(const struct item *item) {
+    if (!(item->flags & ITEM_DEADLINE)) return no_deadline;
+    const struct item_expiry *expiry = item_expiry(item);
+    return (struct deadline){expiry->deadline_ms, expiry->is_date};
+}
+
+void *item_value(const struct item *item) {
+    CHECK(item_type_of(item) != ITEM_RECORD);
+    return (void *)(uintptr_t)item_word(item);
+}
+
+uint64_t keyspace_key_digest(const struct item *item) {
+    uint64_t digest = hash_bytes(item_key_span(item), item_type_of(item));
+    struct deadline deadline = item_deadline(item);
+    digest = hash_chain(digest, (uint64_t)deadline.at_ms);
+    return deadline.is_date ? hash_chain(digest, 1) : digest;
+}
+
+uint64_t keyspace_item_digest(const struct item *item) {
+    uint64_t content = item_type_of(item) == ITEM_RECORD
+                           ? item_record_digest(item)
+                           : storages_class(item_type_of(item))->digest(item_value(item));
+    return hash_chain(keyspace_key_digest(item), content);
+}
+
+uint64_t keyspace_value_logical_size(const struct storages *storages, enum item_type type,
+                                     const void *value) {
+    const uint64_t block_bytes = 64;
+    uint64_t size = storages_class(type)->logical_size(value);
+    /* Nodes split a list into blocks differently, so the setting stands in for their number. */
+    int64_t block_items = storages->settings.list_max_listpack_size;
+    if (type != ITEM_QUEUE || block_items < 0) return size;
+    return size + queue_size(value) / (uint64_t)(block_items == 0 ? 1 : block_items) * block_bytes;
+}
+
+uint64_t keyspace_logical_size(const struct storages *storages, const struct item *item) {
+    const uint64_t item_bytes = 24, deadline_bytes = 24;
+    uint64_t size = item_bytes + item_key_span(item).size;
+    if (item->flags & ITEM_DEADLINE) size += deadline_bytes;
+    if (item_type_of(item) != ITEM_RECORD)
+        return size + keyspace_value_logical_size(storages, item_type_of(item), item_value(item));
+    return item->flags & ITEM_INTEGER ? size : size + item_text(item).size;
+}
+
+/* --- destroying ----------------------------------------------------------------------------- */
+
+void keyspace_release_value(struct storages *storages, enum item_type type, void *value) {
+    const struct item_class *class = storages_class(type);
+    if (UNLIKELY(storages->view != NULL) && view_keeps_value(class, value)) return;
+    if (class->destroy_some != NULL && class->effort(value) > KEYSPACE_FREE_AT_ONCE) {
+        struct garbage garbage = {.class = class, .value = value};
+        storages_add_garbage(storages, &garbage);
+    } else {
+        class->destroy(value);
+    }
+}
+
+/* Before a record's old value goes. */
+static inline void release_text(struct storages *storages, struct item *item) {
+    if (LIKELY(!(item->flags & ITEM_LONG)) || item_type_of(item) != ITEM_RECORD) return;
+    if (storages->view != NULL) view_keep_text(storages->view, item);
+    if (item->flags & ITEM_INTEGER) return;
+    size_t size = item_text(item).size;
+    char *text = item_give_text(item);
+    if (text != NULL) storages_release_text(storages, text, size);
+}
+
+void keyspace_release(struct storages *storages, struct item *item) {
+    release_text(storages, item);
+    if (item_type_of(item) != ITEM_RECORD)
+        keyspace_release_value(storages, item_type(item), item_value(item));
+    item_destroy(item);
+}
+
+static void drop_from_deadlines(struct database *database, struct item *item) {
+    if (item->flags & ITEM_DEADLINE) deadlines_remove(database_deadlines(database, item), item);
+}
+
+static void add_to_deadlines(struct storages *storages, uint8_t db, struct item *item) {
+    deadlines_add(database_deadlines(&storages->databases[db], item), item);
+    database_set_add(item_expiry(item)->is_date ? &storages->dated : &storages->spanned, db);
+}
+
+/* The value goes, whatever comes in its place: some who wait for a stream want to know. */
+static inline void note_loss(struct storages *storages, uint8_t db, const struct item *item) {
+    if (UNLIKELY(storages->is_waited_for) && item_type_of(item) == ITEM_STREAM)
+        waiters_note_key(storages, db, item_key_span(item));
+}
+
+/* Takes the item out of its database: the caller owns it now. */
+static void unlink_item(struct storages *storages, uint8_t db, struct item *item,
+                        enum change change) {
+    struct database *database = &storages->databases[db];
+    uint64_t hash = table_hash(database->table, item_key_span(item));
+    uint32_t position = table_position(database->table, item, hash);
+    CHECK(position != TABLE_NONE);
+    note_loss(storages, db, item);
+    drop_from_deadlines(database, item);
+    table_remove_leaving_hole(database->table, position);
+    database_set_add(&storages->unit_databases, db);
+    storages->unit_holes++;
+    storages->work.done += COST_INSERT;
+    mix_change(storages, change, db, position);
+}
+
+static void delete_item(struct storages *storages, uint8_t db, struct item *item,
+                        enum change change) {
+    unlink_item(storages, db, item, change);
+    keyspace_release(storages, item);
+}
+
+/* Also where a new value takes its place. */
+static void note_expired(struct storages *storages, uint8_t db, const struct item *item) {
+    storages->statistics.expired_keys++;
+    keyspace_signal(storages, db, item_key_span(item), "expired");
+}
+
+void keyspace_expire_item(struct storages *storages, uint8_t db, struct item *item) {
+    CHECK(keyspace_has_expired(storages, item));
+    note_expired(storages, db, item);
+    if (UNLIKELY(storages->tells_changes))
+        outbox_note(&storages->outbox, LETTER_CHANGED, item_key_span(item), 0, 0);
+    if (storages->level >= LEVEL_OF_TOUCHES)
+        touches_note_expiry(&storages->touches, touches_hash(db, item_key_span(item)));
+    delete_item(storages, db, item, CHANGE_EXPIRE);
+}
+
+void keyspace_delete_item(struct command_call *call, struct item *item) {
+    delete_item(call->storages, call->db, item, CHANGE_DELETE);
+}
+
+bool keyspace_delete(struct command_call *call, struct bytes key) {
+    struct item *item = keyspace_physical(call->storages, call->db, key);
+    if (item == NULL) return false;
+    if (keyspace_has_expired(call->storages, item)) {
+        keyspace_expire_item(call->storages, call->db, item);
+        return false;
+    }
+    keyspace_delete_item(call, item);
+    return true;
+}
+
+/* --- adding and replacing ------------------------------------------------------------------- */
+
+/* The key came to be, for whoever waits for it or listens. */
+static inline void note_new(struct storages *storages, uint8_t db, struct bytes key) {
+    if (UNLIKELY(storages->is_waited_for)) waiters_note_key(storages, db, key);
+    keyspace_signal(storages, db, key, "new");
+}
+
+/* Puts an item without deadline where its key stands, or appends it. `is_new`: what stands there
+ * counts as deleted before. */
+static void put_item(struct storages *storages, uint8_t db, struct item *item, bool is_new) {
+    struct database *database = &storages->databases[db];
+    struct bytes key = item_key_span(item);
+    uint64_t hash = table_hash(database->table, key);
+    uint32_t position = table_find_hashed(database->table, key, hash);
+    access_begin(&storages->access, item);
+    if (position == TABLE_NONE) {
+        position = table_add_hashed(database->table, item, hash);
+        mix_change(storages, CHANGE_ADD, db, position);
+        note_new(storages, db, key);
+        return;
+    }
+    struct item *old = table_at(database->table, position);
+    if (keyspace_has_expired(storages, old)) {
+        note_expired(storages, db, old);
+        is_new = true;
+    }
+    note_loss(storages, db, old);
+    if (is_new) note_new(storages, db, key);
+    drop_from_deadlines(database, old);
+    table_replace(database->table, position, item);
+    keyspace_release(storages, old);
+    mix_change(storages, CHANGE_REPLACE, db, position);
+}
+
+bool keyspace_load(struct storages *storages, uint8_t db, struct item *item, uint64_t hash) {
+    struct database *database = &storages->databases[db];
+    if (table_find_hashed(database->table, item_key_span(item), hash) != TABLE_NONE) return false;
+    table_add_hashed(database->table, item, hash);
+    if (item->flags & ITEM_DEADLINE) add_to_deadlines(storages, db, item);
+    return true;
+}
+
+struct item *keyspace_put(struct command_call *call, struct bytes key, enum item_type type,
+                          void *value) {
+    struct item *item = item_create(key, type, ITEM_WORD, (uintptr_t)value, (struct bytes){0});
+    put_item(call->storages, call->db, item, false);
+    return item;
+}
+
+struct item *keyspace_add(struct command_call *call, struct bytes key, enum item_type type,
+                          void *value) {
+    struct item *old = keyspace_physical(call->storages, call->db, key);
+    CHECK(old == NULL || keyspace_has_expired(call->storages, old));
+    return keyspace_put(call, key, type, value);
+}
+
+/* The item was at `old`, an address that may be dead, and is the same entry at `item` now. */
+static struct item *item_moved(struct database *database, const struct item *old,
+                               struct item *item) {
+    if (old == item) return item;
+    uint64_t hash = table_hash(database->table, item_key_span(item));
+    uint32_t position = table_position(database->table, old, hash);
+    CHECK(position != TABLE_NONE);
+    table_replace(database->table, position, item);
+    if (item->flags & ITEM_DEADLINE) deadlines_moved(database_deadlines(database, item), item);
+    return item;
+}
+
+struct item *keyspace_set_text(struct command_call *call, struct item *item, struct bytes value,
+                               enum item_text kind) {
+    release_text(call->storages, item);
+    struct item *old = item;
+    return item_moved(call_database(call), old, item_set_text(item, value, kind));
+}
+
+struct item *keyspace_set_integer(struct command_call *call, struct item *item, int64_t value) {
+    release_text(call->storages, item);
+    struct item *old = item;
+    return item_moved(call_database(call), old, item_set_integer(item, value));
+}
+
+struct item *keyspace_edit_text(struct command_call *call, struct item *item, size_t size,
+                                struct text_range range, char **text) {
+    struct view *view = call->storages->view;
+    struct item *old = item;
+    size_t old_size = item->flags & ITEM_INTEGER ? 0 : item_text(item).size;
+    if (size > old_size) call->storages->work.done += cost_of_new_bytes(size - old_size);
+    if (LIKELY(view == NULL) || item->flags & ITEM_INTEGER)
+        return item_moved(call_database(call), old, item_resize_text(item, size, text));
+    struct bytes before = item_text(item);
+    if (size < before.size) range = (struct text_range){0, before.size};
+    view_touch_text(view, before.data, range.offset, range.size);
+    item = item_resize_text(item, size, text);
+    if (*text != before.data) view_move_text(view, before.data, *text);
+    return item_moved(call_database(call), old, item);
+}
+
+struct item *keyspace_resize_text(struct command_call *call, struct item *item, size_t size,
+                                  char **text) {
+    return keyspace_edit_text(call, item, size, (struct text_range){0, size}, text);
+}
+
+struct item *keyspace_put_record(struct command_call *call, struct bytes key, struct bytes value,
+                                 bool keep_deadline) {
+    struct storages *storages = call->storages;
+    struct database *database = call_database(call);
+    uint64_t hash = hash_key(call, key);
+    uint32_t position = table_find_hashed(database->table, key, hash);
+    if (position == TABLE_NONE) {
+        struct item *item = item_create_record(key, value, 0);
+        access_begin(&storages->access, item);
+        position = table_add_hashed(database->table, item, hash);
+        mix_change(storages, CHANGE_ADD, call->db, position);
+        keyspace_signal(storages, call->db, key, "new");
+        return item;
+    }
+    struct item *item = table_at(database->table, position), *old = item;
+    table_touch(database->table, position);
+    bool expired = keyspace_has_expired(storages, item);
+    if (UNLIKELY(expired)) {
+        note_expired(storages, call->db, item);
+        keyspace_signal(storages, call->db, key, "new");
+    }
+    mix_change(storages, CHANGE_REPLACE, call->db, position);
+    access_note(&storages->access, item);
+    if (item_type_of(item) == ITEM_RECORD) {
+        if (item->flags & ITEM_DEADLINE && (expired || !keep_deadline)) {
+            drop_from_deadlines(database, item);
+            item = item_drop_deadline(item);
+        }
+        release_text(storages, item);
+        item = item_set_text(item, value, ITEM_TEXT_ENCODED);
+        if (item != old) {
+            table_replace(database->table, position, item);
+            if (item->flags & ITEM_DEADLINE)
+                deadlines_moved(database_deadlines(database, item), item);
+        }
+        return item;
+    }
+    struct deadline deadline = expired || !keep_deadline ? no_deadline : item_deadline(item);
+    note_loss(storages, call->db, old);
+    drop_from_deadlines(database, old);
+    item = item_create_record(key, value, 0);
+    access_begin(&storages->access, item);
+    table_replace(database->table, position, item);
+    keyspace_release(storages, old);
+    return deadline.at_ms < 0 ? item : keyspace_set_deadline(call, item, deadline);
+}
+
+/* --- deadlines ------------------------------------------------------------------------------ */
+
+static struct item *set_deadline(struct storages *storages, uint8_t db, struct item *item,
+                                 struct deadline deadline) {
+    struct database *database = &storages->databases[db];
+    struct item *old = item;
+    mix_change(storages, deadline.is_date ? CHANGE_DATE : CHANGE_DEADLINE, db,
+               (uint64_t)deadline.at_ms);
+    if (deadline.at_ms < 0) {
+        if (!(item->flags & ITEM_DEADLINE)) return item;
+        drop_from_deadlines(database, item);
+        return item_moved(database, old, item_drop_deadline(item));
+    }
+    if (item->flags & ITEM_DEADLINE) {
+        struct item_expiry *expiry = item_expiry(item);
+        if (expiry->is_date == deadline.is_date) {
+            deadlines_change(database_deadlines(database, item), item, deadline.at_ms);
+            return item;
+        }
+        drop_from_deadlines(database, item);
+    }
+    item = item_make_deadline(item);
+    item_expiry(item)->deadline_ms = deadline.at_ms;
+    item_expiry(item)->is_date = deadline.is_date;
+    add_to_deadlines(storages, db, item);
+    return item_moved(database, old, item);
+}
+
+struct item *keyspace_set_deadline(struct command_call *call, struct item *item,
+                                   struct deadline deadline) {
+    return set_deadline(call->storages, call->db, item, deadline);
+}
+
+/* --- holes inside values -------------------------------------------------------------------- */
+
+static void note_holes(struct storages *storages, uint8_t db, struct bytes key) {
+    struct noted_key noted = {.key_size = key.size, .db = db};
+    buffer_append(&storages->unit_noted, &noted, sizeof(noted));
+    buffer_append_bytes(&storages->unit_noted, key);
+}
+
+void keyspace_note_holes(struct command_call *call, struct item *item) {
+    const struct table *table = storages_class(item_type_of(item))->elements(item_value(item));
+    call->storages->unit_holes += table_take_new_holes((struct table *)(uintptr_t)table);
+    note_holes(call->storages, call->db, item_key_span(item));
+}
+
+/* Two databases changed places. */
+static void swap_noted(struct storages *storages, uint8_t a, uint8_t b) {
+    work_add(storages, storages->unit_noted.size / sizeof(struct noted_key));
+    struct noted_key noted;
+    for (size_t at = 0; at < storages->unit_noted.size; at += sizeof(noted) + noted.key_size) {
+        memcpy(&noted, storages->unit_noted.data + at, sizeof(noted));
+        if (noted.db == a || noted.db == b) noted.db ^= (uint64_t)(a ^ b);
+        memcpy(storages->unit_noted.data + at, &noted, sizeof(noted));
+    }
+}
+
+/* --- whole keys ----------------------------------------------------------------------------- */
+
+static void put_with_deadline(struct storages *storages, uint8_t db, struct item *item,
+                              struct deadline deadline) {
+    put_item(storages, db, item, true); /* as in Redis: RENAME, COPY, MOVE */
+    if (deadline.at_ms >= 0) set_deadline(storages, db, item, deadline);
+}
+
+void keyspace_move(struct command_call *call, struct item *item, uint8_t db, struct bytes key) {
+    struct deadline deadline = item_deadline(item);
+    work_add(call->storages, 4 * COST_INSERT);
+    unlink_item(call->storages, call->db, item, CHANGE_DELETE);
+    struct item *moved = item_take_value(item, key);
+    item_destroy(item);
+    /* Holes that the value got earlier in this unit have come along. */
+    if (call->in_group && item_type_of(moved) != ITEM_RECORD) note_holes(call->storages, db, key);
+    put_with_deadline(call->storages, db, moved, deadline);
+}
+
+void keyspace_copy(struct command_call *call, const struct item *item, uint8_t db,
+                   struct bytes key) {
+    struct item *copy;
+    unsigned kept_flags = item->flags & (ITEM_INTEGER | ITEM_WORD | ITEM_RAW);
+    work_add(call->storages, cost_of_copy(item));
+    if (item_type_of(item) != ITEM_RECORD) {
+        void *value = storages_class(item_type_of(item))->copy(item_value(item));
+        copy = item_create(key, item_type_of(item), ITEM_WORD, (uintptr_t)value, (struct bytes){0});
+    } else if (item->flags & ITEM_INTEGER) {
+        copy = item_create(key, ITEM_RECORD, kept_flags, item_word(item), (struct bytes){0});
+    } else {
+        copy = item_create_text(key, item_text(item), item->flags & ITEM_RAW);
+    }
+    put_with_deadline(call->storages, db, copy, item_deadline(item));
+}
+
+void keyspace_restore(struct command_call *call, struct item *item, struct deadline deadline) {
+    put_with_deadline(call->storages, call->db, item, deadline);
+}
+
+static void detach_database(struct storages *storages, uint8_t db) {
+    struct database *database = &storages->databases[db];
+    struct garbage garbage = {.database = *database, .remaining = table_span(database->table)};
+    if (storages->view == NULL || !view_keeps_database(&garbage))
+        storages_add_garbage(storages, &garbage);
+    *database = (struct database){.table = storages_create_table(storages)};
+    database_set_remove(&storages->dated, db);
+    database_set_remove(&storages->spanned, db);
+}
+
+void keyspace_flush(struct command_call *call, uint8_t db) {
+    struct storages *storages = call->storages;
+    struct database *database = &storages->databases[db];
+    work_add(storages, COST_FLUSH);
+    mix_change(storages, CHANGE_FLUSH, db, table_size(database->table));
+    if (storages->level >= LEVEL_OF_TOUCHES) touches_note_flush(&storages->touches, db);
+    if (database->table != storages->no_keys) detach_database(storages, db);
+    if (UNLIKELY(storages->is_waited_for)) waiters_note_database(storages, db);
+}
+
+void keyspace_tell_flushed(struct command_call *call) {
+    struct storages *storages = call->storages;
+    if (UNLIKELY(storages->tells_changes))
+        outbox_note(&storages->outbox, LETTER_FLUSHED, (struct bytes){0}, call->origin,
+                    call->client);
+}
+
+void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b) {
+    struct storages *storages = call->storages;
+    struct database swapped = storages->databases[a];
+    storages->databases[a] = storages->databases[b];
+    storages->databases[b] = swapped;
+    database_set_swap(&storages->dated, a, b);
+    database_set_swap(&storages->spanned, a, b);
+    database_set_swap(&storages->unit_databases, a, b);
+    swap_noted(storages, a, b);
+    mix_change(storages, CHANGE_SWAP, a, b);
+    if (storages->level >= LEVEL_OF_TOUCHES) touches_note_swap(&storages->touches, a, b);
+    if (UNLIKELY(storages->is_waited_for)) {
+        waiters_note_database(storages, a);
+        waiters_note_database(storages, b);
+    }
+}
+
+/* --- noting changes ------------------------------------------------------------------------- */
+
+/* This node's clients cache keys by name, whatever the database. */
+static __attribute__((noinline, cold)) void tell_changed(struct command_call *call,
+                                                         struct bytes key, const char *event) {
+    struct storages *storages = call->storages;
+    if (storages->tells_changes)
+        outbox_note(&storages->outbox, LETTER_CHANGED, key, call->origin, call->client);
+    keyspace_signal(storages, call->db, key, event);
+}
+
+void keyspace_changed(struct command_call *call, struct bytes key, const char *event,
+                      uint64_t detail) {
+    struct storages *storages = call->storages;
+    if (UNLIKELY(storages->listening | storages->tells_changes)) tell_changed(call, key, event);
+    uint64_t what = (uint64_t)call->command->id << 16 | (uint64_t)call->db << 8 | (uint8_t)event[0];
+    if (UNLIKELY(storages->level < LEVEL_OF_TOUCHES)) {
+        storages_mix_digest(storages, hash_chain(hash_bytes(key, what), detail));
+        return;
+    }
+    uint64_t hash = touches_hash(call->db, key); /* One hash of the key serves both. */
+    touches_note_change(&storages->touches, hash);
+    storages_mix_digest(storages, hash_chain(hash_chain(hash, what), detail));
+}
+
+void storages_note_reads(struct command_call *call, const struct command *command) {
+    /* A script reads by what it calls. */
+    if (!(command->flags & COMMAND_READONLY) || command_has_category(command, "scripting")) return;
+    struct buffer positions = {0};
+    if (command_key_positions(call->command, call->args, call->count, &positions)) {
+        for (size_t at = 0; at < positions.size; at += sizeof(uint32_t))
+            call->letters +=
+                outbox_note(&call->storages->outbox, LETTER_READ,
+                            call->args[load_u32(positions.data + at)], call->origin, call->client);
+    }
+    buffer_clear(&positions);
+}
+
+void keyspace_changed_within(struct command_call *call, struct bytes key, const char *event,
+                             uint64_t detail) {
+    struct storages *storages = call->storages;
+    keyspace_signal(storages, call->db, key, event);
+    uint64_t what = (uint64_t)call->command->id << 16 | (uint64_t)call->db << 8 | (uint8_t)event[0];
+    storages_mix_digest(storages, hash_chain(hash_bytes(key, what), detail));
+}

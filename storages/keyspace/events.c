@@ -1,0 +1,119 @@
+/* events.c: see events.h. */
+#include "storages/keyspace/events.h"
+
+#include "storages/emitter/emitter.h"
+#include "storages/keyspace/costs.h"
+#include "storages/keyspace/event_classes.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/work.h"
+
+/* Sorted by name. */
+static const struct event {
+    const char *name;
+    enum event_class class;
+} events[] = {
+    {EVENT_NONE, EVENT_MODULE}, /* never told */
+    {"append", EVENT_STRING},
+    {"copy_to", EVENT_GENERIC},
+    {"del", EVENT_GENERIC},
+    {"evicted", EVENT_EVICTED},
+    {"expire", EVENT_GENERIC},
+    {"expired", EVENT_EXPIRED},
+    {"georadiusstore", EVENT_SORTED_SET},
+    {"geosearchstore", EVENT_SORTED_SET},
+    {"hdel", EVENT_HASH},
+    {"hincrby", EVENT_HASH},
+    {"hincrbyfloat", EVENT_HASH},
+    {"hset", EVENT_HASH},
+    {"incrby", EVENT_STRING},
+    {"incrbyfloat", EVENT_STRING},
+    {"keymiss", EVENT_MISS},
+    {"linsert", EVENT_LIST},
+    {"lpop", EVENT_LIST},
+    {"lpush", EVENT_LIST},
+    {"lrem", EVENT_LIST},
+    {"lset", EVENT_LIST},
+    {"ltrim", EVENT_LIST},
+    {"move_from", EVENT_GENERIC},
+    {"move_to", EVENT_GENERIC},
+    {"new", EVENT_NEW},
+    {"persist", EVENT_GENERIC},
+    {"pfadd", EVENT_STRING},
+    {"rename_from", EVENT_GENERIC},
+    {"rename_to", EVENT_GENERIC},
+    {"restore", EVENT_GENERIC},
+    {"rpop", EVENT_LIST},
+    {"rpush", EVENT_LIST},
+    {"sadd", EVENT_SET},
+    {"sdiffstore", EVENT_SET},
+    {"set", EVENT_STRING},
+    {"setbit", EVENT_STRING},
+    {"setrange", EVENT_STRING},
+    {"sinterstore", EVENT_SET},
+    {"sortstore", EVENT_LIST},
+    {"spop", EVENT_SET},
+    {"srem", EVENT_SET},
+    {"sunionstore", EVENT_SET},
+    {"xadd", EVENT_STREAM},
+    {"xdel", EVENT_STREAM},
+    {"xgroup-create", EVENT_STREAM},
+    {"xgroup-createconsumer", EVENT_STREAM},
+    {"xgroup-delconsumer", EVENT_STREAM},
+    {"xgroup-destroy", EVENT_STREAM},
+    {"xgroup-setid", EVENT_STREAM},
+    {"xsetid", EVENT_STREAM},
+    {"xtrim", EVENT_STREAM},
+    {"zadd", EVENT_SORTED_SET},
+    {"zdiffstore", EVENT_SORTED_SET},
+    {"zincr", EVENT_SORTED_SET},
+    {"zinterstore", EVENT_SORTED_SET},
+    {"zpopmax", EVENT_SORTED_SET},
+    {"zpopmin", EVENT_SORTED_SET},
+    {"zrangestore", EVENT_SORTED_SET},
+    {"zrem", EVENT_SORTED_SET},
+    {"zremrangebylex", EVENT_SORTED_SET},
+    {"zremrangebyrank", EVENT_SORTED_SET},
+    {"zremrangebyscore", EVENT_SORTED_SET},
+    {"zunionstore", EVENT_SORTED_SET},
+};
+
+static enum event_class class_of(const char *name) {
+    size_t first = 0, behind = COUNT_OF(events);
+    while (first < behind) {
+        size_t middle = first + (behind - first) / 2;
+        int order = strcmp(name, events[middle].name);
+        if (order == 0) return events[middle].class;
+        if (order < 0)
+            behind = middle;
+        else
+            first = middle + 1;
+    }
+    CHECK(false && "an event has no row");
+    return EVENT_GENERIC;
+}
+
+static void publish(struct storages *storages, struct buffer *channel, const char *kind, uint8_t db,
+                    struct bytes name, struct bytes text) {
+    work_add(storages, COST_EVENT);
+    channel->size = 0;
+    buffer_append_format(channel, "__%s@%u__:", kind, db);
+    buffer_append_bytes(channel, name);
+    (void)emitter_publish(storages->emitter, buffer_bytes(channel), text);
+}
+
+void events_tell(struct storages *storages, uint8_t db, struct bytes key, const char *event) {
+    int64_t wanted = storages->settings.notify_keyspace_events;
+    if ((wanted & class_of(event)) == 0 || event[0] == 0) return;
+    if (emitter_topics(storages->emitter, TOPIC_CHANNEL) == 0 &&
+        emitter_topics(storages->emitter, TOPIC_PATTERN) == 0)
+        return;
+    struct buffer channel = {0};
+    struct bytes name = bytes_of_text(event);
+    if (wanted & EVENTS_BY_KEY) publish(storages, &channel, "keyspace", db, key, name);
+    if (wanted & EVENTS_BY_NAME) publish(storages, &channel, "keyevent", db, name, key);
+    buffer_clear(&channel);
+}
+
+void events_follow_setting(struct storages *storages) {
+    storages->listening = storages->settings.notify_keyspace_events != 0;
+}

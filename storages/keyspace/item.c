@@ -1,0 +1,307 @@
+/* item.c: building and reshaping items. All offsets come from item_key_offset(). */
+#include "storages/keyspace/item.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/number.h"
+
+static bool record_is_external(const struct item *item) {
+    return item_type_of(item) == ITEM_RECORD &&
+           (item->flags & (ITEM_WORD | ITEM_INTEGER)) == ITEM_WORD;
+}
+
+static char *external_text(const struct item *item) {
+    return (char *)(uintptr_t)item_word(item);
+}
+
+/* Bytes of the block, from its start. */
+static size_t item_block_size(const struct item *item) {
+    struct bytes key = item_key_span(item);
+    size_t inline_size = item->flags & ITEM_WORD ? 0 : item->value_size;
+    return sizeof(struct item) + item_key_offset(item->flags) + key.size + inline_size;
+}
+
+/* Behind the size of the key. */
+static char *external_size(const struct item *item) {
+    CHECK(item->flags & ITEM_LONG);
+    return (char *)(uintptr_t)item->rest + item_key_offset(item->flags) - 4;
+}
+
+struct bytes item_text(const struct item *item) {
+    CHECK(item_type_of(item) == ITEM_RECORD && !(item->flags & ITEM_INTEGER));
+    if (item->flags & ITEM_WORD)
+        return (struct bytes){external_text(item), load_u32(external_size(item))};
+    struct bytes key = item_key_span(item);
+    return (struct bytes){key.data + key.size, item->value_size};
+}
+
+uint64_t item_integer_digest(uint64_t integer) {
+    return hash_chain(1, integer);
+}
+
+uint64_t item_text_seed(bool is_raw) {
+    return is_raw ? 3 : 2;
+}
+
+uint64_t item_text_digest(struct bytes text, bool is_raw) {
+    return hash_bytes(text, item_text_seed(is_raw));
+}
+
+uint64_t item_record_digest(const struct item *item) {
+    if (item->flags & ITEM_INTEGER) return item_integer_digest(item_word(item));
+    return item_text_digest(item_text(item), item->flags & ITEM_RAW);
+}
+
+/* These flags with ITEM_LONG, if such an item needs it, or without. */
+static unsigned layout_of(enum item_type type, unsigned flags, size_t key_size) {
+    bool is_external = type == ITEM_RECORD && (flags & (ITEM_WORD | ITEM_INTEGER)) == ITEM_WORD;
+    flags &= ITEM_FLAGS & ~(unsigned)ITEM_LONG;
+    return key_size > UINT16_MAX || is_external ? flags | ITEM_LONG : flags;
+}
+
+struct item *item_create(struct bytes key, enum item_type type, unsigned flags, uint64_t word,
+                         struct bytes value) {
+    flags = layout_of(type, flags, key.size);
+    size_t inline_size = flags & ITEM_WORD ? 0 : value.size;
+    size_t offset = item_key_offset(flags);
+    CHECK(inline_size <= ITEM_INLINE_MAX && key.size <= UINT32_MAX);
+    struct item *item = memory_allocate(sizeof(*item) + offset + key.size + inline_size);
+    *item = (struct item){.flags = (uint8_t)(flags | (unsigned)type << ITEM_TYPE_SHIFT),
+                          .key_size = (uint16_t)key.size,
+                          .value_size = (uint16_t)inline_size};
+    if (flags & ITEM_WORD) item_set_word(item, word);
+    if (flags & ITEM_LONG) store_u64(item->rest + offset - 8, key.size);
+    if (key.size > 0) memcpy(item->rest + offset, key.data, key.size);
+    if (inline_size > 0) memcpy(item->rest + offset + key.size, value.data, inline_size);
+    return item;
+}
+
+static char *external_copy(struct bytes value) {
+    char *copy = memory_allocate(value.size);
+    memcpy(copy, value.data, value.size);
+    return copy;
+}
+
+/* Redis keeps text of up to 20 bytes as an integer if it is the integer's canonical form. */
+static bool text_is_integer(struct bytes value, int64_t *integer) {
+    return value.size <= 20 && value.size > 0 && number_parse_i64(value, integer);
+}
+
+struct item *item_create_record(struct bytes key, struct bytes value, unsigned flags) {
+    int64_t integer;
+    if (!text_is_integer(value, &integer)) return item_create_text(key, value, flags);
+    return item_create(key, ITEM_RECORD, flags | ITEM_WORD | ITEM_INTEGER, (uint64_t)integer,
+                       (struct bytes){0});
+}
+
+struct item *item_create_text(struct bytes key, struct bytes value, unsigned flags) {
+    if (value.size <= ITEM_INLINE_MAX) return item_create(key, ITEM_RECORD, flags, 0, value);
+    CHECK(value.size <= ITEM_VALUE_MAX);
+    return item_create_external(key, external_copy(value), value.size, flags);
+}
+
+struct item *item_create_external(struct bytes key, char *block, size_t size, unsigned flags) {
+    CHECK(size > ITEM_INLINE_MAX && size <= ITEM_VALUE_MAX);
+    struct item *item =
+        item_create(key, ITEM_RECORD, flags | ITEM_WORD, (uintptr_t)block, (struct bytes){0});
+    store_u32(external_size(item), (uint32_t)size);
+    return item;
+}
+
+/* An "integer" owns nothing. */
+char *item_give_text(struct item *item) {
+    if (!record_is_external(item)) return NULL;
+    char *text = external_text(item);
+    item->flags |= ITEM_INTEGER;
+    return text;
+}
+
+void item_destroy(struct item *item) {
+    if (record_is_external(item)) memory_release(external_text(item));
+    memory_release(item);
+}
+
+struct item *item_take_value(struct item *item, struct bytes key) {
+    unsigned flags = item->flags & ~(unsigned)ITEM_DEADLINE;
+    struct item *taken;
+    if (flags & ITEM_WORD) {
+        taken = item_create(key, item_type_of(item), flags, item_word(item), (struct bytes){0});
+        if (record_is_external(item))
+            store_u32(external_size(taken), load_u32(external_size(item)));
+    } else {
+        taken = item_create(key, item_type_of(item), flags, 0, item_text(item));
+    }
+    item_set_access(taken, item_access(item));
+    /* An "integer" owns nothing, so nothing of the value is released with the shell. */
+    item->flags &= ITEM_FLAGS;
+    item->flags |= ITEM_RECORD << ITEM_TYPE_SHIFT;
+    if (item->flags & ITEM_WORD) item->flags |= ITEM_INTEGER;
+    return taken;
+}
+
+/* Gives the item these flags of layout (ITEM_DEADLINE, ITEM_WORD with or without ITEM_INTEGER) and
+ * this many bytes behind the key; what stands there is kept as far as it fits, and so is an
+ * external size. Header fields other than flags and value_size stay. */
+static struct item *item_reshape(struct item *item, unsigned flags, size_t inline_size) {
+    size_t key_size = item_key_span(item).size;
+    enum item_type type = item_type_of(item);
+    flags = layout_of(type, flags, key_size);
+    bool has_that_shape = flags == (item->flags & ITEM_FLAGS) && inline_size == item->value_size;
+    if (has_that_shape) return item;
+    size_t old_size = item_block_size(item);
+    size_t old_offset = item_key_offset(item->flags), offset = item_key_offset(flags);
+    size_t tail = old_size - sizeof(*item) - old_offset; /* key and inline value */
+    uint32_t external = item->flags & ITEM_LONG ? load_u32(external_size(item)) : 0;
+    size_t new_tail = key_size + inline_size;
+    size_t kept = tail < new_tail ? tail : new_tail;
+    size_t size = sizeof(*item) + offset + new_tail;
+    struct item_expiry expiry = {0};
+    if (item->flags & ITEM_DEADLINE) expiry = *item_expiry(item);
+
+    if (offset < old_offset) memmove(item->rest + offset, item->rest + old_offset, kept);
+    if (size != old_size) {
+        /* Room for the bytes as they stand now, before they move up. */
+        item = memory_resize(item, size);
+    }
+    if (offset > old_offset) memmove(item->rest + offset, item->rest + old_offset, kept);
+    item->flags = (uint8_t)(flags | (unsigned)type << ITEM_TYPE_SHIFT);
+    item->value_size = (uint16_t)inline_size;
+    if (flags & ITEM_DEADLINE) *item_expiry(item) = expiry;
+    if (flags & ITEM_LONG) store_u64(item->rest + offset - 8, (uint64_t)external << 32 | key_size);
+    return item;
+}
+
+static struct item *item_change_deadline(struct item *item, unsigned flags) {
+    uint64_t word = item->flags & ITEM_WORD ? item_word(item) : 0;
+    item = item_reshape(item, flags, item->flags & ITEM_WORD ? 0 : item->value_size);
+    if (flags & ITEM_WORD) item_set_word(item, word);
+    return item;
+}
+
+struct item *item_make_deadline(struct item *item) {
+    if (item->flags & ITEM_DEADLINE) return item;
+    return item_change_deadline(item, item->flags | ITEM_DEADLINE);
+}
+
+struct item *item_drop_deadline(struct item *item) {
+    if (!(item->flags & ITEM_DEADLINE)) return item;
+    return item_change_deadline(item, item->flags & ~(unsigned)ITEM_DEADLINE);
+}
+
+struct item *item_set_integer(struct item *item, int64_t value) {
+    CHECK(item_type_of(item) == ITEM_RECORD);
+    if (record_is_external(item)) memory_release(external_text(item));
+    unsigned flags = (item->flags | ITEM_WORD | ITEM_INTEGER) & ~(unsigned)ITEM_RAW;
+    /* One that gave its text away still has room for that one's size. */
+    if (flags != item->flags || flags & ITEM_LONG) item = item_reshape(item, flags, 0);
+    item_set_word(item, (uint64_t)value);
+    return item;
+}
+
+static struct item *set_external_text(struct item *item, struct bytes value) {
+    uint64_t copy = (uintptr_t)external_copy(value);
+    if (record_is_external(item)) memory_release(external_text(item));
+    unsigned flags = (item->flags | ITEM_WORD) & ~(unsigned)ITEM_INTEGER;
+    item = item_reshape(item, flags, 0);
+    item_set_word(item, copy);
+    store_u32(external_size(item), (uint32_t)value.size);
+    return item;
+}
+
+struct item *item_set_text(struct item *item, struct bytes value, enum item_text kind) {
+    CHECK(item_type_of(item) == ITEM_RECORD && value.size <= ITEM_VALUE_MAX);
+    int64_t integer;
+    if (kind == ITEM_TEXT_ENCODED && text_is_integer(value, &integer))
+        return item_set_integer(item, integer);
+    if (value.size > ITEM_INLINE_MAX) {
+        item = set_external_text(item, value);
+    } else {
+        char *external = record_is_external(item) ? external_text(item) : NULL;
+        unsigned flags = item->flags & ~(unsigned)(ITEM_WORD | ITEM_INTEGER);
+        item = item_reshape(item, flags, value.size);
+        if (value.size > 0) memcpy((char *)item_text(item).data, value.data, value.size);
+        if (external != NULL) memory_release(external);
+    }
+    item->flags &= (uint8_t)~ITEM_RAW;
+    if (kind == ITEM_TEXT_RAW) item->flags |= ITEM_RAW;
+    return item;
+}
+
+enum { SPARE_MAX = 1 << 20 };
+
+/* How much to allocate for a text that grows: twice as much, at most 1 MiB more. One that only
+ * begins may be as long as it ever gets. */
+static size_t growing_capacity(size_t old_size, size_t size) {
+    if (old_size == 0) return size;
+    return size < SPARE_MAX ? 2 * size : size + SPARE_MAX;
+}
+
+static struct item *make_text(struct item *item) {
+    if (!(item->flags & ITEM_INTEGER)) return item;
+    char text[NUMBER_TEXT_MAX];
+    size_t size = number_print_i64(text, (int64_t)item_word(item));
+    return item_set_text(item, bytes_of(text, size), ITEM_TEXT_RAW);
+}
+
+static bool is_zero(const char *data, size_t size) {
+    return data[0] == 0 && memcmp(data, data + 1, size - 1) == 0;
+}
+
+/* A copy that ends in zeros. Large blocks come from the system as zeros; nothing is written to the
+ * pages that stay so, and a bit may be set far behind the end of a string in no time. */
+static char *copy_before_zeros(struct bytes text, size_t capacity) {
+    enum { PAGE = 4096 };
+    char *block = memory_allocate_zeroed(capacity);
+    for (size_t at = 0; at < text.size; at += PAGE) {
+        struct bytes page = bytes_slice(text, at, PAGE);
+        if (!is_zero(page.data, page.size)) memcpy(block + at, page.data, page.size);
+    }
+    return block;
+}
+
+static struct item *resize_external(struct item *item, size_t size, char **text) {
+    struct bytes old = item_text(item);
+    size_t capacity = growing_capacity(old.size, size);
+    if (!record_is_external(item)) {
+        char *block = copy_before_zeros(old, capacity);
+        item = item_reshape(item, item->flags | ITEM_WORD, 0);
+        item_set_word(item, (uintptr_t)block);
+        *text = block;
+        store_u32(external_size(item), (uint32_t)size);
+        return item;
+    }
+    *text = external_text(item);
+    bool is_full = size > memory_usable_size(*text);
+    if (is_full && size - old.size > SPARE_MAX) {
+        char *block = copy_before_zeros(old, capacity);
+        memory_release(*text);
+        *text = block;
+    } else {
+        if (is_full) *text = memory_resize(*text, capacity);
+        if (size > old.size) memset(*text + old.size, 0, size - old.size);
+    }
+    item_set_word(item, (uintptr_t)*text);
+    store_u32(external_size(item), (uint32_t)size);
+    return item;
+}
+
+struct item *item_resize_text(struct item *item, size_t size, char **text) {
+    CHECK(item_type_of(item) == ITEM_RECORD && size <= ITEM_VALUE_MAX);
+    item = make_text(item);
+    size_t old_size = item_text(item).size;
+    if (record_is_external(item) || size > ITEM_INLINE_MAX) {
+        item = resize_external(item, size, text);
+    } else {
+        if (size != old_size) item = item_reshape(item, item->flags, size);
+        *text = (char *)item_text(item).data;
+        if (size > old_size) memset(*text + old_size, 0, size - old_size);
+    }
+    item->flags |= ITEM_RAW;
+    return item;
+}
+
+size_t item_memory(const struct item *item) {
+    size_t size = memory_usable_size(item);
+    if (record_is_external(item)) size += memory_usable_size(external_text(item));
+    return size;
+}

@@ -1,0 +1,25 @@
+/* meter.h: the data behind allowance.h. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct allowance {
+    int64_t ceiling;   /* above this growth, commands that need memory do not start */
+    int64_t overshoot; /* bytes by which one that has started may exceed the ceiling */
+    bool refuses;      /* above the ceiling they get -OOM; otherwise they are deferred */
+};
+
+/* Part of struct storages. */
+struct meter {
+    /* Replicated, and so in snapshots and digests: */
+    int64_t growth;
+    uint64_t deferred_nodes; /* bit 1 << node: its batches are skipped
+                                (src/replica/consensus/deferral.h) */
+    /* Between allowance_begin() and allowance_end(): */
+    bool is_active;
+    bool has_refused; /* a command was answered by allowance_refuse() */
+    struct allowance allowance;
+    int64_t unit_limit;      /* the growth that the running command or transaction may reach */
+    struct dry_run *dry_run; /* in the scratch state of forecast.c; otherwise NULL */
+};

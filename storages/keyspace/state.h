@@ -1,0 +1,158 @@
+/* state.h: the inside of struct storages, shared by the files that make it up: life.c (life,
+ * running, digests), databases.c (items), keys.c and record.c (their commands). */
+#pragma once
+
+#include "base/table.h"
+#include "storages/acl/users.h"
+#include "storages/emitter/outbox.h"
+#include "storages/keyspace/access.h"
+#include "storages/keyspace/database_set.h"
+#include "storages/keyspace/deadlines.h"
+#include "storages/keyspace/libraries.h"
+#include "storages/keyspace/meter.h"
+#include "storages/keyspace/pause.h"
+#include "storages/keyspace/scripts.h"
+#include "storages/keyspace/settings.h"
+#include "storages/keyspace/touches.h"
+#include "storages/keyspace/work_counter.h"
+
+struct database {
+    struct table *table; /* of struct item */
+    struct deadlines spans, dates;
+};
+
+/* The heap that the item, which has a deadline, stands in. */
+static inline struct deadlines *database_deadlines(struct database *database,
+                                                   const struct item *item) {
+    return item_expiry(item)->is_date ? &database->dates : &database->spans;
+}
+
+/* What no command can reach any more and is freed piece by piece: a value, or a whole database,
+ * whose items are worked off from the end of its table; or the bytes of a large string. */
+struct garbage {
+    const struct item_class *class; /* of `value`; NULL: that is a string's bytes, if it is there */
+    void *value;
+    struct database database;
+    uint32_t remaining; /* positions of its table below this are still to be freed; or chunks */
+};
+
+/* A key whose value was said to have holes. Followed by the key's bytes. */
+struct noted_key {
+    uint64_t key_size;
+    uint64_t db;
+};
+
+struct storages {
+    struct view *view; /* NULL: nobody reads what was; its owner's */
+    int64_t now_ms;
+    int64_t offset_ms; /* wall time less log time */
+    uint32_t level;
+    struct database_set spanned, dated; /* databases that may have such deadlines */
+    uint64_t rolling_digest;
+    struct pause pause;
+    struct meter meter;
+    struct waiters *waiters;            /* owned */
+    struct waiters *followers;          /* node-local: of XREAD with BLOCK; owned */
+    bool is_waited_for;                 /* by anybody, for anything */
+    bool tells_changes;                 /* node-local: letters say which keys change */
+    bool unit_serves;                   /* something has come to be that somebody waits for */
+    bool listening;                     /* somebody may want to hear of changed keys: events.h */
+    struct database_set unit_databases; /* whose tables may have holes */
+    struct buffer unit_noted;           /* struct noted_key with bytes, one behind the other */
+    uint64_t unit_holes;                /* left in tables since the holes were last filled */
+    struct buffer garbage;              /* of struct garbage, a stack */
+    uint64_t hash_seed;                 /* node-local */
+    struct names_pool *names;           /* of maps; node-local; owned */
+    struct buffer other_names; /* of struct names_pool *: maps among the garbage still have them */
+    struct emitter *emitter;   /* subscribers; owned */
+    struct outbox outbox;      /* what they are told when the unit ends */
+    struct touches touches;
+    struct scripts scripts;
+    int64_t script_time_us; /* script_clock.h: the last time that a script saw in the log, or 0 */
+    struct libraries libraries;
+    struct users users;
+    void *region; /* for the engine; lent */
+    void *engine; /* runs scripts; node-local */
+    void (*destroy_engine)(void *engine);
+    struct work work;
+    struct storages_settings settings;
+    struct access access;
+    struct storages_statistics statistics; /* node-local */
+    /* The first `databases_allocated` (node-local; never decreases) own a table. The others share
+     * `no_keys`, which stays empty because storages_run() refuses to put keys there. */
+    unsigned databases_allocated;
+    struct table *no_keys;
+    struct database databases[STORAGES_DATABASES_MAX];
+};
+
+/* Settings that stand in other places too have changed. */
+void storages_follow_settings(struct storages *storages);
+/* For imports: raises the `databases` setting, if necessary, so that database `db` exists. */
+void storages_include_database(struct storages *storages, uint8_t db);
+/* An empty table for a database. */
+struct table *storages_create_table(const struct storages *storages);
+void storages_add_garbage(struct storages *storages, const struct garbage *garbage);
+/* The bytes of a string that is gone; in pieces, if they are many. */
+void storages_release_text(struct storages *storages, char *text, size_t size);
+/* The row of a type that is not ITEM_RECORD. */
+const struct item_class *storages_class(enum item_type type);
+
+/* --- for the commands on keys and records; LOG only, where they change something ----------------
+ */
+
+/* The item under the key, expired or not. */
+struct item *keyspace_physical(const struct storages *storages, uint8_t db, struct bytes key);
+/* By the log's time. */
+bool keyspace_has_expired(const struct storages *storages, const struct item *item);
+/* Whether a command may see it; a READ notes the deadline (command_call.deadline_met_ms). */
+bool keyspace_item_is_live(struct command_call *call, const struct item *item);
+
+/* Puts a record under the key, absent or present, in its array position. The deadline is removed
+ * unless `keep_deadline`. `value` must not lie in the keyspace. */
+struct item *keyspace_put_record(struct command_call *call, struct bytes key, struct bytes value,
+                                 bool keep_deadline);
+/* Change a record found before: item.h's functions, with table and deadlines told. */
+struct item *keyspace_set_text(struct command_call *call, struct item *item, struct bytes value,
+                               enum item_text kind);
+struct item *keyspace_set_integer(struct command_call *call, struct item *item, int64_t value);
+struct item *keyspace_resize_text(struct command_call *call, struct item *item, size_t size,
+                                  char **text);
+/* The same, for who will write into no more than this range of the text, and behind its old end. */
+struct text_range {
+    size_t offset, size;
+};
+struct item *keyspace_edit_text(struct command_call *call, struct item *item, size_t size,
+                                struct text_range range, char **text);
+
+/* Moves an item's value and deadline under another key, perhaps in another database; what stood
+ * there is destroyed and its array position kept. The old key is gone afterwards. */
+void keyspace_move(struct command_call *call, struct item *item, uint8_t db, struct bytes key);
+/* Puts a copy of the item's value and deadline there; what stood there is destroyed. */
+void keyspace_copy(struct command_call *call, const struct item *item, uint8_t db,
+                   struct bytes key);
+/* Puts an item that was made elsewhere, without a deadline in it, under its key; what stood there
+ * is destroyed. */
+void keyspace_restore(struct command_call *call, struct item *item, struct deadline deadline);
+void keyspace_flush(struct command_call *call, uint8_t db);
+/* What was flushed by this command is to be told. */
+void keyspace_tell_flushed(struct command_call *call);
+void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b);
+
+/* Puts a new item behind all others; a deadline, if it has room for one, is set in it already. The
+ * hash is storages_key_hash() of its key. False if its key is there. Notes nothing in the rolling
+ * digest: for files. */
+bool keyspace_load(struct storages *storages, uint8_t db, struct item *item, uint64_t hash);
+
+/* The full digest in parts, for whoever walks everything anyway: begin, then each database in turn
+ * with its size and its items in array order, mixed by hash_chain(), then end. */
+uint64_t storages_digest_begin(const struct storages *storages);
+uint64_t storages_digest_end(const struct storages *storages, uint64_t digest);
+/* The same from what stood there: waiters_digest() and emitter_digest(). */
+uint64_t storages_digest_tail(uint64_t digest, uint64_t waiters, uint64_t emitter);
+/* Of all contents of the item, in order; and what that begins with: key, type and deadline. */
+uint64_t keyspace_item_digest(const struct item *item);
+uint64_t keyspace_key_digest(const struct item *item);
+/* Detaches what could be freed in one go too slowly, frees the rest. */
+void keyspace_release(struct storages *storages, struct item *item);
+/* Deletes an item that has expired. */
+void keyspace_expire_item(struct storages *storages, uint8_t db, struct item *item);

@@ -1,0 +1,145 @@
+/* storages.h: the whole replicated state of a node: databases, emitter, digests.
+ *
+ * Pure and deterministic: equal calls in equal order give equal storages on every node, byte for
+ * byte in storages_digest(). Owned by the replica; commands reach it through their call. */
+#pragma once
+
+#include "storages/emitter/outbox.h"
+#include "storages/keyspace/keyspace.h"
+#include "storages/keyspace/pause.h"
+#include "storages/keyspace/settings.h"
+
+struct storages *storages_create(uint64_t hash_seed); /* settings: Redis 7.0's defaults */
+void storages_destroy(struct storages *storages);
+
+/* --- the level (docs/design.md) ------------------------------------------------------------ */
+
+/* What entries, commands and effects may be, as a number in the log: the version of the peer
+ * protocol that all members speak. It rises, never falls. A new one: its name here, what it brings
+ * in docs/design.md. */
+enum storages_level {
+    LEVEL_RELEASED = 3,    /* of the first release, and of each log that says none */
+    LEVEL_OF_DATES = 4,    /* log time is elapsed time; dates follow wall time */
+    LEVEL_OF_TOUCHES = 4,  /* changed keys are remembered: WATCH */
+    LEVEL_OF_MESSAGES = 4, /* sharded channels; keyspace events */
+    LEVEL_OF_DATA = 4,     /* bitmaps, HyperLogLog, SORT, geo */
+    LEVEL_OF_PAUSES = 4,   /* CLIENT PAUSE */
+    LEVEL_OF_WAITERS = 4,  /* clients wait for keys: BLPOP and its kin */
+    LEVEL_OF_EVICTION = 4, /* RAFT EVICT */
+    LEVEL_OF_SCRIPTS = 4,  /* texts are remembered, and run on every node */
+    LEVEL_OF_LISTS = 5,    /* what programs pay for keys that share a list (src/lua/vm/prices.c) */
+    LEVEL_OF_USERS = 5,    /* users and their rules; records are judged by them */
+    LEVEL_OF_ASKING = 5,   /* RESTORE-ASKING */
+    LEVEL_OF_CELLS = 6,    /* the log's files are used again (raft/journal/cells.h) */
+    LEVEL_OF_LIMITS = 7,   /* the memory and the work of each entry are limited */
+    LEVEL_OF_SKIPS = 7,    /* a command that crashes the apply can be skipped */
+    LEVEL_OF_PARITY = 8,   /* scripts, databases and commands accept what Redis 7.0 accepts */
+    LEVEL_NEWEST = LEVEL_OF_PARITY,
+};
+uint32_t storages_level(const struct storages *storages);
+/* Requires a level above the present one. */
+void storages_raise_level(struct storages *storages, uint32_t level);
+
+/* CLIENT PAUSE. */
+const struct pause *storages_pause(const struct storages *storages);
+
+/* The clock by which the use of keys is noted (access.h), in seconds: each node's own. */
+void storages_set_access_clock(struct storages *storages, uint32_t clock_s);
+
+/* --- log time ------------------------------------------------------------------------------ */
+
+int64_t storages_now_ms(const struct storages *storages);
+/* Moves log time forward (an entry's stamp); never back. */
+void storages_set_now(struct storages *storages, int64_t now_ms);
+/* Wall time is log time and this; 0 below LEVEL_OF_DATES. Setting it first expires up to `max`
+ * keys. If dates are due even then it does not fall: what was seen expired must not come back.
+ * False: it is not as wanted yet. */
+int64_t storages_offset_ms(const struct storages *storages);
+bool storages_set_offset(struct storages *storages, int64_t offset_ms, uint64_t max);
+/* Both saturate. */
+int64_t storages_wall_ms(const struct storages *storages, struct deadline deadline);
+int64_t storages_log_ms(const struct storages *storages, struct deadline deadline);
+/* Ends the waits whose time is over, then deletes up to `max` keys whose deadline is not after log
+ * time, in an order that is equal on every node: part of the apply of a tick or batch entry.
+ * Returns how many keys. */
+uint64_t storages_expire(struct storages *storages, uint64_t max);
+/* The earliest deadline of all keys and waiters in log time, INT64_MAX if none: the leader's tick
+ * timer. */
+int64_t storages_next_deadline_ms(const struct storages *storages);
+
+/* --- running ------------------------------------------------------------------------------- */
+
+/* Bring the cache lines of a key, then of an element of its value, closer before its command runs:
+ * call with stage 0, 1 and 2, some work apart, and hashes of storages_key_hash(). No effect on any
+ * result. */
+uint64_t storages_key_hash(const struct storages *storages, struct bytes key);
+void storages_prefetch(const struct storages *storages, uint8_t db, uint64_t hash, unsigned stage);
+void storages_prefetch_element(const struct storages *storages, uint8_t db, uint64_t key_hash,
+                               uint64_t element_hash, unsigned stage);
+
+/* Runs the command of the call; afterwards ends the atomic unit (holes are filled) unless the
+ * call is inside a group (MULTI), which ends with storages_unit_end(). */
+void storages_run(struct command_call *call);
+void storages_unit_end(struct storages *storages);
+/* Between two commands of a script: fills the holes early if they take too much memory. */
+void storages_limit_holes(struct storages *storages);
+/* Frees at least as much garbage as this much work (work.h) can have left. Without effect on any
+ * result. */
+void storages_free_for_work(struct storages *storages, uint64_t units);
+/* What clients are told by it: to be taken out when the unit has ended. */
+struct outbox *storages_outbox(struct storages *storages);
+/* Frees values that were detached because of their size, up to `budget` elements; true if more. */
+bool storages_free_some(struct storages *storages, uint64_t budget);
+/* How many keys and values are still to be freed. */
+uint64_t storages_garbage(const struct storages *storages);
+/* `old` ends; all that it holds is detached, and freed in pieces by the calls above. Without effect
+ * on any result. */
+void storages_take_garbage(struct storages *storages, struct storages *old);
+/* Detaches all keys, as garbage, and frees all scripts. Users, settings and the rolling digest
+ * stay. Afterwards no command may run on the keys. Requires that no view is open. */
+void storages_unload(struct storages *storages);
+
+/* The client is gone, or all clients of this origin are: nothing that they listen to or wait for is
+ * theirs any more. */
+void storages_remove_client(struct storages *storages, uint64_t origin, uint64_t client);
+void storages_remove_origin(struct storages *storages, uint64_t origin);
+/* Whether letters say which keys change (outbox.h): for a node whose clients cache them. */
+void storages_tell_changes(struct storages *storages, bool tells);
+/* The call, or what its script has called, was carried out: letters say that its client was shown
+ * the keys that the call names, if `command` reads. */
+void storages_note_reads(struct command_call *call, const struct command *command);
+/* Who waits for keys (waiters.h): in the whole cluster; and those clients of this node who only
+ * wait to read, of whom the state knows nothing. */
+struct waiters *storages_waiters(struct storages *storages);
+struct waiters *storages_followers(struct storages *storages);
+/* Those who follow `old` follow this state from now on; whoever finds something in it is served at
+ * the unit's end. */
+void storages_take_followers(struct storages *storages, struct storages *old);
+
+/* --- digests (SAFETY 23) ------------------------------------------------------------------- */
+
+/* The rolling digest: a hash chain over every mutation. */
+uint64_t storages_rolling_digest(const struct storages *storages);
+void storages_mix_digest(struct storages *storages, uint64_t value);
+/* The full digest, over everything in array order; costs a walk. Not inside an atomic unit. */
+uint64_t storages_digest(const struct storages *storages);
+
+/* --- looking at it ------------------------------------------------------------------------- */
+
+uint64_t storages_db_size(const struct storages *storages, uint8_t db);
+/* The size of the string at this key, even if expired; 0 for anything else. Counts as no access. */
+size_t storages_string_size(const struct storages *storages, uint8_t db, struct bytes key);
+uint64_t storages_db_expires(const struct storages *storages, uint8_t db);
+/* The mean time to live in ms of keys with a deadline, 0 if none, at this moment of log time: INFO
+ * keyspace's avg_ttl. */
+int64_t storages_db_average_ttl_ms(const struct storages *storages, uint8_t db, int64_t present_ms);
+size_t storages_memory(const struct storages *storages); /* tables only; bytes */
+/* Whether there is a view (view.h): a second one can't be opened. */
+bool storages_has_view(const struct storages *storages);
+/* Walks all invariants, values included: in tests. */
+void storages_check(struct storages *storages);
+
+/* The row of a command of storages/, NULL if there is none with this id. */
+const struct command *storages_command(uint16_t id);
+/* All families of storages/: records, keys, maps, queues, sets, sorted sets, emitter, COMMAND. */
+void storages_register(struct command_registry *registry);

@@ -1,0 +1,101 @@
+/* waiters.h: who waits for which key, in the whole cluster: BLPOP and its kin.
+ *
+ * A command that finds nothing is parked: its arguments stand here, part of the replicated state,
+ * in the order of arrival. When a key of its kind comes to be, the same command runs again at the
+ * end of that atomic unit, on every node, and its answer leaves through the outbox. So an element
+ * has one taker, whichever node pushed it and whoever leads.
+ *
+ * A waiter's time-out is a moment of log time.
+ *
+ * Whoever only wants to read (XREAD) takes nothing from others. So he waits on his own node alone:
+ * among its *followers*, who are served by the same steps, and are no part of the state.
+ *
+ * Pure; owned by the storages. */
+#pragma once
+
+#include "storages/keyspace/keyspace.h"
+
+struct waiter;
+struct waiters;
+struct waiters *waiters_create(struct storages *storages);
+void waiters_destroy(struct waiters *waiters);
+
+/* --- for the commands --------------------------------------------------------------------------
+ */
+
+/* The time-out in seconds at args[at], in ms; 0 means never. False after an error reply. */
+bool waiters_parse_timeout(struct command_call *call, uint32_t at, int64_t *timeout_ms);
+/* Whether the command may take from this key: one that is served takes from the key that it is
+ * served for. */
+static inline bool waiters_may_take(const struct command_call *call, struct bytes key) {
+    return call->serves == NULL || bytes_equal(*call->serves, key);
+}
+/* The command has no answer yet: its client waits for one of the `keys` keys from args[first] on;
+ * as a follower if the call only reads. Requires a call that is neither served nor in a group. */
+void waiters_park(struct command_call *call, uint32_t first, uint32_t keys, int64_t timeout_ms);
+
+/* --- for the keyspace --------------------------------------------------------------------------
+ */
+
+/* The key came to be, within a unit that goes on. */
+void waiters_note_key(struct storages *storages, uint8_t db, struct bytes key);
+/* Another database stands in the place of this one. */
+void waiters_note_database(struct storages *storages, uint8_t db);
+/* At a unit's end: whoever waits for what has come to be gets it. */
+void waiters_serve(struct storages *storages);
+/* Users have changed: whoever may no more do what he waits with is told so. */
+void waiters_judge(struct storages *storages, const struct command_registry *registry);
+/* The same of this node's own, whom another state has been given (storages_take_followers()). */
+void waiters_judge_followers(struct storages *storages, const struct command_registry *registry);
+/* Ends the waits whose time is over. */
+void waiters_time_out(struct waiters *waiters, int64_t now_ms);
+int64_t waiters_next_deadline_ms(const struct waiters *waiters); /* INT64_MAX: none */
+
+/* --- for who drives the storages ---------------------------------------------------------------
+ */
+
+/* Answers for clients of this origin are written out; those of others would only be thrown away. */
+void waiters_set_home(struct waiters *waiters, uint64_t origin);
+/* Nobody hears the answer any more, though the log does not say so yet: what this client is served
+ * is to be given back. Without effect on the state. */
+void waiters_note_deaf(struct waiters *waiters, uint64_t origin, uint64_t client);
+/* Nothing is heard of the origin: its clients keep their places and are passed over, until they are
+ * served from what is there when it is heard again (at the unit's end). */
+void waiters_set_silent(struct waiters *waiters, uint64_t origin, bool is_silent);
+bool waiters_is_silent(const struct waiters *waiters, uint64_t origin);
+bool waiters_have_silent(const struct waiters *waiters);
+/* The client is gone, or all of the origin's are. */
+void waiters_remove_client(struct waiters *waiters, uint64_t origin, uint64_t client);
+void waiters_remove_origin(struct waiters *waiters, uint64_t origin);
+uint32_t waiters_count(const struct waiters *waiters);
+/* One of them is answered without having got anything; false: the client is none of them. */
+bool waiters_unblock(struct waiters *waiters, uint64_t origin, uint64_t client,
+                     enum command_unblocking how);
+/* They belong to this state now: what is there of what they wait for is ready. */
+void waiters_move(struct waiters *waiters, struct storages *storages);
+
+/* What gives back to a key what was taken from it, if call->undo is not NULL: the arguments of a
+ * command, each its size as u32 and its bytes. */
+void undo_add(struct command_call *call, struct bytes argument);
+/* The next argument; false at the end. */
+bool undo_take(struct bytes *undo, struct bytes *argument);
+
+/* --- files and digests -------------------------------------------------------------------------
+ */
+
+/* Of all waiters, in order; 0 if there are none. */
+uint64_t waiters_digest(const struct waiters *waiters);
+struct waiters_walk { /* zeroed: at the beginning */
+    const struct waiter *next;
+    bool has_begun;
+};
+/* Appends the next ones, until `bytes_max` are written; false if none was left. */
+bool waiters_save(const struct waiters *waiters, struct waiters_walk *walk, struct buffer *out,
+                  size_t bytes_max);
+bool waiters_load(struct waiters *waiters, struct bytes piece);
+void waiters_check(const struct waiters *waiters);
+/* How many wait for a key of their kind that is there: nobody does, between units, unless a key of
+ * another type was written over by one that Redis tells nobody of (ZUNIONSTORE). For tests. */
+uint32_t waiters_neglected(const struct waiters *waiters);
+
+void waiters_run_unblock(struct command_call *call); /* CLIENT UNBLOCK, in the log */

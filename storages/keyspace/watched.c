@@ -1,0 +1,49 @@
+/* watched.c: see watched.h. */
+#include "storages/keyspace/watched.h"
+
+#include "storages/keyspace/state.h"
+
+const struct touches *storages_touches(const struct storages *storages) {
+    return &storages->touches;
+}
+
+void watched_meet(struct command_call *call, struct bytes key) {
+    const struct item *item = keyspace_physical(call->storages, call->db, key);
+    if (item != NULL) (void)keyspace_item_is_live(call, item);
+}
+
+struct watched_key watched_begin(const struct storages *storages, uint8_t db, struct bytes key) {
+    const struct item *item = keyspace_physical(storages, db, key);
+    bool has_expired = item != NULL && keyspace_has_expired(storages, item);
+    return (struct watched_key){.hash = touches_hash(db, key),
+                                .db = db,
+                                .was_there = item != NULL && !has_expired,
+                                .had_expired = has_expired,
+                                .key = key};
+}
+
+/* As Redis has it: SWAPDB touches a key that is in either of the two. What came in its place is
+ * looked for now: if it has gone since, that was a touch as well. */
+static bool is_touched_with_its_database(const struct storages *storages, bool is_swap,
+                                         const struct watched_key *watched) {
+    if (watched->was_there || !is_swap) return watched->was_there;
+    return watched_begin(storages, watched->db, watched->key).was_there;
+}
+
+bool watched_is_meant(const struct storages *storages, struct touch touch,
+                      const struct watched_key *watched) {
+    if (touch.hash != 0)
+        return touch.hash == watched->hash && !(touch.is_expiry && watched->had_expired);
+    return touch.db == watched->db &&
+           is_touched_with_its_database(storages, touch.is_swap, watched);
+}
+
+bool watched_is_hit(const struct storages *storages, uint64_t since,
+                    const struct watched_key *watched) {
+    const struct touches *touches = &storages->touches;
+    if (since > touches->count || since < touches_first_kept(touches)) return true;
+    for (uint64_t number = since; number < touches->count; number++)
+        if (watched_is_meant(storages, touches_at(touches, number), watched)) return true;
+    /* Expired, and not removed yet. */
+    return watched->was_there && watched_begin(storages, watched->db, watched->key).had_expired;
+}

@@ -1,0 +1,500 @@
+/* map.c: two forms behind one face. A packed map searches its fields in order, which for the
+ * hundred or so pairs that the limits allow costs less than the cache misses of a table.
+ *
+ * While fields come in an order that is known from other maps, a packed map has only values. The
+ * first field beyond that, and all behind it, stand in its own list, each in front of its value. */
+#include "storages/map/map.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/packed.h"
+#include "base/table.h"
+#include "storages/keyspace/names.h"
+
+struct map {
+    struct packed *packed; /* NULL once it is a table */
+    union {
+        struct names *names; /* while packed: of the first fields */
+        struct table *table; /* of struct map_entry */
+    };
+};
+
+struct map_entry {
+    uint32_t field_size, value_size;
+    char bytes[]; /* the field, then the value */
+};
+
+static struct bytes entry_field(const struct map_entry *entry) {
+    return bytes_of(entry->bytes, entry->field_size);
+}
+
+static struct bytes entry_value(const struct map_entry *entry) {
+    return bytes_of(entry->bytes + entry->field_size, entry->value_size);
+}
+
+static struct bytes entry_key(const void *entry) {
+    return entry_field(entry);
+}
+
+static size_t entry_block_size(size_t field_size, size_t value_size) {
+    return memory_round_up(sizeof(struct map_entry) + field_size + value_size);
+}
+
+static int64_t entry_logical_size(const struct map_entry *entry) {
+    return 16 + (int64_t)entry->field_size + entry->value_size;
+}
+
+static void entry_set_value(struct map_entry *entry, struct bytes value) {
+    entry->value_size = (uint32_t)value.size;
+    if (value.size > 0) memcpy(entry->bytes + entry->field_size, value.data, value.size);
+}
+
+static struct map_entry *entry_create(struct bytes field, struct bytes value) {
+    CHECK(field.size <= UINT32_MAX / 2 && value.size <= UINT32_MAX / 2);
+    struct map_entry *entry = memory_allocate(entry_block_size(field.size, value.size));
+    entry->field_size = (uint32_t)field.size;
+    if (field.size > 0) memcpy(entry->bytes, field.data, field.size);
+    entry_set_value(entry, value);
+    return entry;
+}
+
+static void add_entry(struct table *table, struct map_entry *entry, uint64_t hash) {
+    table_add_hashed(table, entry, hash);
+    table_add_logical_size(table, entry_logical_size(entry));
+}
+
+struct map *map_create(struct names_pool *pool) {
+    struct map *map = memory_allocate(sizeof(*map));
+    *map = (struct map){.packed = packed_create(), .names = names_hold(names_pool_empty(pool))};
+    return map;
+}
+
+struct map *map_create_table(uint64_t hash_seed) {
+    struct map *map = memory_allocate(sizeof(*map));
+    *map = (struct map){.table = table_create(entry_key, hash_seed)};
+    return map;
+}
+
+static void destroy_packed(struct map *map) {
+    names_release(map->names);
+    packed_destroy(map->packed);
+}
+
+void map_destroy(struct map *map) {
+    if (map == NULL) return;
+    if (map->packed != NULL) {
+        destroy_packed(map);
+    } else {
+        for (uint32_t i = 0; i < table_span(map->table); i++)
+            memory_release(table_at(map->table, i));
+        table_destroy(map->table);
+    }
+    memory_release(map);
+}
+
+/* All pairs, in their order, in a new table. */
+static struct table *copy_to_table(const struct map *map, uint64_t hash_seed) {
+    struct table *table = table_create(entry_key, hash_seed);
+    struct map_walk walk = map_walk(map);
+    struct map_pair pair;
+    while (map_walk_next(&walk, &pair))
+        add_entry(table, entry_create(pair.field, pair.value), table_hash(table, pair.field));
+    return table;
+}
+
+struct map *map_copy(const struct map *map) {
+    struct map *copy = memory_allocate(sizeof(*copy));
+    if (map->packed != NULL)
+        *copy = (struct map){.packed = packed_copy(map->packed), .names = names_hold(map->names)};
+    else
+        *copy = (struct map){.table = copy_to_table(map, table_seed(map->table))};
+    return copy;
+}
+
+bool map_is_packed(const struct map *map) {
+    return map->packed != NULL;
+}
+
+const struct packed *map_packed(const struct map *map) {
+    return map->packed;
+}
+
+const struct names *map_names(const struct map *map) {
+    return map->packed == NULL ? NULL : map->names;
+}
+
+/* --- packed ----------------------------------------------------------------------------------- */
+
+/* Entries of the list that are fields and their values in turns. */
+static uint32_t own_entries(const struct map *map) {
+    return packed_count(map->packed) - map->names->count;
+}
+
+static uint32_t packed_size_of(const struct map *map) {
+    return map->names->count + own_entries(map) / 2;
+}
+
+/* Where the first of those stands, or PACKED_END. */
+static uint32_t first_own(const struct map *map) {
+    return packed_seek(map->packed, map->names->count);
+}
+
+/* Where the field's value stands, or PACKED_END; and its name among the common ones. */
+static uint32_t find_packed(const struct map *map, struct bytes field, uint32_t *shared) {
+    *shared = names_find(map->names, field);
+    if (*shared != NAMES_NONE) return packed_seek(map->packed, *shared);
+    if (own_entries(map) == 0) return PACKED_END;
+    struct packed_value wanted = packed_value_of(field);
+    uint32_t at = packed_find(map->packed, first_own(map), &wanted, 2);
+    return at == PACKED_END ? PACKED_END : packed_next(map->packed, at);
+}
+
+/* Whoever holds one list holds the other instead. */
+static void move_to_names(struct names **held, struct names *names) {
+    names_hold(names);
+    names_release(*held);
+    *held = names;
+}
+
+/* The list of names that the field would bring the map to; or NULL. */
+static struct names *names_with(const struct map *map, struct bytes field) {
+    return own_entries(map) == 0 ? names_add(map->names, field) : NULL;
+}
+
+static void add_packed(struct map *map, struct bytes field, const struct packed_value *value) {
+    struct names *longer = names_with(map, field);
+    if (longer != NULL) {
+        move_to_names(&map->names, longer);
+    } else {
+        struct packed_value own = packed_value_of(field);
+        packed_append(&map->packed, &own);
+    }
+    packed_append(&map->packed, value);
+}
+
+void map_append(struct map *map, const struct packed_value *field,
+                const struct packed_value *value) {
+    char scratch[NUMBER_TEXT_MAX];
+    add_packed(map, packed_value_bytes(field, scratch), value);
+}
+
+static bool set_packed(struct map *map, struct bytes field, struct bytes text) {
+    struct packed_value value = packed_value_of(text);
+    struct names *expected = names_expected(map->names, field);
+    if (expected != NULL && own_entries(map) == 0) { /* as most new fields: nothing to search */
+        move_to_names(&map->names, expected);
+        packed_append(&map->packed, &value);
+        return true;
+    }
+    uint32_t shared, at = find_packed(map, field, &shared);
+    if (at == PACKED_END)
+        add_packed(map, field, &value);
+    else
+        packed_replace(&map->packed, at, &value);
+    return at == PACKED_END;
+}
+
+/* From now on the fields from this one on stand in the map's own list. */
+static void take_names_back(struct map *map, uint32_t from) {
+    uint32_t at = packed_seek(map->packed, from);
+    struct names *names = map->names;
+    for (uint32_t i = from; i < map->names->count; i++) {
+        struct packed_value name = packed_value_of(names_at(map->names, i));
+        at = packed_insert(&map->packed, at, &name);
+        at = packed_next(map->packed, packed_next(map->packed, at));
+        names = names->shorter;
+    }
+    move_to_names(&map->names, names);
+}
+
+/* Goes on with the list that has all names but this one, as far as there is one. */
+static void delete_shared(struct map *map, uint32_t index, uint32_t at) {
+    struct names *rest = map->names;
+    while (rest->count > index)
+        rest = rest->shorter;
+    names_hold(rest);
+    uint32_t next = index + 1;
+    for (; next < map->names->count; next++) {
+        struct names *longer = names_add(rest, names_at(map->names, next));
+        if (longer == NULL) break;
+        move_to_names(&rest, longer);
+    }
+    if (next < map->names->count) take_names_back(map, next);
+    packed_delete(&map->packed, at, 1);
+    names_release(map->names);
+    map->names = rest;
+}
+
+static bool delete_packed(struct map *map, struct bytes field) {
+    uint32_t shared, at = find_packed(map, field, &shared);
+    if (at == PACKED_END) return false;
+    if (shared != NAMES_NONE)
+        delete_shared(map, shared, at);
+    else
+        packed_delete(&map->packed, packed_previous(map->packed, at), 2);
+    return true;
+}
+
+/* --- both forms ------------------------------------------------------------------------------- */
+
+uint32_t map_size(const struct map *map) {
+    return map->packed != NULL ? packed_size_of(map) : table_size(map->table);
+}
+
+bool map_has(const struct map *map, struct bytes field) {
+    if (map->packed != NULL) return find_packed(map, field, &(uint32_t){0}) != PACKED_END;
+    return table_find(map->table, field) != TABLE_NONE;
+}
+
+bool map_get(const struct map *map, struct bytes field, struct bytes *value,
+             char scratch[NUMBER_TEXT_MAX]) {
+    if (map->packed == NULL) {
+        const struct map_entry *entry = table_get(map->table, field);
+        if (entry == NULL) return false;
+        *value = entry_value(entry);
+        return true;
+    }
+    uint32_t at = find_packed(map, field, &(uint32_t){0});
+    if (at == PACKED_END) return false;
+    struct packed_value found = packed_get(map->packed, at);
+    *value = packed_value_bytes(&found, scratch);
+    return true;
+}
+
+static void convert_to_table(struct map *map) {
+    struct table *table = copy_to_table(map, names_pool_seed(map->names->pool));
+    destroy_packed(map);
+    *map = (struct map){.table = table};
+}
+
+/* As if all fields stood in the map's own list: other nodes may have them there. */
+static bool fits_packed(const struct map *map, struct bytes field, struct bytes value,
+                        const struct map_limits *limits) {
+    size_t size_max = limits->packed_size_max < 0 ? 0 : (size_t)limits->packed_size_max;
+    size_t names_size = packed_size(map->names->list) - PACKED_SIZE_EMPTY;
+    return field.size <= size_max && value.size <= size_max &&
+           packed_fits(map->packed, names_size + field.size + value.size + 64);
+}
+
+static bool set_table(struct map *map, struct bytes field, struct bytes value) {
+    uint64_t hash = table_hash(map->table, field);
+    uint32_t position = table_find_hashed(map->table, field, hash);
+    if (position == TABLE_NONE) {
+        add_entry(map->table, entry_create(field, value), hash);
+        return true;
+    }
+    struct map_entry *entry = table_at(map->table, position);
+    table_touch(map->table, position);
+    table_add_logical_size(map->table, (int64_t)value.size - entry->value_size);
+    if (entry_block_size(field.size, entry->value_size) ==
+        entry_block_size(field.size, value.size)) {
+        entry_set_value(entry, value);
+    } else {
+        memory_release(table_replace(map->table, position, entry_create(field, value)));
+    }
+    return false;
+}
+
+bool map_set(struct map *map, struct bytes field, struct bytes value,
+             const struct map_limits *limits) {
+    if (map->packed != NULL && !fits_packed(map, field, value, limits)) convert_to_table(map);
+    if (map->packed == NULL) return set_table(map, field, value);
+
+    bool added = set_packed(map, field, value);
+    if (added && map_size(map) > limits->packed_pairs_max) convert_to_table(map);
+    return added;
+}
+
+bool map_delete(struct map *map, struct bytes field, bool leave_hole) {
+    if (map->packed != NULL) return delete_packed(map, field);
+    uint32_t position = table_find(map->table, field);
+    if (position == TABLE_NONE) return false;
+    table_add_logical_size(map->table, -entry_logical_size(table_at(map->table, position)));
+    memory_release(leave_hole ? table_remove_leaving_hole(map->table, position)
+                              : table_remove(map->table, position));
+    return true;
+}
+
+bool map_has_holes(const struct map *map) {
+    return map->packed == NULL && table_span(map->table) != table_size(map->table);
+}
+
+static void lend_entry(const struct map_entry *entry, struct map_pair *pair) {
+    pair->field = entry_field(entry);
+    pair->value = entry_value(entry);
+}
+
+/* Lends the pair at this position, whose entry or entries begin at `at`; returns where the next
+ * ones do. */
+static uint32_t lend_packed(const struct map *map, uint32_t position, uint32_t at,
+                            struct map_pair *pair) {
+    const struct packed *packed = map->packed;
+    if (position < map->names->count) {
+        pair->field = names_at(map->names, position);
+    } else {
+        struct packed_value field = packed_get(packed, at);
+        at = packed_next(packed, at);
+        pair->field = packed_value_bytes(&field, pair->field_scratch);
+    }
+    struct packed_value value = packed_get(packed, at);
+    pair->value = packed_value_bytes(&value, pair->value_scratch);
+    return packed_next(packed, at);
+}
+
+uint32_t map_span(const struct map *map) {
+    return map->packed != NULL ? packed_size_of(map) : table_span(map->table);
+}
+
+bool map_at(const struct map *map, uint32_t position, struct map_pair *pair) {
+    if (map->packed != NULL) {
+        uint32_t shared = map->names->count;
+        uint32_t entry = position < shared ? position : shared + 2 * (position - shared);
+        uint32_t at = packed_seek(map->packed, entry);
+        CHECK(at != PACKED_END);
+        lend_packed(map, position, at, pair);
+        return true;
+    }
+    const struct map_entry *entry = table_at(map->table, position);
+    if (entry == NULL) return false;
+    lend_entry(entry, pair);
+    return true;
+}
+
+struct map_walk map_walk(const struct map *map) {
+    uint32_t place = map->packed != NULL ? packed_first(map->packed) : PACKED_END;
+    return (struct map_walk){.map = map, .place = place};
+}
+
+bool map_walk_next(struct map_walk *walk, struct map_pair *pair) {
+    const struct map *map = walk->map;
+    if (map->packed != NULL) {
+        if (walk->place == PACKED_END) return false;
+        walk->place = lend_packed(map, walk->next++, walk->place, pair);
+        return true;
+    }
+    while (walk->next < table_span(map->table)) {
+        if (map_at(map, walk->next++, pair)) return true;
+    }
+    return false;
+}
+
+/* --- what the keyspace asks ---------------------------------------------------------------- */
+
+static void class_destroy(void *value) {
+    map_destroy(value);
+}
+
+static bool class_destroy_some(void *value, uint64_t *budget) {
+    struct map *map = value;
+    if (map->packed == NULL && !table_release_some(map->table, budget)) return false;
+    map_destroy(map);
+    return true;
+}
+
+static void class_fill_holes(void *value) {
+    struct map *map = value;
+    if (map->packed == NULL) table_fill_holes(map->table);
+}
+
+static void *class_copy(const void *value) {
+    return map_copy(value);
+}
+
+/* As if all fields stood in the map's own list. */
+static uint64_t packed_digest_of(const struct map *map) {
+    const struct packed *names = map->names->list, *values = map->packed;
+    if (packed_count(names) == 0) return packed_digest(values);
+    struct buffer both = {0}, zipped = {0};
+    buffer_append(&both, names, packed_size(names));
+    buffer_append(&both, values, packed_size(values));
+    uint64_t digest = packed_digest(packed_zip(&zipped, buffer_bytes(&both)));
+    buffer_clear(&both);
+    buffer_clear(&zipped);
+    return digest;
+}
+
+static uint64_t class_digest(const void *value) {
+    const struct map *map = value;
+    if (map->packed != NULL) return packed_digest_of(map);
+    uint64_t digest = hash_chain(0, table_size(map->table));
+    struct map_walk walk = map_walk(map);
+    struct map_pair pair;
+    while (map_walk_next(&walk, &pair)) {
+        digest = hash_chain(digest, hash_bytes(pair.field, 0));
+        digest = hash_chain(digest, hash_bytes(pair.value, 0));
+    }
+    return digest;
+}
+
+static const char *class_encoding(const void *value) {
+    return map_is_packed(value) ? "listpack" : "hashtable";
+}
+
+static uint64_t class_logical_size(const void *value) {
+    const struct map *map = value;
+    if (map->packed == NULL) return table_logical_size(map->table);
+    /* Nodes differ in which names they share, but the sum of both lists is the same. */
+    return 16 + (uint64_t)packed_size(map->packed) + packed_size(map->names->list);
+}
+
+static size_t class_memory(const void *value) {
+    const struct map *map = value;
+    size_t own = memory_usable_size(map);
+    if (map->packed != NULL) return own + packed_memory(map->packed);
+    return own + table_memory(map->table) + table_entries_memory(map->table);
+}
+
+static const struct table *class_elements(const void *value) {
+    const struct map *map = value;
+    return map->packed == NULL ? map->table : NULL;
+}
+
+static uint64_t class_effort(const void *value) {
+    const struct map *map = value;
+    return map->packed != NULL ? 1 : table_size(map->table);
+}
+
+void map_check(const struct map *map) {
+    if (map->packed != NULL) {
+        packed_check(map->packed);
+        CHECK(own_entries(map) % 2 == 0 && map->names->users > 0);
+    } else {
+        table_check(map->table);
+        int64_t size = 0;
+        for (uint32_t i = 0; i < table_span(map->table); i++) {
+            const struct map_entry *entry = table_at(map->table, i);
+            if (entry != NULL) size += entry_logical_size(entry);
+        }
+        CHECK((uint64_t)size == table_entries_logical_size(map->table));
+    }
+    uint32_t pairs = 0;
+    struct map_walk walk = map_walk(map);
+    struct map_pair pair;
+    char scratch[NUMBER_TEXT_MAX];
+    for (; map_walk_next(&walk, &pair); pairs++) {
+        struct bytes value;
+        CHECK(map_get(map, pair.field, &value, scratch));
+        CHECK(bytes_equal(value, pair.value)); /* each field once */
+    }
+    CHECK(pairs == map_size(map));
+}
+
+static void class_check(const void *value) {
+    map_check(value);
+}
+
+const struct item_class map_class = {
+    .type = ITEM_MAP,
+    .name = "hash",
+    .destroy = class_destroy,
+    .destroy_some = class_destroy_some,
+    .fill_holes = class_fill_holes,
+    .copy = class_copy,
+    .digest = class_digest,
+    .encoding = class_encoding,
+    .memory = class_memory,
+    .logical_size = class_logical_size,
+    .effort = class_effort,
+    .elements = class_elements,
+    .check = class_check,
+};

@@ -1,0 +1,6 @@
+storages_sources += files(
+  'queue.c',
+  'queue_commands.c',
+  'queue_pops.c',
+  'rdb_queue.c',
+)

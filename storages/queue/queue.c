@@ -1,0 +1,790 @@
+/* queue.c: a doubly linked chain of blocks, each a gap, packed items, a gap.
+ *
+ * An item is its size, its bytes and its size again, so that it can be walked over in both
+ * directions; a size takes one byte below 255, else five. Because a block has room in front as well
+ * as behind, pushing at the head writes a few bytes where a packed list would move all others. A
+ * block grows up to the limit; then a fresh one begins beside it. A block whose items fill less
+ * than half of it moves them instead of growing: that is what a FIFO does once per half a block of
+ * items.
+ *
+ * Most lists are short: one block, and one word that points to it. Links to neighbours come with
+ * the second block, or with a size at which they no longer matter. */
+#include "storages/queue/queue.h"
+
+#include <stddef.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "storages/keyspace/block_view.h"
+
+enum {
+    LONG_SIZE = 0xff,    /* the byte that announces a size of four bytes */
+    ALLOCATION_MIN = 64, /* bytes of a block with its header; then as memory_round_up() has it */
+    BARE_MAX = 512,      /* bytes of the largest block without links */
+    SECOND_ALLOCATION = 1024,
+    FULL_ALLOCATION_FROM = 4, /* blocks: a queue with this many gets new ones at full size */
+    LIMIT_KINDS = 5,          /* list-max-listpack-size -1 to -5 */
+    LIMIT_BYTES_MIN = 4096,
+    LIMIT_BYTES_WITH_COUNT = 8192,
+};
+
+struct links {
+    struct queue_block *previous, *next;
+    uint32_t place; /* block_view.h: 0 if no view has it */
+};
+
+/* Offsets are bytes from the block's own beginning. */
+struct queue_block {
+    uint32_t count;      /* items, at least one outside of queue.c */
+    uint32_t start, end; /* where the items are */
+    uint32_t size : 31;  /* of all */
+    uint32_t is_linked : 1;
+    struct links links[]; /* if it is linked; then room for items */
+};
+enum {
+    BARE_HEADER = sizeof(struct queue_block),
+    LINKED_HEADER = BARE_HEADER + offsetof(struct links, place) + sizeof(uint32_t),
+};
+/* Where blocks end depends on it, and so does what DUMP answers. */
+_Static_assert(LINKED_HEADER == 36, "blocks end where they always did");
+
+/* What a queue of one block does not need. All its blocks have links. */
+struct chain {
+    struct queue_block *head, *tail;
+    uint64_t size;
+    uint64_t bytes; /* of all items, as blocks hold them */
+    uint64_t blocks;
+    struct block_view *view; /* NULL: nobody reads what was */
+};
+
+/* The only block, which nobody has a view of, or 0; or a chain's address and 1. */
+struct queue {
+    uintptr_t word;
+};
+
+static bool is_chained(const struct queue *queue) {
+    return queue->word & 1;
+}
+
+static struct chain *chain_of(const struct queue *queue) {
+    return is_chained(queue) ? (struct chain *)(queue->word - 1) : NULL;
+}
+
+static struct queue_block *head_of(const struct queue *queue) {
+    return is_chained(queue) ? chain_of(queue)->head : (struct queue_block *)queue->word;
+}
+
+static struct queue_block *tail_of(const struct queue *queue) {
+    return is_chained(queue) ? chain_of(queue)->tail : (struct queue_block *)queue->word;
+}
+
+static uint64_t blocks_of(const struct queue *queue) {
+    return is_chained(queue) ? chain_of(queue)->blocks : queue->word != 0;
+}
+
+static struct block_view *view_of(const struct queue *queue) {
+    return is_chained(queue) ? chain_of(queue)->view : NULL;
+}
+
+/* Items have come or gone. */
+static void change_size(struct queue *queue, int64_t by) {
+    if (is_chained(queue)) chain_of(queue)->size += (uint64_t)by;
+}
+
+static void change_bytes(struct queue *queue, int64_t by) {
+    if (is_chained(queue)) chain_of(queue)->bytes += (uint64_t)by;
+}
+
+struct limits {
+    uint32_t bytes;  /* of a block's items */
+    uint32_t count;  /* items in a block */
+    uint32_t coming; /* bytes of items that the caller pushes behind this one */
+};
+
+static struct limits limits_of(int64_t limit) {
+    if (limit < 0) {
+        int64_t kind = limit < -LIMIT_KINDS ? LIMIT_KINDS : -limit;
+        uint32_t allocation = (uint32_t)LIMIT_BYTES_MIN << (kind - 1);
+        return (struct limits){.bytes = allocation - LINKED_HEADER, .count = UINT32_MAX};
+    }
+    uint32_t count = limit == 0 ? 1 : limit > UINT32_MAX ? UINT32_MAX : (uint32_t)limit;
+    return (struct limits){.bytes = LIMIT_BYTES_WITH_COUNT - LINKED_HEADER, .count = count};
+}
+
+/* --- items in a block ---------------------------------------------------------------------- */
+
+static uint32_t packed_item_size(size_t size) {
+    return (uint32_t)size + (size < LONG_SIZE ? 2 : 10);
+}
+
+static void item_write(char *at, struct bytes item) {
+    uint32_t size = (uint32_t)item.size;
+    if (size < LONG_SIZE) {
+        *at++ = (char)size;
+    } else {
+        *at++ = (char)LONG_SIZE;
+        store_u32(at, size);
+        at += 4;
+    }
+    if (size > 0) memcpy(at, item.data, size);
+    at += size;
+    if (size < LONG_SIZE) {
+        *at = (char)size;
+    } else {
+        store_u32(at, size);
+        at[4] = (char)LONG_SIZE;
+    }
+}
+
+static struct bytes item_read(const char *at) {
+    uint32_t size = (uint8_t)at[0];
+    if (size < LONG_SIZE) return bytes_of(at + 1, size);
+    return bytes_of(at + 5, load_u32(at + 1));
+}
+
+static struct bytes item_at(const struct queue_block *block, uint32_t offset) {
+    return item_read((const char *)block + offset);
+}
+
+static uint32_t offset_behind(const struct queue_block *block, uint32_t offset) {
+    return offset + packed_item_size(item_at(block, offset).size);
+}
+
+/* The item that ends here begins there. */
+static uint32_t offset_before(const struct queue_block *block, uint32_t end) {
+    const char *at = (const char *)block + end;
+    uint32_t size = (uint8_t)at[-1];
+    if (size == LONG_SIZE) size = load_u32(at - 5);
+    return end - packed_item_size(size);
+}
+
+/* --- blocks -------------------------------------------------------------------------------- */
+
+static uint32_t block_used(const struct queue_block *block) {
+    return block->end - block->start;
+}
+
+static uint32_t header_of(const struct queue_block *block) {
+    return block->is_linked ? LINKED_HEADER : BARE_HEADER;
+}
+
+/* Bytes for items. */
+static uint32_t block_capacity(const struct queue_block *block) {
+    return block->size - header_of(block);
+}
+
+static struct queue_block *previous_of(const struct queue_block *block) {
+    return block->is_linked ? block->links->previous : NULL;
+}
+
+static struct queue_block *next_of(const struct queue_block *block) {
+    return block->is_linked ? block->links->next : NULL;
+}
+
+/* Of a new block of this size. */
+static uint32_t header_for(const struct queue *queue, uint32_t allocation) {
+    return !is_chained(queue) && allocation <= BARE_MAX ? BARE_HEADER : LINKED_HEADER;
+}
+
+/* A block for this queue; its room is at the tail. */
+static struct queue_block *block_create(const struct queue *queue, uint32_t allocation) {
+    uint32_t header = header_for(queue, allocation);
+    struct queue_block *block = memory_allocate(allocation);
+    memset(block, 0, header);
+    block->start = block->end = header;
+    block->size = allocation & INT32_MAX; /* QUEUE_ITEM_MAX is less */
+    block->is_linked = header == LINKED_HEADER;
+    return block;
+}
+
+/* The least size of a block with so many bytes of items. */
+static uint32_t exact_allocation(const struct queue *queue, uint32_t items) {
+    return items + header_for(queue, items + BARE_HEADER);
+}
+
+/* What the allocator has for them, but exact for an item that is alone in its block because of its
+ * size. */
+static uint32_t allocation_for(const struct queue *queue, uint32_t items, struct limits limits) {
+    uint32_t needed = exact_allocation(queue, items);
+    if (items > limits.bytes) return needed;
+    return needed <= ALLOCATION_MIN ? ALLOCATION_MIN : (uint32_t)memory_round_up(needed);
+}
+
+/* Makes the neighbours, or the queue's ends, point to the block. */
+static void block_attach(struct queue *queue, struct queue_block *block) {
+    struct chain *chain = chain_of(queue);
+    if (chain == NULL) {
+        queue->word = (uintptr_t)block;
+        return;
+    }
+    struct queue_block *previous = previous_of(block), *next = next_of(block);
+    *(previous == NULL ? &chain->head : &previous->links->next) = block;
+    *(next == NULL ? &chain->tail : &next->links->previous) = block;
+}
+
+/* Another allocation for the same items, with so much room in front of them. */
+static struct queue_block *block_reallocate(struct queue *queue, struct queue_block *block,
+                                            uint32_t allocation, uint32_t room) {
+    struct queue_block *other = block_create(queue, allocation);
+    uint32_t used = block_used(block);
+    other->count = block->count;
+    other->start += room;
+    other->end = other->start + used;
+    memcpy((char *)other + other->start, (char *)block + block->start, used);
+    if (is_chained(queue) && block->is_linked) {
+        memcpy(other->links, block->links, LINKED_HEADER - BARE_HEADER);
+        block_moved(view_of(queue), other, other->links->place);
+    }
+    block_attach(queue, other);
+    memory_release(block);
+    return other;
+}
+
+/* --- the chain ----------------------------------------------------------------------------- */
+
+/* The only block may move. */
+static struct chain *make_chain(struct queue *queue) {
+    if (is_chained(queue)) return chain_of(queue);
+    struct queue_block *block = head_of(queue);
+    struct chain *chain = memory_allocate(sizeof(*chain));
+    *chain =
+        (struct chain){block, block, queue_size(queue), queue_bytes(queue), blocks_of(queue), NULL};
+    queue->word = (uintptr_t)chain | 1;
+    if (block != NULL && !block->is_linked)
+        block_reallocate(queue, block, exact_allocation(queue, block_used(block)), 0);
+    return chain;
+}
+
+static void drop_chain(struct queue *queue) {
+    struct chain *chain = chain_of(queue);
+    if (chain == NULL || chain->blocks > 1 || chain->view != NULL) return;
+    queue->word = (uintptr_t)chain->head;
+    memory_release(chain);
+}
+
+/* Puts a block of a chain, or a first one, behind another, or in front of all (NULL). */
+static void block_link(struct queue *queue, struct queue_block *block,
+                       struct queue_block *previous) {
+    struct chain *chain = chain_of(queue);
+    if (chain != NULL) {
+        block->links->previous = previous;
+        block->links->next = previous == NULL ? chain->head : previous->links->next;
+        chain->blocks += 1;
+    }
+    block_attach(queue, block);
+}
+
+/* Before its items change. */
+static void touch(const struct queue *queue, struct queue_block *block) {
+    struct block_view *view = view_of(queue);
+    if (UNLIKELY(view != NULL)) block_touch_viewed(view, block, &block->links->place);
+}
+
+static void block_release(struct queue *queue, struct queue_block *block) {
+    struct chain *chain = chain_of(queue);
+    touch(queue, block);
+    if (chain == NULL) {
+        queue->word = 0;
+    } else {
+        struct queue_block *previous = previous_of(block), *next = next_of(block);
+        *(previous == NULL ? &chain->head : &previous->links->next) = next;
+        *(next == NULL ? &chain->tail : &next->links->previous) = previous;
+        chain->blocks -= 1;
+        chain->bytes -= block_used(block);
+        drop_chain(queue);
+    }
+    memory_release(block);
+}
+
+/* Moves the items to where there is so much room in front of them. */
+static void block_shift(struct queue_block *block, uint32_t room) {
+    uint32_t used = block_used(block), start = header_of(block) + room;
+    memmove((char *)block + start, (char *)block + block->start, used);
+    block->start = start;
+    block->end = start + used;
+}
+
+/* Gives back memory when items fill less than an eighth of it. */
+static struct queue_block *block_trim(struct queue *queue, struct queue_block *block) {
+    uint32_t needed = block_used(block) + LINKED_HEADER;
+    if (block->size <= 4 * ALLOCATION_MIN || needed > block->size / 8) return block;
+    uint32_t wanted = ALLOCATION_MIN;
+    while (wanted < 2 * needed)
+        wanted *= 2;
+    return block_reallocate(queue, block, wanted, (wanted - needed) / 2);
+}
+
+/* --- adding -------------------------------------------------------------------------------- */
+
+static bool block_accepts(const struct queue_block *block, uint32_t size, struct limits limits) {
+    return block->count < limits.count && (uint64_t)block_used(block) + size <= limits.bytes;
+}
+
+static uint32_t block_room(const struct queue_block *block, enum queue_end end) {
+    return end == QUEUE_HEAD ? block->start - header_of(block) : block->size - block->end;
+}
+
+/* Another allocation, as far as the limit allows; what is won becomes room at this end. A block
+ * that only grows gets an eighth more, or what is known to come: many lists are filled once and
+ * then stay. One with room at its other end, where items have gone, gets twice the size: soon it
+ * can move its items instead. */
+static struct queue_block *block_grow(struct queue *queue, struct queue_block *block,
+                                      enum queue_end end, uint32_t size, struct limits limits) {
+    uint32_t used = block_used(block);
+    uint32_t other = block_room(block, end == QUEUE_HEAD ? QUEUE_TAIL : QUEUE_HEAD);
+    uint32_t capacity = block_capacity(block);
+    uint32_t more = limits.coming > capacity / 8 ? limits.coming : capacity / 8;
+    uint32_t wanted = used + size + more;
+    if (other > 0 && wanted < 2 * capacity) wanted = 2 * capacity;
+    if (wanted > limits.bytes) wanted = limits.bytes;
+    uint32_t allocation = allocation_for(queue, wanted, limits);
+    uint32_t free = allocation - header_for(queue, allocation) - used;
+    if (other > free - size) other = free - size;
+    return block_reallocate(queue, block, allocation, end == QUEUE_HEAD ? free - other : other);
+}
+
+/* The block, perhaps at another address, with room for `size` bytes at this end; NULL if a fresh
+ * block is better. */
+static struct queue_block *block_make_room(struct queue *queue, struct queue_block *block,
+                                           enum queue_end end, uint32_t size,
+                                           struct limits limits) {
+    if (block == NULL || !block_accepts(block, size, limits)) return NULL;
+    if (block_room(block, end) >= size) return block;
+
+    uint32_t used = block_used(block);
+    if (used + size <= block_capacity(block) / 2) {
+        /* Most of the free room goes to this end, some to the other: a queue that is pushed at both
+         * ends in turn must not move its items each time. */
+        uint32_t free = block_capacity(block) - used - size;
+        block_shift(block, end == QUEUE_HEAD ? size + free - free / 4 : free / 4);
+        return block;
+    }
+    if (block_capacity(block) < limits.bytes) return block_grow(queue, block, end, size, limits);
+    return NULL;
+}
+
+static void block_push(struct queue_block *block, enum queue_end end, struct bytes item,
+                       uint32_t size) {
+    if (end == QUEUE_HEAD) {
+        block->start -= size;
+        item_write((char *)block + block->start, item);
+    } else {
+        item_write((char *)block + block->end, item);
+        block->end += size;
+    }
+    block->count += 1;
+}
+
+/* An empty block for an item of this size behind this block, or in front of all (NULL); its room is
+ * at one end. */
+static struct queue_block *block_begin(struct queue *queue, struct queue_block *previous,
+                                       enum queue_end end, uint32_t size, struct limits limits) {
+    uint32_t wanted = size + limits.coming;
+    if (head_of(queue) != NULL) {
+        make_chain(queue);
+        if (previous != NULL && blocks_of(queue) == 1) previous = head_of(queue);
+        if (limits.count == UINT32_MAX)
+            wanted = blocks_of(queue) < FULL_ALLOCATION_FROM ? SECOND_ALLOCATION - LINKED_HEADER
+                                                             : limits.bytes;
+    }
+    if (wanted < size) wanted = size;
+    struct queue_block *block = block_create(queue, allocation_for(queue, wanted, limits));
+    if (end == QUEUE_HEAD) block->start = block->end = block->size;
+    block_link(queue, block, previous);
+    return block;
+}
+
+/* Puts the item between two neighbouring blocks, or beside one that is at an end. */
+static void add_between(struct queue *queue, struct queue_block *left, struct queue_block *right,
+                        struct bytes item, struct limits limits) {
+    uint32_t size = packed_item_size(item.size);
+    struct queue_block *block = block_make_room(queue, left, QUEUE_TAIL, size, limits);
+    enum queue_end end = QUEUE_TAIL;
+    if (block == NULL) {
+        end = QUEUE_HEAD;
+        block = block_make_room(queue, right, QUEUE_HEAD, size, limits);
+    }
+    if (block == NULL) {
+        end = left == NULL && right != NULL ? QUEUE_HEAD : QUEUE_TAIL;
+        block = block_begin(queue, left, end, size, limits);
+    }
+    touch(queue, block);
+    block_push(block, end, item, size);
+    change_size(queue, 1);
+    change_bytes(queue, size);
+}
+
+/* Puts the item into a block that accepts it, at an offset between two of its items. */
+static void add_inside(struct queue *queue, struct queue_block *block, uint32_t offset,
+                       struct bytes item, struct limits limits) {
+    uint32_t size = packed_item_size(item.size), before = offset - block->start;
+    touch(queue, block);
+    if (block_room(block, QUEUE_TAIL) < size) {
+        if (block_capacity(block) - block_used(block) >= size)
+            block_shift(block, 0);
+        else
+            block = block_grow(queue, block, QUEUE_TAIL, size, limits);
+    }
+    char *at = (char *)block + block->start + before;
+    memmove(at + size, at, block_used(block) - before);
+    item_write(at, item);
+    block->end += size;
+    block->count += 1;
+    change_size(queue, 1);
+    change_bytes(queue, size);
+}
+
+static uint32_t items_from(const struct queue_block *block, uint32_t offset) {
+    uint32_t count = 0;
+    for (; offset < block->end; offset = offset_behind(block, offset))
+        count += 1;
+    return count;
+}
+
+/* Moves what stands behind so many bytes of items into a fresh block behind this one, which may
+ * move itself. */
+static struct queue_block *block_split(struct queue *queue, struct queue_block *block,
+                                       uint32_t before, struct limits limits) {
+    make_chain(queue); /* while the sizes are right */
+    if (blocks_of(queue) == 1) block = head_of(queue);
+    touch(queue, block);
+    uint32_t offset = block->start + before, moved = block->end - offset;
+    struct queue_block *right = block_create(queue, allocation_for(queue, moved, limits));
+    memcpy((char *)right + right->start, (char *)block + offset, moved);
+    right->end += moved;
+    right->count = items_from(block, offset);
+    block->end = offset;
+    block->count -= right->count;
+    block_link(queue, right, block);
+    return block;
+}
+
+/* Puts the item at this offset of a block that is not empty. */
+static void add_at(struct queue *queue, struct queue_block *block, uint32_t offset,
+                   struct bytes item, struct limits limits) {
+    if (offset == block->start) {
+        add_between(queue, previous_of(block), block, item, limits);
+    } else if (offset == block->end) {
+        add_between(queue, block, next_of(block), item, limits);
+    } else if (block_accepts(block, packed_item_size(item.size), limits)) {
+        add_inside(queue, block, offset, item, limits);
+    } else {
+        block = block_split(queue, block, offset - block->start, limits);
+        add_between(queue, block, next_of(block), item, limits);
+    }
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+struct queue *queue_create(void) {
+    return memory_allocate_zeroed(sizeof(struct queue));
+}
+
+struct queue *queue_copy(const struct queue *queue) {
+    struct queue *copy = queue_create();
+    for (const struct queue_block *block = head_of(queue); block != NULL; block = next_of(block)) {
+        uint32_t used = block_used(block);
+        if (head_of(copy) != NULL) make_chain(copy);
+        struct queue_block *other = block_create(copy, exact_allocation(copy, used));
+        memcpy((char *)other + other->start, (const char *)block + block->start, used);
+        other->end += used;
+        other->count = block->count;
+        block_link(copy, other, tail_of(copy));
+        change_size(copy, other->count);
+        change_bytes(copy, used);
+    }
+    return copy;
+}
+
+void queue_destroy(struct queue *queue) {
+    uint64_t budget = UINT64_MAX;
+    if (queue != NULL) queue_destroy_some(queue, &budget);
+}
+
+bool queue_destroy_some(struct queue *queue, uint64_t *budget) {
+    for (struct queue_block *head; (head = head_of(queue)) != NULL; *budget -= 1) {
+        if (*budget == 0) return false;
+        change_size(queue, -(int64_t)head->count);
+        block_release(queue, head);
+    }
+    memory_release(chain_of(queue));
+    memory_release(queue);
+    return true;
+}
+
+uint64_t queue_size(const struct queue *queue) {
+    if (is_chained(queue)) return chain_of(queue)->size;
+    return queue->word == 0 ? 0 : head_of(queue)->count;
+}
+
+uint64_t queue_bytes(const struct queue *queue) {
+    if (is_chained(queue)) return chain_of(queue)->bytes;
+    return queue->word == 0 ? 0 : block_used(head_of(queue));
+}
+
+uint64_t queue_blocks(const struct queue *queue) {
+    return blocks_of(queue);
+}
+
+/* --- both ends ----------------------------------------------------------------------------- */
+
+static void push(struct queue *queue, enum queue_end end, struct bytes item, struct limits limits) {
+    CHECK(item.size <= QUEUE_ITEM_MAX);
+    if (end == QUEUE_HEAD)
+        add_between(queue, NULL, head_of(queue), item, limits);
+    else
+        add_between(queue, tail_of(queue), NULL, item, limits);
+}
+
+void queue_push(struct queue *queue, enum queue_end end, struct bytes item, int64_t limit) {
+    push(queue, end, item, limits_of(limit));
+}
+
+void queue_push_all(struct queue *queue, enum queue_end end, const struct bytes *items,
+                    uint32_t count, int64_t limit) {
+    struct limits limits = limits_of(limit);
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++)
+        bytes += packed_item_size(items[i].size);
+    const struct queue_block *near = end == QUEUE_HEAD ? head_of(queue) : tail_of(queue);
+    uint64_t all = (uint64_t)count + (near == NULL ? 0 : near->count);
+    bool is_one_block = bytes <= limits.bytes && all <= limits.count;
+    if (is_one_block) limits.coming = (uint32_t)bytes;
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_one_block) limits.coming -= packed_item_size(items[i].size);
+        push(queue, end, items[i], limits);
+    }
+}
+
+bool queue_peek(const struct queue *queue, enum queue_end end, struct bytes *item) {
+    if (queue_size(queue) == 0) return false;
+    const struct queue_block *block = end == QUEUE_HEAD ? head_of(queue) : tail_of(queue);
+    *item = item_at(block, end == QUEUE_HEAD ? block->start : offset_before(block, block->end));
+    return true;
+}
+
+void queue_drop(struct queue *queue, enum queue_end end, uint64_t count) {
+    uint64_t size = queue_size(queue);
+    if (count > size) count = size;
+    change_size(queue, -(int64_t)count);
+    while (count > 0) {
+        struct queue_block *block = end == QUEUE_HEAD ? head_of(queue) : tail_of(queue);
+        if (block->count <= count) {
+            count -= block->count;
+            block_release(queue, block);
+            continue;
+        }
+        touch(queue, block);
+        uint32_t used = block_used(block);
+        block->count -= (uint32_t)count;
+        for (; count > 0; count--) {
+            if (end == QUEUE_HEAD)
+                block->start = offset_behind(block, block->start);
+            else
+                block->end = offset_before(block, block->end);
+        }
+        change_bytes(queue, (int64_t)block_used(block) - used);
+        if (blocks_of(queue) == 1) block_trim(queue, block);
+    }
+}
+
+/* --- the middle ---------------------------------------------------------------------------- */
+
+static struct queue_cursor cursor_at_end(struct queue_block *block, enum queue_end end) {
+    if (block == NULL) return (struct queue_cursor){NULL, 0};
+    return (struct queue_cursor){block, end == QUEUE_HEAD ? block->start
+                                                          : offset_before(block, block->end)};
+}
+
+struct queue_cursor queue_seek(const struct queue *queue, uint64_t index) {
+    uint64_t size = queue_size(queue);
+    if (index >= size) return (struct queue_cursor){NULL, 0};
+
+    struct queue_block *block;
+    if (index < size / 2) {
+        for (block = head_of(queue); index >= block->count; block = next_of(block))
+            index -= block->count;
+    } else {
+        uint64_t behind = size - index; /* items from this one to the tail */
+        for (block = tail_of(queue); behind > block->count; block = previous_of(block))
+            behind -= block->count;
+        index = block->count - behind;
+    }
+    uint32_t offset;
+    if (index < block->count / 2) {
+        offset = block->start;
+        for (; index > 0; index--)
+            offset = offset_behind(block, offset);
+    } else {
+        offset = block->end;
+        for (; index < block->count; index++)
+            offset = offset_before(block, offset);
+    }
+    return (struct queue_cursor){block, offset};
+}
+
+struct bytes queue_cursor_item(const struct queue_cursor *cursor) {
+    CHECK(cursor->block != NULL);
+    return item_at(cursor->block, cursor->offset);
+}
+
+void queue_cursor_step(struct queue_cursor *cursor, enum queue_end towards) {
+    struct queue_block *block = cursor->block;
+    CHECK(block != NULL);
+    if (towards == QUEUE_TAIL) {
+        cursor->offset = offset_behind(block, cursor->offset);
+        if (cursor->offset == block->end) *cursor = cursor_at_end(next_of(block), QUEUE_HEAD);
+    } else if (cursor->offset == block->start) {
+        *cursor = cursor_at_end(previous_of(block), QUEUE_TAIL);
+    } else {
+        cursor->offset = offset_before(block, cursor->offset);
+    }
+}
+
+void queue_insert(struct queue *queue, struct queue_cursor at, enum queue_end side,
+                  struct bytes item, int64_t limit) {
+    CHECK(at.block != NULL && item.size <= QUEUE_ITEM_MAX);
+    uint32_t offset = side == QUEUE_HEAD ? at.offset : offset_behind(at.block, at.offset);
+    add_at(queue, at.block, offset, item, limits_of(limit));
+}
+
+/* Cuts the item out of its block, which may become empty. */
+static void block_cut(struct queue *queue, struct queue_block *block, uint32_t offset) {
+    touch(queue, block);
+    uint32_t behind = offset_behind(block, offset);
+    if (offset == block->start) {
+        block->start = behind;
+    } else {
+        memmove((char *)block + offset, (char *)block + behind, block->end - behind);
+        block->end -= behind - offset;
+    }
+    block->count -= 1;
+    change_size(queue, -1);
+    change_bytes(queue, (int64_t)offset - behind);
+}
+
+void queue_replace(struct queue *queue, struct queue_cursor at, struct bytes item, int64_t limit) {
+    CHECK(at.block != NULL && item.size <= QUEUE_ITEM_MAX);
+    struct queue_block *block = at.block;
+    touch(queue, block);
+    if (item_at(block, at.offset).size == item.size) {
+        item_write((char *)block + at.offset, item);
+        return;
+    }
+    uint32_t before = at.offset - block->start;
+    block_cut(queue, block, at.offset);
+    if (block->count > 0) {
+        add_at(queue, block, block->start + before, item, limits_of(limit));
+        return;
+    }
+    struct queue_block *previous = previous_of(block), *next = next_of(block);
+    block_release(queue, block);
+    add_between(queue, previous, next, item, limits_of(limit));
+}
+
+void queue_remove(struct queue *queue, struct queue_cursor *cursor, enum queue_end towards) {
+    struct queue_block *block = cursor->block;
+    CHECK(block != NULL);
+    struct queue_block *neighbour = towards == QUEUE_HEAD ? previous_of(block) : next_of(block);
+    enum queue_end far_end = towards == QUEUE_HEAD ? QUEUE_TAIL : QUEUE_HEAD;
+    bool was_first = cursor->offset == block->start;
+    bool was_last = offset_behind(block, cursor->offset) == block->end;
+    uint32_t before = cursor->offset - block->start;
+
+    block_cut(queue, block, cursor->offset);
+    if (block->count == 0) {
+        block_release(queue, block);
+        *cursor = cursor_at_end(neighbour, far_end);
+        return;
+    }
+    block = block_trim(queue, block);
+    if (towards == QUEUE_HEAD ? was_first : was_last) {
+        *cursor = cursor_at_end(neighbour, far_end);
+        return;
+    }
+    cursor->block = block;
+    cursor->offset = block->start + before;
+    if (towards == QUEUE_HEAD) cursor->offset = offset_before(block, cursor->offset);
+}
+
+/* --- digests and the like ------------------------------------------------------------------ */
+
+const struct queue_block *queue_next_block(const struct queue *queue,
+                                           const struct queue_block *block) {
+    return block == NULL ? head_of(queue) : next_of(block);
+}
+
+void queue_view(struct queue *queue, struct block_view *view) {
+    struct block_view *old = view_of(queue);
+    CHECK((view == NULL) != (old == NULL));
+    make_chain(queue)->view = view;
+    if (view == NULL) {
+        for (uint32_t i = old->next; i < old->count; i++) {
+            struct queue_block *block = (struct queue_block *)(uintptr_t)old->blocks[i];
+            if (block != NULL) block->links->place = 0;
+        }
+        block_view_close(old);
+        drop_chain(queue);
+        return;
+    }
+    block_view_open(view, blocks_of(queue));
+    for (struct queue_block *block = head_of(queue); block != NULL; block = next_of(block))
+        block_view_add(view, block, &block->links->place);
+}
+
+struct block_view *queue_viewed(const struct queue *queue) {
+    return view_of(queue);
+}
+
+struct bytes queue_block_items(const struct queue_block *block) {
+    return bytes_of((const char *)block + block->start, block_used(block));
+}
+
+struct bytes queue_take_item(struct bytes *items) {
+    struct bytes item = item_read(items->data);
+    *items = bytes_slice(*items, packed_item_size(item.size), items->size);
+    return item;
+}
+
+uint64_t queue_digest(const struct queue *queue) {
+    uint64_t digest = hash_chain(0, queue_size(queue));
+    for (const struct queue_block *block = head_of(queue); block != NULL; block = next_of(block)) {
+        uint32_t offset = block->start;
+        for (; offset < block->end; offset = offset_behind(block, offset))
+            digest = hash_chain(digest, hash_bytes(item_at(block, offset), 0));
+    }
+    return digest;
+}
+
+size_t queue_memory(const struct queue *queue) {
+    size_t size = memory_usable_size(queue);
+    if (is_chained(queue)) size += memory_usable_size(chain_of(queue));
+    for (const struct queue_block *block = head_of(queue); block != NULL; block = next_of(block))
+        size += memory_usable_size(block);
+    return size;
+}
+
+void queue_check(const struct queue *queue) {
+    const struct queue_block *previous = NULL;
+    uint64_t size = 0, bytes = 0, blocks = 0;
+    for (const struct queue_block *block = head_of(queue); block != NULL; block = next_of(block)) {
+        CHECK(previous_of(block) == previous);
+        CHECK(block->is_linked || !is_chained(queue));
+        CHECK(block->count > 0);
+        CHECK(block->start >= header_of(block));
+        CHECK(block->start <= block->end && block->end <= block->size);
+        CHECK(items_from(block, block->start) == block->count);
+        uint32_t offset = block->end, count = 0;
+        for (; offset > block->start; offset = offset_before(block, offset))
+            count += 1;
+        CHECK(offset == block->start && count == block->count);
+        size += block->count;
+        bytes += block_used(block);
+        blocks += 1;
+        previous = block;
+    }
+    CHECK(tail_of(queue) == previous);
+    CHECK(queue_bytes(queue) == bytes);
+    CHECK(queue_size(queue) == size && blocks_of(queue) == blocks);
+    CHECK(!is_chained(queue) || blocks > 1 || view_of(queue) != NULL);
+}

@@ -1,0 +1,10 @@
+storages_sources += files(
+  'listpack.c',
+  'rdb_codec.c',
+  'rdb_dump.c',
+  'rdb_input.c',
+  'rdb_output.c',
+  'rdb_packed.c',
+  'rdb_survey.c',
+  'rdb_text.c',
+)

@@ -1,0 +1,166 @@
+/* rdb_codec.c: the list of codecs, and what they share. */
+#include "storages/rdb/rdb_codec.h"
+
+#include "base/memory.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/map/map.h"
+#include "storages/queue/queue.h"
+#include "storages/rdb/rdb_format.h"
+#include "storages/record/record.h"
+#include "storages/set/set.h"
+#include "storages/sorted_set/sorted_set.h"
+#include "storages/stream/stream.h"
+
+/* A new type adds its row here. */
+static const struct rdb_codec *const codecs[] = {
+    &record_codec, &queue_codec, &set_codec, &map_codec, &sorted_set_codec, &stream_codec,
+};
+
+const struct rdb_codec *rdb_codec_of(enum item_type type) {
+    for (size_t i = 0; i < COUNT_OF(codecs); i++)
+        if (codecs[i]->type == type) return codecs[i];
+    CHECK(false); /* no other type exists */
+    return NULL;
+}
+
+const struct rdb_codec *rdb_codec_reading(uint8_t type, const struct rdb_form **form) {
+    for (size_t i = 0; i < COUNT_OF(codecs); i++) {
+        for (uint32_t k = 0; k < codecs[i]->form_count; k++) {
+            *form = &codecs[i]->forms[k];
+            if ((*form)->type == type) return codecs[i];
+        }
+    }
+    *form = NULL;
+    return NULL;
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+enum rdb_progress rdb_read_count(struct rdb_loader *loader) {
+    uint64_t count;
+    enum rdb_progress progress = rdb_read_length(loader->input, &count);
+    if (progress != RDB_GO_ON) return progress;
+    if (count >= UINT32_MAX - 1)
+        return rdb_malformed(loader->input, "more elements than a collection can have");
+    loader->left[0] = count;
+    loader->value = loader->codec->create(loader, count);
+    loader->step = loader->form->element;
+    return RDB_GO_ON;
+}
+
+void rdb_loader_begin(struct rdb_loader *loader, const struct rdb_codec *codec,
+                      const struct rdb_form *form) {
+    loader->codec = codec;
+    loader->form = form;
+    loader->step = form->begin == NULL ? rdb_read_count : form->begin;
+}
+
+static struct item *take_record(struct rdb_loader *loader, struct bytes key, unsigned flags,
+                                enum item_text kind) {
+    struct bytes value = loader->text;
+    if (kind == ITEM_TEXT_RAW) flags |= ITEM_RAW;
+    if (kind == ITEM_TEXT_ENCODED && value.size < ITEM_INLINE_MAX)
+        return item_create_record(key, value, flags);
+    struct buffer *owner = loader->input->owner;
+    if (value.size <= ITEM_INLINE_MAX || owner == NULL) return item_create_text(key, value, flags);
+    /* A large one that was put together here becomes the record's own block. */
+    char *block = memory_resize(owner->data, value.size);
+    *owner = (struct buffer){0};
+    return item_create_external(key, block, value.size, flags);
+}
+
+struct item *rdb_loader_item(struct rdb_loader *loader, struct bytes key, unsigned flags,
+                             enum item_text kind) {
+    enum item_type type = loader->codec->type;
+    if (type == ITEM_RECORD) return take_record(loader, key, flags, kind);
+    uint64_t value = (uintptr_t)loader->value;
+    loader->value = NULL;
+    return item_create(key, type, flags | ITEM_WORD, value, (struct bytes){0});
+}
+
+bool rdb_loader_is_empty(const struct rdb_loader *loader) {
+    return loader->codec->is_empty != NULL && loader->codec->is_empty(loader->value);
+}
+
+void rdb_loader_drop(struct rdb_loader *loader) {
+    if (loader->value != NULL) storages_class(loader->codec->type)->destroy(loader->value);
+    loader->value = NULL;
+}
+
+void rdb_loader_clear(struct rdb_loader *loader) {
+    rdb_loader_drop(loader);
+    buffer_clear(&loader->name);
+    buffer_clear(&loader->slots);
+}
+
+/* Packed forms, which an import may begin with, take less than tables. */
+enum rdb_progress rdb_read_element(struct rdb_loader *loader, struct bytes *string) {
+    bool in_table = loader->literal && loader->codec->type != ITEM_QUEUE;
+    enum rdb_progress progress = rdb_read_string(loader->input, string);
+    if (progress == RDB_GO_ON && string->size > (in_table ? INT32_MAX : RDB_ELEMENT_MAX))
+        return rdb_malformed(loader->input, "an element of more than 1 GiB");
+    return progress;
+}
+
+/* --- single values ---------------------------------------------------------------------------- */
+
+void rdb_write_value(const struct storages *storages, const struct item *item, struct buffer *out) {
+    const struct rdb_codec *codec = rdb_codec_of(item_type_of(item));
+    const void *value = rdb_value_of(item);
+    void *own = codec->recut == NULL ? NULL : codec->recut(value, &storages->settings);
+    if (own != NULL) value = own;
+    struct rdb_output *output = rdb_output_create(true);
+    struct rdb_walk walk = {0};
+    output->out = out;
+    output->offset_ms = storages_offset_ms(storages);
+    rdb_put_byte(output, codec->form_of(value));
+    for (bool is_last = false; !is_last;) {
+        is_last = codec->write(output, value, &walk);
+        while (rdb_output_rest(output))
+            continue;
+    }
+    rdb_output_destroy(output);
+    if (own != NULL) storages_class(codec->type)->destroy(own);
+}
+
+/* How many bytes of memory one decompressed byte may need within a single step. A packed form is
+ * surveyed and converted to a table at once; other elements are copied. */
+static uint64_t step_expansion(const struct rdb_codec *codec, const struct rdb_form *form) {
+    if (codec->type == ITEM_RECORD) return 1;
+    bool is_table = codec->type != ITEM_QUEUE && codec->type != ITEM_STREAM;
+    return is_table && form->element == NULL ? 16 : 2;
+}
+
+struct item *rdb_read_value_within(struct storages *storages, struct bytes key, struct bytes bytes,
+                                   uint64_t room, bool *is_too_large) {
+    *is_too_large = false;
+    if (bytes.size == 0) return NULL;
+    const struct rdb_form *form;
+    const struct rdb_codec *codec = rdb_codec_reading((uint8_t)bytes.data[0], &form);
+    if (codec == NULL) return NULL;
+    struct rdb_input input = {.at = bytes.data + 1, .end = bytes.data + bytes.size};
+    struct rdb_loader loader = {.input = &input, .storages = storages};
+    rdb_loader_begin(&loader, codec, form);
+    input.is_limited = true;
+    enum rdb_progress progress = RDB_GO_ON;
+    for (uint64_t size = 0; progress == RDB_GO_ON && !*is_too_large;) {
+        input.unpack_room = (room - size) / step_expansion(codec, form);
+        progress = loader.step(&loader);
+        if (loader.value != NULL && progress != RDB_FAILED)
+            size = keyspace_value_logical_size(storages, codec->type, loader.value);
+        *is_too_large = size > room || (progress == RDB_FAILED && input.error == ERROR_FULL);
+    }
+    struct item *item = NULL;
+    if (progress == RDB_DONE && !*is_too_large && input.at == input.end &&
+        !rdb_loader_is_empty(&loader))
+        item = rdb_loader_item(&loader, key, 0, ITEM_TEXT_ENCODED);
+    rdb_loader_clear(&loader);
+    rdb_input_clear(&input);
+    return item;
+}
+
+struct item *rdb_read_value(struct storages *storages, struct bytes key, struct bytes bytes) {
+    bool is_too_large;
+    return rdb_read_value_within(storages, key, bytes, UINT64_MAX, &is_too_large);
+}

@@ -1,0 +1,127 @@
+/* rdb_codec.h: how values stand in RDB files: a row for each type, in a file of the type's own, and
+ * all of them in the list of rdb_codec.c. Snapshots, imports, DUMP and RESTORE use them alike.
+ *
+ * A row knows nothing of files: it puts a value into an rdb_output element by element, and takes it
+ * out of an rdb_input step by step. */
+#pragma once
+
+#include "storages/keyspace/item.h"
+#include "storages/rdb/rdb_input.h"
+#include "storages/rdb/rdb_output.h"
+
+struct storages;
+struct storages_settings;
+
+/* Elements of collections are at most this large, bytes: every type can hold them. */
+enum { RDB_ELEMENT_MAX = 1 << 30 };
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+/* Where in a value its writer is. All is 0 at the beginning; then it is the writer's own. Where
+ * elements have positions, `at` is 1 + that of the next one. */
+struct rdb_walk {
+    uint64_t at;
+    const void *place;
+    uint32_t index, group, consumer; /* of streams */
+};
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+/* A value on its way from the file. */
+struct rdb_loader {
+    struct rdb_input *input;
+    struct storages *storages; /* settings and hash seed */
+    bool literal;              /* in the file's form; else in the one that settings ask for */
+    const struct rdb_codec *codec;
+    const struct rdb_form *form;
+    enum rdb_progress (*step)(struct rdb_loader *loader); /* what comes next */
+
+    void *value;         /* in the making; of the type's class, which destroys it after an error */
+    struct bytes text;   /* a record's, lent by the input */
+    uint64_t left[3];    /* elements to come, and elements of these */
+    void *parts[2];      /* of the value: what the next steps add to */
+    struct buffer name;  /* of a field or member, until the rest of it is there */
+    struct buffer slots; /* rdb_survey.h */
+};
+
+/* Takes one thing from the input, or nothing if it is not all there (RDB_NEED_MORE), and says by
+ * loader->step what comes next, if that is another step. RDB_DONE when the value is complete. */
+typedef enum rdb_progress rdb_step(struct rdb_loader *loader);
+
+/* One number of the file's types, as enum rdb_type has them. */
+struct rdb_form {
+    uint8_t type;
+    bool is_ours; /* what rdb_write.h writes; others are only read */
+    /* The first step behind the key. NULL: the number of elements, which goes into left[0], then
+     * codec->create(), then `element`. */
+    rdb_step *begin, *element;
+    uint8_t packed; /* enum rdb_packed_kind, where it has such lists */
+};
+
+/* --- the row ---------------------------------------------------------------------------------- */
+
+struct rdb_codec {
+    enum item_type type;
+    /* Which form a value is written in. Here and below a record's value is its item. */
+    enum rdb_type (*form_of)(const void *value);
+    /* Puts the next element, with as many calls of rdb_put_…() as it takes; true: it was the last.
+     * What the file's digest has of the value is gathered on the way, by rdb_put_element() and
+     * rdb_mix(), and must be what the class's digest() says. DUMP can run in the middle of a
+     * transaction or script, so the value's table may have holes: they put out nothing. */
+    bool (*write)(struct rdb_output *output, const void *value, struct rdb_walk *walk);
+
+    /* For types whose class has view_blocks: one block of those, which are the first elements; and
+     * walk->at when all of them are done, if something else follows. */
+    void (*write_block)(struct rdb_output *output, const void *block);
+    uint64_t behind_blocks;
+
+    /* For DUMP, whose answer has to be equal on all nodes: a value of its own with the same
+     * contents, if how the value came about would show otherwise; the type's class destroys it.
+     * NULL: it does not. */
+    void *(*recut)(const void *value, const struct storages_settings *settings);
+
+    const struct rdb_form *forms;
+    uint32_t form_count;
+    /* An empty value for so many elements. */
+    void *(*create)(const struct rdb_loader *loader, uint64_t count);
+    bool (*is_empty)(const void *value); /* such a key is left out; NULL: there may be empty ones */
+};
+
+const struct rdb_codec *rdb_codec_of(enum item_type type);
+/* By enum rdb_type; NULL: nothing that we have. */
+const struct rdb_codec *rdb_codec_reading(uint8_t type, const struct rdb_form **form);
+
+static inline const void *rdb_value_of(const struct item *item) {
+    return item_type_of(item) == ITEM_RECORD ? (const void *)item
+                                             : (const void *)(uintptr_t)item_word(item);
+}
+
+/* --- for whoever reads ------------------------------------------------------------------------ */
+
+/* From behind the key on. */
+void rdb_loader_begin(struct rdb_loader *loader, const struct rdb_codec *codec,
+                      const struct rdb_form *form);
+/* The item, with room for a deadline if the flags say so; the loader is ready for the next value.
+ */
+struct item *rdb_loader_item(struct rdb_loader *loader, struct bytes key, unsigned flags,
+                             enum item_text kind);
+bool rdb_loader_is_empty(const struct rdb_loader *loader);
+void rdb_loader_drop(struct rdb_loader *loader); /* the value in the making, if there is one */
+void rdb_loader_clear(struct rdb_loader *loader);
+
+/* A step: the number of elements, as for a form without `begin`. */
+enum rdb_progress rdb_read_count(struct rdb_loader *loader);
+/* As rdb_read_string(), for elements: no larger than every type can hold them. */
+enum rdb_progress rdb_read_element(struct rdb_loader *loader, struct bytes *string);
+
+/* --- single values ---------------------------------------------------------------------------- */
+
+/* One value alone, type first, as DUMP has it in front of its version and sum: compressed where
+ * that helps, whatever the node's settings are. */
+void rdb_write_value(const struct storages *storages, const struct item *item, struct buffer *out);
+/* An item with this key and no deadline, which is the caller's. NULL if the bytes are anything else
+ * than one value that is not empty. */
+struct item *rdb_read_value(struct storages *storages, struct bytes key, struct bytes bytes);
+/* The same; also NULL, with *is_too_large set, if reading would take more than `room` bytes. */
+struct item *rdb_read_value_within(struct storages *storages, struct bytes key, struct bytes bytes,
+                                   uint64_t room, bool *is_too_large);

@@ -1,0 +1,176 @@
+/* rdb_input.c: see rdb_input.h. */
+#include "storages/rdb/rdb_input.h"
+
+#include "base/lzf.h"
+#include "storages/rdb/rdb_format.h"
+
+enum { KEPT_BUFFER = 1 << 20 }; /* bytes; larger ones are given back when their string is done */
+
+void rdb_trim(struct buffer *buffer) {
+    if (buffer->capacity > KEPT_BUFFER) buffer_clear(buffer);
+}
+
+void rdb_input_trim(struct rdb_input *input) {
+    rdb_trim(&input->gathered);
+    rdb_trim(&input->unpacked);
+}
+
+void rdb_input_clear(struct rdb_input *input) {
+    buffer_clear(&input->gathered);
+    buffer_clear(&input->unpacked);
+}
+
+static enum rdb_progress fail(struct rdb_input *input, enum error error, const char *what) {
+    input->error = error;
+    input->complaint = what;
+    return RDB_FAILED;
+}
+
+enum rdb_progress rdb_malformed(struct rdb_input *input, const char *what) {
+    return fail(input, ERROR_MALFORMED, what);
+}
+
+enum rdb_progress rdb_not_supported(struct rdb_input *input, const char *what) {
+    return fail(input, ERROR_VERSION, what);
+}
+
+/* --- lengths ---------------------------------------------------------------------------------- */
+
+uint64_t rdb_look_fixed(struct rdb_look *look, unsigned bytes) {
+    uint64_t value = 0;
+    if (look->short_of || look->end - look->at < (ptrdiff_t)bytes) {
+        look->short_of = true;
+        return 0;
+    }
+    for (unsigned i = 0; i < bytes; i++)
+        value |= (uint64_t)look->at[i] << 8 * i;
+    look->at += bytes;
+    return value;
+}
+
+static uint64_t look_big_endian(struct rdb_look *look, unsigned bytes) {
+    return __builtin_bswap64(rdb_look_fixed(look, bytes)) >> (64 - 8 * bytes);
+}
+
+/* A length; or a special form of string, whose number it gives and *special says so. False if it is
+ * neither. */
+static bool look_length(struct rdb_look *look, uint64_t *length, bool *special) {
+    uint64_t first = rdb_look_fixed(look, 1);
+    *special = first >> 6 == RDB_LENGTH_SPECIAL;
+    *length = first & 0x3f;
+    switch (first >> 6) {
+    case RDB_LENGTH_14:
+        *length = *length << 8 | rdb_look_fixed(look, 1);
+        return true;
+    case RDB_LENGTH_LONG:
+        if (first == RDB_LENGTH_32_BYTE)
+            *length = look_big_endian(look, 4);
+        else
+            *length = look_big_endian(look, 8);
+        return first <= RDB_LENGTH_64_BYTE;
+    default:
+        return true;
+    }
+}
+
+bool rdb_look_length(struct rdb_look *look, uint64_t *length) {
+    bool special;
+    return look_length(look, length, &special) && !special;
+}
+
+/* --- strings ---------------------------------------------------------------------------------- */
+
+static bool look_string_head(struct rdb_look *look, struct rdb_string_head *head) {
+    static const unsigned widths[] = {
+        [RDB_STRING_INT8] = 1, [RDB_STRING_INT16] = 2, [RDB_STRING_INT32] = 4};
+    bool special;
+    *head = (struct rdb_string_head){0};
+    if (!look_length(look, &head->size, &special)) return false;
+    if (!special || look->short_of) return true;
+    uint64_t form = head->size;
+    head->size = 0;
+    if (form == RDB_STRING_LZF) {
+        head->is_compressed = true;
+        return rdb_look_length(look, &head->size) && rdb_look_length(look, &head->unpacked);
+    }
+    if (form > RDB_STRING_LZF) return false;
+    head->is_integer = true;
+    unsigned unused = 64 - 8 * widths[form];
+    head->integer = (int64_t)(rdb_look_fixed(look, widths[form]) << unused) >> unused;
+    return true;
+}
+
+/* The string whose bytes in the file these are. */
+static enum rdb_progress give_string(struct rdb_input *input, struct bytes bytes,
+                                     struct buffer *owner, struct bytes *string) {
+    input->owner = owner;
+    *string = bytes;
+    if (!input->string.is_compressed) return RDB_GO_ON;
+    uint64_t size = input->string.unpacked;
+    input->unpacked.size = 0;
+    if (input->is_limited && size / LZF_RATIO_MAX <= bytes.size) {
+        if (size > input->unpack_room)
+            return fail(input, ERROR_FULL, "a compressed string is too large");
+        input->unpack_room -= size;
+    }
+    if (size == 0 || size / LZF_RATIO_MAX > bytes.size ||
+        !lzf_decompress(bytes, buffer_reserve(&input->unpacked, size), size))
+        return rdb_malformed(input, "a compressed string is damaged");
+    input->unpacked.size = size;
+    input->owner = &input->unpacked;
+    *string = buffer_bytes(&input->unpacked);
+    return RDB_GO_ON;
+}
+
+static enum rdb_progress gather(struct rdb_input *input, struct bytes *string) {
+    uint64_t missing = input->string.size - input->gathered.size;
+    uint64_t there = (uint64_t)(input->end - input->at);
+    uint64_t size = there < missing ? there : missing;
+    buffer_append(&input->gathered, input->at, size);
+    input->at += size;
+    if (size < missing) return RDB_NEED_MORE;
+    input->in_string = false;
+    return give_string(input, buffer_bytes(&input->gathered), &input->gathered, string);
+}
+
+/* The next string, lent until the next one is read. */
+enum rdb_progress rdb_read_string(struct rdb_input *input, struct bytes *string) {
+    if (input->in_string) return gather(input, string);
+    struct rdb_look look = rdb_look_ahead(input);
+    struct rdb_string_head *head = &input->string;
+    bool good = look_string_head(&look, head);
+    if (!good && !look.short_of) return rdb_malformed(input, "a string's length has no known form");
+    if (look.short_of) return RDB_NEED_MORE;
+    if (head->size > (uint64_t)1 << 40) return rdb_malformed(input, "a string of more than 1 TiB");
+    rdb_take(input, &look);
+    if (head->is_integer) {
+        input->owner = NULL;
+        *string = bytes_of(input->number, number_print_i64(input->number, head->integer));
+        return RDB_GO_ON;
+    }
+    if ((uint64_t)(input->end - input->at) >= head->size) {
+        struct bytes bytes = bytes_of(input->at, head->size);
+        input->at += head->size;
+        return give_string(input, bytes, NULL, string);
+    }
+    input->in_string = true;
+    input->gathered.size = 0;
+    return gather(input, string);
+}
+
+enum rdb_progress rdb_read_length(struct rdb_input *input, uint64_t *length) {
+    struct rdb_look look = rdb_look_ahead(input);
+    bool good = rdb_look_length(&look, length);
+    if (look.short_of) return RDB_NEED_MORE;
+    if (!good) return rdb_malformed(input, "a length has no known form");
+    rdb_take(input, &look);
+    return RDB_GO_ON;
+}
+
+enum rdb_progress rdb_read_fixed(struct rdb_input *input, unsigned bytes, uint64_t *value) {
+    struct rdb_look look = rdb_look_ahead(input);
+    *value = rdb_look_fixed(&look, bytes);
+    if (look.short_of) return RDB_NEED_MORE;
+    rdb_take(input, &look);
+    return RDB_GO_ON;
+}

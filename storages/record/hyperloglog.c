@@ -1,0 +1,295 @@
+/* hyperloglog.c: see hyperloglog.h. */
+#include "storages/record/hyperloglog.h"
+
+#include <math.h>
+
+enum {
+    FORM_AT = 4,
+    COUNT_AT = 8,
+    HEAD_SIZE = 16,
+    FORM_DENSE = 0,
+    FORM_SPARSE = 1,
+    REGISTER_BITS = 6,
+    REGISTER_MAX = (1 << REGISTER_BITS) - 1,
+    INDEX_BITS = 14,
+    HASH_BITS = 64 - INDEX_BITS, /* of an element's hash, that are left for the row of zeros */
+    DENSE_SIZE = HEAD_SIZE + HYPERLOGLOG_REGISTERS * REGISTER_BITS / 8,
+    /* Of one run. */
+    SHORT_ZEROS_MAX = 64,
+    VALUE_MAX = 32,
+    VALUES_MAX = 4,
+};
+_Static_assert(1 << INDEX_BITS == HYPERLOGLOG_REGISTERS, "an index for each register");
+#define COUNT_IS_OUTDATED (UINT64_C(1) << 63)
+
+bool hyperloglog_is_one(struct bytes value) {
+    if (value.size < HEAD_SIZE || memcmp(value.data, "HYLL", 4) != 0) return false;
+    uint8_t form = (uint8_t)value.data[FORM_AT];
+    return form == FORM_SPARSE || (form == FORM_DENSE && value.size == DENSE_SIZE);
+}
+
+bool hyperloglog_is_sparse(struct bytes value) {
+    return value.data[FORM_AT] == FORM_SPARSE;
+}
+
+bool hyperloglog_stored_count(struct bytes value, uint64_t *count) {
+    *count = load_u64(value.data + COUNT_AT);
+    return (*count & COUNT_IS_OUTDATED) == 0;
+}
+
+void hyperloglog_store_count(char *value, uint64_t count) {
+    store_u64(value + COUNT_AT, count);
+}
+
+void hyperloglog_outdate_count(char *value) {
+    store_u64(value + COUNT_AT, load_u64(value + COUNT_AT) | COUNT_IS_OUTDATED);
+}
+
+/* --- elements -------------------------------------------------------------------------------- */
+
+/* MurmurHash64A with Redis's seed. */
+static uint64_t hash_element(struct bytes element) {
+    static const uint64_t factor = 0xc6a4a7935bd1e995u, seed = 0xadc83b19u;
+    enum { SHIFT = 47 };
+    uint64_t hash = seed ^ element.size * factor;
+    size_t at = 0;
+    for (; at + 8 <= element.size; at += 8) {
+        uint64_t word = load_u64(element.data + at) * factor;
+        hash = (hash ^ (word ^ word >> SHIFT) * factor) * factor;
+    }
+    if (at < element.size) {
+        uint64_t rest = 0;
+        for (size_t i = element.size; i > at; i--)
+            rest = rest << 8 | (uint8_t)element.data[i - 1];
+        hash = (hash ^ rest) * factor;
+    }
+    hash = (hash ^ hash >> SHIFT) * factor;
+    return hash ^ hash >> SHIFT;
+}
+
+enum hyperloglog_outcome hyperloglog_add(struct buffer *value, struct bytes element,
+                                         uint64_t sparse_size_max) {
+    uint64_t hash = hash_element(element);
+    uint32_t index = hash & (HYPERLOGLOG_REGISTERS - 1);
+    uint64_t row = hash >> INDEX_BITS | UINT64_C(1) << HASH_BITS; /* it ends somewhere */
+    uint8_t length = (uint8_t)(__builtin_ctzll(row) + 1);
+    return hyperloglog_raise(value, index, length, sparse_size_max);
+}
+
+/* --- dense registers ------------------------------------------------------------------------- */
+
+static bool dense_raise(char *value, uint32_t index, uint8_t to) {
+    uint8_t *at = (uint8_t *)value + HEAD_SIZE + index * REGISTER_BITS / 8;
+    unsigned shift = index * REGISTER_BITS % 8;
+    bool in_two = shift + REGISTER_BITS > 8;
+    unsigned both = at[0] | (in_two ? (unsigned)at[1] << 8 : 0);
+    if ((both >> shift & REGISTER_MAX) >= to) return false;
+    both = (both & ~((unsigned)REGISTER_MAX << shift)) | (unsigned)to << shift;
+    at[0] = (uint8_t)both;
+    if (in_two) at[1] = (uint8_t)(both >> 8);
+    return true;
+}
+
+static void raise_to(uint8_t *reg, unsigned to) {
+    if (to > *reg) *reg = (uint8_t)to;
+}
+
+/* Four registers stand in three bytes. */
+static void dense_merge(uint8_t registers[HYPERLOGLOG_REGISTERS], const char *value) {
+    const uint8_t *at = (const uint8_t *)value + HEAD_SIZE;
+    for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS; i += 4, at += 3) {
+        unsigned four = at[0] | (unsigned)at[1] << 8 | (unsigned)at[2] << 16;
+        for (unsigned j = 0; j < 4; j++)
+            raise_to(&registers[i + j], four >> j * REGISTER_BITS & REGISTER_MAX);
+    }
+}
+
+/* --- sparse runs ----------------------------------------------------------------------------- */
+
+struct run {
+    unsigned value; /* of its registers */
+    uint32_t length;
+    unsigned size; /* bytes */
+};
+
+/* The run that begins at `at`; no length if it is cut off by the value's end. */
+static struct run read_run(struct bytes value, size_t at) {
+    unsigned first = (uint8_t)value.data[at];
+    if (first & 0x80) return (struct run){(first >> 2 & 0x1f) + 1, (first & 3) + 1, 1};
+    if ((first & 0x40) == 0) return (struct run){0, (first & 0x3f) + 1, 1};
+    if (at + 1 == value.size) return (struct run){0, 0, 1};
+    return (struct run){0, ((first & 0x3f) << 8 | (uint8_t)value.data[at + 1]) + 1, 2};
+}
+
+static size_t write_run(char *at, unsigned value, uint32_t length) {
+    if (value > 0) {
+        at[0] = (char)(0x80 | (value - 1) << 2 | (length - 1));
+        return 1;
+    }
+    if (length <= SHORT_ZEROS_MAX) {
+        at[0] = (char)(length - 1);
+        return 1;
+    }
+    at[0] = (char)(0x40 | (length - 1) >> 8);
+    at[1] = (char)(length - 1);
+    return 2;
+}
+
+void hyperloglog_begin(struct buffer *value) {
+    char empty[HEAD_SIZE + 2] = {'H', 'Y', 'L', 'L', FORM_SPARSE};
+    size_t size = HEAD_SIZE + write_run(empty + HEAD_SIZE, 0, HYPERLOGLOG_REGISTERS);
+    buffer_append(value, empty, size);
+}
+
+static bool sparse_merge(uint8_t registers[HYPERLOGLOG_REGISTERS], struct bytes value) {
+    uint32_t index = 0;
+    for (size_t at = HEAD_SIZE; at < value.size;) {
+        struct run run = read_run(value, at);
+        if (run.length == 0 || run.length > HYPERLOGLOG_REGISTERS - index) return false;
+        for (uint32_t i = 0; i < run.length && run.value > 0; i++)
+            raise_to(&registers[index + i], run.value);
+        index += run.length;
+        at += run.size;
+    }
+    return index == HYPERLOGLOG_REGISTERS;
+}
+
+bool hyperloglog_merge(uint8_t registers[HYPERLOGLOG_REGISTERS], struct bytes value) {
+    if (hyperloglog_is_sparse(value)) return sparse_merge(registers, value);
+    dense_merge(registers, value.data);
+    return true;
+}
+
+bool hyperloglog_make_dense(struct buffer *value) {
+    if (!hyperloglog_is_sparse(buffer_bytes(value))) return true;
+    uint8_t registers[HYPERLOGLOG_REGISTERS] = {0};
+    if (!sparse_merge(registers, buffer_bytes(value))) return false;
+    buffer_reserve(value, DENSE_SIZE);
+    memset(value->data + HEAD_SIZE, 0, DENSE_SIZE - HEAD_SIZE);
+    value->size = DENSE_SIZE;
+    value->data[FORM_AT] = FORM_DENSE;
+    for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS; i++)
+        if (registers[i] > 0) dense_raise(value->data, i, registers[i]);
+    return true;
+}
+
+/* Puts `size` bytes in the place of `old_size` at `at`. */
+static void replace_run(struct buffer *value, size_t at, size_t old_size, const char *with,
+                        size_t size) {
+    size_t behind = at + old_size;
+    CHECK(behind <= value->size);
+    buffer_reserve(value, size);
+    memmove(value->data + at + size, value->data + behind, value->size - behind);
+    memcpy(value->data + at, with, size);
+    value->size += size - old_size;
+}
+
+/* Joins neighbours of one value where one run can hold both; looks at five runs from `at` on. */
+static void join_runs(struct buffer *value, size_t at) {
+    for (unsigned left = 5; left > 0 && at < value->size; left--) {
+        struct bytes bytes = buffer_bytes(value);
+        struct run run = read_run(bytes, at);
+        struct run next = {0};
+        if (run.value > 0 && at + 1 < value->size) next = read_run(bytes, at + 1);
+        uint32_t length = run.length + next.length;
+        if (run.value > 0 && next.value == run.value && length <= VALUES_MAX) {
+            char joined;
+            size_t size = write_run(&joined, run.value, length);
+            replace_run(value, at, 2, &joined, size);
+        } else {
+            at += run.size;
+        }
+    }
+}
+
+static enum hyperloglog_outcome raise_as_dense(struct buffer *value, uint32_t index, uint8_t to) {
+    if (!hyperloglog_make_dense(value)) return HYPERLOGLOG_CORRUPT;
+    if (!dense_raise(value->data, index, to)) return HYPERLOGLOG_SAME;
+    return HYPERLOGLOG_CHANGED;
+}
+
+/* The run with the register becomes up to three: what is before it, itself, what is behind. */
+enum hyperloglog_outcome hyperloglog_raise(struct buffer *value, uint32_t index, uint8_t to,
+                                           uint64_t sparse_size_max) {
+    CHECK(index < HYPERLOGLOG_REGISTERS && to > 0 && to <= REGISTER_MAX);
+    struct bytes bytes = buffer_bytes(value);
+    if (!hyperloglog_is_sparse(bytes) || to > VALUE_MAX) return raise_as_dense(value, index, to);
+    size_t at = HEAD_SIZE, before = at;
+    uint32_t first = 0; /* register of the run */
+    struct run run = {0};
+    for (; at < bytes.size; before = at, at += run.size, first += run.length) {
+        run = read_run(bytes, at);
+        if (index < first + run.length) break;
+    }
+    if (at >= bytes.size) return HYPERLOGLOG_CORRUPT;
+    if (run.value >= to) return HYPERLOGLOG_SAME;
+
+    char runs[5];
+    size_t size = 0;
+    uint32_t behind = first + run.length - index - 1;
+    if (index > first) size += write_run(runs, run.value, index - first);
+    size += write_run(runs + size, to, 1);
+    if (behind > 0) size += write_run(runs + size, run.value, behind);
+    if (size > run.size && bytes.size + size - run.size > sparse_size_max)
+        return raise_as_dense(value, index, to);
+    replace_run(value, at, run.size, runs, size);
+    join_runs(value, before);
+    hyperloglog_outdate_count(value->data);
+    return HYPERLOGLOG_CHANGED;
+}
+
+void hyperloglog_print_runs(struct bytes value, struct buffer *text) {
+    for (size_t at = HEAD_SIZE; at < value.size;) {
+        struct run run = read_run(value, at);
+        if (at > HEAD_SIZE) buffer_append_byte(text, ' ');
+        if (run.value > 0)
+            buffer_append_format(text, "v:%u,%u", run.value, run.length);
+        else
+            buffer_append_format(text, "%c:%u", run.size == 2 ? 'Z' : 'z', run.length);
+        at += run.size;
+    }
+}
+
+/* --- the estimate ---------------------------------------------------------------------------- */
+
+/* The estimator of Otmar Ertl (arXiv:1702.01284, algorithm 6), which needs no table of corrections:
+ * the two sums stand for registers that say nothing and for those that are full. Only exact
+ * operations of IEEE 754, so every node counts alike. */
+static double sum_of_empty(double share) {
+    if (share == 1) return INFINITY;
+    double sum = share, weight = 1, before;
+    do {
+        share *= share;
+        before = sum;
+        sum += share * weight;
+        weight += weight;
+    } while (sum != before);
+    return sum;
+}
+
+static double sum_of_full(double share) {
+    if (share == 0 || share == 1) return 0;
+    double sum = 1 - share, weight = 1, before;
+    do {
+        share = sqrt(share);
+        before = sum;
+        weight *= 0.5;
+        sum -= (1 - share) * (1 - share) * weight;
+    } while (sum != before);
+    return sum / 3;
+}
+
+uint64_t hyperloglog_estimate(const uint8_t registers[HYPERLOGLOG_REGISTERS]) {
+    static const double count = HYPERLOGLOG_REGISTERS;
+    static const double alpha = 0.721347520444481703680; /* 1 / (2 ln 2) */
+    uint32_t with[REGISTER_MAX + 1] = {0};
+    for (uint32_t i = 0; i < HYPERLOGLOG_REGISTERS; i++)
+        with[registers[i]]++;
+    double sum = count * sum_of_full((count - with[HASH_BITS + 1]) / count);
+    for (unsigned value = HASH_BITS; value > 0; value--)
+        sum = (sum + with[value]) * 0.5;
+    sum += count * sum_of_empty(with[0] / count);
+    double estimate = alpha * count * count / sum;
+    /* Registers that no element can have left say more than there can be. */
+    return estimate < 0x1p63 ? (uint64_t)llround(estimate) : COUNT_IS_OUTDATED;
+}

@@ -1,0 +1,6 @@
+storages_sources += files(
+  'rdb_set.c',
+  'set.c',
+  'set_algebra_commands.c',
+  'set_commands.c',
+)

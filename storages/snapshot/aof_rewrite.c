@@ -1,0 +1,83 @@
+/* aof_rewrite.c: see aof_rewrite.h. Each function follows its command's grammar, because a key, a
+ * field or a value may be spelled like an option. */
+#include "storages/snapshot/aof_rewrite.h"
+
+static bool is(struct bytes arg, const char *word) {
+    return bytes_equal_ignoring_case(arg, bytes_of_text(word));
+}
+
+/* Removes `removed` arguments from position `at` on, and returns the new count. */
+static uint32_t drop(struct bytes *args, uint32_t count, uint32_t at, uint32_t removed) {
+    memmove(args + at, args + at + removed, (count - at - removed) * sizeof(*args));
+    return count - removed;
+}
+
+/* XADD and XTRIM. Redis turns `MAXLEN ~ n LIMIT m` into `MAXLEN = k LIMIT m`, where k is the length
+ * that it reached, and ignores the limit when it loads the file. KEEPREF (Redis 8.2) names the
+ * default behavior. */
+static uint32_t rewrite_trim(struct bytes *args, uint32_t count) {
+    for (uint32_t at = 2; at < count;) {
+        bool has_value = at + 1 < count;
+        if (has_value && is(args[at], "limit"))
+            count = drop(args, count, at, 2);
+        else if (is(args[at], "keepref"))
+            count = drop(args, count, at, 1);
+        else if (has_value && (is(args[at], "maxlen") || is(args[at], "minid")))
+            at += is(args[at + 1], "=") || is(args[at + 1], "~") ? 3 : 2;
+        else if (is(args[at], "nomkstream"))
+            at += 1;
+        else
+            break; /* XADD's ID */
+    }
+    return count;
+}
+
+/* The comparisons of Valkey 8.1 and Redis 8.4. The values of the other options are numbers. */
+static uint32_t rewrite_set(struct bytes *args, uint32_t count) {
+    for (uint32_t at = 3; at + 1 < count;) {
+        if (is(args[at], "ifeq") || is(args[at], "ifne") || is(args[at], "ifdeq") ||
+            is(args[at], "ifdne"))
+            count = drop(args, count, at, 2);
+        else
+            at += 1;
+    }
+    return count;
+}
+
+/* `HSETEX key [FNX | FXX] [KEEPTTL] FIELDS n field value ...`, which is also how Redis 8.0 logs
+ * HINCRBYFLOAT. No imported field has an expiry, so this is HSET unless it sets one. */
+static uint32_t rewrite_hsetex(struct bytes *args, uint32_t count) {
+    uint32_t at = 2;
+    while (at < count && (is(args[at], "fnx") || is(args[at], "fxx") || is(args[at], "keepttl")))
+        at += 1;
+    if (at + 1 >= count || !is(args[at], "fields")) return count;
+    args[0] = BYTES("HSET");
+    return drop(args, count, 2, at);
+}
+
+/* Redis 8.4 logs DELEX as DEL only if it has a condition. */
+static uint32_t rewrite_delex(struct bytes *args, uint32_t count) {
+    if (count == 2) args[0] = BYTES("DEL");
+    return count;
+}
+
+/* `HGETDEL key FIELDS n field ...`, which Valkey 9.1 logs unchanged. */
+static uint32_t rewrite_hgetdel(struct bytes *args, uint32_t count) {
+    if (count < 5 || !is(args[2], "fields")) return count;
+    args[0] = BYTES("HDEL");
+    return drop(args, count, 2, 2);
+}
+
+static const struct {
+    const char *name;
+    uint32_t (*rewrite)(struct bytes *args, uint32_t count);
+} rewrites[] = {
+    {"set", rewrite_set},       {"xadd", rewrite_trim},       {"xtrim", rewrite_trim},
+    {"hsetex", rewrite_hsetex}, {"hgetdel", rewrite_hgetdel}, {"delex", rewrite_delex},
+};
+
+uint32_t aof_rewrite(struct bytes *args, uint32_t count) {
+    for (size_t i = 0; i < COUNT_OF(rewrites); i++)
+        if (is(args[0], rewrites[i].name)) return rewrites[i].rewrite(args, count);
+    return count;
+}

@@ -1,0 +1,11 @@
+storages_sources += files(
+  'aof_read.c',
+  'aof_rewrite.c',
+  'rdb_encoder.c',
+  'rdb_file.c',
+  'rdb_head.c',
+  'rdb_parked.c',
+  'rdb_read.c',
+  'rdb_write.c',
+  'view.c',
+)

@@ -1,0 +1,884 @@
+/* rdb_read.c: a machine of small states, each of which takes one thing from the bytes at hand, or
+ * nothing if it is not all there yet; the next piece then continues in the same state. What is left
+ * over of a piece is a few bytes of a number at most: strings that end in a later piece are
+ * gathered as they come. So pieces of any size give the same result, and nothing is read twice. */
+#include "storages/snapshot/rdb_read.h"
+
+#include "base/crc64.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "storages/emitter/emitter_internal.h"
+#include "storages/generic/settings_commands.h"
+#include "storages/keyspace/access.h"
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/events.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/waiters.h"
+#include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_format.h"
+#include "storages/stream/stream.h"
+#include "storages/stream/stream_groups.h"
+
+enum {
+    ERROR_TEXT_SIZE = 320,
+    KEPT_PAIRS_MAX = 64 << 20, /* bytes */
+    CARRY_MORE = 64,           /* bytes of a piece that join the rest of the one before at a time */
+};
+
+typedef enum rdb_progress state_function(struct rdb_reader *);
+
+/* Items on their way into the keyspace: meanwhile their places in its index are fetched. */
+enum { WAITING_MAX = 16 };
+struct waiting {
+    struct item *item;
+    uint64_t hash;
+    uint64_t offset; /* in the file, behind the key */
+};
+
+struct rdb_reader {
+    struct rdb_read_options options;
+    struct storages *storages;
+    struct rdb_input input;   /* the bytes at hand, and strings out of them */
+    struct rdb_loader loader; /* of the key being read */
+    state_function *state;
+    struct rdb_read_statistics statistics;
+
+    const char *window;     /* the bytes at hand, from their beginning */
+    const char *summed;     /* those before are in crc */
+    uint64_t window_offset; /* of the window in the file */
+    struct buffer carry;    /* what was left over of the piece before */
+
+    unsigned version;
+    bool is_ours, head_is_read, data_has_begun, complete;
+    uint8_t db;
+    unsigned databases_digested; /* RDB_LITERAL: below this */
+    bool has_size;               /* of the database, from RDB_RESIZE */
+    uint64_t database_size;
+    uint64_t digest, digest_in_file;
+    uint64_t digest_93116a8; /* if its deliveries are in log time: see take_deliveries() */
+    bool has_digest;
+    char forms[RDB_FORMS_KEYS]; /* 0 or a letter of rdb_format.h */
+    uint32_t forms_at;          /* of the next key; RDB_FORMS_KEYS: none have been announced */
+
+    /* The key being read. */
+    bool has_key;
+    uint8_t type;
+    const struct rdb_codec *codec; /* NULL: of a type that we don't have */
+    const struct rdb_form *form;
+    struct buffer key;
+    bool has_deadline, is_date;
+    uint32_t use_opcode; /* of the next key: RDB_IDLE, RDB_FREQUENCY or 0 */
+    uint64_t use;
+    int64_t deadline_ms;                 /* as it stands in the file: wall time */
+    struct waiting waiting[WAITING_MAX]; /* a ring, the oldest at waiting_first */
+    unsigned waiting_first, waiting_count;
+    struct buffer name; /* of an AUX field */
+
+    struct buffer pairs, pair_offsets; /* struct stored_pair with bytes; uint64_t */
+    enum error error;
+    uint64_t fault_offset; /* where the error is, if not at the present byte */
+    char text[ERROR_TEXT_SIZE];
+    struct crc64 crc;
+};
+
+struct stored_pair {
+    uint64_t name_size, value_size;
+};
+
+/* --- errors ----------------------------------------------------------------------------------- */
+
+static uint64_t offset(const struct rdb_reader *reader) {
+    return reader->window_offset + (uint64_t)(reader->input.at - reader->window);
+}
+
+/* A key as a person can read it, shortened. */
+static void append_key(struct buffer *text, struct bytes key) {
+    enum { SHOWN_MAX = 48 };
+    for (size_t i = 0; i < key.size && i < SHOWN_MAX; i++) {
+        unsigned char c = (unsigned char)key.data[i];
+        if (c < ' ' || c > '~' || c == '"' || c == '\\')
+            buffer_append_format(text, "\\x%02x", c);
+        else
+            buffer_append_byte(text, (char)c);
+    }
+    if (key.size > SHOWN_MAX) buffer_append_format(text, "…");
+}
+
+__attribute__((format(printf, 3, 4))) static enum rdb_progress
+fail(struct rdb_reader *reader, enum error error, const char *format, ...) {
+    struct buffer text = {0};
+    uint64_t at = reader->fault_offset != 0 ? reader->fault_offset : offset(reader);
+    buffer_append_format(&text, "byte %llu", (unsigned long long)at);
+    if (reader->has_key) {
+        buffer_append_format(&text, ", key \"");
+        append_key(&text, buffer_bytes(&reader->key));
+        buffer_append_byte(&text, '"');
+    }
+    buffer_append_format(&text, ": ");
+    va_list arguments;
+    va_start(arguments, format);
+    buffer_append_format_list(&text, format, arguments);
+    va_end(arguments);
+    size_t size = text.size < ERROR_TEXT_SIZE - 1 ? text.size : ERROR_TEXT_SIZE - 1;
+    memcpy(reader->text, text.data, size);
+    reader->text[size] = 0;
+    buffer_clear(&text);
+    reader->error = error;
+    return RDB_FAILED;
+}
+
+static enum rdb_progress malformed(struct rdb_reader *reader, const char *what) {
+    return fail(reader, ERROR_MALFORMED, "%s", what);
+}
+
+/* What the input had to say. */
+static enum rdb_progress complain(struct rdb_reader *reader) {
+    const struct rdb_input *input = &reader->input;
+    bool unknown = input->error == ERROR_VERSION;
+    return fail(reader, input->error, "%s%s", input->complaint,
+                unknown ? ": not supported by this version" : "");
+}
+
+static void keep(struct buffer *buffer, struct bytes bytes) {
+    buffer->size = 0;
+    buffer_append_bytes(buffer, bytes);
+}
+
+/* --- a key is complete ------------------------------------------------------------------------ */
+
+static state_function state_opcode;
+
+/* What OBJECT ENCODING and types can't say of a record: 0, 'R' or 'T' (rdb_format.h). */
+static char form_of_key(struct rdb_reader *reader) {
+    char form = reader->forms_at < RDB_FORMS_KEYS ? reader->forms[reader->forms_at++] : 0;
+    reader->is_date = form == 'D' || form == 'r' || form == 't';
+    return form == 'D' ? 0 : (char)(form & ~0x20);
+}
+
+static enum rdb_progress next_key(struct rdb_reader *reader) {
+    reader->has_key = false;
+    reader->has_deadline = reader->is_date = false;
+    reader->use_opcode = 0;
+    rdb_input_trim(&reader->input);
+    rdb_trim(&reader->key);
+    rdb_trim(&reader->loader.name);
+    reader->state = state_opcode;
+    return RDB_GO_ON;
+}
+
+/* A span's goes back to log time. */
+static int64_t deadline_as_kept(const struct rdb_reader *reader) {
+    int64_t offset_ms = reader->is_date ? 0 : reader->storages->offset_ms;
+    return (int64_t)((uint64_t)reader->deadline_ms - (uint64_t)offset_ms);
+}
+
+/* RDB_IMPORT leaves out what has expired; the value is gone then. */
+static bool is_left_out(struct rdb_reader *reader) {
+    if (reader->options.mode == RDB_LITERAL || !reader->has_deadline ||
+        reader->deadline_ms > reader->options.now_ms)
+        return false;
+    reader->statistics.keys_expired++;
+    return true;
+}
+
+/* The oldest of those that wait enters the keyspace. */
+static enum rdb_progress put_oldest(struct rdb_reader *reader) {
+    struct waiting oldest = reader->waiting[reader->waiting_first];
+    reader->waiting_first = (reader->waiting_first + 1) % WAITING_MAX;
+    reader->waiting_count--;
+    if (keyspace_load(reader->storages, reader->db, oldest.item, oldest.hash)) {
+        reader->statistics.keys++;
+        return RDB_GO_ON;
+    }
+    keep(&reader->key, item_key_span(oldest.item));
+    reader->has_key = true;
+    reader->fault_offset = oldest.offset;
+    keyspace_release(reader->storages, oldest.item);
+    return malformed(reader, "the key comes twice");
+}
+
+static enum rdb_progress put_all(struct rdb_reader *reader) {
+    enum rdb_progress progress = RDB_GO_ON;
+    while (reader->waiting_count > 0 && progress == RDB_GO_ON)
+        progress = put_oldest(reader);
+    return progress;
+}
+
+/* How the key was used counts if the policy asks for just that. */
+static void take_use(struct rdb_reader *reader, struct item *item) {
+    const struct access *access = &reader->storages->access;
+    access_begin(access, item);
+    if (reader->use_opcode == RDB_IDLE)
+        access_set_idle(access, item,
+                        reader->use > ACCESS_MASK ? ACCESS_MASK : (int64_t)reader->use);
+    if (reader->use_opcode == RDB_FREQUENCY)
+        access_set_frequency(access, item, (int64_t)reader->use);
+}
+
+static void mix_digest(struct rdb_reader *reader, uint64_t value) {
+    reader->digest = hash_chain(reader->digest, value);
+    reader->digest_93116a8 = hash_chain(reader->digest_93116a8, value);
+}
+
+/* The groups of a stream whose deliveries 93116a8 may have put out in log time, where wall time
+ * belongs; NULL: there are none, or both times are one. */
+static struct stream_groups *doubtful_groups(const struct rdb_reader *reader,
+                                             const struct item *item) {
+    if (item_type_of(item) != ITEM_STREAM || reader->storages->offset_ms == 0) return NULL;
+    return ((const struct stream *)rdb_value_of(item))->groups;
+}
+
+static void mix_item(struct rdb_reader *reader, const struct item *item) {
+    struct stream_groups *groups = doubtful_groups(reader, item);
+    int64_t offset_ms = reader->storages->offset_ms;
+    uint64_t digest = keyspace_item_digest(item), other = digest;
+    if (groups != NULL) {
+        stream_groups_move_deliveries(groups, offset_ms);
+        other = keyspace_item_digest(item);
+        stream_groups_move_deliveries(groups, (int64_t)(0 - (uint64_t)offset_ms));
+    }
+    reader->digest = hash_chain(reader->digest, digest);
+    reader->digest_93116a8 = hash_chain(reader->digest_93116a8, other);
+}
+
+/* The file's digest tells that they were in log time. */
+static void take_deliveries(const struct rdb_reader *reader) {
+    const struct storages *storages = reader->storages;
+    for (unsigned db = 0; db < storages_database_count(storages); db++) {
+        const struct table *table = storages->databases[db].table;
+        for (uint32_t i = 0; i < table_size(table); i++)
+            stream_groups_move_deliveries(doubtful_groups(reader, table_at(table, i)),
+                                          storages->offset_ms);
+    }
+}
+
+static enum rdb_progress put_item(struct rdb_reader *reader, struct item *item) {
+    bool fits = reader->has_deadline ? deadline_as_kept(reader) >= 0 : !reader->is_date;
+    if (!fits) {
+        keyspace_release(reader->storages, item);
+        return malformed(reader, "no file of ours has such a deadline");
+    }
+    if (reader->has_deadline) {
+        item_expiry(item)->deadline_ms = deadline_as_kept(reader);
+        item_expiry(item)->is_date = reader->is_date;
+    }
+    if (reader->options.mode == RDB_LITERAL) mix_item(reader, item);
+    if (reader->waiting_count == WAITING_MAX && put_oldest(reader) != RDB_GO_ON) {
+        keyspace_release(reader->storages, item);
+        return RDB_FAILED;
+    }
+    take_use(reader, item);
+    uint64_t hash = storages_key_hash(reader->storages, item_key_span(item));
+    storages_prefetch(reader->storages, reader->db, hash, 0);
+    unsigned last = (reader->waiting_first + reader->waiting_count++) % WAITING_MAX;
+    reader->waiting[last] = (struct waiting){item, hash, offset(reader)};
+    return next_key(reader);
+}
+
+/* The value is complete. */
+static enum rdb_progress put_value(struct rdb_reader *reader) {
+    struct rdb_loader *loader = &reader->loader;
+    char form = form_of_key(reader);
+    bool is_empty = rdb_loader_is_empty(loader);
+    bool is_record = loader->codec->type == ITEM_RECORD;
+    if (reader->options.mode == RDB_LITERAL && (is_empty || (form != 0 && !is_record)))
+        return malformed(reader, "no file of ours has such a value");
+    reader->statistics.keys_empty += is_empty;
+    if (is_empty || is_left_out(reader)) {
+        rdb_loader_drop(loader);
+        return next_key(reader);
+    }
+    unsigned flags = reader->has_deadline ? ITEM_DEADLINE : 0;
+    enum item_text kind = form == 'R'   ? ITEM_TEXT_RAW
+                          : form == 'T' ? ITEM_TEXT_PLAIN
+                                        : ITEM_TEXT_ENCODED;
+    return put_item(reader, rdb_loader_item(loader, buffer_bytes(&reader->key), flags, kind));
+}
+
+static enum rdb_progress state_value(struct rdb_reader *reader) {
+    enum rdb_progress progress;
+    do
+        progress = reader->loader.step(&reader->loader);
+    while (progress == RDB_GO_ON);
+    return progress == RDB_DONE ? put_value(reader) : progress;
+}
+
+/* --- keys ------------------------------------------------------------------------------------- */
+
+static bool is_of_module(uint8_t type) {
+    return type == RDB_MODULE || type == RDB_MODULE_2;
+}
+
+/* Behind a module's key, and where its other data begin: nine letters of six bits each, and its
+ * own version. */
+static enum rdb_progress state_module(struct rdb_reader *reader) {
+    enum { LETTERS = 9, VERSION_BITS = 10 };
+    static const char letters[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    uint64_t module;
+    enum rdb_progress progress = rdb_read_length(&reader->input, &module);
+    if (progress != RDB_GO_ON) return progress;
+    char name[LETTERS + 1] = "";
+    for (unsigned i = 0; i < LETTERS; i++)
+        name[i] = letters[module >> (VERSION_BITS + 6 * (LETTERS - 1 - i)) & 63];
+    return fail(reader, ERROR_VERSION, "%s of the module \"%s\": not supported by this version",
+                reader->has_key ? "a value" : "data", name);
+}
+
+static enum rdb_progress state_key(struct rdb_reader *reader) {
+    struct bytes key;
+    enum rdb_progress progress = rdb_read_string(&reader->input, &key);
+    if (progress != RDB_GO_ON) return progress;
+    keep(&reader->key, key);
+    reader->has_key = true;
+    if (is_of_module(reader->type)) {
+        reader->state = state_module;
+        return RDB_GO_ON;
+    }
+    rdb_loader_begin(&reader->loader, reader->codec, reader->form);
+    reader->state = state_value;
+    return RDB_GO_ON;
+}
+
+static enum rdb_progress begin_key(struct rdb_reader *reader, uint8_t type) {
+    bool literal = reader->options.mode == RDB_LITERAL;
+    reader->codec = rdb_codec_reading(type, &reader->form);
+    bool is_known = reader->codec != NULL || is_of_module(type);
+    if (!is_known) return fail(reader, ERROR_MALFORMED, "a key of unknown type %u", type);
+    if (literal && (reader->codec == NULL || !reader->form->is_ours || !reader->has_size))
+        return malformed(reader, "no file of ours has such a key");
+    reader->type = type;
+    reader->state = state_key;
+    return RDB_GO_ON;
+}
+
+/* --- AUX fields ------------------------------------------------------------------------------- */
+
+static bool parse_digest(struct bytes text, uint64_t *digest) {
+    *digest = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        char c = text.data[i];
+        bool is_digit = c >= '0' && c <= '9', is_letter = c >= 'a' && c <= 'f';
+        if (!is_digit && !is_letter) return false;
+        *digest = *digest << 4 | (uint64_t)(is_digit ? c - '0' : c - 'a' + 10);
+    }
+    return text.size == 16;
+}
+
+/* "R5 T17 ", in ascending order. */
+static bool parse_forms(struct rdb_reader *reader, struct bytes text) {
+    memset(reader->forms, 0, sizeof(reader->forms));
+    reader->forms_at = 0;
+    int64_t last = -1;
+    while (text.size > 0) {
+        const char *space = memchr(text.data, ' ', text.size);
+        if (space == NULL || strchr("RTDrt", text.data[0]) == NULL) return false;
+        size_t size = (size_t)(space - text.data);
+        uint64_t at;
+        if (!number_parse_u64(bytes_slice(text, 1, size - 1), &at)) return false;
+        if (at >= RDB_FORMS_KEYS || (int64_t)at <= last) return false;
+        reader->forms[at] = text.data[0];
+        last = (int64_t)at;
+        text = bytes_slice(text, size + 1, text.size);
+    }
+    return true;
+}
+
+static bool take_setting(struct rdb_reader *reader, struct bytes name, struct bytes value) {
+    int64_t number;
+    if (!number_parse_i64(value, &number)) return false;
+    for (uint32_t i = 0; settings_name(i) != NULL; i++) {
+        if (!bytes_equal(name, bytes_of_text(settings_name(i)))) continue;
+        bool taken = settings_put(&reader->storages->settings, i, number);
+        storages_follow_settings(reader->storages);
+        return taken;
+    }
+    return false;
+}
+
+static bool take_level(struct rdb_reader *reader, struct bytes value) {
+    uint64_t level;
+    if (!number_parse_u64(value, &level) || level <= LEVEL_RELEASED || level > UINT32_MAX)
+        return false;
+    reader->storages->level = (uint32_t)level;
+    return true;
+}
+
+static bool begins_with(struct bytes text, struct bytes prefix) {
+    return text.size >= prefix.size && bytes_equal(bytes_slice(text, 0, prefix.size), prefix);
+}
+
+/* What stands at the head of our files; false if it is wrong. */
+static bool take_head_field(struct rdb_reader *reader, struct bytes name, struct bytes value,
+                            bool *known) {
+    struct bytes setting = BYTES(RDB_AUX_SETTING);
+    *known = true;
+    if (bytes_equal(name, BYTES(RDB_AUX_TIME))) {
+        int64_t now_ms;
+        if (!number_parse_i64(value, &now_ms) || now_ms < 0) return false;
+        storages_set_now(reader->storages, now_ms);
+        return true;
+    }
+    if (bytes_equal(name, BYTES(RDB_AUX_LEVEL))) return take_level(reader, value);
+    if (bytes_equal(name, BYTES(RDB_AUX_OFFSET)))
+        return number_parse_i64(value, &reader->storages->offset_ms);
+    if (bytes_equal(name, BYTES(RDB_AUX_PAUSE)))
+        return pause_parse(&reader->storages->pause, value);
+    if (bytes_equal(name, BYTES(RDB_AUX_GROWTH)))
+        return number_parse_i64(value, &reader->storages->meter.growth) &&
+               allowance_is_in_range(reader->storages->meter.growth);
+    if (bytes_equal(name, BYTES(RDB_AUX_DEFERRED)))
+        return number_parse_u64(value, &reader->storages->meter.deferred_nodes);
+    if (bytes_equal(name, BYTES(RDB_AUX_TOUCHES)))
+        return touches_load(&reader->storages->touches, value);
+    if (bytes_equal(name, BYTES(RDB_AUX_USERS)))
+        return users_load(&reader->storages->users, value, reader->storages->hash_seed);
+    if (bytes_equal(name, BYTES(RDB_AUX_ROLLING_DIGEST)))
+        return parse_digest(value, &reader->storages->rolling_digest);
+    if (begins_with(name, setting))
+        return take_setting(reader, bytes_slice(name, setting.size, name.size), value);
+    if (bytes_equal(name, BYTES(RDB_AUX_WAITERS)))
+        return waiters_load(reader->storages->waiters, value);
+    if (bytes_equal(name, BYTES(RDB_AUX_EMITTER))) {
+        reader->head_is_read = true;
+        return emitter_load(reader->storages->emitter, value);
+    }
+    if (bytes_equal(name, BYTES(RDB_AUX_SCRIPT)))
+        return storages_load_script(reader->storages, value, false);
+    if (bytes_equal(name, BYTES(RDB_AUX_EVAL_SCRIPT)))
+        return storages_load_script(reader->storages, value, true);
+    if (bytes_equal(name, BYTES(RDB_AUX_SCRIPT_TIME)))
+        return number_parse_i64(value, &reader->storages->script_time_us);
+    *known = false;
+    return true;
+}
+
+/* RDB_LITERAL: a field whose name is for us alone. */
+static enum rdb_progress take_our_field(struct rdb_reader *reader, struct bytes name,
+                                        struct bytes value) {
+    static const char *const wrong = "an AUX field of ours is damaged";
+    if (bytes_equal(name, BYTES(RDB_AUX_FORMAT))) {
+        if (!bytes_equal(value, BYTES(RDB_OUR_FORMAT)))
+            return fail(reader, ERROR_VERSION, "written by a newer version");
+        reader->is_ours = true;
+        return RDB_GO_ON;
+    }
+    if (bytes_equal(name, BYTES(RDB_AUX_FORMS)))
+        return parse_forms(reader, value) ? RDB_GO_ON : malformed(reader, wrong);
+    if (bytes_equal(name, BYTES(RDB_AUX_DIGEST))) {
+        reader->has_digest = true;
+        return parse_digest(value, &reader->digest_in_file) ? RDB_GO_ON : malformed(reader, wrong);
+    }
+    bool known;
+    bool good = take_head_field(reader, name, value, &known);
+    if (reader->storages->level > LEVEL_NEWEST)
+        return fail(reader, ERROR_VERSION, "written by a newer version");
+    if (!known)
+        return fail(reader, ERROR_VERSION, "AUX field %.*s is of a newer version",
+                    (int)(name.size < 64 ? name.size : 64), name.data);
+    return good && !reader->data_has_begun ? RDB_GO_ON : malformed(reader, wrong);
+}
+
+static enum rdb_progress store_pair(struct rdb_reader *reader, struct bytes name,
+                                    struct bytes value) {
+    struct buffer *pairs = &reader->pairs;
+    struct stored_pair pair = {name.size, value.size};
+    if (name.size + value.size > KEPT_PAIRS_MAX - pairs->size)
+        return malformed(reader, "the AUX fields exceed 64 MiB");
+    buffer_append_u64(&reader->pair_offsets, pairs->size);
+    buffer_append(pairs, &pair, sizeof(pair));
+    buffer_append_bytes(pairs, name);
+    buffer_append_bytes(pairs, value);
+    return RDB_GO_ON;
+}
+
+static bool is_configuration(struct bytes name) {
+    return bytes_equal(name, BYTES(RDB_AUX_LEVEL)) || bytes_equal(name, BYTES(RDB_AUX_USERS)) ||
+           begins_with(name, BYTES(RDB_AUX_SETTING));
+}
+
+static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
+    struct bytes value;
+    enum rdb_progress progress = rdb_read_string(&reader->input, &value);
+    if (progress != RDB_GO_ON) return progress;
+    reader->state = state_opcode;
+    struct bytes name = buffer_bytes(&reader->name);
+    bool is_kept = reader->options.keeps_configuration && is_configuration(name);
+    if (is_kept || !begins_with(name, BYTES(RDB_OUR_PREFIX)))
+        return store_pair(reader, name, value);
+    return reader->options.mode == RDB_LITERAL ? take_our_field(reader, name, value) : RDB_GO_ON;
+}
+
+static enum rdb_progress state_aux_name(struct rdb_reader *reader) {
+    struct bytes name;
+    enum rdb_progress progress = rdb_read_string(&reader->input, &name);
+    if (progress != RDB_GO_ON) return progress;
+    keep(&reader->name, name);
+    reader->state = state_aux_value;
+    return RDB_GO_ON;
+}
+
+/* --- databases and the end -------------------------------------------------------------------- */
+
+/* RDB_LITERAL: the databases below `db` are complete, those without keys among them. */
+static enum rdb_progress finish_databases(struct rdb_reader *reader, unsigned db) {
+    if (reader->has_size) {
+        if (storages_db_size(reader->storages, reader->db) != reader->database_size)
+            return fail(reader, ERROR_DAMAGED, "database %u has another number of keys",
+                        reader->db);
+        reader->databases_digested = reader->db + 1u;
+        reader->has_size = false;
+    }
+    for (; reader->databases_digested < db; reader->databases_digested++)
+        mix_digest(reader, 0);
+    return RDB_GO_ON;
+}
+
+static enum rdb_progress select_database(struct rdb_reader *reader, uint64_t db) {
+    uint64_t databases = reader->options.mode == RDB_LITERAL
+                             ? (uint64_t)reader->storages->settings.databases
+                             : STORAGES_DATABASES_MAX;
+    if (put_all(reader) != RDB_GO_ON) return RDB_FAILED;
+    if (db >= databases)
+        return fail(reader, ERROR_MALFORMED, "database %llu, and there are only %llu here",
+                    (unsigned long long)db, (unsigned long long)databases);
+    if (reader->options.mode == RDB_LITERAL) {
+        enum rdb_progress progress = finish_databases(reader, (unsigned)db);
+        if (progress != RDB_GO_ON) return progress;
+        if (db < reader->databases_digested) return malformed(reader, "a database comes twice");
+    }
+    reader->db = (uint8_t)db;
+    storages_include_database(reader->storages, reader->db);
+    reader->forms_at = RDB_FORMS_KEYS;
+    return RDB_GO_ON;
+}
+
+/* The index for so many keys at once, if the file can hold as many: each takes three bytes. */
+static void reserve_database(struct rdb_reader *reader, uint64_t size) {
+    struct table *table = reader->storages->databases[reader->db].table;
+    uint64_t total = reader->options.bytes_total, done = offset(reader);
+    uint64_t size_max = total <= done ? 0 : (total - done) / 3;
+    if (size > size_max) size = size_max;
+    if (size > 0 && size < UINT32_MAX && table_size(table) == 0)
+        table_reserve(table, (uint32_t)size);
+}
+
+static enum rdb_progress resize_database(struct rdb_reader *reader, uint64_t size) {
+    if (put_all(reader) != RDB_GO_ON) return RDB_FAILED;
+    reserve_database(reader, size);
+    if (reader->options.mode != RDB_LITERAL) return RDB_GO_ON;
+    if (reader->has_size || reader->db < reader->databases_digested)
+        return malformed(reader, "a database's size comes twice");
+    reader->has_size = true;
+    reader->database_size = size;
+    mix_digest(reader, size);
+    return RDB_GO_ON;
+}
+
+/* The file's own opinion of the whole: RDB_LITERAL. */
+static enum rdb_progress check_digest(struct rdb_reader *reader) {
+    if (!reader->is_ours || !reader->has_digest)
+        return fail(reader, ERROR_FOREIGN, "not written by Hamok");
+    enum rdb_progress progress =
+        finish_databases(reader, storages_database_count(reader->storages));
+    if (progress != RDB_GO_ON) return progress;
+    if (!emitter_load_end(reader->storages->emitter))
+        return fail(reader, ERROR_DAMAGED, "the subscriptions contradict each other");
+    uint64_t digest = storages_digest_end(reader->storages, reader->digest);
+    if (digest == reader->digest_in_file) return RDB_GO_ON;
+    if (storages_digest_end(reader->storages, reader->digest_93116a8) != reader->digest_in_file)
+        return fail(reader, ERROR_DAMAGED, "the data's digest is %016llx, the file's %016llx",
+                    (unsigned long long)digest, (unsigned long long)reader->digest_in_file);
+    take_deliveries(reader);
+    return RDB_GO_ON;
+}
+
+static void add_to_sum(struct rdb_reader *reader) {
+    crc64_add(&reader->crc, bytes_of(reader->summed, (size_t)(reader->input.at - reader->summed)));
+    reader->summed = reader->input.at;
+}
+
+static enum rdb_progress state_behind(struct rdb_reader *reader) {
+    if (reader->input.at == reader->input.end || reader->options.goes_on) return RDB_NEED_MORE;
+    reader->complete = false;
+    return malformed(reader, "there is more behind the end");
+}
+
+static enum rdb_progress state_sum(struct rdb_reader *reader) {
+    struct rdb_look look = rdb_look_ahead(&reader->input);
+    uint64_t sum = reader->version < RDB_VERSION_WITH_CRC ? 0 : rdb_look_fixed(&look, 8);
+    if (look.short_of) return RDB_NEED_MORE;
+    add_to_sum(reader);
+    rdb_take(&reader->input, &look);
+    /* Redis writes 0 when it was told not to compute the sum. */
+    bool is_checked = sum != 0 || reader->options.mode == RDB_LITERAL;
+    if (is_checked && sum != reader->crc.sum)
+        return fail(reader, ERROR_CHECKSUM, "the checksum is %016llx, the file's %016llx",
+                    (unsigned long long)reader->crc.sum, (unsigned long long)sum);
+    if (reader->options.mode == RDB_LITERAL) {
+        enum rdb_progress progress = check_digest(reader);
+        if (progress != RDB_GO_ON) return progress;
+    }
+    reader->complete = true;
+    reader->state = state_behind;
+    return RDB_GO_ON;
+}
+
+/* --- opcodes ---------------------------------------------------------------------------------- */
+
+/* Its functions are found when somebody wants to know them: by src/lua. */
+static enum rdb_progress state_library(struct rdb_reader *reader) {
+    struct bytes text;
+    enum rdb_progress progress = rdb_read_string(&reader->input, &text);
+    if (progress != RDB_GO_ON) return progress;
+    if (!storages_load_library(reader->storages, text))
+        return malformed(reader, "a library of functions without a name of its own");
+    rdb_input_trim(&reader->input);
+    reader->state = state_opcode;
+    return RDB_GO_ON;
+}
+
+/* Before the first thing that is neither an AUX field nor a library, which the digest begins with.
+ */
+static enum rdb_progress begin_data(struct rdb_reader *reader) {
+    reader->head_is_read = reader->data_has_begun = true;
+    if (reader->options.mode != RDB_LITERAL) return RDB_GO_ON;
+    if (!reader->is_ours) return fail(reader, ERROR_FOREIGN, "not written by Hamok");
+    reader->digest = reader->digest_93116a8 = storages_digest_begin(reader->storages);
+    return RDB_GO_ON;
+}
+
+/* Opcodes with their numbers, which have all been seen. */
+static enum rdb_progress run_opcode(struct rdb_reader *reader, unsigned opcode,
+                                    const uint64_t numbers[3]) {
+    switch (opcode) {
+    case RDB_DEADLINE_S:
+        reader->has_deadline = true;
+        reader->deadline_ms = (int64_t)(int32_t)numbers[0] * 1000;
+        return RDB_GO_ON;
+    case RDB_DEADLINE_MS:
+        reader->has_deadline = true;
+        reader->deadline_ms = (int64_t)numbers[0];
+        return RDB_GO_ON;
+    case RDB_SELECT:
+        return select_database(reader, numbers[0]);
+    case RDB_RESIZE:
+        return resize_database(reader, numbers[0]);
+    case RDB_AUX:
+        reader->state = state_aux_name;
+        return RDB_GO_ON;
+    case RDB_EOF:
+        reader->state = state_sum;
+        return put_all(reader);
+    case RDB_MODULE_AUX:
+        reader->state = state_module;
+        return RDB_GO_ON;
+    case RDB_FUNCTION_LIBRARY:
+        if (reader->data_has_begun && reader->options.mode == RDB_LITERAL)
+            return malformed(reader, "no file of ours has libraries there");
+        reader->state = state_library;
+        return RDB_GO_ON;
+    case RDB_FUNCTION_OLD:
+        return rdb_not_supported(&reader->input, "functions of a release candidate of Redis 7.0");
+    case RDB_IDLE:
+    case RDB_FREQUENCY:
+        reader->use_opcode = opcode;
+        reader->use = numbers[0];
+        return RDB_GO_ON;
+    case RDB_SLOT: /* there are none here, and their sizes are hints */
+        return RDB_GO_ON;
+    default:
+        return begin_key(reader, (uint8_t)opcode);
+    }
+}
+
+/* The numbers behind an opcode: fixed bytes or lengths. */
+static const struct {
+    uint8_t opcode, fixed_bytes, lengths;
+} opcode_numbers[] = {{RDB_DEADLINE_S, 4, 0}, {RDB_DEADLINE_MS, 8, 0}, {RDB_FREQUENCY, 1, 0},
+                      {RDB_IDLE, 0, 1},       {RDB_SELECT, 0, 1},      {RDB_RESIZE, 0, 2},
+                      {RDB_SLOT, 0, 3}};
+
+static enum rdb_progress state_opcode(struct rdb_reader *reader) {
+    struct rdb_look look = rdb_look_ahead(&reader->input);
+    unsigned opcode = (unsigned)rdb_look_fixed(&look, 1);
+    uint64_t numbers[3] = {0};
+    bool good = true;
+    for (size_t i = 0; i < COUNT_OF(opcode_numbers) && opcode >= RDB_SLOT; i++) {
+        if (opcode_numbers[i].opcode != opcode) continue;
+        if (opcode_numbers[i].fixed_bytes > 0)
+            numbers[0] = rdb_look_fixed(&look, opcode_numbers[i].fixed_bytes);
+        for (unsigned k = 0; k < opcode_numbers[i].lengths; k++)
+            good = good && rdb_look_length(&look, &numbers[k]);
+    }
+    if (look.short_of) return RDB_NEED_MORE;
+    if (!good) return malformed(reader, "a length has no known form");
+    rdb_take(&reader->input, &look);
+    bool is_of_head = opcode == RDB_AUX || opcode == RDB_FUNCTION_LIBRARY;
+    if (!is_of_head && !reader->data_has_begun) {
+        enum rdb_progress progress = begin_data(reader);
+        if (progress != RDB_GO_ON) return progress;
+    }
+    return run_opcode(reader, opcode, numbers);
+}
+
+/* Whose files RDB_VERSION_READ covers. */
+#define READABLE "Redis up to 8.4 and Valkey up to 8"
+
+static enum rdb_progress state_header(struct rdb_reader *reader) {
+    if (reader->input.end - reader->input.at < RDB_HEADER_SIZE) return RDB_NEED_MORE;
+    bool is_valkey = memcmp(reader->input.at, "VALKEY", 6) == 0;
+    if (!is_valkey && memcmp(reader->input.at, "REDIS", 5) != 0)
+        return fail(reader, ERROR_MALFORMED, "no RDB file: it does not begin with REDIS");
+    for (unsigned i = is_valkey ? 6 : 5; i < RDB_HEADER_SIZE; i++) {
+        char c = reader->input.at[i];
+        if (c < '0' || c > '9') return malformed(reader, "no RDB file: its version is no number");
+        reader->version = reader->version * 10 + (unsigned)(c - '0');
+    }
+    if (is_valkey)
+        return fail(reader, ERROR_VERSION,
+                    "it is a dump of Valkey 9 or later, whose format (VALKEY%03u) is its own: "
+                    "those of " READABLE " can be read",
+                    reader->version);
+    bool literal = reader->options.mode == RDB_LITERAL;
+    unsigned version_max = literal ? RDB_VERSION : RDB_VERSION_READ;
+    if (reader->version < 1 || reader->version > version_max)
+        return fail(reader, ERROR_VERSION, "RDB version %u: versions 1 to %u are supported%s",
+                    reader->version, version_max, literal ? "" : ", those of " READABLE);
+    reader->input.at += RDB_HEADER_SIZE;
+    reader->state = state_opcode;
+    return RDB_GO_ON;
+}
+
+/* --- the reader ------------------------------------------------------------------------------- */
+
+struct rdb_reader *rdb_reader_create(const struct rdb_read_options *options) {
+    struct rdb_reader *reader = memory_allocate_zeroed(sizeof(*reader));
+    reader->options = *options;
+    reader->storages = options->storages;
+    reader->loader = (struct rdb_loader){.input = &reader->input,
+                                         .storages = options->storages,
+                                         .literal = options->mode == RDB_LITERAL};
+    reader->state = state_header;
+    reader->forms_at = RDB_FORMS_KEYS;
+    crc64_init(&reader->crc);
+    return reader;
+}
+
+void rdb_reader_destroy(struct rdb_reader *reader) {
+    if (reader == NULL) return;
+    for (; reader->waiting_count > 0; reader->waiting_count--) {
+        keyspace_release(reader->storages, reader->waiting[reader->waiting_first].item);
+        reader->waiting_first = (reader->waiting_first + 1) % WAITING_MAX;
+    }
+    rdb_loader_clear(&reader->loader);
+    rdb_input_clear(&reader->input);
+    struct buffer *buffers[] = {&reader->carry, &reader->key, &reader->name, &reader->pairs,
+                                &reader->pair_offsets};
+    for (size_t i = 0; i < COUNT_OF(buffers); i++)
+        buffer_clear(buffers[i]);
+    memory_release(reader);
+}
+
+/* Runs the machine over these bytes; returns how many of them were taken. */
+static size_t run_window(struct rdb_reader *reader, struct bytes bytes) {
+    reader->window = reader->input.at = reader->summed = bytes.data;
+    reader->input.end = bytes.data + bytes.size;
+    enum rdb_progress progress;
+    do
+        progress = reader->state(reader);
+    while (progress == RDB_GO_ON);
+    if (progress == RDB_FAILED && reader->error == ERROR_NONE) complain(reader);
+    add_to_sum(reader);
+    size_t taken = (size_t)(reader->input.at - reader->window);
+    reader->window_offset += taken;
+    reader->statistics.bytes = reader->window_offset;
+    reader->window = reader->input.at = reader->summed = reader->input.end = NULL;
+    return taken;
+}
+
+/* The rest of the piece before, with the beginning of this one; returns how much of this one was
+ * taken. Nothing is carried on when that is less than all of it. */
+static size_t run_carry(struct rdb_reader *reader, struct bytes bytes) {
+    size_t used = 0;
+    while (reader->carry.size > 0 && used < bytes.size && reader->error == ERROR_NONE) {
+        struct bytes more = bytes_slice(bytes, used, CARRY_MORE);
+        size_t carried = reader->carry.size;
+        buffer_append_bytes(&reader->carry, more);
+        size_t taken = run_window(reader, buffer_bytes(&reader->carry));
+        if (taken >= carried) {
+            used += taken - carried;
+            reader->carry.size = 0;
+        } else {
+            buffer_consume(&reader->carry, taken);
+            used += more.size;
+        }
+    }
+    return used;
+}
+
+enum error rdb_reader_feed(struct rdb_reader *reader, struct bytes bytes) {
+    if (reader->error != ERROR_NONE || bytes.size == 0) return reader->error;
+    size_t used = run_carry(reader, bytes);
+    if (reader->error != ERROR_NONE || used == bytes.size) return reader->error;
+    bytes = bytes_slice(bytes, used, bytes.size);
+    used = run_window(reader, bytes);
+    if (reader->error == ERROR_NONE)
+        buffer_append_bytes(&reader->carry, bytes_slice(bytes, used, bytes.size));
+    return reader->error;
+}
+
+enum error rdb_reader_end(struct rdb_reader *reader) {
+    if (reader->error == ERROR_NONE && !reader->complete)
+        fail(reader, ERROR_TRUNCATED, "the file ends too early");
+    return reader->error;
+}
+
+struct bytes rdb_reader_rest(const struct rdb_reader *reader) {
+    CHECK(reader->complete && reader->options.goes_on);
+    return buffer_bytes(&reader->carry);
+}
+
+bool rdb_reader_is_complete(const struct rdb_reader *reader) {
+    return reader->complete;
+}
+
+const char *rdb_reader_error(const struct rdb_reader *reader) {
+    return reader->text;
+}
+
+bool rdb_reader_head_is_read(const struct rdb_reader *reader) {
+    return reader->head_is_read;
+}
+
+uint32_t rdb_reader_pair_count(const struct rdb_reader *reader) {
+    return (uint32_t)(reader->pair_offsets.size / sizeof(uint64_t));
+}
+
+void rdb_reader_pair(const struct rdb_reader *reader, uint32_t index, struct bytes *name,
+                     struct bytes *value) {
+    CHECK(index < rdb_reader_pair_count(reader));
+    const char *at =
+        reader->pairs.data + load_u64(reader->pair_offsets.data + index * sizeof(uint64_t));
+    struct stored_pair pair;
+    memcpy(&pair, at, sizeof(pair));
+    *name = bytes_of(at + sizeof(pair), pair.name_size);
+    *value = bytes_of(at + sizeof(pair) + pair.name_size, pair.value_size);
+}
+
+bool rdb_reader_find_pair(const struct rdb_reader *reader, struct bytes name, struct bytes *value) {
+    for (uint32_t i = 0; i < rdb_reader_pair_count(reader); i++) {
+        struct bytes other, its_value;
+        rdb_reader_pair(reader, i, &other, &its_value);
+        if (!bytes_equal(other, name)) continue;
+        *value = its_value;
+        return true;
+    }
+    return false;
+}
+
+struct rdb_read_statistics rdb_reader_statistics(const struct rdb_reader *reader) {
+    return reader->statistics;
+}

@@ -1,0 +1,57 @@
+/* view.h: the replicated state as it is now, recorded in the order of the file while it changes:
+ * for snapshots and full digests without a copy of the process (docs/design.md, "Snapshots").
+ *
+ * The loop takes a piece after the other, between two log entries. What is about to change and was
+ * not taken yet is recorded early. rdb_encoder.h makes the very file of it that rdb_write.h would
+ * have written at the beginning.
+ *
+ * Large values have views of their own, so that their first change copies no more than the part
+ * that changes. A command does nothing for all this: keyspace_find() tells of the keys that it may
+ * change. But who changes a part of a large value in place has to say so first: table_touch(),
+ * block_touch(). */
+#pragma once
+
+#include "base/buffer.h"
+#include "storages/snapshot/rdb_options.h"
+
+struct garbage;
+struct item;
+struct item_class;
+struct storages;
+struct view;
+
+/* One at a time, not inside an atomic unit. The options are copied into the first piece. */
+struct view *view_begin(struct storages *storages, const struct rdb_write_options *options);
+/* Ends it, at any time. NULL is allowed. */
+void view_end(struct view *view);
+
+/* Puts the next piece, fragments of rdb_encoder.h, into a buffer, whose memory the view goes on
+ * with: what came early, and about bytes_max of the rest. True if that was all. */
+bool view_take(struct view *view, size_t bytes_max, struct buffer *piece);
+
+struct view_figures {
+    uint64_t keys, keys_taken;
+    uint64_t early_bytes; /* so far */
+    size_t waiting_bytes; /* early ones that were not taken yet */
+    uint64_t kept_keys;   /* flushed, and still held for the view */
+};
+struct view_figures view_figures(const struct view *view);
+
+/* The storages are about to go, or to be replaced: nothing more will come. The view stays its
+ * owner's, who notices by view_is_lost(). */
+void view_lose(struct view *view);
+bool view_is_lost(const struct view *view);
+
+/* --- for databases.c -------------------------------------------------------------------------- */
+
+/* No command can reach it any more. True if the view still reads it: then it is the view's, and
+ * becomes garbage when it has been read. */
+bool view_keeps_value(const struct item_class *class, void *value);
+bool view_keeps_database(const struct garbage *garbage);
+
+/* The string's bytes are about to be released: if the view still reads them, it takes them, and the
+ * item has no value any more. */
+void view_keep_text(struct view *view, struct item *item);
+/* They have moved; some of them are about to change. */
+void view_move_text(struct view *view, const char *from, char *to);
+void view_touch_text(struct view *view, const char *text, size_t offset, size_t size);

@@ -1,0 +1,159 @@
+/* stream_arguments.c: what all commands on streams do with IDs, keys and replies; see
+ * stream_commands.h. */
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "storages/keyspace/costs.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/waiters.h"
+#include "storages/keyspace/work.h"
+#include "storages/stream/stream_commands.h"
+
+/* As Redis reads them: leading zeros and one plus are allowed. */
+static bool read_part(struct bytes text, uint64_t *value) {
+    size_t at = text.size > 0 && text.data[0] == '+' ? 1 : 0;
+    *value = 0;
+    if (at == text.size) return false;
+    for (; at < text.size; at++) {
+        if (text.data[at] < '0' || text.data[at] > '9') return false;
+        if (__builtin_mul_overflow(*value, (uint64_t)10, value)) return false;
+        if (__builtin_add_overflow(*value, (uint64_t)(text.data[at] - '0'), value)) return false;
+    }
+    return true;
+}
+
+bool stream_read_id(struct bytes text, struct stream_id_form form, struct stream_id *id) {
+    enum { SIZE_MAX_OF_ID = 127 };
+    if (text.size > SIZE_MAX_OF_ID) return false;
+    if (text.size == 1 && (text.data[0] == '-' || text.data[0] == '+')) {
+        *id = text.data[0] == '-' ? stream_id_min : stream_id_max;
+        return form.may_be_open;
+    }
+    const char *dash = text.size == 0 ? NULL : memchr(text.data, '-', text.size);
+    size_t size = dash == NULL ? text.size : (size_t)(dash - text.data);
+    if (!read_part(bytes_slice(text, 0, size), &id->ms)) return false;
+    id->sequence = form.sequence;
+    if (dash == NULL) return true;
+    struct bytes sequence = bytes_slice(text, size + 1, SIZE_MAX);
+    if (form.any != NULL && bytes_equal(sequence, BYTES("*"))) {
+        *form.any = true;
+        id->sequence = 0;
+        return true;
+    }
+    return read_part(sequence, &id->sequence);
+}
+
+bool stream_parse_id(struct command_call *call, uint32_t at, struct stream_id_form form,
+                     struct stream_id *id) {
+    if (stream_read_id(call->args[at], form, id)) return true;
+    reply_error(call->reply, "ERR Invalid stream ID specified as stream command argument");
+    return false;
+}
+
+bool stream_parse_ids(struct command_call *call, uint32_t first, struct stream_id **ids) {
+    static const struct stream_id_form plain = {0};
+    *ids = memory_allocate((call->count - first) * sizeof(**ids));
+    for (uint32_t i = first; i < call->count; i++)
+        if (!stream_parse_id(call, i, plain, &(*ids)[i - first])) return false;
+    return true;
+}
+
+bool stream_id_step(struct stream_id *id, bool back) {
+    if (stream_id_equal(*id, back ? stream_id_min : stream_id_max)) return false;
+    id->sequence += back ? UINT64_MAX : 1;
+    if (back ? id->sequence == UINT64_MAX : id->sequence == 0) id->ms += back ? UINT64_MAX : 1;
+    return true;
+}
+
+static bool parse_bound(struct command_call *call, uint32_t at, bool is_end, struct stream_id *id) {
+    struct bytes text = call->args[at];
+    struct stream_id_form form = {.sequence = is_end ? UINT64_MAX : 0, .may_be_open = true};
+    bool excludes = text.size > 1 && text.data[0] == '(';
+    if (excludes) {
+        text = bytes_slice(text, 1, SIZE_MAX);
+        form.may_be_open = false;
+    }
+    if (!stream_read_id(text, form, id)) {
+        reply_error(call->reply, "ERR Invalid stream ID specified as stream command argument");
+        return false;
+    }
+    if (!excludes || stream_id_step(id, is_end)) return true;
+    reply_error(call->reply, is_end ? "ERR invalid end ID for the interval"
+                                    : "ERR invalid start ID for the interval");
+    return false;
+}
+
+bool stream_parse_start(struct command_call *call, uint32_t at, struct stream_id *id) {
+    return parse_bound(call, at, false, id);
+}
+
+bool stream_parse_end(struct command_call *call, uint32_t at, struct stream_id *id) {
+    return parse_bound(call, at, true, id);
+}
+
+/* --- keys ---------------------------------------------------------------------------------------
+ */
+
+/* For a waiter that is served, a key of another type is as good as none. */
+struct stream *stream_open(struct command_call *call, uint32_t at, bool *wrong_type) {
+    if (call->serves != NULL) {
+        struct item *item = keyspace_find(call, call->args[at]);
+        return item != NULL && item_type(item) == ITEM_STREAM ? item_value(item) : NULL;
+    }
+    return keyspace_open(call, call->args[at], ITEM_STREAM, wrong_type);
+}
+
+struct stream *stream_create_at(struct command_call *call, uint32_t at) {
+    struct stream *stream = stream_create();
+    (void)keyspace_add(call, call->args[at], ITEM_STREAM, stream);
+    return stream;
+}
+
+struct stream_consumer *stream_consumer_open(struct command_call *call, struct bytes key,
+                                             struct stream_group *group, struct bytes name) {
+    struct stream_consumer *consumer = stream_consumer_find(group, name);
+    if (consumer != NULL) return consumer;
+    keyspace_changed_within(call, key, "xgroup-createconsumer", hash_bytes(name, 0));
+    work_add(call->storages,
+             2 * COST_INSERT + cost_of_bytes(group->consumer_count * sizeof(void *)));
+    return stream_consumer_create(group, name, call->now_ms);
+}
+
+void stream_note_news(struct command_call *call, struct bytes key) {
+    struct storages *storages = call->storages;
+    if (UNLIKELY(storages->is_waited_for)) waiters_note_key(storages, call->db, key);
+}
+
+/* --- replies and times --------------------------------------------------------------------------
+ */
+
+struct bytes stream_print_id(char scratch[static STREAM_ID_TEXT_MAX], struct stream_id id) {
+    size_t size = number_print_u64(scratch, id.ms);
+    scratch[size++] = '-';
+    size += number_print_u64(scratch + size, id.sequence);
+    return bytes_of(scratch, size);
+}
+
+void stream_reply_id(struct reply *reply, struct stream_id id) {
+    char text[STREAM_ID_TEXT_MAX];
+    reply_bulk(reply, stream_print_id(text, id));
+}
+
+void stream_reply_entry(struct reply *reply, const struct stream_entry *entry) {
+    char scratch[NUMBER_TEXT_MAX];
+    if (reply->out == NULL) return; /* the values need not be looked at */
+    reply_array(reply, 2);
+    stream_reply_id(reply, entry->id);
+    reply_array(reply, 2ull * entry->names);
+    struct stream_values values = stream_entry_values(entry);
+    for (struct packed_value value; stream_values_next(&values, &value);)
+        reply_bulk(reply, packed_value_bytes(&value, scratch));
+}
+
+int64_t stream_idle_ms(const struct command_call *call, int64_t moment_ms) {
+    return call->present_ms > moment_ms ? call->present_ms - moment_ms : 0;
+}
+
+int64_t stream_wall_ms(const struct command_call *call, int64_t log_ms) {
+    return storages_wall_ms(call->storages, (struct deadline){.at_ms = log_ms});
+}

@@ -1,0 +1,351 @@
+/* stream_info.c: XINFO. */
+#include "storages/keyspace/costs.h"
+#include "storages/keyspace/work.h"
+#include "storages/stream/stream_commands.h"
+
+static void reply_named(struct reply *reply, const char *name, int64_t value) {
+    reply_bulk_text(reply, name);
+    reply_integer(reply, value);
+}
+
+static void reply_named_id(struct reply *reply, const char *name, struct stream_id id) {
+    reply_bulk_text(reply, name);
+    stream_reply_id(reply, id);
+}
+
+/* The stream at args[2]; NULL after an error reply. */
+static struct stream *find_stream(struct command_call *call) {
+    bool wrong_type = false;
+    struct stream *stream = stream_open(call, 2, &wrong_type);
+    if (stream == NULL && !wrong_type) reply_error(call->reply, REPLY_NO_SUCH_KEY);
+    return stream;
+}
+
+/* --- blocks as Redis's radix tree ----------------------------------------------------------------
+ */
+
+enum { ID_BYTES = 16 };
+
+/* How many leading bytes two IDs share, their highest bytes first. */
+static unsigned common_bytes(struct stream_id a, struct stream_id b) {
+    if (a.ms != b.ms) return (unsigned)__builtin_clzll(a.ms ^ b.ms) / 8;
+    if (a.sequence != b.sequence) return 8 + (unsigned)__builtin_clzll(a.sequence ^ b.sequence) / 8;
+    return ID_BYTES;
+}
+
+/* The nodes of a radix tree whose keys are the blocks' first IDs: one for each key, one for each
+ * place where keys part, and one for each run of bytes between two of them. */
+struct radix {
+    int open[ID_BYTES + 1], depth; /* how deep the last key's nodes are, the outermost first */
+    uint64_t nodes;
+};
+
+/* Keys to come share only so many bytes with the last one; -1: there are none. */
+static void close_nodes(struct radix *radix, int shared) {
+    while (radix->depth > 0 && radix->open[radix->depth - 1] > shared) {
+        int place = radix->open[--radix->depth];
+        int parent = radix->depth > 0 ? radix->open[radix->depth - 1] : -1;
+        if (parent < shared) parent = shared;
+        radix->nodes += place > parent + 1;
+    }
+}
+
+static void open_node(struct radix *radix, int place) {
+    radix->open[radix->depth++] = place;
+    radix->nodes += 1;
+}
+
+static uint64_t count_radix_nodes(const struct stream *stream) {
+    struct radix radix = {0};
+    struct stream_id previous = stream_id_min;
+    if (stream->blocks.size == 0) return 1;
+    for (struct id_cursor at = id_tree_first(&stream->blocks); id_cursor_record(at) != NULL;
+         id_cursor_next(&at)) {
+        const struct block_record *record = id_cursor_record(at);
+        if (radix.depth > 0) {
+            int shared = (int)common_bytes(previous, record->first);
+            close_nodes(&radix, shared);
+            if (radix.depth == 0 || radix.open[radix.depth - 1] < shared) open_node(&radix, shared);
+        }
+        open_node(&radix, ID_BYTES);
+        previous = record->first;
+    }
+    close_nodes(&radix, -1);
+    return radix.nodes;
+}
+
+/* --- XINFO STREAM -------------------------------------------------------------------------------
+ */
+
+static void reply_common(struct command_call *call, const struct stream *stream) {
+    struct reply *reply = call->reply;
+    reply_named(reply, "length", (int64_t)stream->length);
+    reply_named(reply, "radix-tree-keys", (int64_t)stream->blocks.size);
+    reply_named(reply, "radix-tree-nodes", (int64_t)count_radix_nodes(stream));
+    reply_named_id(reply, "last-generated-id", stream->last);
+    reply_named_id(reply, "max-deleted-entry-id", stream->max_deleted);
+    reply_named(reply, "entries-added", (int64_t)stream->entries_added);
+    reply_named_id(reply, "recorded-first-entry-id", stream_first_id(stream));
+}
+
+static void reply_edge(struct reply *reply, const char *name, const struct stream *stream,
+                       bool is_last) {
+    struct stream_walk walk = stream_walk(stream, stream_id_min, stream_id_max, is_last);
+    reply_bulk_text(reply, name);
+    if (stream_walk_next(&walk))
+        stream_reply_entry(reply, &walk.entry);
+    else
+        reply_null(reply);
+    stream_walk_end(&walk);
+}
+
+static void reply_entries(struct reply *reply, const struct stream *stream, int64_t count) {
+    int64_t replied = 0;
+    size_t mark = reply_deferred_open(reply);
+    struct stream_walk walk = stream_walk(stream, stream_id_min, stream_id_max, false);
+    for (; (count == 0 || replied < count) && stream_walk_next(&walk); replied++)
+        stream_reply_entry(reply, &walk.entry);
+    reply_deferred_array(reply, mark, (uint64_t)replied);
+}
+
+/* Where the group stands, and how many entries are still in front of it. */
+static void reply_progress(struct reply *reply, const struct stream *stream,
+                           const struct stream_group *group) {
+    int64_t read = group->entries_read;
+    reply_named_id(reply, "last-delivered-id", group->last);
+    reply_bulk_text(reply, "entries-read");
+    if (read == STREAM_READ_UNKNOWN)
+        reply_null(reply);
+    else
+        reply_integer(reply, read);
+    reply_bulk_text(reply, "lag");
+    if (read == STREAM_READ_UNKNOWN || stream_has_hole_from(stream, group->last))
+        read = stream_entries_until(stream, group->last);
+    if (stream->entries_added == 0)
+        reply_integer(reply, 0);
+    else if (read == STREAM_READ_UNKNOWN)
+        reply_null(reply);
+    else
+        reply_integer(reply, (int64_t)(stream->entries_added - (uint64_t)read));
+}
+
+/* The entries that are pending: of one consumer, or of all, with their names. */
+static void reply_pending(struct command_call *call, const struct stream_group *group,
+                          const struct stream_consumer *consumer, int64_t count) {
+    struct reply *reply = call->reply;
+    const struct id_tree *tree = consumer == NULL ? &group->pending : &consumer->pending;
+    int64_t replied = 0;
+    reply_named(reply, "pel-count", (int64_t)tree->size);
+    reply_bulk_text(reply, "pending");
+    size_t mark = reply_deferred_open(reply);
+    for (struct id_cursor at = id_tree_first(tree);
+         id_cursor_record(at) != NULL && (count == 0 || replied < count); id_cursor_next(&at)) {
+        struct stream_id id = *(const struct stream_id *)id_cursor_record(at);
+        const struct stream_pending *pending = stream_pending_find(group, id);
+        reply_array(reply, consumer == NULL ? 4 : 3);
+        stream_reply_id(reply, id);
+        if (consumer == NULL)
+            reply_bulk(reply, stream_consumer_name(group->numbered[pending->consumer]));
+        reply_integer(reply, stream_wall_ms(call, pending->delivered_ms));
+        reply_integer(reply, pending->deliveries);
+        replied += 1;
+    }
+    reply_deferred_array(reply, mark, (uint64_t)replied);
+}
+
+static void reply_whole_group(struct command_call *call, const struct stream *stream,
+                              const struct stream_group *group, int64_t count) {
+    struct reply *reply = call->reply;
+    reply_map(reply, 7);
+    reply_bulk_text(reply, "name");
+    reply_bulk(reply, stream_group_name(group));
+    reply_progress(reply, stream, group);
+    reply_pending(call, group, NULL, count);
+    reply_bulk_text(reply, "consumers");
+    reply_array(reply, group->consumer_count);
+    for (uint32_t i = 0; i < group->consumer_count; i++) {
+        const struct stream_consumer *consumer = group->consumers[i];
+        reply_map(reply, 4);
+        reply_bulk_text(reply, "name");
+        reply_bulk(reply, stream_consumer_name(consumer));
+        reply_named(reply, "seen-time", stream_wall_ms(call, consumer->seen_ms));
+        reply_pending(call, group, consumer, count);
+    }
+}
+
+static bool refuse_subcommand(struct command_call *call) {
+    struct bytes name = call->args[1];
+    reply_error_format(call->reply,
+                       "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try XINFO "
+                       "HELP.",
+                       (int)(name.size < 128 ? name.size : 128), name.data);
+    return false;
+}
+
+/* FULL [COUNT n] */
+static bool parse_full(struct command_call *call, int64_t *count) {
+    enum { USUAL_COUNT = 10 };
+    *count = USUAL_COUNT;
+    if ((call->count != 4 && call->count != 6) || !command_option(call, 3, "full"))
+        return refuse_subcommand(call);
+    if (call->count == 4) return true;
+    if (!command_option(call, 4, "count")) return refuse_subcommand(call);
+    if (!command_integer(call, 5, count)) return false;
+    if (*count < 0) *count = USUAL_COUNT;
+    return true;
+}
+
+static void run_stream(struct command_call *call) {
+    struct reply *reply = call->reply;
+    int64_t count;
+    const struct stream *stream = find_stream(call);
+    if (stream == NULL) return;
+    uint32_t groups = stream->groups == NULL ? 0 : stream->groups->count;
+    if (call->count == 3) {
+        work_add(call->storages, 2 * cost_of_stream_seek(stream, stream_id_max));
+        reply_map(reply, 10);
+        reply_common(call, stream);
+        reply_named(reply, "groups", groups);
+        reply_edge(reply, "first-entry", stream, false);
+        reply_edge(reply, "last-entry", stream, true);
+        return;
+    }
+    if (!parse_full(call, &count)) return;
+    reply_map(reply, 9);
+    reply_common(call, stream);
+    reply_bulk_text(reply, "entries");
+    reply_entries(reply, stream, count);
+    reply_bulk_text(reply, "groups");
+    reply_array(reply, groups);
+    for (uint32_t i = 0; i < groups; i++)
+        reply_whole_group(call, stream, stream->groups->at[i], count);
+}
+
+/* --- groups and consumers -----------------------------------------------------------------------
+ */
+
+static void run_groups(struct command_call *call) {
+    struct reply *reply = call->reply;
+    const struct stream *stream = find_stream(call);
+    if (stream == NULL) return;
+    uint32_t groups = stream->groups == NULL ? 0 : stream->groups->count;
+    reply_array(reply, groups);
+    for (uint32_t i = 0; i < groups; i++) {
+        const struct stream_group *group = stream->groups->at[i];
+        reply_map(reply, 6);
+        reply_bulk_text(reply, "name");
+        reply_bulk(reply, stream_group_name(group));
+        reply_named(reply, "consumers", group->consumer_count);
+        reply_named(reply, "pending", (int64_t)group->pending.size);
+        reply_progress(reply, stream, group);
+    }
+}
+
+static void run_consumers(struct command_call *call) {
+    struct reply *reply = call->reply;
+    struct bytes key = call->args[2], name = call->args[3];
+    const struct stream *stream = find_stream(call);
+    if (stream == NULL) return;
+    const struct stream_group *group = stream_group_find(stream->groups, name);
+    if (group == NULL) {
+        reply_error_format(reply, "NOGROUP No such consumer group '%.*s' for key name '%.*s'",
+                           (int)name.size, name.data, (int)key.size, key.data);
+        return;
+    }
+    reply_array(reply, group->consumer_count);
+    for (uint32_t i = 0; i < group->consumer_count; i++) {
+        const struct stream_consumer *consumer = group->consumers[i];
+        reply_map(reply, 3);
+        reply_bulk_text(reply, "name");
+        reply_bulk(reply, stream_consumer_name(consumer));
+        reply_named(reply, "pending", (int64_t)consumer->pending.size);
+        reply_named(reply, "idle", stream_idle_ms(call, consumer->seen_ms));
+    }
+}
+
+static void run_help(struct command_call *call) {
+    static const char *const lines[] = {
+        "CONSUMERS <key> <groupname>",
+        "    Show consumers of <groupname>.",
+        "GROUPS <key>",
+        "    Show the stream consumer groups.",
+        "STREAM <key> [FULL [COUNT <count>]",
+        "    Show information about the stream.",
+        NULL,
+    };
+    command_reply_help(call, lines);
+}
+
+/* --- rows ---------------------------------------------------------------------------------------
+ */
+
+static const struct command commands[] = {
+    {.id = 921,
+     .name = "xinfo",
+     .run = command_run_container,
+     .arity = -2,
+     .place = COMMAND_READ,
+     .group = "stream",
+     .since = "5.0.0",
+     .complexity = "Depends on subcommand.",
+     .summary = "A container for stream introspection commands"},
+    {.id = 922,
+     .name = "xinfo|stream",
+     .run = run_stream,
+     .arity = -3,
+     .place = COMMAND_READ,
+     .level = LEVEL_OF_DATA,
+     .flags = COMMAND_READONLY,
+     .keys = {.first = 2, .last = 2, .step = 1},
+     .key_flags = "RO ACCESS",
+     .categories = "stream",
+     .group = "stream",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "Get information about a stream",
+     .arguments = "k:key#0 b:full=FULL?(i:count=COUNT?)"},
+    {.id = 923,
+     .name = "xinfo|groups",
+     .run = run_groups,
+     .arity = 3,
+     .place = COMMAND_READ,
+     .level = LEVEL_OF_DATA,
+     .flags = COMMAND_READONLY,
+     .keys = {.first = 2, .last = 2, .step = 1},
+     .key_flags = "RO ACCESS",
+     .categories = "stream",
+     .group = "stream",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "List the consumer groups of a stream",
+     .arguments = "k:key#0"},
+    {.id = 924,
+     .name = "xinfo|consumers",
+     .run = run_consumers,
+     .arity = 4,
+     .place = COMMAND_READ,
+     .level = LEVEL_OF_DATA,
+     .flags = COMMAND_READONLY,
+     .keys = {.first = 2, .last = 2, .step = 1},
+     .key_flags = "RO ACCESS",
+     .categories = "stream",
+     .tips = "nondeterministic_output",
+     .group = "stream",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "List the consumers in a consumer group",
+     .arguments = "k:key#0 s:groupname"},
+    {.id = 925,
+     .name = "xinfo|help",
+     .run = run_help,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_LOADING | COMMAND_STALE,
+     .categories = "stream",
+     .group = "stream",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "Show helpful text about the different subcommands"},
+};
+
+const struct command_family stream_info_family = {commands, COUNT_OF(commands)};

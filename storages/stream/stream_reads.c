@@ -1,0 +1,428 @@
+/* stream_reads.c: XREAD and XREADGROUP.
+ *
+ * XREAD is a read, and waits on its client's node, with its "$" replaced by the ID that this was at
+ * the time. (Up to level 4 nodes may put one that waits into the log.) XREADGROUP changes its
+ * group, and waits as part of the state. Whoever is served and finds nothing goes on waiting. */
+#include "base/hash.h"
+#include "base/memory.h"
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/costs.h"
+#include "storages/keyspace/waiters.h"
+#include "storages/keyspace/work.h"
+#include "storages/stream/stream_commands.h"
+
+struct reading {
+    bool by_group, has_group, no_ack;
+    struct bytes group, consumer;
+    int64_t block_ms, count; /* -1: it does not wait; 0: all */
+    uint32_t first, streams; /* where the keys stand, and how many; as many IDs behind them */
+    uint64_t room_bytes;     /* left for what it delivers (allowance.h) */
+};
+
+/* What is wanted of one stream. */
+struct source {
+    struct bytes key;
+    struct stream *stream; /* NULL: absent */
+    struct stream_group *group;
+    struct stream_id after;
+    bool is_news; /* ">": what no consumer of the group got */
+    struct stream_walk walk;
+};
+
+static bool refuse(struct command_call *call, const char *text) {
+    reply_error(call->reply, text);
+    return false;
+}
+
+/* --- arguments ----------------------------------------------------------------------------------
+ */
+
+static bool parse_block(struct command_call *call, uint32_t at, int64_t *block_ms) {
+    if (!command_at_least(call, at, INT64_MIN, "ERR timeout is not an integer or out of range",
+                          block_ms))
+        return false;
+    return *block_ms >= 0 || refuse(call, "ERR timeout is negative");
+}
+
+static bool parse_streams(struct command_call *call, uint32_t at, struct reading *reading) {
+    uint32_t behind = call->count - at - 1;
+    reading->first = at + 1;
+    reading->streams = behind / 2;
+    if (behind % 2 == 0) return true;
+    return refuse(call,
+                  "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must "
+                  "be specified.");
+}
+
+/* Takes one option; *at is its last argument then. */
+static bool parse_option(struct command_call *call, uint32_t *at, struct reading *reading) {
+    uint32_t more = call->count - *at - 1;
+    if (more >= 1 && command_option(call, *at, "block"))
+        return parse_block(call, ++*at, &reading->block_ms);
+    if (more >= 1 && command_option(call, *at, "count")) {
+        if (!command_integer(call, ++*at, &reading->count)) return false;
+        if (reading->count < 0) reading->count = 0;
+        return true;
+    }
+    if (more >= 2 && command_option(call, *at, "group")) {
+        if (!reading->by_group)
+            return refuse(call, "ERR The GROUP option is only supported by XREADGROUP. You called "
+                                "XREAD instead.");
+        reading->has_group = true;
+        reading->group = call->args[*at + 1];
+        reading->consumer = call->args[*at + 2];
+        *at += 2;
+        return true;
+    }
+    if (!command_option(call, *at, "noack")) return refuse(call, REPLY_SYNTAX_ERROR);
+    reading->no_ack = true;
+    return reading->by_group ||
+           refuse(call, "ERR The NOACK option is only supported by XREADGROUP. "
+                        "You called XREAD instead.");
+}
+
+static bool parse(struct command_call *call, struct reading *reading) {
+    *reading =
+        (struct reading){.by_group = (call->command->flags & COMMAND_WRITE) != 0, .block_ms = -1};
+    for (uint32_t at = 1; at < call->count; at++) {
+        if (at + 1 < call->count && command_option(call, at, "streams")) {
+            if (!parse_streams(call, at, reading)) return false;
+            return !reading->by_group || reading->has_group ||
+                   refuse(call, "ERR Missing GROUP option for XREADGROUP");
+        }
+        if (!parse_option(call, &at, reading)) return false;
+    }
+    return refuse(call, REPLY_SYNTAX_ERROR);
+}
+
+/* --- finding out what there is ------------------------------------------------------------------
+ */
+
+static bool open_group(struct command_call *call, const struct reading *reading,
+                       struct source *source) {
+    if (source->stream != NULL)
+        source->group = stream_group_find(source->stream->groups, reading->group);
+    if (source->group != NULL) return true;
+    if (call->serves != NULL)
+        return refuse(call, source->stream == NULL
+                                ? "UNBLOCKED the stream key no longer exists"
+                                : "NOGROUP the consumer group this client was blocked on no longer "
+                                  "exists");
+    reply_error_format(
+        call->reply,
+        "NOGROUP No such key '%.*s' or consumer group '%.*s' in XREADGROUP with GROUP "
+        "option",
+        (int)source->key.size, source->key.data, (int)reading->group.size, reading->group.data);
+    return false;
+}
+
+static bool parse_after(struct command_call *call, uint32_t at, const struct reading *reading,
+                        struct source *source) {
+    static const struct stream_id_form plain = {0};
+    if (bytes_equal(call->args[at], BYTES("$"))) {
+        if (reading->by_group)
+            return refuse(call,
+                          "ERR The $ ID is meaningless in the context of XREADGROUP: you want "
+                          "to read the history of this consumer by specifying a proper ID, or "
+                          "use the > ID to get new messages. The $ ID would just return an "
+                          "empty result set.");
+        if (source->stream != NULL) source->after = source->stream->last;
+        return true;
+    }
+    if (!bytes_equal(call->args[at], BYTES(">"))) {
+        if (!stream_parse_id(call, at, plain, &source->after)) return false;
+        /* For Redis the highest ID is the same as ">". */
+        source->is_news = reading->by_group && stream_id_equal(source->after, stream_id_max);
+        return true;
+    }
+    source->is_news = true;
+    return reading->by_group ||
+           refuse(call, "ERR The > ID can be specified only when calling "
+                        "XREADGROUP using the GROUP <group> <consumer> option.");
+}
+
+/* False after an error reply. */
+static bool open_source(struct command_call *call, const struct reading *reading, uint32_t index,
+                        struct source *source) {
+    bool wrong_type = false;
+    uint32_t at = reading->first + index;
+    *source = (struct source){.key = call->args[at]};
+    source->stream = stream_open(call, at, &wrong_type);
+    if (wrong_type) return false;
+    if (reading->by_group && !open_group(call, reading, source)) return false;
+    return parse_after(call, at + reading->streams, reading, source);
+}
+
+/* Whether there is something to reply for this stream: a consumer's own history always is. Anything
+ * else begins with the walk's entry. */
+static bool has_something(struct command_call *call, const struct reading *reading,
+                          struct source *source) {
+    if (source->stream == NULL) return false;
+    if (reading->by_group && !source->is_news) return true;
+    struct stream_id after = source->is_news ? source->group->last : source->after;
+    if (source->stream->length == 0 || stream_id_compare(after, source->stream->last) >= 0)
+        return false;
+    (void)stream_id_step(&after, false);
+    work_add(call->storages, cost_of_stream_seek(source->stream, after));
+    source->walk = stream_walk(source->stream, after, stream_id_max, false);
+    return stream_walk_next(&source->walk);
+}
+
+/* --- replying -----------------------------------------------------------------------------------
+ */
+
+static uint64_t reply_after(struct command_call *call, const struct reading *reading,
+                            struct source *source) {
+    uint64_t replied = 0;
+    do {
+        stream_reply_entry(call->reply, &source->walk.entry);
+        replied += 1;
+    } while (replied != (uint64_t)reading->count && !reply_is_discarded(call->reply) &&
+             work_try(call, COST_STREAM_ENTRY) && stream_walk_next(&source->walk));
+    return replied;
+}
+
+/* The group's last ID moves to this entry, and with it the number of entries that it has read. */
+static void advance(const struct stream *stream, struct stream_group *group, struct stream_id id) {
+    if (group->entries_read != STREAM_READ_UNKNOWN && !stream_has_hole_from(stream, id))
+        group->entries_read = (int64_t)((uint64_t)group->entries_read + 1); /* round, as in Redis */
+    else if (stream->entries_added > 0)
+        group->entries_read = stream_entries_until(stream, id);
+    group->last = id;
+}
+
+/* False if there is no room for another entry after this one. Replies to blocked clients count too:
+ * all of them are held, and then copied, when the command that woke the clients ends. */
+static bool take_room(struct command_call *call, struct reading *reading,
+                      const struct stream_entry *entry) {
+    const uint64_t framing_bytes = 32;
+    uint64_t bytes = reading->no_ack ? 0 : STREAM_PENDING_BYTES;
+    if (call->serves != NULL) {
+        uint64_t reply_bytes = 2 * (framing_bytes + entry->end - entry->at);
+        allowance_charge(call, reply_bytes);
+        bytes += reply_bytes;
+    }
+    bool has_room = bytes == 0 || bytes < reading->room_bytes;
+    reading->room_bytes = has_room ? reading->room_bytes - bytes : 0;
+    return has_room;
+}
+
+/* What no consumer had: it is pending from now on, unless nobody wants to acknowledge it.
+ * When memory runs out it returns fewer entries, but at least one. */
+static uint64_t reply_news(struct command_call *call, struct reading *reading,
+                           struct source *source, struct stream_consumer *consumer) {
+    uint64_t replied = 0;
+    bool has_room;
+    do {
+        has_room = take_room(call, reading, &source->walk.entry);
+        struct stream_id id = source->walk.entry.id;
+        stream_reply_entry(call->reply, &source->walk.entry);
+        advance(source->stream, source->group, id);
+        if (!reading->no_ack) {
+            work_add(call->storages, 2 * COST_PENDING);
+            struct stream_pending *pending = stream_pending_give(source->group, consumer, id);
+            pending->delivered_ms = call->now_ms;
+            pending->deliveries = 1;
+        }
+        replied += 1;
+    } while (replied != (uint64_t)reading->count && has_room && stream_walk_next(&source->walk));
+    return replied;
+}
+
+/* What the consumer has pending, once more. Entries that are gone are named without their values.
+ */
+static uint64_t reply_history(struct command_call *call, const struct reading *reading,
+                              const struct source *source, const struct stream_consumer *consumer) {
+    uint64_t replied = 0;
+    struct stream_id after = source->after;
+    if (!stream_id_step(&after, false)) return 0;
+    for (struct id_cursor at = id_tree_seek(&consumer->pending, after);
+         id_cursor_record(at) != NULL &&
+         (reading->count == 0 || replied < (uint64_t)reading->count);
+         id_cursor_next(&at), replied++) {
+        struct stream_id id = *(const struct stream_id *)id_cursor_record(at);
+        struct stream_entry entry;
+        work_add(call->storages, COST_PENDING + cost_of_stream_seek(source->stream, id));
+        if (!stream_find(source->stream, id, &entry)) {
+            reply_array(call->reply, 2);
+            stream_reply_id(call->reply, id);
+            reply_null_array(call->reply);
+            continue;
+        }
+        struct stream_pending *pending = stream_pending_find(source->group, id);
+        stream_reply_entry(call->reply, &entry);
+        pending->delivered_ms = call->now_ms;
+        if (pending->deliveries != UINT32_MAX) pending->deliveries += 1;
+    }
+    return replied;
+}
+
+static void reply_source(struct command_call *call, struct reading *reading,
+                         struct source *source) {
+    if (call->reply->protocol == 2) reply_array(call->reply, 2);
+    reply_bulk(call->reply, source->key);
+    size_t mark = reply_deferred_open(call->reply);
+    uint64_t replied;
+    if (reading->by_group) {
+        struct stream_consumer *consumer =
+            stream_consumer_open(call, source->key, source->group, reading->consumer);
+        consumer->seen_ms = call->now_ms;
+        replied = source->is_news ? reply_news(call, reading, source, consumer)
+                                  : reply_history(call, reading, source, consumer);
+        keyspace_changed_within(call, source->key, "", hash_chain(replied, source->group->last.ms));
+    } else {
+        replied = reply_after(call, reading, source);
+    }
+    reply_deferred_array(call->reply, mark, replied);
+}
+
+/* A stream that is named many times has its history read as often. XREADGROUP cannot stop halfway,
+ * so it is refused beforehand if reading all of them would exceed the budget. */
+static bool can_afford_histories(struct command_call *call, const struct reading *reading,
+                                 const struct source *sources) {
+    uint64_t entries = 0;
+    for (uint32_t i = 0; reading->by_group && i < reading->streams; i++) {
+        /* A blocked client opens only the stream that it is served from. */
+        if (sources[i].is_news || sources[i].group == NULL) continue;
+        const struct stream_consumer *consumer =
+            stream_consumer_find(sources[i].group, reading->consumer);
+        uint64_t pending = consumer == NULL ? 0 : consumer->pending.size;
+        entries += reading->count > 0 && pending > (uint64_t)reading->count
+                       ? (uint64_t)reading->count
+                       : pending;
+    }
+    return work_allows(call, entries * 4 * COST_PENDING);
+}
+
+/* Returns how many had something; without a reply if none did. */
+static uint32_t reply_sources(struct command_call *call, struct reading *reading,
+                              struct source *sources) {
+    if (!can_afford_histories(call, reading, sources)) return reading->streams;
+    uint32_t replied = 0;
+    size_t mark = reply_deferred_open(call->reply);
+    for (uint32_t i = 0; i < reading->streams; i++) {
+        if (!has_something(call, reading, &sources[i])) continue;
+        reply_source(call, reading, &sources[i]);
+        replied += 1;
+    }
+    if (replied == 0) return 0;
+    if (call->reply->protocol == 2)
+        reply_deferred_array(call->reply, mark, replied);
+    else
+        reply_deferred_map(call->reply, mark, replied);
+    return replied;
+}
+
+/* --- waiting ------------------------------------------------------------------------------------
+ */
+
+/* Waits with the IDs that "$" stands for now. */
+static void wait(struct command_call *call, const struct reading *reading,
+                 const struct source *sources) {
+    struct command_call waiting = *call;
+    struct bytes *args = memory_allocate(call->count * sizeof(*args));
+    char *texts = memory_allocate((size_t)reading->streams * STREAM_ID_TEXT_MAX);
+    memcpy(args, call->args, call->count * sizeof(*args));
+    for (uint32_t i = 0; i < reading->streams; i++) {
+        struct bytes *id = &args[reading->first + reading->streams + i];
+        char *text = texts + (size_t)i * STREAM_ID_TEXT_MAX;
+        if (bytes_equal(*id, BYTES("$"))) *id = stream_print_id(text, sources[i].after);
+    }
+    waiting.args = args;
+    waiters_park(&waiting, reading->first, reading->streams, reading->block_ms);
+    call->is_parked = true;
+    memory_release(texts);
+    memory_release(args);
+}
+
+static void answer_without_news(struct command_call *call, const struct reading *reading,
+                                const struct source *sources) {
+    if (call->serves != NULL)
+        call->is_parked = true; /* others were faster */
+    else if (reading->block_ms >= 0 && !call->in_group)
+        wait(call, reading, sources);
+    else
+        reply_null_array(call->reply);
+}
+
+static void run_xread(struct command_call *call) {
+    struct reading reading;
+    if (!parse(call, &reading)) return;
+    /* The consumer is created in every stream; the arguments account for its name once. */
+    uint64_t names = reading.consumer.size * (reading.streams - 1);
+    if (names > ALLOWANCE_MINIMUM_BYTES && !allowance_require(call, names)) return;
+    reading.room_bytes = allowance_room(call);
+    struct source *sources = memory_allocate(reading.streams * sizeof(*sources));
+    bool good = true;
+    for (uint32_t i = 0; i < reading.streams && good; i++) {
+        sources[i] = (struct source){0};
+        if (waiters_may_take(call, call->args[reading.first + i]))
+            good = open_source(call, &reading, i, &sources[i]);
+    }
+    if (good && reply_sources(call, &reading, sources) == 0)
+        answer_without_news(call, &reading, sources);
+    memory_release(sources);
+}
+
+/* --- rows ---------------------------------------------------------------------------------------
+ */
+
+static bool never_writes(const struct storages *storages, const struct bytes *args,
+                         uint32_t count) {
+    (void)storages, (void)args, (void)count;
+    return false;
+}
+
+static const struct command commands[] = {
+    {.id = 907,
+     .name = "xread",
+     .run = run_xread,
+     .arity = -4,
+     .place = COMMAND_LOG,
+     .writes_with = "",
+     .may_write = never_writes,
+     .waits_with = "BLOCK",
+     .level = LEVEL_OF_DATA,
+     .blocks_on = ITEM_STREAM,
+     .flags = COMMAND_READONLY | COMMAND_BLOCKING | COMMAND_MOVABLEKEYS,
+     .keys = {.list_behind = "STREAMS", .list_from = 1},
+     .key_flags = "STREAMS@1 RO ACCESS",
+     .categories = "stream",
+     .group = "stream",
+     .since = "5.0.0",
+     .complexity =
+         "For each stream mentioned: O(N) with N being the number of elements being returned, it "
+         "means that XREAD-ing with a fixed COUNT is O(1). Note that when the BLOCK option is "
+         "used, "
+         "XADD will pay O(M) time in order to serve the M clients blocked on the stream getting "
+         "new data.",
+     .summary = "Return never seen elements in multiple streams, with IDs greater than the ones "
+                "reported by the caller for each stream. Can block.",
+     .arguments = "i:count=COUNT? i:milliseconds=BLOCK? b:streams=STREAMS(k:key#0* s:id*)"},
+    {.id = 908,
+     .name = "xreadgroup",
+     .run = run_xread,
+     .growth = GROWTH_DELIVERS,
+     .arity = -7,
+     .place = COMMAND_LOG,
+     .waits_with = "BLOCK",
+     .level = LEVEL_OF_DATA,
+     .blocks_on = ITEM_STREAM,
+     .flags = COMMAND_WRITE | COMMAND_BLOCKING | COMMAND_MOVABLEKEYS | COMMAND_NEEDS_KEY,
+     .keys = {.list_behind = "STREAMS", .list_from = 4},
+     .key_flags = "STREAMS@4 RO ACCESS",
+     .categories = "stream",
+     .group = "stream",
+     .since = "5.0.0",
+     .complexity =
+         "For each stream mentioned: O(M) with M being the number of elements returned. If M is "
+         "constant (e.g. always asking for the first 10 elements with COUNT), you can consider it "
+         "O(1). On the other side when XREADGROUP blocks, XADD will pay the O(N) time in order to "
+         "serve the N clients blocked on the stream getting new data.",
+     .summary = "Return new entries from a stream using a consumer group, or access the history of "
+                "the pending entries for a given consumer. Can block.",
+     .arguments = "b:group_consumer=GROUP(s:group s:consumer) i:count=COUNT? i:milliseconds=BLOCK? "
+                  "t:noack=NOACK? b:streams=STREAMS(k:key#0* s:id*)"},
+};
+
+const struct command_family stream_read_family = {commands, COUNT_OF(commands)};

@@ -17,6 +17,9 @@ endif
 test('purity', find_program('purity.py'), args: [meson.project_source_root()] + purity_archives,
   depends: purity_depends, suite: 'source')
 test('purity_finds', find_program('test_purity.py'), suite: 'source')
+test('layers', find_program('layers.py'), args: [meson.project_source_root(), meson.project_build_root()],
+  depends: hamok_server, suite: 'source', timeout: 120)
+test('layers_finds', find_program('test_layers.py'), suite: 'source')
 test('event_names', find_program('event_names.py'), suite: 'source')
 test('format', find_program('../../scripts/format'), args: ['--check'], suite: 'source')
 test('shown', find_program('test_shown.py'), suite: 'source')

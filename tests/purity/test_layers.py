@@ -1,0 +1,65 @@
+#!/usr/bin/env python3
+"""Tests of layers.py: each kind of violation, added to a small tree, is found. Ends with a line
+"N passed, N failed"."""
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import layers
+
+CLEAN = {
+    "raft/README.md": "| `low/` | values |\n| `high/` | logic |\n",
+    "raft/low/low.h": "int low(void);\nint high(void);\n",
+    "raft/low/low.c": '#include "raft/low/low.h"\nint low(void) { return 1; }\n',
+    "raft/high/high.h": '#include "raft/low/low.h"\n',
+    "raft/high/high.c": '#include "raft/high/high.h"\nint high(void) { return low(); }\n',
+    "raft/top.c": '#include "raft/high/high.h"\nint top(void) { return high(); }\n',
+}
+
+# Added files, and the one complaint that they cause.
+CASES = [
+    ({}, None),
+    ({"raft/low/a.h": '#include "raft/high/high.h"\n'}, "raft/low/a.h includes raft/high/high.h"),
+    ({"raft/low/a.c": '#include "raft/low/low.h"\nint a(void) { return high(); }\n'},
+     "raft/low/a.c refers to raft/high/high.c, which is in a later folder: high"),
+    ({"raft/high/a.c": "int top(void);\nint a(void) { return top(); }\n"}, "refers to raft/top.c"),
+    ({"raft/new/a.h": ""}, "raft/new/ has no row"),
+    ({"raft/README.md": CLEAN["raft/README.md"] + "| `gone/` | nothing |\n"}, "raft/gone/ has a row"),
+    ({f"raft/low/{n}.h": "" for n in range(layers.FILES_MAX)}, "split it"),
+]
+
+
+def build_tree(root, files):
+    commands = []
+    for path, text in files.items():
+        os.makedirs(os.path.dirname(os.path.join(root, path)), exist_ok=True)
+        with open(os.path.join(root, path), "w", encoding="utf-8") as file:
+            file.write(text)
+    for path in files:
+        if path.endswith(".c"):
+            subprocess.run(["cc", "-I.", "-c", path, "-o", path + ".o"], cwd=root, check=True)
+            commands.append({"directory": root, "file": path, "output": path + ".o"})
+    with open(os.path.join(root, "compile_commands.json"), "w", encoding="utf-8") as file:
+        json.dump(commands, file)
+
+
+class Layers(unittest.TestCase):
+    def test_each_violation_is_found_and_nothing_else(self):
+        for added, part in CASES:
+            with tempfile.TemporaryDirectory() as root:
+                build_tree(root, {**CLEAN, **added})
+                found = layers.complaints(root, root)
+            self.assertEqual(len(found), 0 if part is None else 1, found)
+            if part is not None:
+                self.assertIn(part, found[0])
+
+
+if __name__ == "__main__":
+    result = unittest.TextTestRunner(verbosity=2).run(
+        unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"]))
+    failed = len(result.failures) + len(result.errors)
+    print(f"{result.testsRun - failed} passed, {failed} failed")
+    sys.exit(1 if failed else 0)

@@ -1040,9 +1040,9 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
     case PACKET_CLOCK:
         return replica_receive_clock(replica, from, body);
     case PACKET_USES_ASK:
-        return replica_tell_uses(replica, from, body);
+        return replica_send_key_usage(replica, from, body);
     case PACKET_USES:
-        return replica_hear_uses(replica, from, body);
+        return replica_receive_key_usage(replica, from, body);
     case PACKET_HALT:
         return replica_receive_halt(replica, from, body);
     case PACKET_SKIPS:
@@ -1304,7 +1304,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         replica_ask_if_current(replica);
         tend_reads(replica);
         replica_tend_clock(replica);
-        replica_tend_silence(replica);
+        replica_tend_liveness(replica);
         tend_ticks(replica);
         replica_drain(replica);
         if (replica->is_removed || replica_is_halted(replica)) fail_all(replica);

@@ -7,7 +7,8 @@
  * itself.
  *
  * A node that has applied the pause stops such commands before they come into the log. What was on
- * its way comes too late, and the replica keeps it until the end (src/replica/session/postponed.c).
+ * its way comes too late, and the replica keeps it until the end
+ * (src/replica/session/client_pause.c).
  */
 #pragma once
 

@@ -486,10 +486,10 @@ Test(replica_driver, asks_how_keys_are_used_on_other_nodes) {
     struct buffer names = {0};
     (void)eviction_choose(&eviction, storages, 1, &names);
     cr_assert(eviction_ask(&eviction, &names));
-    cr_assert(replica_ask_uses(replica, buffer_bytes(&names)));
-    cr_expect(replica_awaits_uses(replica, replica->now.now_us));
+    cr_assert(replica_poll_key_usage(replica, buffer_bytes(&names)));
+    cr_expect(replica_awaits_key_usage(replica, replica->now.now_us));
     replica_box_run(&box, 10 * 1000);
-    cr_expect_not(replica_awaits_uses(replica, replica->now.now_us));
+    cr_expect_not(replica_awaits_key_usage(replica, replica->now.now_us));
     cr_expect_eq(access_idle_s(&storages->access, item), 0);
     buffer_clear(&names);
     eviction_clear(&eviction);

@@ -2,7 +2,7 @@
  *
  * A command goes one of four ways (storages/command/command.h): into the log, to the keyspace at a
  * read index, or to the session, at once or in its turn. Parsing does not stop at a read; it stops
- * at the bounds of bounds.c, and goes on when they are met again. */
+ * at the bounds of backpressure.c, and goes on when they are met again. */
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
@@ -445,7 +445,7 @@ void session_take_in(struct replica *replica, struct session *session) {
     };
     while (!session->closed && session->ending == SESSION_STAYS) {
         if (session->input_consumed == session->input.size) break;
-        /* Goes on when that is answered: session_pop(), or done at last: postponed.c. */
+        /* Goes on when that is answered: session_pop(), or done at last: client_pause.c. */
         if (session->waiting_locals > 0 || session->is_postponed) {
             session->holds = true;
             break;

@@ -47,8 +47,8 @@ enum replica_entry_kind {
     REPLICA_ENTRY_VERIFY = 8, /* every node tells its full digest here; empty body */
     REPLICA_ENTRY_LEVEL,      /* from here on it is this one: u32 (level.c) */
     REPLICA_ENTRY_CLOCK,      /* wall time is log time and this: i64 (time.c) */
-    REPLICA_ENTRY_HEARD = 12, /* whom the leader hears: u32, bits 1 << node (silence.c) */
-    REPLICA_ENTRY_RELEASE,    /* an origin's clients are given up: u64 (silence.c) */
+    REPLICA_ENTRY_HEARD = 12, /* whom the leader hears: u32, bits 1 << node (liveness.c) */
+    REPLICA_ENTRY_RELEASE,    /* an origin's clients are given up: u64 (liveness.c) */
     REPLICA_ENTRY_SKIP,       /* a decision about a command that crashes the apply (skips.h) */
 };
 
@@ -175,7 +175,7 @@ void batch_append_copy(struct batch *batch, struct bytes record, struct session 
 void batch_move(struct batch *batch, struct chunk *chunk, char *image);
 void batch_note_record(struct batch *batch, size_t size, struct session *session);
 /* The opaque fields of the header; the batch takes no more records. `flags`: REPLICA_ENTRY_BATCH,
- * and above the low byte the number of CLIENT PAUSE that its node had applied (postponed.c). */
+ * and above the low byte the number of CLIENT PAUSE that its node had applied (client_pause.c). */
 void batch_seal(struct batch *batch, uint64_t origin, uint64_t number, uint32_t flags,
                 uint64_t now_us);
 /* Makes `instead` of a sealed batch: what its origin sends under its number from now on. */

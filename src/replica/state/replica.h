@@ -245,8 +245,8 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
 /* Asks the other nodes how these keys are used there (storages/generic/eviction.h); false if there
  * is nobody to ask. Answers come into the keys' own access data, or too late. */
 enum { PROTOCOL_OF_USES = 5 };
-bool replica_ask_uses(struct replica *replica, struct bytes names);
-bool replica_awaits_uses(const struct replica *replica, uint64_t now_us);
+bool replica_poll_key_usage(struct replica *replica, struct bytes names);
+bool replica_awaits_key_usage(const struct replica *replica, uint64_t now_us);
 
 /* The version of the peer protocol that was agreed upon with this peer. */
 void replica_peer_speaks(struct replica *replica, uint32_t peer, uint32_t protocol);

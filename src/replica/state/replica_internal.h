@@ -2,12 +2,12 @@
  *
  *   intake.c   clients' bytes -> commands -> open batch, reads, local replies
  *   multi.c    MULTI to EXEC: what was queued becomes one group
- *   bounds.c   when a client is read from, and when what it sent is carried out
+ *   backpressure.c   when a client is read from, and when what it sent is carried out
  *   refusal.c  why a command is not carried out
  *   subscriptions.c  what clients listen to before the log says it
- *   parked.c   clients that wait for keys
- *   postponed.c  what CLIENT PAUSE stops
- *   silence.c  nodes that the leader does not hear meanwhile
+ *   blocked.c   clients that wait for keys
+ *   client_pause.c  what CLIENT PAUSE stops
+ *   liveness.c  nodes that the leader does not hear meanwhile
  *   pending.c  each client's FIFO of replies to come
  *   forward.c  sealing, sending and resending batches; the leader's acceptance
  *   apply.c    committed entries -> keyspace, replies
@@ -449,7 +449,7 @@ struct replica {
     uint32_t turned_away;  /* leader: bits of nodes whose batches it could not take just then */
     bool link_up[RAFT_NODES_MAX + 1];
     uint32_t speaks[RAFT_NODES_MAX + 1]; /* the peer protocol's version; 0: not heard of */
-    uint32_t uses_awaited;               /* bits 1 << id: uses.c */
+    uint32_t uses_awaited;               /* bits 1 << id: eviction_poll.c */
     uint64_t uses_asked_us;
 
     /* Full disks (SAFETY 15). */
@@ -741,7 +741,8 @@ void replica_pump_readers(struct replica *replica);
  * `at_once`: all of them. */
 void replica_pump_asking(struct replica *replica, bool at_once);
 
-/* --- postponed.c -------------------------------------------------------------------------------
+/* --- client_pause.c
+ * -------------------------------------------------------------------------------
  */
 /* Whether the pause that may be on stops a command with this first argument; or a record. */
 bool replica_stops(const struct replica *replica, uint32_t user, const struct command *command,
@@ -766,21 +767,22 @@ static inline bool replica_pause_is_open(const struct replica *replica) {
 #define REPLICA_GIVEN_UP                                                                           \
     "UNBLOCKED the cluster has not heard of this node for too long: nothing was taken"
 
-/* --- silence.c ---------------------------------------------------------------------------------
+/* --- liveness.c ---------------------------------------------------------------------------------
  */
 /* Leader: says whom it hears, if clients wait, and whose clients are given up. Without a leader for
  * as long a node gives up its own. */
-void replica_tend_silence(struct replica *replica);
+void replica_tend_liveness(struct replica *replica);
 void replica_tell_heard(struct replica *replica, bool begins);
 void replica_apply_heard(struct replica *replica, struct bytes body);
 void replica_apply_release(struct replica *replica, struct bytes body);
 
-/* --- uses.c ------------------------------------------------------------------------------------
+/* --- eviction_poll.c
+ * ------------------------------------------------------------------------------------
  */
-enum error replica_tell_uses(struct replica *replica, uint32_t from, struct bytes names);
-enum error replica_hear_uses(struct replica *replica, uint32_t from, struct bytes uses);
+enum error replica_send_key_usage(struct replica *replica, uint32_t from, struct bytes names);
+enum error replica_receive_key_usage(struct replica *replica, uint32_t from, struct bytes uses);
 
-/* --- parked.c ----------------------------------------------------------------------------------
+/* --- blocked.c ----------------------------------------------------------------------------------
  */
 /* What was just taken off the FIFO has no answer yet. */
 void session_park(struct replica *replica, struct session *session, bool silent);
@@ -912,7 +914,8 @@ void subscriptions_forget_early(struct replica *replica, const struct session *s
 /* The log can be had: it learns who has subscribed. Or it never will. */
 void subscriptions_end_early(struct replica *replica);
 
-/* --- bounds.c --------------------------------------------------------------------------------- */
+/* --- backpressure.c
+ * --------------------------------------------------------------------------------- */
 /* Whatever the directives say: one entry has to hold what a client sends as one. */
 enum { QUERY_BYTES_MAX = 1 << 30 };
 /* Whether the client's next command has to wait. `full`: replica_is_full(). */
@@ -1189,7 +1192,7 @@ enum packet_kind {
     PACKET_ANSWER,         /* number, index, refusal: what became of that */
     PACKET_VERIFIED,       /* index, digest: as DIGEST, but the full one */
     PACKET_CLOCK = 30,     /* log time (0: it knows none), wall time: the sender's */
-    PACKET_USES_ASK = 40,  /* how are these keys used on your node? (uses.c) */
+    PACKET_USES_ASK = 40,  /* how are these keys used on your node? (eviction_poll.c) */
     PACKET_USES,           /* like this */
     PACKET_HALT = 50, /* how far the sender has applied, and where it is halted (halt_decision.c) */
     PACKET_SKIPS,     /* committed decisions about entries that follow (skips.h) */

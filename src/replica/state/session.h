@@ -38,7 +38,7 @@ enum session_reply_mode { SESSION_REPLY_ON, SESSION_REPLY_OFF, SESSION_REPLY_SKI
 /* What waits for its turn among a client's replies. */
 enum pending_kind {
     PENDING_WRITE,       /* its reply comes when its batch is applied */
-    PENDING_PARKED,      /* a write that was applied and waits for a key: parked.c */
+    PENDING_PARKED,      /* a write that was applied and waits for a key: blocked.c */
     PENDING_READ,        /* an encoded command; runs at its read index, or behind its write */
     PENDING_LOCAL,       /* an encoded command; runs when it is first in line */
     PENDING_REPLY,       /* a reply already written */

@@ -60,10 +60,10 @@ static void ask_others(struct evictor *evictor, uint64_t now_us) {
     struct eviction *eviction = &evictor->eviction;
     struct replica *replica = evictor->server->replica;
     struct buffer names = {0};
-    if (!leads(evictor->server) || replica_awaits_uses(replica, now_us)) return;
+    if (!leads(evictor->server) || replica_awaits_key_usage(replica, now_us)) return;
     eviction_note_answers(eviction);
     if (eviction_ask(eviction, &names))
-        eviction->asks_others = replica_ask_uses(replica, buffer_bytes(&names));
+        eviction->asks_others = replica_poll_key_usage(replica, buffer_bytes(&names));
     buffer_clear(&names);
 }
 
@@ -76,7 +76,7 @@ static void choose(struct evictor *evictor, uint64_t surplus, uint64_t now_us) {
     ask_others(evictor, now_us);
     /* A few keys that may go make no room for all those that may not: else these grow for ever. */
     bool waits_for_answers =
-        evictor->eviction.asks_others && replica_awaits_uses(server->replica, now_us);
+        evictor->eviction.asks_others && replica_awaits_key_usage(server->replica, now_us);
     server->room_is_made = chosen >= surplus || eviction_is_full(&names) || waits_for_answers;
     evictor->rests_until_us = server->room_is_made && leads(server) ? 0 : now_us + look_again_us;
     const struct bytes args[] = {BYTES("raft"), BYTES("evict"), buffer_bytes(&names)};

@@ -1,4 +1,4 @@
-/* silence.c: nodes that the leader does not hear, where clients wait for keys or subscribe.
+/* liveness.c: nodes that the leader does not hear, where clients wait for keys or subscribe.
  *
  * What is pushed must not go to clients of a node that is dead. So the leader puts into the log
  * whom it hears, when that changes and anybody waits: from there on the waiters of the others are
@@ -93,7 +93,7 @@ static void give_up_own(struct replica *replica) {
     replica_abandon_parked(replica, REPLICA_GIVEN_UP);
 }
 
-void replica_tend_silence(struct replica *replica) {
+void replica_tend_liveness(struct replica *replica) {
     give_up_own(replica);
     if (!replica->leading || journal_is_full(replica->journal)) return;
     if (UNLIKELY(replica_is_handing_over(replica))) return;

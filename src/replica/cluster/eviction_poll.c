@@ -1,12 +1,12 @@
-/* uses.c: how recently, or how often, keys were used on other nodes (storages/generic/eviction.h):
- * the leader asks when it is about to choose what is evicted. */
+/* eviction_poll.c: how recently, or how often, keys were used on other nodes
+ * (storages/generic/eviction.h): the leader asks when it is about to choose what is evicted. */
 #include "src/replica/state/replica_internal.h"
 #include "storages/generic/eviction.h"
 
 /* A node that does not answer for so long holds nobody up. */
 static const uint64_t patience_us = 50 * 1000;
 
-bool replica_ask_uses(struct replica *replica, struct bytes names) {
+bool replica_poll_key_usage(struct replica *replica, struct bytes names) {
     const struct members *members = replica_members(replica);
     replica->uses_awaited = 0;
     replica->uses_asked_us = replica->now.now_us;
@@ -23,11 +23,11 @@ bool replica_ask_uses(struct replica *replica, struct bytes names) {
     return replica->uses_awaited != 0;
 }
 
-bool replica_awaits_uses(const struct replica *replica, uint64_t now_us) {
+bool replica_awaits_key_usage(const struct replica *replica, uint64_t now_us) {
     return replica->uses_awaited != 0 && now_us - replica->uses_asked_us < patience_us;
 }
 
-enum error replica_tell_uses(struct replica *replica, uint32_t from, struct bytes names) {
+enum error replica_send_key_usage(struct replica *replica, uint32_t from, struct bytes names) {
     struct replica_packet *packet = packet_create(from, false, PACKET_USES);
     bool are_names = eviction_tell_uses(replica->storages, names, &packet->head);
     if (are_names)
@@ -37,7 +37,7 @@ enum error replica_tell_uses(struct replica *replica, uint32_t from, struct byte
     return are_names ? ERROR_NONE : ERROR_MALFORMED;
 }
 
-enum error replica_hear_uses(struct replica *replica, uint32_t from, struct bytes uses) {
+enum error replica_receive_key_usage(struct replica *replica, uint32_t from, struct bytes uses) {
     if (!eviction_hear_uses(replica->storages, uses)) return ERROR_MALFORMED;
     replica->uses_awaited &= ~(1u << from);
     return ERROR_NONE;

@@ -1,4 +1,4 @@
-/* bounds.c: when a client is read from, and when what it has sent is carried out.
+/* backpressure.c: when a client is read from, and when what it has sent is carried out.
  *
  * Redis reads and answers always, so a client may write all of its requests before it reads the
  * first reply, and many libraries do. No bound may therefore stop both directions until the client

@@ -1,4 +1,4 @@
-/* postponed.c: what CLIENT PAUSE stops, on the client's node.
+/* client_pause.c: what CLIENT PAUSE stops, on the client's node.
  *
  * Whoever has applied the pause lets no such command into the log. But batches may be on their way
  * that were sealed before: their headers lack the number of this pause, and every node skips them

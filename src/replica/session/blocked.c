@@ -1,4 +1,4 @@
-/* parked.c: this node's clients that wait for keys (BLPOP and its kin).
+/* blocked.c: this node's clients that wait for keys (BLPOP and its kin).
  *
  * The log says who waits and who is served (storages/keyspace/waiters.h). Here is the client's
  * side: its command stands first in its queue until the answer comes, nothing that it sent behind

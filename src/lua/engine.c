@@ -69,7 +69,7 @@ static void on_count(lua_State *lua, lua_Debug *activation) {
     struct engine *engine = engine_of(lua);
     uint64_t toll = engine->heap->toll;
     engine->heap->toll = 0;
-    charge(engine, toll + prices_instructions(engine, (uint64_t)lua_gethookcount(lua)));
+    charge(engine, toll + costs_instructions(engine, (uint64_t)lua_gethookcount(lua)));
 }
 
 uint32_t library_level(lua_State *lua) {
@@ -288,7 +288,7 @@ static struct image *make_image(struct engine *engine, const struct engine_progr
     engine->exit = &exit;
     engine->budget = compile_budget(engine, program);
     engine->pushes_bytes = false;
-    prices_begin(engine);
+    costs_begin(engine);
     struct image *image = NULL;
     enum engine_outcome stopped = (enum engine_outcome)setjmp(exit);
     if (stopped != 0) {
@@ -463,7 +463,7 @@ void engine_run(struct engine *engine, struct engine_run *run) {
     engine->budget = run->budget;
     engine->protocol = 2;
     engine->has_written = engine->pushes_bytes = false;
-    prices_begin(engine);
+    costs_begin(engine);
     random_init(&engine->random, run->seed);
     size_t before = run->reply->out == NULL ? 0 : run->reply->out->size;
     run->outcome = 0;

@@ -208,7 +208,7 @@ static void refuse(lua_State *lua, struct reply *reply) {
 bool loading_run(struct engine *engine, struct reply *reply) {
     lua_State *lua = engine->lua;
     engine->budget = LOAD_UNITS;
-    prices_begin(engine);
+    costs_begin(engine);
     lua_settop(lua, 0);
     lua_newtable(lua);
     lua_rawseti(lua, LUA_REGISTRYINDEX, SLOT_FUNCTIONS);

@@ -34,10 +34,10 @@ engine_sources = files(
   'sandbox.c',
   'script_commands.c',
   'script_info.c',
+  'vm/costs.c',
   'vm/images.c',
   'vm/interning.c',
   'vm/lookups.c',
-  'vm/prices.c',
   'vm/shebang.c',
   'vm/values.c',
 )

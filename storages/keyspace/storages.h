@@ -27,7 +27,7 @@ enum storages_level {
     LEVEL_OF_WAITERS = 4,  /* clients wait for keys: BLPOP and its kin */
     LEVEL_OF_EVICTION = 4, /* RAFT EVICT */
     LEVEL_OF_SCRIPTS = 4,  /* texts are remembered, and run on every node */
-    LEVEL_OF_LISTS = 5,    /* what programs pay for keys that share a list (src/lua/vm/prices.c) */
+    LEVEL_OF_LISTS = 5,    /* what programs pay for keys that share a list (src/lua/vm/costs.c) */
     LEVEL_OF_USERS = 5,    /* users and their rules; records are judged by them */
     LEVEL_OF_ASKING = 5,   /* RESTORE-ASKING */
     LEVEL_OF_CELLS = 6,    /* the log's files are used again (raft/journal/cells.h) */

@@ -150,7 +150,7 @@ static int base_next(lua_State *lua) {
     lua_settop(lua, 2);
     /* Whoever empties a table by its first key finds that ever later. */
     if (lua_isnil(lua, 2) && !engine_has_limits(engine_of(lua)))
-        library_charge(lua, prices_table_room(lua, 1) / 16);
+        library_charge(lua, costs_table_room(lua, 1) / 16);
     if (lua_next(lua, 1)) return 2;
     lua_pushnil(lua);
     return 1;
@@ -458,7 +458,7 @@ static int resume_wrapped(lua_State *lua) {
 
 static int coroutine_create(lua_State *lua) {
     bool has_limits = engine_has_limits(engine_of(lua));
-    library_charge(lua, has_limits ? prices_instructions(engine_of(lua), COROUTINE_HOOK_EVERY)
+    library_charge(lua, has_limits ? costs_instructions(engine_of(lua), COROUTINE_HOOK_EVERY)
                                    : COROUTINE_UNITS);
     luaL_argcheck(lua, lua_isfunction(lua, 1) && !lua_iscfunction(lua, 1), 1,
                   "Lua function expected");

@@ -1,4 +1,4 @@
-/* library_pattern.h: Lua's patterns, with a price for each step and a bound on depth.
+/* library_pattern.h: Lua's patterns, with a cost for each step and a bound on depth.
  *
  * A pattern can take exponential time, so the run pays while it is being matched. Nothing here is
  * allocated. As in Redis a pattern ends at its first zero byte. */

@@ -43,8 +43,8 @@ struct engine {
     uint64_t spent_reading; /* of run->budget, at the first write */
     bool has_written;       /* `budget` is what is left of run->write_budget */
     bool pushes_bytes;      /* interning.c: new strings are data, not converted numbers */
-    uint64_t longest_list;  /* prices.c: of strings or keys */
-    struct buffer lengths;  /* prices.c: uint32_t for each key of a table */
+    uint64_t longest_list;  /* costs.c: of strings or keys */
+    struct buffer lengths;  /* costs.c: uint32_t for each key of a table */
     struct random random;
     uint8_t protocol;          /* of replies to redis.call: redis.setresp */
     struct buffer reply, args; /* of redis.call; args: struct bytes */
@@ -77,12 +77,12 @@ void sandbox_protect_names(lua_State *lua);
 /* Fills a new state with all that programs find, in a protected call. */
 int sandbox_build(lua_State *lua);
 
-/* --- prices.c --- */
-void prices_begin(struct engine *engine); /* a run */
+/* --- costs.c --- */
+void costs_begin(struct engine *engine); /* a run */
 /* Units for so many instructions. */
-uint64_t prices_instructions(const struct engine *engine, uint64_t count);
+uint64_t costs_instructions(const struct engine *engine, uint64_t count);
 /* How many keys the table at this index has room for, beside its array. */
-uint64_t prices_table_room(lua_State *lua, int at);
+uint64_t costs_table_room(lua_State *lua, int at);
 
 /* --- values.c --- */
 /* Pushes the reply in these bytes, which our own reply.h has written. */

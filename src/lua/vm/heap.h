@@ -21,7 +21,7 @@ struct heap {
     uint64_t most;               /* `held` may not exceed it */
     uint64_t reach;              /* `top` may not exceed it */
     uint64_t toll;               /* the engine's: units that are still to be charged */
-    uint64_t counts_steps;       /* the engine's: not 0 from LEVEL_OF_LIMITS on (prices.c) */
+    uint64_t counts_steps;       /* the engine's: not 0 from LEVEL_OF_LIMITS on (costs.c) */
     uint32_t free[HEAP_CLASSES]; /* the first free block of each class: its offset / 16 */
 };
 

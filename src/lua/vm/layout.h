@@ -1,6 +1,6 @@
 /* layout.h: the internal structures of Lua 5.1, whose headers Debian does not install.
  *
- * Only the files that replace functions of the interpreter use them (prices.c, lookups.c,
+ * Only the files that replace functions of the interpreter use them (costs.c, lookups.c,
  * interning.c). The probe (probe.h) notices a Lua whose layout differs. */
 #pragma once
 

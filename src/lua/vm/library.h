@@ -19,7 +19,7 @@ void library_open_cjson(lua_State *lua);
 void library_open_cmsgpack(lua_State *lua);
 void library_open_struct(lua_State *lua);
 void library_open_bit(lua_State *lua);
-void library_open_string(lua_State *lua); /* string, with patterns that have a price */
+void library_open_string(lua_State *lua); /* string, with patterns that have a cost */
 void library_open_table(lua_State *lua);  /* table, unpack */
 void library_open_math(lua_State *lua);   /* equal results on all processors */
 

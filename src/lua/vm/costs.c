@@ -1,4 +1,4 @@
-/* prices.c: the price of making strings, of reading numbers from them, and of keys in tables.
+/* costs.c: the cost of making strings, of reading numbers from them, and of keys in tables.
  *
  * Lua keeps each string once, in lists by hash. Of a long text the hash takes every 32nd part only,
  * so texts that differ elsewhere share a list, which is searched for each new one: 60,000 such
@@ -18,12 +18,12 @@
 
 enum { SHORT_LIST = 8, BYTES_PER_UNIT = 64 };
 
-void prices_begin(struct engine *engine) {
+void costs_begin(struct engine *engine) {
     engine->longest_list = 0;
 }
 
 /* Strings that share a list here do so in each table whose keys they are. */
-uint64_t prices_instructions(const struct engine *engine, uint64_t count) {
+uint64_t costs_instructions(const struct engine *engine, uint64_t count) {
     if (engine->heap->counts_steps) return count * 3 / 2;
     uint64_t longest = engine->longest_list;
     if (engine->config.level < LEVEL_OF_LISTS) return count * (1 + longest * longest / 4096);
@@ -210,6 +210,6 @@ void __wrap_luaK_posfix(struct compiler_head *compiler, int operation, int *resu
 }
 // NOLINTEND(bugprone-reserved-identifier)
 
-uint64_t prices_table_room(lua_State *lua, int at) {
+uint64_t costs_table_room(lua_State *lua, int at) {
     return 1ull << ((const struct table_head *)lua_topointer(lua, at))->size_logarithm;
 }

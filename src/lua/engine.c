@@ -24,56 +24,12 @@ enum {
     IMAGES_SIZE_MAX = 64 << 20,
 };
 
-struct engine *engine_of(lua_State *lua) {
-    void *engine;
-    lua_getallocf(lua, &engine);
-    return engine;
-}
-
-void engine_stop(struct engine *engine, enum engine_outcome outcome) {
-    CHECK(engine->exit != NULL);
-    longjmp(*engine->exit, outcome);
-}
-
-static void charge(struct engine *engine, uint64_t units) {
-    if (UNLIKELY(units > engine->budget)) {
-        engine->budget = 0;
-        engine_stop(engine, ENGINE_BUDGET);
-    }
-    engine->budget -= units;
-}
-
-/* A library function may run long without an instruction, so the toll is collected here too. */
-void library_charge(lua_State *lua, uint64_t units) {
-    struct engine *engine = engine_of(lua);
-    if (engine_has_limits(engine)) {
-        units += engine->heap->toll;
-        engine->heap->toll = 0;
-    }
-    charge(engine, units);
-}
-
-void engine_note_write(struct engine *engine) {
-    if (engine->has_written) return;
-    engine->has_written = true;
-    engine->spent_reading = engine->run->budget - engine->budget;
-    engine->budget = engine->run->write_budget;
-}
-
-uint64_t library_random(lua_State *lua) {
-    return random_next(&engine_of(lua)->random);
-}
-
 static void on_count(lua_State *lua, lua_Debug *activation) {
     (void)activation;
     struct engine *engine = engine_of(lua);
     uint64_t toll = engine->heap->toll;
     engine->heap->toll = 0;
-    charge(engine, toll + costs_instructions(engine, (uint64_t)lua_gethookcount(lua)));
-}
-
-uint32_t library_level(lua_State *lua) {
-    return engine_of(lua)->config.level;
+    engine_charge(engine, toll + costs_instructions(engine, (uint64_t)lua_gethookcount(lua)));
 }
 
 static uint64_t region_size(const struct engine *engine) {
@@ -97,7 +53,7 @@ static void *allocate(void *context, void *block, size_t old_size, size_t size) 
     uint64_t reach = engine->heap->top + size + size / 4 + 64; /* rounded up */
     if (UNLIKELY(reach > engine->opened) && size <= engine->config.memory)
         open_region(engine, reach);
-    if (size > old_size) charge(engine, BLOCK_UNITS + size / BYTES_PER_UNIT);
+    if (size > old_size) engine_charge(engine, BLOCK_UNITS + size / BYTES_PER_UNIT);
     void *moved = heap_resize(engine->heap, block, old_size, size);
     if (UNLIKELY(moved == NULL && size > 0)) engine_stop(engine, ENGINE_MEMORY);
     return moved;

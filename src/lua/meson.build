@@ -35,9 +35,11 @@ engine_sources = files(
   'script_commands.c',
   'script_info.c',
   'vm/costs.c',
+  'vm/current_run.c',
   'vm/images.c',
   'vm/interning.c',
   'vm/lookups.c',
+  'vm/read_only.c',
   'vm/shebang.c',
   'vm/values.c',
 )

@@ -1,32 +1,13 @@
 /* sandbox.c: what a program finds when it begins, as Redis has it.
  *
- * Lua 5.1 has no tables that can only be read. So a program gets an empty table in the place of
- * each library and of the globals: its metatable leads reading to the real one and refuses writing.
- * The functions that pass metatables by (next, rawget, …) know of this. Should a program get at a
- * real table nevertheless, nothing of what it does there is left for the next run. */
+ * The globals and the libraries are read-only (vm/read_only.c). If a program still reaches a real
+ * table, its changes do not survive until the next run. */
 #include "src/lua/vm/engine_internal.h"
 #include "src/lua/vm/library.h"
-
-#define READ_ONLY "Attempt to modify a readonly table"
-
-static int refuse_writing(lua_State *lua) {
-    return luaL_error(lua, READ_ONLY);
-}
 
 static int refuse_unknown(lua_State *lua) {
     return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'",
                       lua_tostring(lua, 2));
-}
-
-void sandbox_protect(lua_State *lua) {
-    lua_newtable(lua);
-    lua_createtable(lua, 0, 2);
-    lua_pushvalue(lua, -3);
-    lua_setfield(lua, -2, "__index");
-    lua_pushcfunction(lua, refuse_writing);
-    lua_setfield(lua, -2, "__newindex");
-    lua_setmetatable(lua, -2);
-    lua_remove(lua, -2);
 }
 
 void sandbox_protect_names(lua_State *lua) {
@@ -34,36 +15,7 @@ void sandbox_protect_names(lua_State *lua) {
     lua_pushcfunction(lua, refuse_unknown);
     lua_setfield(lua, -2, "__index");
     lua_setmetatable(lua, -2);
-    sandbox_protect(lua);
-}
-
-/* Leaves the metatable's real table on the stack, or nothing. */
-static bool push_protected(lua_State *lua, int at) {
-    if (!lua_getmetatable(lua, at)) return false;
-    lua_pushliteral(lua, "__newindex");
-    lua_rawget(lua, -2);
-    bool is_protected = lua_tocfunction(lua, -1) == refuse_writing;
-    lua_pop(lua, 1);
-    if (is_protected) {
-        lua_pushliteral(lua, "__index");
-        lua_rawget(lua, -2);
-        lua_replace(lua, -2);
-    } else {
-        lua_pop(lua, 1);
-    }
-    return is_protected;
-}
-
-bool library_push_table(lua_State *lua, int at) {
-    if (push_protected(lua, at)) return true;
-    lua_pushvalue(lua, at);
-    return false;
-}
-
-void library_check_writable(lua_State *lua, int at) {
-    if (!push_protected(lua, at)) return;
-    lua_pushliteral(lua, READ_ONLY); /* without the place: luaL_error would add it */
-    lua_error(lua);
+    read_only_protect(lua);
 }
 
 /* Handles errors that nothing has caught: {err = text, source = chunk, line = number}. */
@@ -102,7 +54,7 @@ static void set_string_methods(lua_State *lua) {
     lua_createtable(lua, 0, 1);
     lua_pushvalue(lua, -5);
     lua_setfield(lua, -2, "__index");
-    sandbox_protect(lua);
+    read_only_protect(lua);
     lua_setfield(lua, -2, "__metatable");
     lua_setmetatable(lua, -2);
     lua_pop(lua, 1);
@@ -128,7 +80,7 @@ int sandbox_build(lua_State *lua) {
     lua_pushvalue(lua, LUA_GLOBALSINDEX); /* 1: the real globals */
     for (size_t i = 0; i < COUNT_OF(libraries); i++) {
         lua_getfield(lua, 1, libraries[i].name);
-        sandbox_protect(lua);
+        read_only_protect(lua);
         lua_setfield(lua, 1, libraries[i].name);
     }
     lua_getfield(lua, 1, "string");
@@ -148,11 +100,11 @@ int sandbox_build(lua_State *lua) {
     lua_createtable(lua, 0, 1);
     lua_pushcfunction(lua, refuse_unknown);
     lua_setfield(lua, -2, "__index");
-    sandbox_protect(lua);
+    read_only_protect(lua);
     lua_setfield(lua, -2, "__metatable"); /* what getmetatable(_G) gives */
     lua_setmetatable(lua, 1);
     lua_pushvalue(lua, 1);
-    sandbox_protect(lua); /* 2: what programs see of them */
+    read_only_protect(lua); /* 2: what programs see of them */
     lua_pushvalue(lua, 2);
     lua_setfield(lua, 1, "_G");
     lua_replace(lua, LUA_GLOBALSINDEX);

@@ -1,10 +1,5 @@
-/* engine_internal.h: the inside of struct engine, shared by the files of this folder that carry a
- * run out:
- *
- *   engine.c         regions, images, budget, the run itself
- *   sandbox.c        what a program finds when it begins
- *   library_redis.c  the table `redis`
- *   values.c         replies to Lua values and back */
+/* engine_internal.h: the fields of struct engine, and the functions that the files of src/lua share
+ * to execute a run. */
 #pragma once
 
 #include <lauxlib.h>
@@ -51,9 +46,19 @@ struct engine {
     struct buffer numbers;     /* texts of arguments that were numbers */
 };
 
+/* --- current_run.c --- */
 struct engine *engine_of(lua_State *lua);
 /* Ends the run there and then. */
 __attribute__((noreturn)) void engine_stop(struct engine *engine, enum engine_outcome outcome);
+
+/* Takes units from the budget. Does not return if the budget is exhausted. */
+static inline void engine_charge(struct engine *engine, uint64_t units) {
+    if (UNLIKELY(units > engine->budget)) {
+        engine->budget = 0;
+        engine_stop(engine, ENGINE_BUDGET);
+    }
+    engine->budget -= units;
+}
 
 /* The run has changed the data: from now on it has its write budget. */
 void engine_note_write(struct engine *engine);
@@ -62,6 +67,7 @@ static inline bool engine_has_limits(const struct engine *engine) {
     return engine->heap->counts_steps != 0;
 }
 
+/* --- engine.c --- */
 /* Collects, and says when the next collection is due. */
 void engine_settle(lua_State *lua);
 
@@ -69,10 +75,12 @@ void engine_settle(lua_State *lua);
 /* Runs the compiled text of a library. False after an error reply. */
 bool loading_run(struct engine *engine, struct reply *reply);
 
-/* --- sandbox.c --- */
+/* --- read_only.c --- */
 /* Puts a table that can only be read in the place of the one on top of the stack. */
-void sandbox_protect(lua_State *lua);
-/* The same for a table in which nothing is found that is not there. */
+void read_only_protect(lua_State *lua);
+
+/* --- sandbox.c --- */
+/* Like read_only_protect(), and reading a missing key raises an error. */
 void sandbox_protect_names(lua_State *lua);
 /* Fills a new state with all that programs find, in a protected call. */
 int sandbox_build(lua_State *lua);

@@ -98,7 +98,7 @@ if get_option('tests') and not get_option('fuzzing')
     'tracking': [replica],
     'transfer': [replica],
     'view': [storages],
-    'trickle': [server],
+    'paced_writer': [server],
     'user_files': [server],
     'users': [server],
     'waiters': [storages],

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "src/server/acl/access.h"
-#include "src/server/acl/first_users.h"
+#include "src/server/acl/auth_cache.h"
+#include "src/server/acl/initial_users.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/admission.h"
@@ -23,35 +23,35 @@
 #include "src/server/config/daemon.h"
 #include "src/server/control/bootstrap.h"
 #include "src/server/control/cluster_settings.h"
+#include "src/server/control/config_transaction.h"
 #include "src/server/control/control.h"
-#include "src/server/control/joint_settings.h"
 #include "src/server/control/more_databases.h"
 #include "src/server/control/stop.h"
 #include "src/server/disk/marker_file.h"
 #include "src/server/monitor/acl_log.h"
-#include "src/server/monitor/clock_log.h"
+#include "src/server/monitor/clock_warnings.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/monitor/login_log.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/monitor/repair_log.h"
 #include "src/server/monitor/role_log.h"
 #include "src/server/net/credentials.h"
-#include "src/server/net/greeter.h"
+#include "src/server/net/tls_worker.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/peer/frame.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/probe_check.h"
-#include "src/server/persistence/redis_log.h"
 #include "src/server/persistence/restore.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
 #include "src/server/replication/migration.h"
 #include "src/server/state/output_limits.h"
-#include "src/server/state/script_room.h"
+#include "src/server/state/script_memory.h"
 
 /* A turn may give rise to more output and more requests; after so many rounds the sockets get
  * their say first. */
@@ -86,8 +86,8 @@ static void end_own_session(struct server *server, struct session *session) {
     if (session->output.size == 0 && session->ending == SESSION_STAYS) return;
     if (more_databases_take_reply(server, session)) return;
     if (evictor_take_reply(server->evictor, session)) return;
-    if (migrations_hear(server, session) || joint_settings_take_reply(server, session)) return;
-    if (first_users_take_reply(server, session) || access_take_reply(server, session)) return;
+    if (migrations_hear(server, session) || config_transaction_take_reply(server, session)) return;
+    if (initial_users_take_reply(server, session) || auth_cache_take_reply(server, session)) return;
     cluster_settings_take_reply(server, buffer_bytes(&session->output));
     replica_client_close(server->replica, session);
 }
@@ -392,14 +392,14 @@ static void note_state(struct server *server) {
     server->log.role = !runs ? 'X' : leads ? 'M' : 'S';
     note_disk(server);
     halt_log_update(server);
-    clock_log_tell(server);
+    clock_warnings_log(server);
     note_fetches(server);
     membership_note(server);
     if (runs) note_transfers(server);
     if (server->founding_waits) cluster_settings_tend(server);
-    if (server->first_users_wait) first_users_tend(server);
+    if (server->first_users_wait) initial_users_tend(server);
     if (server->plan != NULL) bootstrap_tend(server);
-    access_tend(server);
+    auth_cache_tend(server);
     if (server->more_databases.wanted != 0) more_databases_tend(server);
     if (server->ready_announced || !replica_serves(server->replica)) return;
     if (!server->has_served) cluster_settings_found(server);
@@ -567,7 +567,7 @@ static void on_disk(struct ev_loop *loop, struct ev_io *watcher, int events) {
     struct disk_completion completion;
     while (disk_poll(server->disk, &completion)) {
         if (membership_completed(server, &completion)) continue;
-        if (access_completed(server, &completion)) continue;
+        if (auth_cache_completed(server, &completion)) continue;
         replica_disk_completed(server->replica, &completion, server_moment(server));
     }
     journal_note_room(replica_journal(server->replica), disk_awaits_room(server->disk));
@@ -698,7 +698,7 @@ static bool open_identity(struct server *server, struct buffer *error) {
     if (wrong == ERROR_NONE && !is_read && !restore_judge(server, &begins_anew, error))
         return false;
     bool has_nothing = wrong == ERROR_NOT_FOUND || begins_anew || import_is_missing(server);
-    if (has_nothing && !redis_log_choose(server, error)) return false;
+    if (has_nothing && !aof_import_choose(server, error)) return false;
     if (wrong == ERROR_NOT_FOUND || begins_anew) {
         if (!begins_anew && has_orphaned_log(server, error)) return false;
         draw_identity(server);
@@ -941,10 +941,10 @@ bool server_open(struct server *server, struct buffer *error) {
     server->registry = command_registry_create();
     registry_fill(server->registry);
     if (!registry_rename(server->registry, &server->config, error)) return false;
-    if (!first_users_open(server, error)) return false;
+    if (!initial_users_open(server, error)) return false;
     bootstrap_open(server);
     if (!open_credentials(server, error) || !listeners_open(server, error)) return false;
-    if (!script_room_open(server, error)) return false;
+    if (!script_memory_open(server, error)) return false;
     if (!open_identity(server, error)) return false;
     config_settle(&server->config, is_alone(server));
     if (!unsynced_begin(server, error)) return false;
@@ -984,8 +984,8 @@ bool server_open(struct server *server, struct buffer *error) {
         replica_found(server->replica, &described);
     }
     if (server->peers != NULL) cluster_start(server);
-    access_open(server);
-    first_users_begin(server);
+    auth_cache_open(server);
+    initial_users_begin(server);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     return true;
@@ -1000,7 +1000,7 @@ int server_run(struct server *server) {
 void server_close(struct server *server) {
     if (server->replica != NULL) clients_close_all(server);
     if (server->loop != NULL) listeners_close(server);
-    greeter_destroy(server->greeter);
+    tls_worker_destroy(server->greeter);
     credentials_destroy(server->credentials);
     cluster_close(server);
     admission_destroy(server->admission);
@@ -1008,7 +1008,7 @@ void server_close(struct server *server) {
     saver_destroy(server->saver);
     evictor_destroy(server->evictor);
     migrations_clear(server);
-    joint_settings_clear(server);
+    config_transaction_clear(server);
     verifier_destroy(server->verifier);
     import_destroy(server->import);
     bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
@@ -1017,16 +1017,16 @@ void server_close(struct server *server) {
     if (is_clean) unsynced_end();
     if (server->replica != NULL) replica_destroy(server->replica);
     marker_file_close(server);
-    script_room_close(server);
+    script_memory_close(server);
     if (server->registry != NULL) command_registry_destroy(server->registry);
     observer_destroy(server->observer);
     acl_log_destroy(server->acl_log);
     login_log_destroy(server->login_log);
     if (server->loop != NULL) ev_loop_destroy(server->loop);
-    first_users_close(server);
+    initial_users_close(server);
     bootstrap_close(server);
     log_arguments_clear(&server->user_arguments);
-    access_destroy(server->access);
+    auth_cache_destroy(server->access);
     buffer_clear(&server->config_path);
     config_clear(&server->config);
     log_clear(&server->log);

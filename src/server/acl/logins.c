@@ -1,14 +1,14 @@
 /* logins.c: see logins.h. */
 #include "src/server/acl/logins.h"
 
-#include "src/server/acl/access.h"
+#include "src/server/acl/auth_cache.h"
 #include "src/server/state/server_state.h"
 #include "storages/acl/users.h"
 #include "storages/generic/user_commands.h"
 
 bool server_knows_users(const struct server *server) {
     return replica_state(server->replica) == REPLICA_RUNNING && !server->awaits_users &&
-           !access_judges(server);
+           !auth_cache_judges(server);
 }
 
 /* --- the default user ---------------------------------------------------------------------------
@@ -22,7 +22,7 @@ void logins_take_default(const struct server *server, struct user *user) {
         user_init_default(user, &by);
     else
         user_copy(user, told);
-    access_settle(server, user);
+    auth_cache_settle(server, user);
 }
 
 static uint32_t flags_of_default(const struct server *server) {
@@ -34,7 +34,7 @@ static uint32_t flags_of_default(const struct server *server) {
 }
 
 bool server_has_password(const struct server *server) {
-    if (access_judges(server)) return !access_lets_in(server);
+    if (auth_cache_judges(server)) return !auth_cache_lets_in(server);
     return (server->first_users_bind && server->awaits_users) ||
            (flags_of_default(server) & USER_NEEDS_NO_PASSWORD) == 0;
 }
@@ -52,7 +52,7 @@ bool server_accepts(const struct server *server, struct bytes name, struct bytes
     const struct account *account = storages_find_user(storages, name);
     char digest[PASSWORD_SIZE];
     password_digest(password, digest);
-    if (access_judges(server)) return access_accepts(server, name, digest, number);
+    if (auth_cache_judges(server)) return auth_cache_accepts(server, name, digest, number);
     *number = account == NULL ? USER_DEFAULT : account->number;
     struct user user;
     if (*number == USER_DEFAULT)
@@ -81,7 +81,7 @@ void logins_propose_password(struct command_call *call, struct bytes password) {
     struct log_arguments *arguments = &server->user_arguments;
     const struct bytes head[] = {BYTES("raft"), BYTES("password"), BYTES("default"),
                                  BYTES("allchannels"), BYTES("resetpass")};
-    access_expect_password(server, password);
+    auth_cache_expect_password(server, password);
     log_arguments_clear(arguments);
     for (size_t i = 0; i < COUNT_OF(head); i++)
         log_arguments_add(arguments, head[i]);

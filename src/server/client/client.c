@@ -17,7 +17,7 @@
 #include "base/memory.h"
 #include "src/replica/session/tracking.h"
 #include "src/server/acl/logins.h"
-#include "src/server/control/joint_settings.h"
+#include "src/server/control/config_transaction.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/watchdog.h"
@@ -138,7 +138,7 @@ static void close_now(struct client *client) {
     server->client_count--;
     server->commands_gone += client->session->commands_processed;
     migrations_forget(server, client->session);
-    joint_settings_forget(server, client->session);
+    config_transaction_forget(server, client->session);
     replica_client_close(server->replica, client->session);
     stream_close(&client->stream);
     memory_release(client);

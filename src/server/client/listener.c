@@ -8,8 +8,8 @@
 #include "src/server/client/client.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/net/credentials.h"
-#include "src/server/net/greeter.h"
 #include "src/server/net/sockets.h"
+#include "src/server/net/tls_worker.h"
 
 enum { ACCEPTS_PER_TURN = 256 };
 /* Handshakes beyond maxclients, so that a full server can still tell TLS clients that it is full.
@@ -39,13 +39,13 @@ static bool is_crowded(const struct server *server) {
     if (server->greeter == NULL) return false;
     uint64_t unused =
         server->maxclients > server->client_count ? server->maxclients - server->client_count : 0;
-    return greeter_count(server->greeter) >= unused + SPARE_HANDSHAKES;
+    return tls_worker_count(server->greeter) >= unused + SPARE_HANDSHAKES;
 }
 
 /* While crowded, new connections wait in the backlog and stalled handshakes are dropped early. The
  * end of any handshake resumes accepting. The admin socket stays open. */
 static void set_crowded(struct server *server, bool crowded) {
-    greeter_set_crowded(server->greeter, crowded);
+    tls_worker_set_crowded(server->greeter, crowded);
     for (uint32_t i = 0; i < server->listener_count; i++) {
         if (server->listeners[i].door == DOOR_ADMIN) continue;
         if (crowded)
@@ -71,8 +71,8 @@ static void on_greeted(void *context, uint64_t ticket, struct stream stream, con
 /* The handshake comes first: before it there is nothing that the client could be told. */
 static void greet(struct server *server, int fd) {
     if (server->greeter == NULL) {
-        struct greeter_handlers handlers = {.context = server, .done = on_greeted};
-        server->greeter = greeter_create(server->loop, &handlers);
+        struct tls_worker_handlers handlers = {.context = server, .done = on_greeted};
+        server->greeter = tls_worker_create(server->loop, &handlers);
     }
     if (server->greeter == NULL) {
         log_line(&server->log, LOG_LEVEL_WARNING,
@@ -81,7 +81,7 @@ static void greet(struct server *server, int fd) {
         return;
     }
     const struct tls_context *context = credentials_contexts(server->credentials)->clients;
-    greeter_take(server->greeter, (struct stream){.fd = fd, .tls = tls_create(context, fd)}, 0);
+    tls_worker_take(server->greeter, (struct stream){.fd = fd, .tls = tls_create(context, fd)}, 0);
 }
 
 /* --- listening ---------------------------------------------------------------------------------

@@ -23,23 +23,24 @@ struct join {
 struct admission {
     struct join joins[JOINS_MAX];
     uint64_t move; /* ticket: this node's own address */
-    struct visits *visits;
+    struct address_probes *visits;
 };
 
 struct admission *admission_create(void) {
     struct admission *admission = memory_allocate_zeroed(sizeof(*admission));
-    admission->visits = visits_create();
+    admission->visits = address_probes_create();
     return admission;
 }
 
 void admission_destroy(struct admission *admission) {
     if (admission == NULL) return;
-    visits_destroy(admission->visits);
+    address_probes_destroy(admission->visits);
     memory_release(admission);
 }
 
-const struct visit *admission_look(struct server *server, const struct founding_address *address) {
-    return visits_look(server->admission->visits, server, address);
+const struct address_probe *admission_look(struct server *server,
+                                           const struct founding_address *address) {
+    return address_probes_look(server->admission->visits, server, address);
 }
 
 PRINTF_LIKE(3, 4)
@@ -125,7 +126,7 @@ static bool is_linked(const struct server *server, uint32_t id) {
     return server->peers != NULL && peers_status(server->peers, id, &status) && status.connected;
 }
 
-static bool answered(const struct visit *visit, const char *uuid) {
+static bool answered(const struct address_probe *visit, const char *uuid) {
     for (uint32_t i = 0; i < visit->count; i++)
         if (memcmp(visit->answers[i].uuid, uuid, IDENTITY_ID_SIZE) == 0) return true;
     return false;
@@ -144,7 +145,7 @@ static bool find_place(struct server *server, const struct joining_question *que
         const struct member *member = &members->at[i];
         if (member->id == server->identity.id || is_linked(server, member->id)) continue;
         struct founding_address place = place_of(member->host, member->port);
-        const struct visit *visit = admission_look(server, &place);
+        const struct address_probe *visit = admission_look(server, &place);
         bool is_news = visit != NULL && visit->began_us >= join->began_us;
         if (is_news && answered(visit, question->self.uuid)) {
             join->place = place;

@@ -9,13 +9,14 @@
  * the node goes by the member's name then. */
 #pragma once
 
-#include "src/server/cluster/visits.h"
+#include "src/server/cluster/address_probe.h"
 #include "src/server/peer/joining.h"
 #include "src/server/state/server_state.h"
 
 struct admission *admission_create(void);
 void admission_destroy(struct admission *admission); /* NULL is allowed. */
-/* What is known of who is at this address (visits.h). */
-const struct visit *admission_look(struct server *server, const struct founding_address *address);
+/* What is known of who is at this address (address_probe.h). */
+const struct address_probe *admission_look(struct server *server,
+                                           const struct founding_address *address);
 void admission_answer(struct server *server, const struct joining_question *question,
                       struct joining_answer *answer);

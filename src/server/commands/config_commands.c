@@ -1,12 +1,12 @@
 /* config_commands.c: CONFIG GET, SET, RESETSTAT, REWRITE, HELP. */
 #include "base/glob.h"
-#include "src/server/acl/access.h"
+#include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
 #include "src/server/commands/commands.h"
 #include "src/server/config/config_file.h"
 #include "src/server/control/cluster_settings.h"
+#include "src/server/control/config_transaction.h"
 #include "src/server/control/control.h"
-#include "src/server/control/joint_settings.h"
 #include "storages/acl/users.h"
 #include "storages/generic/settings_commands.h"
 
@@ -46,7 +46,7 @@ static void reply_pair(struct command_call *call, enum config_id id, struct byte
 /* What is shown, or stays as it is, is what counts. */
 static void refresh(struct server *server) {
     cluster_settings_refresh(server);
-    access_refresh_password(server);
+    auth_cache_refresh_password(server);
 }
 
 static void run_get(struct command_call *call) {
@@ -195,7 +195,7 @@ static void answer_set(struct command_call *call) {
         logins_propose_password(call, *password);
         return;
     }
-    if (password != NULL) access_note_password(call_server(call));
+    if (password != NULL) auth_cache_note_password(call_server(call));
     if (call->instead_count > 0)
         call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_SET);
     else
@@ -205,8 +205,8 @@ static void answer_set(struct command_call *call) {
 /* The log's part has to be done too; else this node's, which has changed from `before`, is undone.
  */
 static void wait_for_log(struct command_call *call, const struct config *before) {
-    joint_settings_begin(call_server(call), call->session, before, server_undo, call->instead_args,
-                         call->instead_count);
+    config_transaction_begin(call_server(call), call->session, before, server_undo,
+                             call->instead_args, call->instead_count);
     call->instead = NULL;
     call->later = true;
 }
@@ -229,9 +229,9 @@ static void change(struct command_call *call, const struct config *wanted, bool 
 
 static void run_set(struct command_call *call) {
     struct server *server = call_server(call);
-    struct joint_settings *joint = joint_settings_of(server, call->session);
+    struct config_transaction *joint = config_transaction_of(server, call->session);
     if (joint != NULL) {
-        joint_settings_reply(joint, call);
+        config_transaction_reply(joint, call);
         return;
     }
     struct config wanted;

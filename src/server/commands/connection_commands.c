@@ -1,7 +1,7 @@
 /* connection_commands.c: PING, ECHO, SELECT, QUIT, RESET, HELLO, AUTH: what concerns one
  * connection only. */
 #include "base/number.h"
-#include "src/server/acl/access.h"
+#include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
 #include "src/server/commands/commands.h"
 #include "src/server/monitor/acl_log.h"
@@ -84,7 +84,7 @@ static bool authenticate(struct command_call *call, struct bytes user, struct by
         return false;
     }
     if (!server_accepts(server, user, password, &number)) {
-        bool is_certain = !access_judges(server); /* else the log may say otherwise */
+        bool is_certain = !auth_cache_judges(server); /* else the log may say otherwise */
         if (is_certain) acl_log_wrong_login(call_session(call), call->args[0], user);
         reply_error(call->reply, is_certain ? wrong_password : commands_still_loading);
         return false;
@@ -99,7 +99,7 @@ void commands_log_in_certified(struct session *session, bool users_are_known) {
     struct client *client = session->owner;
     struct buffer name = {0};
     uint32_t user = USER_DEFAULT;
-    users_are_known &= !access_judges(server); /* else the log may say otherwise */
+    users_are_known &= !auth_cache_judges(server); /* else the log may say otherwise */
     bool is_user = users_are_known && tls_peer_name(client->stream.tls, &name) &&
                    server_knows(server, buffer_bytes(&name), &user);
     replica_session_log_in(server->replica, session, user);

@@ -145,7 +145,7 @@ static bool may_come(struct command_call *call, const struct addition *addition)
     if (server_guards_peers(server)) return true;
     bool is_near = address_is_loopback(host);
     if (!is_near && !address_is_number(host)) {
-        const struct visit *visit = admission_look(server, &addition->address);
+        const struct address_probe *visit = admission_look(server, &addition->address);
         call->later = visit == NULL && !is_over(call, addition);
         if (call->later) return false;
         is_near = visit != NULL && visit->is_near;
@@ -180,11 +180,11 @@ static const struct member *find_by_uuid(const struct members *members, const ch
 /* Who is there, of those who can be meant: a name may be that of several machines, and the node
  * that is to be replaced may live. */
 static void look_there(struct command_call *call, struct addition *addition) {
-    const struct visit *visit = admission_look(call_server(call), &addition->address);
+    const struct address_probe *visit = admission_look(call_server(call), &addition->address);
     if (visit == NULL) return;
     if (visit->trouble[0] != '\0') addition->trouble = visit->trouble;
     for (uint32_t i = 0; i < visit->count; i++) {
-        const struct visit_answer *answer = &visit->answers[i];
+        const struct address_probe_answer *answer = &visit->answers[i];
         const struct member *member = find_by_uuid(members_of(call), answer->uuid);
         bool is_foreign = member == NULL && answer->id != 0;
         if (is_foreign) addition->trouble = "belongs to another cluster";

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "base/number.h"
-#include "src/server/acl/first_users.h"
+#include "src/server/acl/initial_users.h"
 #include "src/server/cluster/cluster.h"
 #include "src/server/commands/commands.h"
 #include "src/server/control/cluster_settings.h"
@@ -101,7 +101,7 @@ static bool needs_log(const struct command *command) {
 static bool would_overtake_first_users(const struct server *server, const struct command *command) {
     return command->level == LEVEL_OF_USERS && strncmp(command->name, "acl|", 4) == 0 &&
            storages_level(replica_storages(server->replica)) >= LEVEL_OF_USERS &&
-           first_users_are_pending(server);
+           initial_users_are_pending(server);
 }
 
 static const char *hold_back(const struct server *server, const struct session *session) {

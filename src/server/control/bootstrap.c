@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "src/server/acl/first_users.h"
+#include "src/server/acl/initial_users.h"
 #include "src/server/config/config_text.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/more_databases.h"
@@ -41,7 +41,7 @@ void bootstrap_open(struct server *server) {
         own->settings[id] = (struct planned_setting){.source = SETTING_FROM_FILE,
                                                      .value = server->config.values[id].number};
     }
-    first_users_describe(server, own);
+    initial_users_describe(server, own);
 }
 
 void bootstrap_close(struct server *server) {
@@ -168,12 +168,12 @@ bool bootstrap_resume(struct server *server, struct buffer *error) {
     server->plan = &server->bootstrap->merged;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
         adopt_setting(server, id);
-    first_users_follow_plan(server);
+    initial_users_follow_plan(server);
     return true;
 }
 
 void bootstrap_tend(struct server *server) {
-    if (!server->has_served || server->founding_waits || first_users_are_pending(server)) return;
+    if (!server->has_served || server->founding_waits || initial_users_are_pending(server)) return;
     server->plan = NULL;
     if (!remove_file())
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't remove %s/" BOOTSTRAP_FILE_NAME ": %s",

@@ -11,7 +11,7 @@
 
 struct rdb_reader;
 
-/* Describes this node's files. Requires first_users_open(). */
+/* Describes this node's files. Requires initial_users_open(). */
 void bootstrap_open(struct server *server);
 void bootstrap_close(struct server *server);
 

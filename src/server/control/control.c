@@ -2,7 +2,7 @@
 #include "src/server/control/control.h"
 
 #include "src/replica/session/tracking.h"
-#include "src/server/acl/access.h"
+#include "src/server/acl/auth_cache.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/evictor.h"
@@ -272,7 +272,7 @@ void server_undo(struct server *server, const struct config *before, const struc
         log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG SET can't be undone: %s: %.*s",
                  config_rows[wrong].name, (int)error.size, error.data);
     else if (is_about_password)
-        access_note_password(server);
+        auth_cache_note_password(server);
     buffer_clear(&error);
     config_clear(&wanted);
 }

@@ -1,9 +1,9 @@
 /* known_dumps.h: which of the files that come to stand under `dbfilename` this server knows.
  *
- * It writes its own there (dumper.h), and may have begun with one (import.h). Whoever restores a
- * backup puts another in that place, by a new file or into the old one: that must be noticed, and
- * not be lost. So the file `known-dumps` remembers a dump by its size and its own checksum, or its
- * time where it has none. What it does not name is somebody else's.
+ * It writes its own there (backup_writer.h), and may have begun with one (import.h). Whoever
+ * restores a backup puts another in that place, by a new file or into the old one: that must be
+ * noticed, and not be lost. So the file `known-dumps` remembers a dump by its size and its own
+ * checksum, or its time where it has none. What it does not name is somebody else's.
  *
  * Most often it is the newest backup that comes back, which is the very dump that stands there.
  * Only the moment tells it, at which something was last done to the file: `changed_ns`. */

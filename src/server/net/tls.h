@@ -6,7 +6,7 @@
  * bytes.
  *
  * A context may be replaced while connections live that were made with it. A connection belongs to
- * one thread at a time: the greeter's (greeter.h) during its handshake, then the loop's. */
+ * one thread at a time: the TLS worker's (tls_worker.h) during its handshake, then the loop's. */
 #pragma once
 
 #include <sys/types.h>

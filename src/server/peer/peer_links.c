@@ -2,7 +2,7 @@
  * writing, and its end.
  *
  * The dialler's goes CLOSED -> RESOLVING -> CONNECTING -> HELLO -> PROOF -> READY; the acceptor's
- * HELLO -> PROOF -> READY. With TLS both are GREETING before HELLO, while the greeter has the
+ * HELLO -> PROOF -> READY. With TLS both are GREETING before HELLO, while the TLS worker has the
  * socket. */
 #include <errno.h>
 #include <netdb.h>
@@ -14,8 +14,8 @@
 
 #include "base/memory.h"
 #include "src/server/config/config.h"
-#include "src/server/net/greeter.h"
 #include "src/server/net/sockets.h"
+#include "src/server/net/tls_worker.h"
 #include "src/server/peer/peers_internal.h"
 #include "src/server/peer/resolver.h"
 #include "src/server/peer/watchdog.h"
@@ -235,15 +235,15 @@ static void on_greeted(void *context, uint64_t greeting, struct stream stream,
     if (!link->accepted) send_hello(link);
 }
 
-/* The greeter has the socket until on_greeted(). */
+/* The TLS worker has the socket until on_greeted(). */
 static void greet(struct link *link, struct tls *tls) {
     struct peers *peers = link->peers;
-    if (peers->greeter == NULL) {
-        struct greeter_handlers handlers = {.context = peers, .done = on_greeted};
-        peers->greeter = greeter_create(peers->config.loop, &handlers);
+    if (peers->worker == NULL) {
+        struct tls_worker_handlers handlers = {.context = peers, .done = on_greeted};
+        peers->worker = tls_worker_create(peers->config.loop, &handlers);
     }
     link->stream.tls = tls;
-    if (peers->greeter == NULL || greeter_count(peers->greeter) >= GREETINGS_MAX) {
+    if (peers->worker == NULL || tls_worker_count(peers->worker) >= GREETINGS_MAX) {
         link_close(link);
         return;
     }
@@ -253,7 +253,7 @@ static void greet(struct link *link, struct tls *tls) {
     link->greeting = ++peers->greetings;
     struct stream stream = link->stream;
     link->stream = (struct stream){.fd = -1};
-    greeter_take(peers->greeter, stream, link->greeting);
+    tls_worker_take(peers->worker, stream, link->greeting);
 }
 
 /* Whoever dials decides. True: it is being greeted, or gone. */
@@ -496,6 +496,6 @@ void links_begin(struct peers *peers) {
 }
 
 void links_end(struct peers *peers) {
-    greeter_destroy(peers->greeter);
+    tls_worker_destroy(peers->worker);
     resolver_destroy(peers->resolver);
 }

@@ -26,7 +26,7 @@ struct link {
     uint8_t purpose, state;
     uint32_t protocol;    /* the version agreed upon */
     uint32_t position;    /* dialler: of the other node in the list; acceptor: id of the member */
-    struct stream stream; /* fd -1: none, or the greeter has it */
+    struct stream stream; /* fd -1: none, or the TLS worker has it */
     uint64_t greeting;    /* its ticket */
     /* The other end's IP address, kept because a socket that was reset no longer reports it. */
     char address[INET6_ADDRSTRLEN];
@@ -74,14 +74,14 @@ struct peers {
     char own_host[IDENTITY_HOST_SIZE]; /* as a member; empty: not known */
     uint16_t own_port;
     bool founded;
-    struct guest *guest; /* peer_guests.c: this node, before it is a member */
+    struct guest *guest; /* peer_bootstrap.c: this node, before it is a member */
     struct link *accepted;
     struct link *gone; /* accepted and closed: freed when nobody can be inside of them */
     ev_timer look;     /* while founding */
     struct complaint refused, not_accepted;
     uint32_t unproved;
     struct peer_port *port;
-    struct greeter *greeter; /* NULL: no link was encrypted yet */
+    struct tls_worker *worker; /* NULL: no link was encrypted yet */
     uint64_t greetings;
     struct resolver *resolver;
     uint64_t generation[RAFT_NODES_MAX * 2];
@@ -100,7 +100,7 @@ static inline bool is_guest(const struct link *link) {
     return link->purpose == LINK_FOUNDING || link->purpose == LINK_JOIN;
 }
 
-/* --- peer_complaints.c: what keeps nodes apart, in the log ------------------------------------ */
+/* --- peer_errors.c: what keeps nodes apart, in the log ------------------------------------ */
 
 /* Says it, unless the same was said a moment ago. */
 void complain(struct peers *peers, struct complaint *complaint, const char *text);
@@ -136,7 +136,7 @@ void link_reset(struct link *link);
 /* Frees the accepted ones that were closed, when nobody can be inside of them. */
 void release_gone(struct peers *peers);
 
-/* --- peer_introductions.c: who may talk ------------------------------------------------------- */
+/* --- peer_auth.c: who may talk ------------------------------------------------------- */
 
 void send_hello(struct link *link);
 /* Each returns false when the link is gone. */
@@ -151,7 +151,8 @@ bool is_at_host(const struct link *link, const char *host);
 const char *describe_other_host(const struct link *link, const char *host,
                                 char text[static FOUNDING_TEXT_SIZE]);
 
-/* --- peer_guests.c: founding and joining over links ------------------------------------------- */
+/* --- peer_bootstrap.c: founding and joining over links -------------------------------------------
+ */
 
 void guest_create(struct peers *peers);
 void guest_destroy(struct peers *peers);

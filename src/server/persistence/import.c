@@ -16,7 +16,7 @@
 #include "src/server/os/file_access.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
-#include "src/server/persistence/redis_log.h"
+#include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/restore.h"
 #include "storages/keyspace/storages.h"
 #include "storages/snapshot/aof_read.h"
@@ -240,7 +240,7 @@ static bool read_log(struct import *import) {
         (void)fail_to_read(import, import->name);
         return false;
     }
-    if (!redis_log_parts(import->name, &import->parts, &import->size, &wrong)) {
+    if (!aof_import_parts(import->name, &import->parts, &import->size, &wrong)) {
         buffer_append_byte(&wrong, 0);
         (void)fail(import, wrong.data);
         buffer_clear(&wrong);

@@ -10,22 +10,22 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/thread.h"
 #include "src/server/os/version.h"
-#include "src/server/persistence/dumper.h"
+#include "src/server/persistence/backup_writer.h"
 
 struct saver {
     struct server *server;
     struct ev_async watcher;
-    struct scribe *scribe; /* of the snapshot under way */
+    struct snapshot_thread *scribe; /* of the snapshot under way */
     char name[DISK_NAME_SIZE];
-    struct scribe_report report; /* of the last one */
-    bool is_put_off;             /* the one under way: another one follows at once */
-    bool was_put_off;            /* the one before: so this one is not */
+    struct snapshot_thread_report report; /* of the last one */
+    bool is_put_off;                      /* the one under way: another one follows at once */
+    bool was_put_off;                     /* the one before: so this one is not */
     uint64_t began_us;
     uint64_t changes;     /* so far when it began */
     uint64_t used_memory; /* then, bytes */
     uint64_t made_told, failed_told;
 
-    struct dumper *dumper;
+    struct backup_writer *dumper;
     bool is_saving;      /* a save was asked for, and has not ended */
     bool in_background;  /* likewise, by BGSAVE */
     bool is_for_save;    /* the snapshot under way: it began after that */
@@ -40,8 +40,8 @@ struct saver {
 /* The scribe is done with its file, or has given it up. */
 static void end_writing(struct saver *saver) {
     struct server *server = saver->server;
-    const struct scribe_report *report = &saver->report;
-    scribe_destroy(saver->scribe);
+    const struct snapshot_thread_report *report = &saver->report;
+    snapshot_thread_destroy(saver->scribe);
     saver->scribe = NULL;
     if (saver->is_put_off) {
         saver->is_put_off = false;
@@ -72,7 +72,7 @@ static void begin(struct saver *saver) {
     saver->began_us = clock_us();
     saver->figures.began_ms = wall_clock_ms();
     struct snapshot_writer *writer = replica_snapshot_begin(server->replica, &options, saver->name);
-    struct scribe_options scribe = {
+    struct snapshot_thread_options scribe = {
         .name = saver->name,
         .compress = options.compress,
         .disk = server->disk,
@@ -80,7 +80,7 @@ static void begin(struct saver *saver) {
         .loop = server->loop,
         .watcher = &saver->watcher,
     };
-    saver->scribe = scribe_start(writer, &scribe);
+    saver->scribe = snapshot_thread_start(writer, &scribe);
     saver->figures.begin_us = clock_us() - saver->began_us;
     if (saver->scribe == NULL) {
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't save in background: there is no thread");
@@ -89,7 +89,7 @@ static void begin(struct saver *saver) {
     }
     saver->figures.started++;
     log_line(&server->log, LOG_LEVEL_NOTICE, "Background saving started: %llu keys",
-             (unsigned long long)scribe_progress(saver->scribe).keys);
+             (unsigned long long)snapshot_thread_progress(saver->scribe).keys);
 }
 
 /* The file that users look for is as new as the snapshot; or there will be none this time. */
@@ -144,20 +144,21 @@ static void tell_end(struct saver *saver, const struct replica_snapshot_status *
         (unsigned long long)(status->size >> 20), (unsigned long long)took_ms,
         (unsigned long long)figures->begin_us);
     if (saver->is_for_save)
-        dumper_begin(saver->dumper, saver->in_background ? figures->last_save_s : 0);
+        backup_writer_begin(saver->dumper, saver->in_background ? figures->last_save_s : 0);
 }
 
 /* Another snapshot follows the one under way, at once; but that one goes on to its end. */
 static void put_off(struct saver *saver) {
-    if (saver->scribe == NULL || !scribe_reads(saver->scribe) || saver->was_put_off) return;
+    if (saver->scribe == NULL || !snapshot_thread_reads(saver->scribe) || saver->was_put_off)
+        return;
     saver->is_put_off = saver->was_put_off = true;
-    scribe_give_up(saver->scribe);
+    snapshot_thread_give_up(saver->scribe);
 }
 
 /* What was flushed stays until it has been read. Where that is more than memory is meant for,
  * another snapshot takes less: it has nothing of it. */
 static bool holds_too_much(const struct saver *saver) {
-    struct scribe_progress progress = scribe_progress(saver->scribe);
+    struct snapshot_thread_progress progress = snapshot_thread_progress(saver->scribe);
     if (progress.kept_keys == 0) return false;
     double share = (double)progress.kept_keys / (double)progress.keys;
     return share * (double)saver->used_memory >
@@ -167,22 +168,24 @@ static bool holds_too_much(const struct saver *saver) {
 void saver_tend(struct saver *saver) {
     struct replica *replica = saver->server->replica;
     if (saver->scribe != NULL && holds_too_much(saver)) put_off(saver);
-    if (saver->scribe != NULL && scribe_tend(saver->scribe, &saver->report)) end_writing(saver);
-    if (saver->scribe != NULL && replica_snapshot_is_late(replica)) scribe_hurry(saver->scribe);
+    if (saver->scribe != NULL && snapshot_thread_tend(saver->scribe, &saver->report))
+        end_writing(saver);
+    if (saver->scribe != NULL && replica_snapshot_is_late(replica))
+        snapshot_thread_hurry(saver->scribe);
     struct replica_snapshot_status status = replica_snapshot_status(replica);
     if (status.made > saver->made_told || status.failed > saver->failed_told)
         tell_end(saver, &status);
-    bool may_begin = saver->scribe == NULL && !dumper_is_busy(saver->dumper);
+    bool may_begin = saver->scribe == NULL && !backup_writer_is_busy(saver->dumper);
     if (may_begin && replica_snapshot_is_due(replica)) begin(saver);
 }
 
 bool saver_yields(struct saver *saver) {
     put_off(saver);
-    return saver->scribe == NULL || !scribe_reads(saver->scribe);
+    return saver->scribe == NULL || !snapshot_thread_reads(saver->scribe);
 }
 
 bool saver_is_behind(const struct saver *saver) {
-    return saver->scribe != NULL && scribe_is_behind(saver->scribe);
+    return saver->scribe != NULL && snapshot_thread_is_behind(saver->scribe);
 }
 
 bool saver_is_busy(const struct saver *saver) {
@@ -239,8 +242,9 @@ void saver_cron(struct saver *saver) {
     }
 }
 
-struct scribe_progress saver_progress(const struct saver *saver) {
-    return saver->scribe == NULL ? (struct scribe_progress){0} : scribe_progress(saver->scribe);
+struct snapshot_thread_progress saver_progress(const struct saver *saver) {
+    return saver->scribe == NULL ? (struct snapshot_thread_progress){0}
+                                 : snapshot_thread_progress(saver->scribe);
 }
 
 const struct saver_figures *saver_figures(const struct saver *saver) {
@@ -263,18 +267,19 @@ struct saver *saver_create(struct server *server) {
     ev_async_init(&saver->watcher, on_scribe);
     saver->watcher.data = saver;
     ev_async_start(server->loop, &saver->watcher);
-    saver->dumper = dumper_create(server, on_dumped, saver);
+    saver->dumper = backup_writer_create(server, on_dumped, saver);
     saver->counted_us = server->started_us;
-    uint64_t started_s = server->started_wall_ms / 1000, present_s = dumper_present_s(server);
+    uint64_t started_s = server->started_wall_ms / 1000,
+             present_s = backup_writer_present_s(server);
     saver->figures.last_save_s = present_s > 0 && present_s < started_s ? present_s : started_s;
     return saver;
 }
 
 void saver_destroy(struct saver *saver) {
     if (saver == NULL) return;
-    dumper_destroy(saver->dumper);
+    backup_writer_destroy(saver->dumper);
     if (saver->scribe != NULL) {
-        scribe_destroy(saver->scribe);
+        snapshot_thread_destroy(saver->scribe);
         unlink(saver->name);
     }
     thread_join_released();

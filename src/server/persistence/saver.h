@@ -1,15 +1,16 @@
 /* saver.h: snapshots of the state, written by a thread while the loop goes on (SAFETY 13).
  *
  * The replica says when one is due; the loop records the state as it was then, a thread writes it
- * to a temporary file and syncs that (scribe.h); the replica checks the file and gives it its name
- * (src/replica/snapshot/snapshots.c). One at a time.
+ * to a temporary file and syncs that (snapshot_thread.h); the replica checks the file and gives it
+ * its name (src/replica/snapshot/snapshots.c). One at a time.
  *
  * A save, in Redis's sense, is a snapshot that somebody asked for, by BGSAVE, SAVE or the directive
- * `save`. It ends when the file that `dbfilename` names is as new (dumper.h): only then LASTSAVE
- * tells of it. Snapshots made for the log's sake, or by RAFT SNAPSHOT, leave both as they are. */
+ * `save`. It ends when the file that `dbfilename` names is as new (backup_writer.h): only then
+ * LASTSAVE tells of it. Snapshots made for the log's sake, or by RAFT SNAPSHOT, leave both as they
+ * are. */
 #pragma once
 
-#include "src/server/persistence/scribe.h"
+#include "src/server/persistence/snapshot_thread.h"
 
 struct saver *saver_create(struct server *server);
 /* Gives up the snapshot under way and removes its file. NULL is allowed. */
@@ -25,7 +26,7 @@ bool saver_is_busy(const struct saver *saver);
 /* Somebody else wants to read the state: true if that is free, or has just been given up for it.
  * Then another snapshot follows, which goes on to its end. */
 bool saver_yields(struct saver *saver) MUST_USE;
-/* scribe_is_behind() */
+/* snapshot_thread_is_behind() */
 bool saver_is_behind(const struct saver *saver);
 
 /* A save is wanted or under way. */
@@ -53,4 +54,4 @@ struct saver_figures {
 };
 const struct saver_figures *saver_figures(const struct saver *saver);
 /* Of the snapshot under way; all 0 without. */
-struct scribe_progress saver_progress(const struct saver *saver);
+struct snapshot_thread_progress saver_progress(const struct saver *saver);

@@ -4,18 +4,18 @@
 #include "base/memory.h"
 #include "src/server/os/thread.h"
 #include "src/server/persistence/saver.h"
-#include "src/server/persistence/scribe.h"
+#include "src/server/persistence/snapshot_thread.h"
 
 struct verifier {
     struct server *server;
     struct ev_async watcher;
-    struct scribe *scribe; /* NULL: nothing is computed */
+    struct snapshot_thread *scribe; /* NULL: nothing is computed */
     uint64_t began_us;
 };
 
-static void end(struct verifier *verifier, const struct scribe_report *report) {
+static void end(struct verifier *verifier, const struct snapshot_thread_report *report) {
     struct server *server = verifier->server;
-    scribe_destroy(verifier->scribe);
+    snapshot_thread_destroy(verifier->scribe);
     verifier->scribe = NULL;
     if (report->error == ERROR_NONE)
         log_line(&server->log, LOG_LEVEL_NOTICE,
@@ -33,26 +33,28 @@ static void begin(struct verifier *verifier) {
     replica_verify_begin(server->replica);
     verifier->began_us = clock_us();
     if (!saver_yields(server->saver)) {
-        end(verifier, &(struct scribe_report){.error = ERROR_AGAIN});
+        end(verifier, &(struct snapshot_thread_report){.error = ERROR_AGAIN});
         return;
     }
-    struct scribe_options options = {
+    struct snapshot_thread_options options = {
         .memory_max = (size_t)CONFIG_NUMBER(&server->config, RAFT_SNAPSHOT_MEMORY),
         .loop = server->loop,
         .watcher = &verifier->watcher,
     };
-    verifier->scribe = scribe_start(replica_read_state(server->replica), &options);
-    if (verifier->scribe == NULL) end(verifier, &(struct scribe_report){.error = ERROR_IO});
+    verifier->scribe = snapshot_thread_start(replica_read_state(server->replica), &options);
+    if (verifier->scribe == NULL)
+        end(verifier, &(struct snapshot_thread_report){.error = ERROR_IO});
 }
 
 void verifier_tend(struct verifier *verifier) {
-    struct scribe_report report;
-    if (verifier->scribe != NULL && scribe_tend(verifier->scribe, &report)) end(verifier, &report);
+    struct snapshot_thread_report report;
+    if (verifier->scribe != NULL && snapshot_thread_tend(verifier->scribe, &report))
+        end(verifier, &report);
     if (replica_verify_is_due(verifier->server->replica)) begin(verifier);
 }
 
 bool verifier_is_behind(const struct verifier *verifier) {
-    return verifier->scribe != NULL && scribe_is_behind(verifier->scribe);
+    return verifier->scribe != NULL && snapshot_thread_is_behind(verifier->scribe);
 }
 
 /* That there is a turn is all that is wanted of it. */
@@ -72,7 +74,7 @@ struct verifier *verifier_create(struct server *server) {
 
 void verifier_destroy(struct verifier *verifier) {
     if (verifier == NULL) return;
-    scribe_destroy(verifier->scribe);
+    snapshot_thread_destroy(verifier->scribe);
     thread_join_released();
     ev_async_stop(verifier->server->loop, &verifier->watcher);
     memory_release(verifier);

@@ -1,5 +1,5 @@
 /* verifier.h: the full digest of RAFT VERIFY, computed by a thread from the state as it was at that
- * entry (scribe.h), while the loop goes on. */
+ * entry (snapshot_thread.h), while the loop goes on. */
 #pragma once
 
 #include "src/server/state/server_state.h"
@@ -8,5 +8,5 @@ struct verifier *verifier_create(struct server *server);
 void verifier_destroy(struct verifier *verifier); /* NULL is allowed. */
 /* At the end of a turn: begins what is due, goes on with what was begun. */
 void verifier_tend(struct verifier *verifier);
-/* scribe_is_behind() */
+/* snapshot_thread_is_behind() */
 bool verifier_is_behind(const struct verifier *verifier);

@@ -6,13 +6,13 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "resp/parse_reply.h"
-#include "src/server/replication/courier.h"
+#include "src/server/replication/migrate_link.h"
 #include "src/server/state/server_state.h"
 
 enum phase {
     PHASE_BEGINS,
     PHASE_READING,  /* the keys are asked for */
-    PHASE_SENDING,  /* the courier is on his way */
+    PHASE_SENDING,  /* the link is sending them */
     PHASE_DELETING, /* the log is asked to */
     PHASE_OVER,     /* the answer is there */
 };
@@ -30,7 +30,7 @@ struct migration {
     struct ev_async watcher;      /* for the next step, outside of the replica's work */
     const struct session *client; /* who waits; NULL: he has gone */
     struct session *own;          /* through which the server asks itself */
-    struct courier *courier;
+    struct migrate_link *link;
     enum phase phase;
     struct buffer heard; /* by `own`, since it was last asked */
     size_t counted_bytes;
@@ -53,7 +53,7 @@ static void destroy(struct migration *migration) {
     while (*at != migration)
         at = &(*at)->next;
     *at = migration->next;
-    courier_destroy(migration->courier);
+    migrate_link_destroy(migration->link);
     ev_async_stop(migration->server->loop, &migration->watcher);
     buffer_clear(&migration->heard);
     buffer_clear(&migration->kept);
@@ -220,9 +220,9 @@ static void send_keys(struct migration *migration) {
     uint32_t count = 0;
     bool is_first = !migration->has_sent;
     migration->has_sent = true;
-    struct courier_errand errand = {.host = migration->wish.host,
-                                    .port = (uint16_t)migration->wish.port,
-                                    .timeout_ms = migration->wish.timeout_ms};
+    struct migrate_link_errand errand = {.host = migration->wish.host,
+                                         .port = (uint16_t)migration->wish.port,
+                                         .timeout_ms = migration->wish.timeout_ms};
     write_prelude(migration, &errand.request);
     errand.first_size = errand.request.size;
     errand.first_answers = migration->preludes;
@@ -235,8 +235,8 @@ static void send_keys(struct migration *migration) {
     }
     errand.answers = migration->preludes + count;
     migration->phase = PHASE_SENDING;
-    migration->courier = courier_send(migration->server->loop, &errand, step_soon, migration);
-    if (migration->courier != NULL) return;
+    migration->link = migrate_link_send(migration->server->loop, &errand, step_soon, migration);
+    if (migration->link != NULL) return;
     buffer_clear(&errand.request);
     end_with(migration, "-IOERR error or timeout connecting to the client");
 }
@@ -275,21 +275,21 @@ static uint32_t judge_answers(struct migration *migration, struct bytes answers)
     return arrived;
 }
 
-static void note_failure(struct migration *migration, enum courier_outcome outcome) {
+static void note_failure(struct migration *migration, enum migrate_link_outcome outcome) {
     static const char *const texts[] = {
-        [COURIER_NOT_FOUND] = "-IOERR error or timeout connecting to the client",
-        [COURIER_NOT_WRITTEN] = "-IOERR error or timeout writing to target instance",
-        [COURIER_NOT_READ] = "-IOERR error or timeout reading from target instance",
+        [MIGRATE_LINK_NOT_FOUND] = "-IOERR error or timeout connecting to the client",
+        [MIGRATE_LINK_NOT_WRITTEN] = "-IOERR error or timeout writing to target instance",
+        [MIGRATE_LINK_NOT_READ] = "-IOERR error or timeout reading from target instance",
     };
-    if (outcome == COURIER_ANSWERED || migration->answer.size > 0) return;
+    if (outcome == MIGRATE_LINK_ANSWERED || migration->answer.size > 0) return;
     buffer_append_bytes(&migration->answer, bytes_of_text(texts[outcome]));
 }
 
 static void take_outcome(struct migration *migration) {
-    note_failure(migration, courier_outcome(migration->courier));
-    uint32_t arrived = judge_answers(migration, courier_answers(migration->courier));
-    courier_destroy(migration->courier);
-    migration->courier = NULL;
+    note_failure(migration, migrate_link_outcome(migration->link));
+    uint32_t arrived = judge_answers(migration, migrate_link_answers(migration->link));
+    migrate_link_destroy(migration->link);
+    migration->link = NULL;
     if (arrived == 0 || migration->wish.copies)
         end_with(migration, "+OK");
     else

@@ -17,13 +17,13 @@
 #include "src/server/peer/identity.h"
 
 struct acl_log;
-struct access;
+struct auth_cache;
 struct admission;
 struct bootstrap;
 struct bootstrap_plan;
 struct client;
 struct credentials;
-struct greeter;
+struct tls_worker;
 struct login_log;
 struct membership;
 struct observer;
@@ -105,7 +105,7 @@ struct server {
     uint64_t settings_proposed_us;
     bool settings_of_file_kept;
     int64_t settings_of_file[CONFIG_ROW_COUNT]; /* by enum config_id */
-    struct log_arguments first_users; /* first_users.c: of this node's files, for the log */
+    struct log_arguments first_users; /* initial_users.c: of this node's files, for the log */
     bool first_users_wait;            /* to be told, or compared with the cluster's */
     bool first_users_bind;            /* "default" is among them, and is not open to all */
     bool awaits_users; /* the cluster is being founded with such: who may log in is not known yet */
@@ -116,11 +116,11 @@ struct server {
     const struct bootstrap_plan *plan; /* bootstrap.h: being carried out, or NULL */
     uint64_t first_users_told_us, first_users_since_us;
     struct evictor *evictor;
-    void *script_region; /* script_room.h */
+    void *script_region; /* script_memory.h */
     uint32_t script_probes[HANDSHAKE_PROBES];
-    struct migration *migrations;          /* under way: migration.h */
-    struct joint_settings *joint_settings; /* likewise: joint_settings.h */
-    const char *redis_log; /* redis_log.h; NULL: there is none, or it does not count */
+    struct migration *migrations;              /* under way: migration.h */
+    struct config_transaction *joint_settings; /* likewise: config_transaction.h */
+    const char *redis_log; /* aof_import.h; NULL: there is none, or it does not count */
     char redis_log_name[512];
 
     struct ev_prepare end_watcher;
@@ -134,7 +134,7 @@ struct server {
     bool owes_tick;                  /* the last one came too late in its turn to be believed */
 
     struct credentials *credentials;
-    struct greeter *greeter; /* NULL: no client has come by TLS yet */
+    struct tls_worker *greeter; /* NULL: no client has come by TLS yet */
     struct listener listeners[LISTENERS_MAX];
     uint32_t listener_count;
 
@@ -163,7 +163,7 @@ struct server {
     bool has_served, ready_announced, trouble_told;
     bool disk_is_full;         /* no room for the log's next segment */
     const char *write_refusal; /* the error while no node has room for writes; else NULL */
-    bool clock_is_ahead;       /* of the log's time, as it was told (clock_log.c) */
+    bool clock_is_ahead;       /* of the log's time, as it was told (clock_warnings.c) */
     bool offset_is_known, clock_is_wrong;
     int64_t offset_told_ms;
     uint64_t clock_wrong_since_us;        /* 0: it is right */
@@ -196,7 +196,7 @@ struct server {
     bool over_memory;       /* above maxmemory: commands that add are refused */
     bool room_is_made;      /* above it keys are evicted, here or by the leader (evictor.h) */
     size_t max_input_bytes, max_output_bytes; /* lately, of one client */
-    struct access *access;                    /* NULL before the node knows its cluster */
+    struct auth_cache *access;                /* NULL before the node knows its cluster */
     bool tells_users; /* its files' are the first: a founder, until the cluster has some */
 };
 

@@ -1,8 +1,9 @@
-/* access.c: see access.h. The file's lines: the cluster's id, the two digests ("-": none), and what
- * users_save() writes, if anything was ever said of users. Else "founding", as long as a founder's
- * files have some that the cluster may not know: a start that ends early must not open it to all.
+/* auth_cache.c: see auth_cache.h. The file's lines: the cluster's id, the two digests ("-": none),
+ * and what users_save() writes, if anything was ever said of users. Else "founding", as long as a
+ * founder's files have some that the cluster may not know: a start that ends early must not open it
+ * to all.
  */
-#include "src/server/acl/access.h"
+#include "src/server/acl/auth_cache.h"
 
 #include <errno.h>
 
@@ -14,7 +15,7 @@
 static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;
 static const uint64_t PROPOSE_AGAIN_US = 1000 * 1000;
 
-struct access {
+struct auth_cache {
     struct users users;               /* as the file had them; they judge until the log is as far */
     bool is_over;                     /* they do no more */
     struct buffer of_file, of_client; /* digests of passwords; empty: none */
@@ -75,15 +76,15 @@ static bool take_digest(struct bytes *text, struct buffer *digest) {
 }
 
 /* False: it is another cluster's, or damaged. */
-static bool read_text(const struct server *server, struct access *access, struct bytes text) {
+static bool read_text(const struct server *server, struct auth_cache *cache, struct bytes text) {
     struct buffer cluster = {0};
     struct bytes line;
     print_cluster(server, &cluster);
     bool is_good = take_line(&text, &line) && bytes_equal(line, buffer_bytes(&cluster)) &&
-                   take_digest(&text, &access->of_file) && take_digest(&text, &access->of_client);
-    access->is_founding = is_good && bytes_equal(text, founding_line);
-    bool has_users = text.size > 0 && !access->is_founding;
-    is_good = is_good && (!has_users || users_load(&access->users, text, 0));
+                   take_digest(&text, &cache->of_file) && take_digest(&text, &cache->of_client);
+    cache->is_founding = is_good && bytes_equal(text, founding_line);
+    bool has_users = text.size > 0 && !cache->is_founding;
+    is_good = is_good && (!has_users || users_load(&cache->users, text, 0));
     buffer_clear(&cluster);
     return is_good;
 }
@@ -99,35 +100,35 @@ static bool is_founding(const struct server *server) {
 }
 
 static void print_file(struct server *server) {
-    struct access *access = server->access;
+    struct auth_cache *cache = server->access;
     const struct users *users = storages_users(replica_storages(server->replica));
-    access->written_changes = users->changes;
-    access->is_founding = is_founding(server);
-    access->text.size = 0;
-    print_cluster(server, &access->text);
-    buffer_append_byte(&access->text, '\n');
-    print_digest(&access->of_file, &access->text);
-    print_digest(&access->of_client, &access->text);
-    if (users->changes > 0) users_save(users, &access->text);
-    if (access->is_founding) buffer_append_bytes(&access->text, founding_line);
+    cache->written_changes = users->changes;
+    cache->is_founding = is_founding(server);
+    cache->text.size = 0;
+    print_cluster(server, &cache->text);
+    buffer_append_byte(&cache->text, '\n');
+    print_digest(&cache->of_file, &cache->text);
+    print_digest(&cache->of_client, &cache->text);
+    if (users->changes > 0) users_save(users, &cache->text);
+    if (cache->is_founding) buffer_append_bytes(&cache->text, founding_line);
 }
 
 static void write_file(struct server *server) {
-    struct access *access = server->access;
-    access->is_stale = false;
-    access->is_writing = true;
+    struct auth_cache *cache = server->access;
+    cache->is_stale = false;
+    cache->is_writing = true;
     print_file(server);
-    access->span = buffer_bytes(&access->text);
+    cache->span = buffer_bytes(&cache->text);
     struct disk_request request = {.number = ACCESS_REQUEST,
                                    .call = DISK_REPLACE,
                                    .name = "access",
                                    .sync = true,
-                                   .spans = &access->span,
+                                   .spans = &cache->span,
                                    .span_count = 1};
     disk_submit(server->disk, &request);
 }
 
-bool access_completed(struct server *server, const struct disk_completion *completion) {
+bool auth_cache_completed(struct server *server, const struct disk_completion *completion) {
     if (completion->number != ACCESS_REQUEST) return false;
     server->access->is_writing = false;
     if (completion->error != ERROR_NONE) server->access->is_stale = true;
@@ -137,57 +138,57 @@ bool access_completed(struct server *server, const struct disk_completion *compl
 /* --- life ---------------------------------------------------------------------------------------
  */
 
-void access_open(struct server *server) {
-    struct access *access = server->access = memory_allocate_zeroed(sizeof(*access));
+void auth_cache_open(struct server *server) {
+    struct auth_cache *cache = server->access = memory_allocate_zeroed(sizeof(*cache));
     struct buffer text = {0}, digest = {0};
     bool is_there = text_file_read("access", &text);
-    bool is_known = is_there && read_text(server, access, buffer_bytes(&text));
+    bool is_known = is_there && read_text(server, cache, buffer_bytes(&text));
     if (is_there && !is_known) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "%s/access is damaged or another cluster's: it is written anew",
                  server->directory);
-        users_clear(&access->users);
+        users_clear(&cache->users);
     }
     digest_of_config(server, &digest);
-    bool is_news = is_known && digest.size > 0 && !is_same(&digest, &access->of_file) &&
-                   !is_same(&digest, &access->of_client);
+    bool is_news = is_known && digest.size > 0 && !is_same(&digest, &cache->of_file) &&
+                   !is_same(&digest, &cache->of_client);
     if (is_news)
-        set(&access->proposed, buffer_bytes(&digest));
+        set(&cache->proposed, buffer_bytes(&digest));
     else if (digest.size > 0 || !is_known)
-        set(&access->of_file, buffer_bytes(&digest));
-    if (!is_known) access->of_client.size = 0;
-    access->is_stale = true;
-    server->tells_users = server->founded_now || (is_known && access->is_founding);
+        set(&cache->of_file, buffer_bytes(&digest));
+    if (!is_known) cache->of_client.size = 0;
+    cache->is_stale = true;
+    server->tells_users = server->founded_now || (is_known && cache->is_founding);
     buffer_clear(&text);
     buffer_clear(&digest);
     if (!is_founding(server)) return;
     print_file(server);
-    if (!text_file_replace("access", buffer_bytes(&access->text), 0600))
+    if (!text_file_replace("access", buffer_bytes(&cache->text), 0600))
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/access: %s", server->directory,
                  strerror(errno));
 }
 
-void access_destroy(struct access *access) {
-    if (access == NULL) return;
-    users_clear(&access->users);
-    buffer_clear(&access->of_file);
-    buffer_clear(&access->of_client);
-    buffer_clear(&access->proposed);
-    buffer_clear(&access->expected);
-    buffer_clear(&access->text);
-    memory_release(access);
+void auth_cache_destroy(struct auth_cache *cache) {
+    if (cache == NULL) return;
+    users_clear(&cache->users);
+    buffer_clear(&cache->of_file);
+    buffer_clear(&cache->of_client);
+    buffer_clear(&cache->proposed);
+    buffer_clear(&cache->expected);
+    buffer_clear(&cache->text);
+    memory_release(cache);
 }
 
 /* --- judging ------------------------------------------------------------------------------------
  */
 
-bool access_judges(const struct server *server) {
-    const struct access *access = server->access;
-    return access != NULL && !access->is_over &&
-           access->users.changes > storages_users(replica_storages(server->replica))->changes;
+bool auth_cache_judges(const struct server *server) {
+    const struct auth_cache *cache = server->access;
+    return cache != NULL && !cache->is_over &&
+           cache->users.changes > storages_users(replica_storages(server->replica))->changes;
 }
 
-void access_settle(const struct server *server, struct user *user) {
+void auth_cache_settle(const struct server *server, struct user *user) {
     struct bytes password = CONFIG_BYTES(&server->config, REQUIREPASS);
     char digest[PASSWORD_SIZE];
     if (password.size > 0) password_digest(password, digest);
@@ -205,7 +206,7 @@ static bool load(const struct server *server, struct bytes name, const struct ri
         user_init_default(user, &(struct user_rules){.rights = rights});
     else if (!user_load(user, rights, buffer_bytes(&account->text)))
         return false;
-    if (is_default) access_settle(server, user);
+    if (is_default) auth_cache_settle(server, user);
     return true;
 }
 
@@ -225,27 +226,27 @@ static bool is_free(const struct server *server, struct bytes name, const char *
     return is_in;
 }
 
-bool access_lets_in(const struct server *server) {
+bool auth_cache_lets_in(const struct server *server) {
     uint32_t number;
     return is_free(server, BYTES("default"), NULL, &number);
 }
 
-bool access_accepts(const struct server *server, struct bytes name,
-                    const char digest[static PASSWORD_SIZE], uint32_t *number) {
+bool auth_cache_accepts(const struct server *server, struct bytes name,
+                        const char digest[static PASSWORD_SIZE], uint32_t *number) {
     return is_free(server, name, digest, number);
 }
 
 /* --- requirepass --------------------------------------------------------------------------------
  */
 
-void access_note_password(struct server *server) {
+void auth_cache_note_password(struct server *server) {
     if (server->access == NULL) return;
     digest_of_config(server, &server->access->of_client);
     server->access->proposed.size = 0; /* this one came later */
     server->access->is_stale = true;
 }
 
-void access_expect_password(struct server *server, struct bytes password) {
+void auth_cache_expect_password(struct server *server, struct bytes password) {
     CHECK(server->access != NULL);
     set(&server->access->expected, password);
     server->access->is_expected = true;
@@ -260,53 +261,53 @@ static bool is_in_force(const struct user *user, struct bytes password) {
     return user_accepts(user, bytes_of(digest, sizeof(digest)));
 }
 
-void access_refresh_password(struct server *server) {
-    struct access *access = server->access;
-    if (access == NULL || !access->is_expected) return;
-    struct bytes password = buffer_bytes(&access->expected);
+void auth_cache_refresh_password(struct server *server) {
+    struct auth_cache *cache = server->access;
+    if (cache == NULL || !cache->is_expected) return;
+    struct bytes password = buffer_bytes(&cache->expected);
     const struct user *user =
         storages_user(replica_storages(server->replica), server->registry, USER_DEFAULT);
     if (!is_in_force(user, password)) return;
     config_set_password(&server->config, password);
-    access->is_expected = false;
-    buffer_clear(&access->expected);
-    access_note_password(server);
+    cache->is_expected = false;
+    buffer_clear(&cache->expected);
+    auth_cache_note_password(server);
 }
 
-static void take_over(struct access *access) {
-    set(&access->of_file, buffer_bytes(&access->proposed));
-    access->proposed.size = 0;
-    access->is_stale = true;
+static void take_over(struct auth_cache *cache) {
+    set(&cache->of_file, buffer_bytes(&cache->proposed));
+    cache->proposed.size = 0;
+    cache->is_stale = true;
 }
 
 static void propose(struct server *server) {
-    struct access *access = server->access;
+    struct auth_cache *cache = server->access;
     struct log_arguments arguments = {0};
     struct buffer rule = {0};
     buffer_append_byte(&rule, '#');
-    buffer_append_bytes(&rule, buffer_bytes(&access->proposed));
+    buffer_append_bytes(&rule, buffer_bytes(&cache->proposed));
     const struct bytes words[] = {BYTES("raft"),        BYTES("password"),  BYTES("default"),
                                   BYTES("allchannels"), BYTES("resetpass"), buffer_bytes(&rule)};
     for (size_t i = 0; i < COUNT_OF(words); i++)
         log_arguments_add(&arguments, words[i]);
     log_arguments_end(&arguments);
-    access->proposed_us = clock_us();
-    access->session = server_propose(server, arguments.args, arguments.count);
+    cache->proposed_us = clock_us();
+    cache->session = server_propose(server, arguments.args, arguments.count);
     log_arguments_clear(&arguments);
     buffer_clear(&rule);
 }
 
-bool access_take_reply(struct server *server, struct session *session) {
-    struct access *access = server->access;
-    if (access == NULL || session != access->session) return false;
+bool auth_cache_take_reply(struct server *server, struct session *session) {
+    struct auth_cache *cache = server->access;
+    if (cache == NULL || session != cache->session) return false;
     struct bytes reply = buffer_bytes(&session->output);
     bool failed = reply.size == 0 || reply.data[0] == '-';
     log_line(&server->log, failed ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
              failed ? "The file's requirepass was not taken over: %.*s"
                     : "The file's requirepass is new: it is the default user's password now%.*s",
              failed ? (int)reply.size : 0, reply.data);
-    if (!failed && access->proposed.size > 0) take_over(access);
-    access->session = NULL;
+    if (!failed && cache->proposed.size > 0) take_over(cache);
+    cache->session = NULL;
     replica_client_close(server->replica, session);
     return true;
 }
@@ -333,13 +334,13 @@ static bool has_caught_up(struct server *server, uint64_t *barrier) {
 
 /* What others have said of the default user is known before the file's password is proposed. */
 static void tend_password(struct server *server) {
-    struct access *access = server->access;
+    struct auth_cache *cache = server->access;
     struct storages *storages = replica_storages(server->replica);
-    bool is_due = clock_us() - access->proposed_us >= PROPOSE_AGAIN_US;
-    if (access->proposed.size == 0 || access->session != NULL || !is_due) return;
+    bool is_due = clock_us() - cache->proposed_us >= PROPOSE_AGAIN_US;
+    if (cache->proposed.size == 0 || cache->session != NULL || !is_due) return;
     if (storages_level(storages) < LEVEL_OF_USERS) return;
-    if (!has_caught_up(server, &access->barrier)) return;
-    access->barrier = 0;
+    if (!has_caught_up(server, &cache->barrier)) return;
+    cache->barrier = 0;
     const char *reason = why_not(server);
     if (reason == NULL) {
         propose(server);
@@ -347,20 +348,20 @@ static void tend_password(struct server *server) {
     }
     if (reason[0] != '\0')
         log_line(&server->log, LOG_LEVEL_WARNING, "Without effect: requirepass (%s)", reason);
-    take_over(access);
+    take_over(cache);
 }
 
-void access_tend(struct server *server) {
-    struct access *access = server->access;
-    if (access == NULL || !replica_serves(server->replica)) return;
+void auth_cache_tend(struct server *server) {
+    struct auth_cache *cache = server->access;
+    if (cache == NULL || !replica_serves(server->replica)) return;
     /* A log that has lost its end never comes as far as the file. */
-    if (!access->is_over) access->is_over = has_caught_up(server, &access->first_barrier);
+    if (!cache->is_over) cache->is_over = has_caught_up(server, &cache->first_barrier);
     const struct users *users = storages_users(replica_storages(server->replica));
-    bool is_changed = users->changes != access->written_changes;
-    if (is_changed) access_refresh_password(server);
+    bool is_changed = users->changes != cache->written_changes;
+    if (is_changed) auth_cache_refresh_password(server);
     tend_password(server);
-    access->is_stale |= is_changed;
-    access->is_stale |= is_founding(server) != access->is_founding;
-    if (access->is_stale && !access->is_writing && !access_judges(server) && !server->stopping)
+    cache->is_stale |= is_changed;
+    cache->is_stale |= is_founding(server) != cache->is_founding;
+    if (cache->is_stale && !cache->is_writing && !auth_cache_judges(server) && !server->stopping)
         write_file(server);
 }

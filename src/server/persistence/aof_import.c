@@ -1,5 +1,5 @@
-/* redis_log.c: see redis_log.h. */
-#include "src/server/persistence/redis_log.h"
+/* aof_import.c: see aof_import.h. */
+#include "src/server/persistence/aof_import.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -37,7 +37,7 @@ static bool is_filled_file(const char *name) {
     return S_ISREG(status.st_mode) && status.st_size > 0;
 }
 
-bool redis_log_choose(struct server *server, struct buffer *error) {
+bool aof_import_choose(struct server *server, struct buffer *error) {
     const struct config *config = &server->config;
     const char *folder = CONFIG_STRING(config, APPENDDIRNAME);
     const char *file = CONFIG_STRING(config, APPENDFILENAME);
@@ -109,7 +109,8 @@ static bool find_part(const char *manifest, struct aof_part *part, uint64_t *siz
     return true;
 }
 
-bool redis_log_parts(const char *name, struct buffer *parts, uint64_t *size, struct buffer *wrong) {
+bool aof_import_parts(const char *name, struct buffer *parts, uint64_t *size,
+                      struct buffer *wrong) {
     struct buffer text = {0};
     const char *complaint = NULL;
     *size = 0;

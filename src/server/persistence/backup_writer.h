@@ -1,5 +1,5 @@
-/* dumper.h: writes the file that `dir` and `dbfilename` name, where Redis's users and their scripts
- * look for a backup: after each save that was asked for, a copy of snapshot.rdb.
+/* backup_writer.h: writes the file that `dir` and `dbfilename` name, where Redis's users and their
+ * scripts look for a backup: after each save that was asked for, a copy of snapshot.rdb.
  *
  * A copy, and no second name of that file: whoever restores a backup writes into dump.rdb, and
  * would destroy the state of this node with it. File systems that can share blocks between files
@@ -12,19 +12,20 @@
 
 #include "src/server/state/server_state.h"
 
-struct dumper;
+struct backup_writer;
 
 /* `ended` runs in the loop. saved_s: when the file was written, since 1970. */
-struct dumper *dumper_create(struct server *server,
-                             void (*ended)(void *context, enum error error, uint64_t saved_s),
-                             void *context);
+struct backup_writer *backup_writer_create(struct server *server,
+                                           void (*ended)(void *context, enum error error,
+                                                         uint64_t saved_s),
+                                           void *context);
 /* Gives up what is being done. NULL is allowed. */
-void dumper_destroy(struct dumper *dumper);
+void backup_writer_destroy(struct backup_writer *backup);
 
 /* after_s: saved_s is to be another second than this one, since scripts wait for LASTSAVE to
  * change; 0: any. One at a time. */
-void dumper_begin(struct dumper *dumper, uint64_t after_s);
-bool dumper_is_busy(const struct dumper *dumper);
+void backup_writer_begin(struct backup_writer *backup, uint64_t after_s);
+bool backup_writer_is_busy(const struct backup_writer *backup);
 
 /* When what is there now was written, since 1970; 0: nothing is there. */
-uint64_t dumper_present_s(const struct server *server);
+uint64_t backup_writer_present_s(const struct server *server);

@@ -1,5 +1,5 @@
-/* clock_log.c: see clock_log.h. */
-#include "src/server/monitor/clock_log.h"
+/* clock_warnings.c: see clock_warnings.h. */
+#include "src/server/monitor/clock_warnings.h"
 
 #include <stdlib.h>
 
@@ -57,7 +57,7 @@ static void note_error(struct server *server) {
              llabs(error_ms), error_ms > 0 ? "ahead of" : "behind");
 }
 
-void clock_log_tell(struct server *server) {
+void clock_warnings_log(struct server *server) {
     if (!server->ready_announced) return; /* What is being caught up with is old. */
     note_jump(server);
     note_offset(server);

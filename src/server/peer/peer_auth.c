@@ -1,4 +1,4 @@
-/* peer_introductions.c: what two nodes say before either believes the other. The handshake
+/* peer_auth.c: what two nodes say before either believes the other. The handshake
  * (handshake.h), all frames with their whole body in the head:
  *
  *     dialler  HELLO   version, purpose, cluster, node, id, nonce

@@ -11,7 +11,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "src/server/disk/trickle.h"
+#include "src/server/disk/paced_writer.h"
 
 /* The process's writes come by here; those to this file meet this machine. */
 static struct {
@@ -40,7 +40,7 @@ ssize_t write(int fd, const void *data, size_t size) {
 
 static const char *name_of_file(void) {
     static char name[64];
-    snprintf(name, sizeof(name), "test_trickle.%d", (int)getpid());
+    snprintf(name, sizeof(name), "test_paced.%d", (int)getpid());
     return name;
 }
 
@@ -56,7 +56,7 @@ static struct disk *open_disk(char path[32]) {
     static const struct log quiet = {.least = LOG_LEVEL_WARNING};
     struct buffer problem = {0};
     struct disk *disk = NULL;
-    snprintf(path, 32, "test_trickle.XXXXXX");
+    snprintf(path, 32, "test_paced.XXXXXX");
     machine.room = UINT64_MAX;
     cr_assert_neq(mkdtemp(path), NULL);
     cr_assert_eq(disk_open(path, &quiet, &disk, &problem), ERROR_NONE);
@@ -87,23 +87,23 @@ static void write_log(struct disk *disk) {
 
 /* It hurries from this byte on. */
 static bool write_parts(struct disk *disk, struct bytes all, size_t part_max, size_t hurries_from) {
-    struct trickle trickle;
+    struct paced_writer paced;
     struct random random;
     random_init(&random, all.size);
     int fd = open(name_of_file(), O_WRONLY | O_CREAT | O_TRUNC, 0600);
     cr_assert_geq(fd, 0);
     machine.file = fd;
-    trickle_begin(&trickle, fd, disk);
+    paced_writer_begin(&paced, fd, disk);
     bool goes_on = true;
     while (goes_on && all.size > 0) {
         struct bytes part = bytes_slice(all, 0, 1 + random_below(&random, part_max));
         write_log(disk);
-        goes_on = trickle_write(&trickle, part, trickle.size >= hurries_from);
+        goes_on = paced_writer_write(&paced, part, paced.size >= hurries_from);
         all = bytes_slice(all, part.size, SIZE_MAX);
     }
-    goes_on = goes_on && trickle_finish(&trickle);
+    goes_on = goes_on && paced_writer_finish(&paced);
     int reason = errno;
-    trickle_clear(&trickle);
+    paced_writer_clear(&paced);
     machine.file = 0;
     close(fd);
     errno = reason;
@@ -127,13 +127,14 @@ static const struct {
     {"a byte", 1, 1},
     {"a block", 4096, 4096},
     {"a block and a byte", 4097, 5000},
-    {"all its room", 4 * TRICKLE_PIECE, 100000},
-    {"a byte less", 4 * TRICKLE_PIECE - 1, 100000},
-    {"a byte more", 4 * TRICKLE_PIECE + 1, 100000},
-    {"several times its room, in large parts", 20 * TRICKLE_PIECE + 12345, 9 * TRICKLE_PIECE},
+    {"all its room", 4 * PACED_WRITER_PIECE, 100000},
+    {"a byte less", 4 * PACED_WRITER_PIECE - 1, 100000},
+    {"a byte more", 4 * PACED_WRITER_PIECE + 1, 100000},
+    {"several times its room, in large parts", 20 * PACED_WRITER_PIECE + 12345,
+     9 * PACED_WRITER_PIECE},
 };
 
-Test(trickle, writes_every_byte_once) {
+Test(paced_writer, writes_every_byte_once) {
     char path[32];
     struct disk *disk = open_disk(path);
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
@@ -153,13 +154,13 @@ Test(trickle, writes_every_byte_once) {
     close_disk(disk, path);
 }
 
-Test(trickle, says_that_the_disk_is_full) {
+Test(paced_writer, says_that_the_disk_is_full) {
     char path[32];
     struct disk *disk = open_disk(path);
-    static char data[10 * TRICKLE_PIECE];
-    for (uint64_t room = 0; room < sizeof(data); room += TRICKLE_PIECE) {
+    static char data[10 * PACED_WRITER_PIECE];
+    for (uint64_t room = 0; room < sizeof(data); room += PACED_WRITER_PIECE) {
         machine.room = room;
-        size_t hurries_from = room / TRICKLE_PIECE % 2 == 0 ? 0 : SIZE_MAX;
+        size_t hurries_from = room / PACED_WRITER_PIECE % 2 == 0 ? 0 : SIZE_MAX;
         cr_expect_not(write_parts(disk, bytes_of(data, sizeof(data)), sizeof(data), hurries_from));
         cr_expect_eq(errno, ENOSPC);
     }
@@ -167,13 +168,13 @@ Test(trickle, says_that_the_disk_is_full) {
 }
 
 /* Where the file system of this directory knows direct writes at all. */
-Test(trickle, passes_by_the_page_cache_but_for_the_last_block) {
+Test(paced_writer, passes_by_the_page_cache_but_for_the_last_block) {
     char path[32];
     struct disk *disk = open_disk(path);
     int fd = open(name_of_file(), O_WRONLY | O_CREAT | O_DIRECT, 0600);
     if (fd < 0) cr_skip_test("there are no direct writes here");
     close(fd);
-    static char data[8 * TRICKLE_PIECE + 1];
+    static char data[8 * PACED_WRITER_PIECE + 1];
     machine.direct = machine.cached = 0;
     cr_expect(write_parts(disk, bytes_of(data, sizeof(data)), sizeof(data), SIZE_MAX));
     cr_expect_eq(machine.direct, 8);

@@ -1,4 +1,4 @@
-/* peer_complaints.c: what keeps nodes apart is told on both sides: at once, and again while it
+/* peer_errors.c: what keeps nodes apart is told on both sides: at once, and again while it
  * lasts, but the same line no more often than every ten seconds, and another one not within the
  * same second. */
 #include <stdio.h>

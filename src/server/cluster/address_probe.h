@@ -1,4 +1,4 @@
-/* visits.h: who is at an address: a thread goes there and asks.
+/* address_probe.h: who is at an address: a thread goes there and asks.
  *
  * A node has several addresses, and names for them that not every machine knows alike. So whether
  * two of them mean the same node is not judged by their text, nor by what a name resolves to here,
@@ -11,27 +11,30 @@
 #include "src/server/peer/founding.h"
 #include "src/server/state/server_state.h"
 
-enum { VISIT_ANSWERS_MAX = 8 }; /* a name may have so many addresses; others are not visited */
+enum {
+    ADDRESS_PROBE_ANSWERS_MAX = 8
+}; /* a name may have so many addresses; others are not visited */
 
-struct visit_answer {
+struct address_probe_answer {
     char uuid[IDENTITY_ID_SIZE], cluster[IDENTITY_ID_SIZE];
     uint32_t id; /* 0: it belongs to no cluster */
 };
 
-struct visit {
+struct address_probe {
     uint64_t began_us;
-    struct visit_answer answers[VISIT_ANSWERS_MAX];
+    struct address_probe_answer answers[ADDRESS_PROBE_ANSWERS_MAX];
     uint32_t count;
     bool is_near;      /* all addresses that the host has are this machine's */
     bool is_unclear;   /* somebody is there, and has not said who: busy, perhaps */
     char trouble[256]; /* what a person has to mend where somebody is; else empty */
 };
 
-struct visits;
-struct visits *visits_create(void);
-void visits_destroy(struct visits *visits); /* NULL is allowed. */
+struct address_probes;
+struct address_probes *address_probes_create(void);
+void address_probes_destroy(struct address_probes *probes); /* NULL is allowed. */
 
 /* What the last visit found; NULL: none is back yet. As long as this is asked, somebody goes there
  * again and again. */
-const struct visit *visits_look(struct visits *visits, const struct server *server,
-                                const struct founding_address *address);
+const struct address_probe *address_probes_look(struct address_probes *probes,
+                                                const struct server *server,
+                                                const struct founding_address *address);

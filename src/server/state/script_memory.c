@@ -1,5 +1,5 @@
-/* script_room.c: see script_room.h. */
-#include "src/server/state/script_room.h"
+/* script_memory.c: see script_memory.h. */
+#include "src/server/state/script_memory.h"
 
 #include "base/region.h"
 #include "src/lua/probe.h"
@@ -13,7 +13,7 @@ static void probe(struct server *server) {
     }
 }
 
-bool script_room_open(struct server *server, struct buffer *error) {
+bool script_memory_open(struct server *server, struct buffer *error) {
     server->script_region = region_reserve();
     if (server->script_region == NULL) {
         buffer_append_format(error,
@@ -25,7 +25,7 @@ bool script_room_open(struct server *server, struct buffer *error) {
     return true;
 }
 
-void script_room_close(struct server *server) {
+void script_memory_close(struct server *server) {
     region_destroy(server->script_region);
     server->script_region = NULL;
 }

@@ -1,4 +1,4 @@
-/* peer_guests.c: how a node that belongs to no cluster yet founds one with others, or joins one;
+/* peer_bootstrap.c: how a node that belongs to no cluster yet founds one with others, or joins one;
  * and what it is answered.
  *
  * A link of purpose FOUNDING carries ANSWER frames both ways until the cluster is founded, one of

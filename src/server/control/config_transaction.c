@@ -1,21 +1,21 @@
-/* joint_settings.c: see joint_settings.h. */
-#include "src/server/control/joint_settings.h"
+/* config_transaction.c: see config_transaction.h. */
+#include "src/server/control/config_transaction.h"
 
 #include "base/memory.h"
 
-struct joint_settings {
-    struct joint_settings *next;
+struct config_transaction {
+    struct config_transaction *next;
     struct server *server;
     const struct session *client; /* NULL: it has gone */
     const struct session *own;    /* NULL: the log has answered */
     struct config before, after;  /* the node's, without and with its part */
-    joint_settings_undo *undo;
+    config_transaction_undo *undo;
     struct buffer answer;       /* a line of RESP, without its end */
     enum session_ending ending; /* of the client's connection behind it */
 };
 
-static void destroy(struct joint_settings *joint) {
-    struct joint_settings **at = &joint->server->joint_settings;
+static void destroy(struct config_transaction *joint) {
+    struct config_transaction **at = &joint->server->joint_settings;
     while (*at != joint)
         at = &(*at)->next;
     *at = joint->next;
@@ -25,11 +25,11 @@ static void destroy(struct joint_settings *joint) {
     memory_release(joint);
 }
 
-void joint_settings_begin(struct server *server, const struct session *client,
-                          const struct config *before, joint_settings_undo *undo,
-                          const struct bytes *args, uint32_t count) {
-    CHECK(joint_settings_of(server, client) == NULL);
-    struct joint_settings *joint = memory_allocate_zeroed(sizeof(*joint));
+void config_transaction_begin(struct server *server, const struct session *client,
+                              const struct config *before, config_transaction_undo *undo,
+                              const struct bytes *args, uint32_t count) {
+    CHECK(config_transaction_of(server, client) == NULL);
+    struct config_transaction *joint = memory_allocate_zeroed(sizeof(*joint));
     joint->server = server;
     joint->client = client;
     joint->undo = undo;
@@ -42,14 +42,15 @@ void joint_settings_begin(struct server *server, const struct session *client,
     joint->own = server_propose(server, args, count);
 }
 
-struct joint_settings *joint_settings_of(struct server *server, const struct session *client) {
-    struct joint_settings *joint = server->joint_settings;
+struct config_transaction *config_transaction_of(struct server *server,
+                                                 const struct session *client) {
+    struct config_transaction *joint = server->joint_settings;
     while (joint != NULL && joint->client != client)
         joint = joint->next;
     return joint;
 }
 
-void joint_settings_reply(struct joint_settings *joint, struct command_call *call) {
+void config_transaction_reply(struct config_transaction *joint, struct command_call *call) {
     struct session *client = call->session;
     call->later = joint->own != NULL;
     if (call->later) return;
@@ -64,8 +65,8 @@ void joint_settings_reply(struct joint_settings *joint, struct command_call *cal
 /* --- the log's answer ---------------------------------------------------------------------------
  */
 
-bool joint_settings_take_reply(struct server *server, struct session *session) {
-    struct joint_settings *joint = server->joint_settings;
+bool config_transaction_take_reply(struct server *server, struct session *session) {
+    struct config_transaction *joint = server->joint_settings;
     while (joint != NULL && joint->own != session)
         joint = joint->next;
     if (joint == NULL) return false;
@@ -81,14 +82,14 @@ bool joint_settings_take_reply(struct server *server, struct session *session) {
     return true;
 }
 
-void joint_settings_forget(struct server *server, const struct session *client) {
-    struct joint_settings *joint = joint_settings_of(server, client);
+void config_transaction_forget(struct server *server, const struct session *client) {
+    struct config_transaction *joint = config_transaction_of(server, client);
     if (joint == NULL) return;
     joint->client = NULL;
     if (joint->own == NULL) destroy(joint);
 }
 
-void joint_settings_clear(struct server *server) {
+void config_transaction_clear(struct server *server) {
     while (server->joint_settings != NULL)
         destroy(server->joint_settings);
 }

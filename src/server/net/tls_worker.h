@@ -1,4 +1,4 @@
-/* greeter.h: the thread that does the handshakes of TLS.
+/* tls_worker.h: the thread that does the handshakes of TLS.
  *
  * One costs 0.3 to 1.5 ms of processor time. A thousand clients that come back after a change of
  * leader would hold the new leader's loop for longer than an election time-out.
@@ -10,9 +10,9 @@
 
 #include "src/server/net/stream.h"
 
-struct greeter;
+struct tls_worker;
 
-struct greeter_handlers {
+struct tls_worker_handlers {
     void *context;
     /* Takes the stream over. `failure` is NULL, or why the handshake has failed: then there is
      * nothing left to do but to close it. */
@@ -20,13 +20,14 @@ struct greeter_handlers {
 };
 
 /* NULL if there is no thread to be had. */
-struct greeter *greeter_create(struct ev_loop *loop, const struct greeter_handlers *handlers);
+struct tls_worker *tls_worker_create(struct ev_loop *loop,
+                                     const struct tls_worker_handlers *handlers);
 /* Closes what is under way. NULL is allowed. */
-void greeter_destroy(struct greeter *greeter);
+void tls_worker_destroy(struct tls_worker *worker);
 
 /* How many connections it holds. The caller limits that: each one takes a file descriptor. */
-uint32_t greeter_count(const struct greeter *greeter);
+uint32_t tls_worker_count(const struct tls_worker *worker);
 /* While the caller is short of descriptors, stalled handshakes time out after 0.5 s, not 5 s. */
-void greeter_set_crowded(struct greeter *greeter, bool is_crowded);
+void tls_worker_set_crowded(struct tls_worker *worker, bool is_crowded);
 /* `ticket` comes back with the stream. */
-void greeter_take(struct greeter *greeter, struct stream stream, uint64_t ticket);
+void tls_worker_take(struct tls_worker *worker, struct stream stream, uint64_t ticket);

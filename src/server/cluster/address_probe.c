@@ -1,7 +1,7 @@
-/* visits.c: see visits.h. A thread carries an errand: everything that it reads and writes is in
- * there, and whoever lets go of it last releases it, so that a name server which does not answer
- * holds up nobody. */
-#include "src/server/cluster/visits.h"
+/* address_probe.c: see address_probe.h. A thread carries an errand: everything that it reads and
+ * writes is in there, and whoever lets go of it last releases it, so that a name server which does
+ * not answer holds up nobody. */
+#include "src/server/cluster/address_probe.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -37,7 +37,7 @@ struct errand {
     struct hello hello;           /* this node's, without a nonce */
     struct buffer secret, source; /* source: bind-source-addr, with a zero */
     struct tls_context *context;  /* NULL: nodes dial each other without TLS */
-    struct visit visit;
+    struct address_probe probe;
 };
 
 static void let_go(struct errand *errand) {
@@ -78,7 +78,7 @@ static void send_hello(struct errand *errand, struct call *call) {
 }
 
 static void note_trouble(struct errand *errand, const char *text) {
-    snprintf(errand->visit.trouble, sizeof(errand->visit.trouble), "%s", text);
+    snprintf(errand->probe.trouble, sizeof(errand->probe.trouble), "%s", text);
 }
 
 static void take_hello(struct errand *errand, const struct call *call, struct bytes body) {
@@ -93,7 +93,7 @@ static void take_hello(struct errand *errand, const struct call *call, struct by
         note_trouble(errand, "does not know our raft-secret");
         return;
     }
-    struct visit_answer *answer = &errand->visit.answers[errand->visit.count++];
+    struct address_probe_answer *answer = &errand->probe.answers[errand->probe.count++];
     answer->id = hello.id;
     memcpy(answer->uuid, hello.node, sizeof(answer->uuid));
     memcpy(answer->cluster, hello.cluster, sizeof(answer->cluster));
@@ -174,7 +174,7 @@ static int dial(const struct errand *errand, const struct addrinfo *to) {
 /* Looked at behind the sockets: whoever was held up itself has not listened meanwhile. */
 static void give_up_late(struct errand *errand, struct call *call, uint64_t past_ms) {
     if (call->stream.fd < 0 || past_ms < (call->is_connected ? ANSWER_MS : CONNECT_MS)) return;
-    errand->visit.is_unclear |= call->is_connected;
+    errand->probe.is_unclear |= call->is_connected;
     hang_up(call);
 }
 
@@ -182,7 +182,7 @@ static void give_up_late(struct errand *errand, struct call *call, uint64_t past
 static void ask_all(struct errand *errand, struct call *calls, uint32_t count) {
     uint64_t began_us = clock_us();
     for (;;) {
-        struct pollfd polled[VISIT_ANSWERS_MAX];
+        struct pollfd polled[ADDRESS_PROBE_ANSWERS_MAX];
         uint32_t open = 0;
         for (uint32_t i = 0; i < count; i++) {
             polled[i] = (struct pollfd){.fd = calls[i].stream.fd, .events = calls[i].awaits};
@@ -206,12 +206,12 @@ static void visit(struct errand *errand) {
         note_trouble(errand, "its name does not resolve here");
         return;
     }
-    struct call *calls = memory_allocate_zeroed(VISIT_ANSWERS_MAX * sizeof(*calls));
+    struct call *calls = memory_allocate_zeroed(ADDRESS_PROBE_ANSWERS_MAX * sizeof(*calls));
     uint32_t count = 0;
-    errand->visit.is_near = true;
+    errand->probe.is_near = true;
     for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
-        errand->visit.is_near &= address_is_of_loopback(at->ai_addr);
-        if (count < VISIT_ANSWERS_MAX)
+        errand->probe.is_near &= address_is_of_loopback(at->ai_addr);
+        if (count < ADDRESS_PROBE_ANSWERS_MAX)
             calls[count++] = (struct call){.stream = {.fd = dial(errand, at)}, .awaits = POLLOUT};
     }
     freeaddrinfo(found);
@@ -232,16 +232,16 @@ static void *errand_run(void *argument) {
 struct place {
     struct founding_address address; /* port 0: free */
     struct errand *errand;           /* NULL: nobody is under way */
-    struct visit last;               /* began_us 0: none yet */
+    struct address_probe last;       /* began_us 0: none yet */
     uint64_t looked_us;
 };
 
-struct visits {
+struct address_probes {
     struct place places[PLACES_MAX];
 };
 
-struct visits *visits_create(void) {
-    return memory_allocate_zeroed(sizeof(struct visits));
+struct address_probes *address_probes_create(void) {
+    return memory_allocate_zeroed(sizeof(struct address_probes));
 }
 
 static void forget(struct place *place) {
@@ -249,18 +249,19 @@ static void forget(struct place *place) {
     *place = (struct place){0};
 }
 
-void visits_destroy(struct visits *visits) {
-    if (visits == NULL) return;
+void address_probes_destroy(struct address_probes *probes) {
+    if (probes == NULL) return;
     for (uint32_t i = 0; i < PLACES_MAX; i++)
-        forget(&visits->places[i]);
-    memory_release(visits);
+        forget(&probes->places[i]);
+    memory_release(probes);
 }
 
 /* The same, or the one that was of interest the longest time ago. */
-static struct place *place_of(struct visits *visits, const struct founding_address *address) {
-    struct place *oldest = &visits->places[0];
+static struct place *place_of(struct address_probes *probes,
+                              const struct founding_address *address) {
+    struct place *oldest = &probes->places[0];
     for (uint32_t i = 0; i < PLACES_MAX; i++) {
-        struct place *place = &visits->places[i];
+        struct place *place = &probes->places[i];
         bool same =
             place->address.port == address->port && strcmp(place->address.host, address->host) == 0;
         if (same) return place;
@@ -276,7 +277,7 @@ static void set_out(struct place *place, const struct server *server) {
     const struct identity *identity = &server->identity;
     atomic_store(&errand->holders, 2);
     errand->to = place->address;
-    errand->visit.began_us = clock_us();
+    errand->probe.began_us = clock_us();
     errand->hello =
         (struct hello){.version = PEER_PROTOCOL_OLDEST,
                        .newest = (uint32_t)CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL),
@@ -301,12 +302,13 @@ static void set_out(struct place *place, const struct server *server) {
     let_go(errand);
 }
 
-const struct visit *visits_look(struct visits *visits, const struct server *server,
-                                const struct founding_address *address) {
-    struct place *place = place_of(visits, address);
+const struct address_probe *address_probes_look(struct address_probes *probes,
+                                                const struct server *server,
+                                                const struct founding_address *address) {
+    struct place *place = place_of(probes, address);
     place->looked_us = clock_us();
     if (place->errand != NULL && atomic_load(&place->errand->is_done)) {
-        place->last = place->errand->visit;
+        place->last = place->errand->probe;
         let_go(place->errand);
         place->errand = NULL;
     }

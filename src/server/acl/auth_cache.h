@@ -1,5 +1,5 @@
-/* access.h: the file `access` in the data directory: who may log in, as this node knew it last, and
- * which `requirepass` it has taken over.
+/* auth_cache.h: the file `access` in the data directory: who may log in, as this node knew it last,
+ * and which `requirepass` it has taken over.
  *
  * Until the log is read and applied again, the file judges: CONFIG SET and SHUTDOWN run while a
  * node loads. Then only who may do everything comes in.
@@ -14,28 +14,28 @@
 #include "storages/acl/users.h"
 
 /* Once this node's identity is settled. */
-void access_open(struct server *server);
-void access_destroy(struct access *access); /* NULL is allowed; behind disk_close() */
+void auth_cache_open(struct server *server);
+void auth_cache_destroy(struct auth_cache *cache); /* NULL is allowed; behind disk_close() */
 
 /* What the log, or the file, tells of "default" becomes what that user is on this node, whose
  * requirepass may count. */
-void access_settle(const struct server *server, struct user *user);
+void auth_cache_settle(const struct server *server, struct user *user);
 
 /* The file judges; and by it: */
-bool access_judges(const struct server *server);
-bool access_lets_in(const struct server *server); /* without a password, as "default" */
-bool access_accepts(const struct server *server, struct bytes name,
-                    const char digest[static PASSWORD_SIZE], uint32_t *number);
+bool auth_cache_judges(const struct server *server);
+bool auth_cache_lets_in(const struct server *server); /* without a password, as "default" */
+bool auth_cache_accepts(const struct server *server, struct bytes name,
+                        const char digest[static PASSWORD_SIZE], uint32_t *number);
 
 /* CONFIG SET has given this node a requirepass. */
-void access_note_password(struct server *server);
+void auth_cache_note_password(struct server *server);
 /* CONFIG SET asks the log to make this one the default user's. Until it has done so, the node's own
  * stays as it is. */
-void access_expect_password(struct server *server, struct bytes password);
+void auth_cache_expect_password(struct server *server, struct bytes password);
 /* Before the node's requirepass is shown. */
-void access_refresh_password(struct server *server);
+void auth_cache_refresh_password(struct server *server);
 /* At the end of each turn. */
-void access_tend(struct server *server);
+void auth_cache_tend(struct server *server);
 /* True: the completion, or the session, was this module's. */
-bool access_completed(struct server *server, const struct disk_completion *completion);
-bool access_take_reply(struct server *server, struct session *session);
+bool auth_cache_completed(struct server *server, const struct disk_completion *completion);
+bool auth_cache_take_reply(struct server *server, struct session *session);

@@ -1,4 +1,4 @@
-/* trickle.h: a large file, written so that the log's writes hardly wait for it.
+/* paced_writer.h: a large file, written so that the log's writes hardly wait for it.
  *
  * A write of the log that meets a piece of the file on its way to the disk comes behind it. So the
  * pieces are small, each is on the disk before the next one comes, and between two of them the log,
@@ -11,9 +11,9 @@
 
 #include "src/server/disk/disk.h"
 
-enum { TRICKLE_PIECE = 128 << 10 }; /* bytes */
+enum { PACED_WRITER_PIECE = 128 << 10 }; /* bytes */
 
-struct trickle {
+struct paced_writer {
     int fd;
     uint64_t size;           /* of the file so far */
     const struct disk *disk; /* the log's */
@@ -23,10 +23,10 @@ struct trickle {
 };
 
 /* The file is empty, and stays the caller's to sync and to close. */
-void trickle_begin(struct trickle *trickle, int fd, const struct disk *disk);
+void paced_writer_begin(struct paced_writer *paced, int fd, const struct disk *disk);
 /* Adds a copy of the bytes at the file's end. `hurries`: others wait for this file, so that it does
  * not wait for the log; from then on all that follow do. False: errno tells why. */
-bool trickle_write(struct trickle *trickle, struct bytes bytes, bool hurries) MUST_USE;
+bool paced_writer_write(struct paced_writer *paced, struct bytes bytes, bool hurries) MUST_USE;
 /* Writes what is left. False: errno tells why. */
-bool trickle_finish(struct trickle *trickle) MUST_USE;
-void trickle_clear(struct trickle *trickle); /* a zeroed one is clear */
+bool paced_writer_finish(struct paced_writer *paced) MUST_USE;
+void paced_writer_clear(struct paced_writer *paced); /* a zeroed one is clear */

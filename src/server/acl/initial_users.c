@@ -1,5 +1,5 @@
-/* first_users.c: see first_users.h. */
-#include "src/server/acl/first_users.h"
+/* initial_users.c: see initial_users.h. */
+#include "src/server/acl/initial_users.h"
 
 #include "base/hash.h"
 #include "src/server/acl/logins.h"
@@ -83,7 +83,7 @@ static bool read_users(struct server *server, struct log_arguments *users, struc
     return is_good;
 }
 
-bool first_users_open(struct server *server, struct buffer *error) {
+bool initial_users_open(struct server *server, struct buffer *error) {
     struct log_arguments *users = &server->first_users;
     const struct config *config = &server->config;
     bool has_file = CONFIG_STRING(config, ACLFILE)[0] != '\0';
@@ -106,14 +106,14 @@ bool first_users_open(struct server *server, struct buffer *error) {
     return true;
 }
 
-void first_users_close(struct server *server) {
+void initial_users_close(struct server *server) {
     log_arguments_clear(&server->first_users);
 }
 
 /* --- telling ------------------------------------------------------------------------------------
  */
 
-void first_users_describe(const struct server *server, struct bootstrap_plan *plan) {
+void initial_users_describe(const struct server *server, struct bootstrap_plan *plan) {
     const struct log_arguments *users = &server->first_users;
     if (users->count == HEAD) return;
     plan->users = is_given(server) ? USERS_FROM_FILE : USERS_FROM_REQUIREPASS;
@@ -144,7 +144,7 @@ static void log_plan(const struct server *server, const struct bootstrap_plan *p
              source->id, source->host, source->port);
 }
 
-void first_users_follow_plan(struct server *server) {
+void initial_users_follow_plan(struct server *server) {
     const struct bootstrap_plan *plan = plan_of(server);
     if (plan == NULL) return;
     log_plan(server, plan);
@@ -159,14 +159,14 @@ void first_users_follow_plan(struct server *server) {
     }
 }
 
-void first_users_begin(struct server *server) {
+void initial_users_begin(struct server *server) {
     const struct bootstrap_plan *plan = plan_of(server);
     if (plan == NULL) {
         server->awaits_users &= server->tells_users;
         return;
     }
     struct bootstrap_plan own = {0};
-    first_users_describe(server, &own);
+    initial_users_describe(server, &own);
     bool has_them = plan->users_node == server->identity.id || plan->users_hash == own.users_hash;
     server->tells_users = plan->users != USERS_NONE && has_them;
 }
@@ -185,7 +185,7 @@ static bool are_told(const struct server *server) {
            changes >= changes_before(plan) + (plan->users != USERS_NONE);
 }
 
-bool first_users_are_pending(const struct server *server) {
+bool initial_users_are_pending(const struct server *server) {
     bool expects = server->tells_users || plan_of(server) != NULL;
     return server->first_users_wait && expects && !are_told(server);
 }
@@ -218,7 +218,7 @@ static struct session *propose_planned(struct server *server, const struct boots
     return session;
 }
 
-bool first_users_take_reply(struct server *server, struct session *session) {
+bool initial_users_take_reply(struct server *server, struct session *session) {
     if (session != server->first_users_session) return false;
     struct bytes reply = buffer_bytes(&session->output);
     if (reply.size > 0 && reply.data[0] == '-')
@@ -265,7 +265,7 @@ static void log_delay(struct server *server) {
              "the others, empty their data directories and bootstrap again");
 }
 
-void first_users_tend(struct server *server) {
+void initial_users_tend(struct server *server) {
     const struct bootstrap_plan *plan = plan_of(server);
     if (are_told(server)) server->awaits_users = false;
     if (!server->first_users_wait || !replica_serves(server->replica)) return;

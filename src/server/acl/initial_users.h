@@ -1,0 +1,25 @@
+/* initial_users.h: the users in this node's files, as they are at its start. A bootstrap writes
+ * those of one node to the log in a single entry: the node that the plan names (bootstrap.h), or
+ * without a plan the leader. After that the files have no effect, and a difference is logged. */
+#pragma once
+
+#include "src/server/state/server_state.h"
+
+/* Reads them; false with one line in `error`. */
+bool initial_users_open(struct server *server, struct buffer *error) MUST_USE;
+void initial_users_close(struct server *server);
+
+/* Fills in the users of this node's own plan. */
+void initial_users_describe(const struct server *server, struct bootstrap_plan *plan);
+/* Call this when server->plan has been set. */
+void initial_users_follow_plan(struct server *server);
+/* Call this after auth_cache_open(), which knows whether an earlier start left the bootstrap open.
+ */
+void initial_users_begin(struct server *server);
+/* Whether this node expects the first users and has not applied them yet. */
+bool initial_users_are_pending(const struct server *server);
+
+/* At the end of each turn. */
+void initial_users_tend(struct server *server);
+/* True: the session was this module's, and is closed. */
+bool initial_users_take_reply(struct server *server, struct session *session);

@@ -1,0 +1,264 @@
+/* backup_writer.c: see backup_writer.h. */
+#include "src/server/persistence/backup_writer.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "src/server/disk/known_dumps.h"
+#include "src/server/disk/own_files.h"
+#include "src/server/disk/paced_writer.h"
+#include "src/server/os/open_file.h"
+#include "src/server/os/shrink.h"
+#include "src/server/os/thread.h"
+
+enum { NAP_NS = 10 * 1000 * 1000 };
+
+/* Of a disk so much stays for the log, bytes; of a small one a sixteenth. */
+static const uint64_t room_for_log = 128 << 20;
+enum { SHARE_FOR_LOG = 16 };
+
+struct backup_writer {
+    struct server *server;
+    void (*ended)(void *context, enum error error, uint64_t saved_s);
+    void *context;
+    struct ev_async watcher;
+    pthread_t thread;
+    bool is_busy, has_thread;
+    _Atomic bool gives_up;
+
+    /* The thread's while it is busy. */
+    char *name; /* owned: CONFIG SET may change the directive meanwhile */
+    char temporary[DISK_NAME_SIZE];
+    uint64_t after_s, saved_s;
+    enum error error;
+};
+
+/* --- the thread ----------------------------------------------------------------------------------
+ */
+
+static bool has_room(uint64_t size) {
+    struct statvfs disk;
+    if (statvfs(".", &disk) != 0) return true; /* the writes will tell */
+    uint64_t total = (uint64_t)disk.f_blocks * disk.f_frsize;
+    uint64_t free = (uint64_t)disk.f_bavail * disk.f_frsize;
+    uint64_t spare = total / SHARE_FOR_LOG < room_for_log ? total / SHARE_FOR_LOG : room_for_log;
+    if (free >= size + spare) return true;
+    errno = ENOSPC;
+    return false;
+}
+
+/* The space of the snapshot that was just replaced is released in steps. */
+static void await_released_space(const struct backup_writer *backup, uint64_t size) {
+    struct timespec nap = {.tv_nsec = NAP_NS};
+    while (shrink_pending_bytes() > 0 && !has_room(size) && !atomic_load(&backup->gives_up))
+        nanosleep(&nap, NULL);
+}
+
+static bool copy_bytes(struct backup_writer *backup, int from, int to, uint64_t size) {
+    await_released_space(backup, size);
+    if (!has_room(size)) return false;
+    struct paced_writer copy;
+    paced_writer_begin(&copy, to, backup->server->disk);
+    char *piece = memory_allocate(PACED_WRITER_PIECE);
+    ssize_t count = 0;
+    bool goes_on = true;
+    while (goes_on && has_room(PACED_WRITER_PIECE) &&
+           (count = read(from, piece, PACED_WRITER_PIECE)) > 0) {
+        goes_on = paced_writer_write(&copy, bytes_of(piece, (size_t)count), false);
+        if (!goes_on || !atomic_load(&backup->gives_up)) continue;
+        errno = ECANCELED;
+        goes_on = false;
+    }
+    memory_release(piece);
+    bool is_whole = goes_on && copy.size == size && paced_writer_finish(&copy);
+    paced_writer_clear(&copy);
+    return is_whole;
+}
+
+/* The present second, another one than after_s. The file, if there is one, says the same. */
+static bool set_time(struct backup_writer *backup, int fd) {
+    struct timespec now[2], nap = {.tv_nsec = NAP_NS};
+    for (;;) {
+        clock_gettime(CLOCK_REALTIME, &now[1]);
+        if ((uint64_t)now[1].tv_sec != backup->after_s || atomic_load(&backup->gives_up)) break;
+        nanosleep(&nap, NULL);
+    }
+    now[0] = now[1];
+    backup->saved_s = (uint64_t)now[1].tv_sec;
+    return fd < 0 || futimens(fd, now) == 0;
+}
+
+/* A copy under a name that a start removes; as readable for others as Redis's. */
+static bool make_copy(struct backup_writer *backup) {
+    struct stat status;
+    int from = open(SNAPSHOT_NAME, O_RDONLY | O_CLOEXEC);
+    int to =
+        from < 0 ? -1 : open(backup->temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    bool done =
+        to >= 0 && fstat(from, &status) == 0 &&
+        (ioctl(to, FICLONE, from) == 0 || copy_bytes(backup, from, to, (uint64_t)status.st_size)) &&
+        set_time(backup, to) && fsync(to) == 0;
+    int reason = errno;
+    if (to >= 0) close(to);
+    if (from >= 0) close(from);
+    errno = reason;
+    return done;
+}
+
+static bool keep_foreign(struct backup_writer *backup, enum known_dump_kind kind) {
+    struct buffer kept = {0};
+    bool done = known_dumps_keep(backup->name, &kept);
+    if (done)
+        log_line(&backup->server->log, LOG_LEVEL_WARNING, "%s, %s, is kept as %s", backup->name,
+                 kind == DUMP_TAKEN ? "which this node began with"
+                                    : "which this server did not write",
+                 kept.data);
+    buffer_clear(&kept);
+    return done;
+}
+
+/* The copy takes the name. */
+static bool put_in_place(struct backup_writer *backup) {
+    struct known_dump dump;
+    enum known_dump_kind kind = known_dumps_judge(backup->name);
+    if (kind == DUMP_UNFIT) {
+        errno = EISDIR;
+        return false;
+    }
+    if ((kind == DUMP_FOREIGN || kind == DUMP_TAKEN) && !keep_foreign(backup, kind)) return false;
+    if (!known_dumps_look(backup->temporary, &dump)) return false;
+    dump.changed_ns = 0;
+    if (!known_dumps_note_own(&dump)) return false;
+    int old = shrink_open(AT_FDCWD, backup->name);
+    if (rename(backup->temporary, backup->name) != 0) {
+        int reason = errno;
+        if (old >= 0) close(old);
+        errno = reason;
+        return false;
+    }
+    shrink_begin(old);
+    known_dumps_note_renamed(backup->name);
+    return known_dumps_sync_names();
+}
+
+/* dbfilename names the snapshot itself. */
+static bool stamp_snapshot(struct backup_writer *backup) {
+    int fd = open(SNAPSHOT_NAME, O_RDONLY | O_CLOEXEC);
+    bool done = fd >= 0 && set_time(backup, fd);
+    if (fd >= 0) close(fd);
+    return done;
+}
+
+static bool write_dump(struct backup_writer *backup) {
+    if (backup->name[0] == '\0') return set_time(backup, -1); /* No file is wanted. */
+    if (strcmp(backup->name, SNAPSHOT_NAME) == 0) return stamp_snapshot(backup);
+    if (own_files_have(backup->name)) {
+        errno = EEXIST; /* and has to */
+        return false;
+    }
+    if (make_copy(backup) && put_in_place(backup)) {
+        log_line(&backup->server->log, LOG_LEVEL_NOTICE, "%s is a copy of it", backup->name);
+        return true;
+    }
+    int reason = errno;
+    unlink(backup->temporary);
+    errno = reason;
+    return false;
+}
+
+static void tell_failure(struct backup_writer *backup) {
+    const char *why = strerror(errno);
+    backup->error = errno == ENOSPC || errno == EDQUOT ? ERROR_DISK_FULL : ERROR_IO;
+    if (errno == ECANCELED) return;
+    if (errno == EEXIST) why = "that name is of the node's own files: choose another dbfilename";
+    if (backup->error == ERROR_DISK_FULL)
+        why = "there is no room for a copy of " SNAPSHOT_NAME
+              ": make room, or choose dbfilename " SNAPSHOT_NAME ", which needs none";
+    log_line(&backup->server->log, LOG_LEVEL_WARNING, "Can't write %s/%s: %s",
+             backup->server->directory, backup->name, why);
+}
+
+static void *run(void *argument) {
+    struct backup_writer *backup = argument;
+    if (!write_dump(backup)) tell_failure(backup);
+    ev_async_send(backup->server->loop, &backup->watcher);
+    return NULL;
+}
+
+/* --- the loop ------------------------------------------------------------------------------------
+ */
+
+static void on_ended(struct ev_loop *loop, struct ev_async *watcher, int events) {
+    (void)loop;
+    (void)events;
+    struct backup_writer *backup = watcher->data;
+    if (backup->has_thread) pthread_join(backup->thread, NULL);
+    backup->is_busy = backup->has_thread = false;
+    memory_release(backup->name);
+    backup->name = NULL;
+    backup->ended(backup->context, backup->error, backup->saved_s);
+}
+
+void backup_writer_begin(struct backup_writer *backup, uint64_t after_s) {
+    const char *name = CONFIG_STRING(&backup->server->config, DBFILENAME);
+    CHECK(!backup->is_busy);
+    backup->is_busy = true;
+    backup->after_s = after_s;
+    backup->saved_s = 0;
+    backup->error = ERROR_NONE;
+    backup->name = memory_allocate(strlen(name) + 1);
+    memcpy(backup->name, name, strlen(name) + 1);
+    /* Another one each time: a start goes on removing what it has found for a while. */
+    snprintf(backup->temporary, sizeof(backup->temporary), "snapshot-dump%llx.tmp",
+             (unsigned long long)wall_clock_ms());
+    backup->has_thread = thread_start(&backup->thread, "hamok-dump", run, backup);
+    if (backup->has_thread) return;
+    tell_failure(backup);
+    ev_async_send(backup->server->loop, &backup->watcher);
+}
+
+bool backup_writer_is_busy(const struct backup_writer *backup) {
+    return backup->is_busy;
+}
+
+uint64_t backup_writer_present_s(const struct server *server) {
+    struct stat status;
+    const char *name = CONFIG_STRING(&server->config, DBFILENAME);
+    if (name[0] == '\0' || stat(name, &status) != 0) return 0;
+    return (uint64_t)status.st_mtim.tv_sec;
+}
+
+/* --- life ----------------------------------------------------------------------------------------
+ */
+
+struct backup_writer *backup_writer_create(struct server *server,
+                                           void (*ended)(void *context, enum error error,
+                                                         uint64_t saved_s),
+                                           void *context) {
+    struct backup_writer *backup = memory_allocate_zeroed(sizeof(*backup));
+    backup->server = server;
+    backup->ended = ended;
+    backup->context = context;
+    ev_async_init(&backup->watcher, on_ended);
+    backup->watcher.data = backup;
+    ev_async_start(server->loop, &backup->watcher);
+    return backup;
+}
+
+void backup_writer_destroy(struct backup_writer *backup) {
+    if (backup == NULL) return;
+    atomic_store(&backup->gives_up, true);
+    if (backup->has_thread) pthread_join(backup->thread, NULL);
+    ev_async_stop(backup->server->loop, &backup->watcher);
+    memory_release(backup->name);
+    memory_release(backup);
+}

@@ -1,5 +1,5 @@
 base_sources = files(
-  'angles.c',
+  'trigonometry.c',
   'buffer.c',
   'bytes.c',
   'check.c',

@@ -11,7 +11,7 @@ raft_sources = files(
   'core/raft_snapshot.c',
   'core/raft_step.c',
   'core/raft_transfer.c',
-  'journal/cells.c',
+  'journal/sector_stamps.c',
   'journal/journal_clearing.c',
   'journal/journal_creation.c',
   'journal/journal_fetch.c',

@@ -1,5 +1,7 @@
 storages_sources = []
 subdir('command')
+subdir('structures')
+subdir('scripts')
 subdir('acl')
 subdir('emitter')
 subdir('keyspace')

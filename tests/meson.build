@@ -13,7 +13,7 @@ if get_option('tests') and not get_option('fuzzing')
     'bitmaps': [storages],
     'bootstrap_plan': [bootstrap_plan],
     'backpressure': [replica],
-    'cells': [raft],
+    'sector_stamps': [raft],
     'command': [storages],
     'config': [config],
     'crash': [server],

@@ -209,8 +209,8 @@ void journal_set_limits(struct journal *journal, const struct journal_limits *li
 /* Log files are being removed or shrunk, so there will be more free space soon. */
 bool journal_is_releasing_space(const struct journal *journal);
 
-/* All who may ever open this directory know cells (cells.h): from now on the files of segments that
- * the log needs no more are used again. */
+/* All who may ever open this directory know cells (sector_stamps.h): from now on the files of
+ * segments that the log needs no more are used again. */
 void journal_use_cells(struct journal *journal);
 
 /* How persisting is to be understood from now on (appendfsync set at run time). */

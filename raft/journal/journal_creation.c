@@ -1,8 +1,8 @@
 /* journal_creation.c: new segments, planned, then made ahead of the log.
  *
- * Each is a file of zeros, or, where all members know cells (cells.h), the file of a segment that
- * the log needs no more: zeros on their way hold the log's writes up, and are half of all that a
- * busy node writes. */
+ * Each is a file of zeros, or, where all members know cells (sector_stamps.h), the file of a
+ * segment that the log needs no more: zeros on their way hold the log's writes up, and are half of
+ * all that a busy node writes. */
 #include "base/memory.h"
 #include "raft/journal/journal_parts.h"
 

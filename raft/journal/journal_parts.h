@@ -11,10 +11,10 @@
 #pragma once
 
 #include "base/random.h"
-#include "raft/journal/cells.h"
 #include "raft/journal/journal.h"
 #include "raft/journal/log_shape.h"
 #include "raft/journal/record.h"
+#include "raft/journal/sector_stamps.h"
 #include "raft/journal/segment.h"
 
 enum {

@@ -1,8 +1,8 @@
 /* segment.h: the header of a log file, its name, and the vote file.
  *
  * A segment is made whole before it is used (disk.h, CREATE): header, then zeros, or cells that
- * read as zeros (cells.h). So its header is never torn: one that fails is damage, or from a newer
- * version, or another's. The log record that a segment continues stands in its first MARK
+ * read as zeros (sector_stamps.h). So its header is never torn: one that fails is damage, or from a
+ * newer version, or another's. The log record that a segment continues stands in its first MARK
  * (record.h). Fields of the 512 bytes:
  *
  *   offset  size  field                          offset  size  field

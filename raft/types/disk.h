@@ -22,8 +22,8 @@
  *
  * From an APPEND's offset on its file holds zeros, as far as the end of the block of
  * DISK_APPEND_BLOCK bytes in which the APPEND ends: whoever carries it out may write whole blocks.
- * In a segment that has cells (cells.h) it reads as zeros there; offset and spans are the log's,
- * and whoever carries it out seals the cells.
+ * In a segment that has cells (sector_stamps.h) it reads as zeros there; offset and spans are the
+ * log's, and whoever carries it out seals the cells.
  *
  * A CREATE may use the room of a file that is wanted no more: `old`, of the same size. Then the new
  * one holds the spans, and behind them whatever was there. If that can't be, because the old one is

@@ -5,9 +5,9 @@
 #include "src/lua/script_commands.h"
 #include "src/lua/vm/shebang.h"
 #include "storages/keyspace/allowance.h"
-#include "storages/keyspace/scripts.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_dump.h"
+#include "storages/scripts/scripts.h"
 
 /* --- FCALL --------------------------------------------------------------------------------------
  */

@@ -4,9 +4,9 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "storages/keyspace/scripts.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
+#include "storages/scripts/scripts.h"
 
 static void destroy(void *object) {
     struct runner *runner = object;

@@ -6,8 +6,8 @@
 
 #include "src/lua/runner.h"
 #include "src/lua/vm/shebang.h"
-#include "storages/keyspace/scripts.h"
 #include "storages/keyspace/storages.h"
+#include "storages/scripts/scripts.h"
 
 /* --- running ------------------------------------------------------------------------------------
  */

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/scripts.h"
+#include "storages/scripts/scripts.h"
 
 struct replay {
     struct replica *replica;

@@ -13,8 +13,8 @@
 #include "src/replica/state/mend.h"
 #include "src/replica/state/replica_internal.h"
 #include "storages/acl/users.h"
-#include "storages/keyspace/scripts.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/scripts/scripts.h"
 
 enum {
     APPLY_BYTES_PER_DRAIN = 8 << 20, /* then the loop looks at its sockets again */

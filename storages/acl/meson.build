@@ -1,7 +1,7 @@
 storages_sources += files(
+  'acl_check.c',
   'command_rights.c',
   'command_rules.c',
   'user.c',
-  'user_judge.c',
   'users.c',
 )

@@ -8,7 +8,7 @@
  * and made anew is somebody else. Pure; owned by struct storages. */
 #pragma once
 
-#include "storages/acl/user_judge.h"
+#include "storages/acl/acl_check.h"
 
 struct storages;
 struct table;

@@ -190,7 +190,7 @@ struct command {
     uint8_t element;
     uint8_t growth;    /* enum command_growth */
     uint8_t blocks_on; /* LOG: its client may wait for keys of this enum item_type; 0: never */
-    bool looks_only;   /* does not count as a use of its keys (access.h) */
+    bool looks_only;   /* does not count as a use of its keys (key_usage.h) */
     bool is_of_node;   /* what it answers is each node's own, except in logged scripts */
     /* LOCAL, SESSION: it may have no answer yet (call.later); its client's next commands wait. */
     bool waits;

@@ -2,5 +2,4 @@ storages_sources += files(
   'command.c',
   'command_docs.c',
   'sample.c',
-  'scan.c',
 )

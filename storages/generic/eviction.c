@@ -5,8 +5,8 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/keyspace/access.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 

@@ -5,10 +5,10 @@
 #include "storages/generic/keys.h"
 
 #include "base/number.h"
-#include "storages/command/scan.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/expiry.h"
+#include "storages/keyspace/scan.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"

@@ -6,9 +6,9 @@
 
 #include "base/hash.h"
 #include "base/number.h"
-#include "storages/keyspace/access.h"
 #include "storages/keyspace/event_classes.h"
 #include "storages/keyspace/events.h"
+#include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/storages.h"
 
 static const struct setting {

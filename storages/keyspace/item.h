@@ -27,7 +27,7 @@ enum { ITEM_FLAGS = 0x1f, ITEM_TYPE_SHIFT = 5 };
 
 struct item {
     uint8_t flags;       /* enum item_flag; above them its enum item_type */
-    uint8_t access[3];   /* access.h; node-local, outside of digests */
+    uint8_t access[3];   /* key_usage.h; node-local, outside of digests */
     uint16_t key_size;   /* unless ITEM_LONG */
     uint16_t value_size; /* bytes behind the key: of a record that has no word */
     char rest[];

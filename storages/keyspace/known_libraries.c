@@ -1,8 +1,8 @@
 /* known_libraries.c: libraries of the state: see libraries.h. */
 #include "base/hash.h"
-#include "storages/keyspace/libraries.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/scripts/libraries.h"
 
 const struct libraries *storages_libraries(const struct storages *storages) {
     return &storages->libraries;

@@ -1,8 +1,8 @@
 /* known_scripts.c: scripts of the state: see scripts.h. */
 #include "base/hash.h"
-#include "storages/keyspace/scripts.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/scripts/scripts.h"
 
 const struct scripts *storages_scripts(const struct storages *storages) {
     return &storages->scripts;

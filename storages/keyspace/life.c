@@ -16,7 +16,6 @@
 #include "storages/generic/user_commands.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/events.h"
-#include "storages/keyspace/names.h"
 #include "storages/keyspace/script_clock.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/waiters.h"
@@ -31,6 +30,7 @@
 #include "storages/sorted_set/geo_commands.h"
 #include "storages/sorted_set/sorted_set_commands.h"
 #include "storages/stream/stream_commands.h"
+#include "storages/structures/field_names.h"
 
 /* --- what there is -------------------------------------------------------------------------- */
 

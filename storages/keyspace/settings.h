@@ -32,7 +32,7 @@ struct storages_settings {
     /* What a script may take before it is stopped: about instructions of Lua, and bytes. */
     int64_t lua_budget, lua_memory;
     int64_t maxmemory_policy, maxmemory_samples; /* enum eviction_policy; keys drawn for each */
-    int64_t lfu_log_factor, lfu_decay_time;      /* access.h */
+    int64_t lfu_log_factor, lfu_decay_time;      /* key_usage.h */
     /* In the units of work.h: for a script from its first write on (0: LUA_WRITE_BUDGET_FACTOR
      * times lua_budget), and for a command outside of scripts. */
     int64_t lua_write_budget, command_budget;
@@ -59,5 +59,5 @@ bool storages_has_keys_from(const struct storages *storages, int64_t db);
 
 /* The seed for the tables of values: node-local, so nothing a command shows may depend on it. */
 uint64_t storages_hash_seed(const struct storages *storages);
-/* The lists of names that its maps share: names.h. */
+/* The lists of names that its maps share: field_names.h. */
 struct names_pool *storages_names(const struct storages *storages);

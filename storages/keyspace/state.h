@@ -5,16 +5,16 @@
 #include "base/table.h"
 #include "storages/acl/users.h"
 #include "storages/emitter/outbox.h"
-#include "storages/keyspace/access.h"
 #include "storages/keyspace/database_set.h"
 #include "storages/keyspace/deadlines.h"
-#include "storages/keyspace/libraries.h"
+#include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/meter.h"
 #include "storages/keyspace/pause.h"
-#include "storages/keyspace/scripts.h"
 #include "storages/keyspace/settings.h"
-#include "storages/keyspace/touches.h"
 #include "storages/keyspace/work_counter.h"
+#include "storages/scripts/libraries.h"
+#include "storages/scripts/scripts.h"
+#include "storages/structures/watch_ring.h"
 
 struct database {
     struct table *table; /* of struct item */

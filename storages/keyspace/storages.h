@@ -30,7 +30,7 @@ enum storages_level {
     LEVEL_OF_LISTS = 5,    /* what programs pay for keys that share a list (src/lua/vm/costs.c) */
     LEVEL_OF_USERS = 5,    /* users and their rules; records are judged by them */
     LEVEL_OF_ASKING = 5,   /* RESTORE-ASKING */
-    LEVEL_OF_CELLS = 6,    /* the log's files are used again (raft/journal/cells.h) */
+    LEVEL_OF_CELLS = 6,    /* the log's files are used again (raft/journal/sector_stamps.h) */
     LEVEL_OF_LIMITS = 7,   /* the memory and the work of each entry are limited */
     LEVEL_OF_SKIPS = 7,    /* a command that crashes the apply can be skipped */
     LEVEL_OF_PARITY = 8,   /* scripts, databases and commands accept what Redis 7.0 accepts */
@@ -43,7 +43,7 @@ void storages_raise_level(struct storages *storages, uint32_t level);
 /* CLIENT PAUSE. */
 const struct pause *storages_pause(const struct storages *storages);
 
-/* The clock by which the use of keys is noted (access.h), in seconds: each node's own. */
+/* The clock by which the use of keys is noted (key_usage.h), in seconds: each node's own. */
 void storages_set_access_clock(struct storages *storages, uint32_t clock_s);
 
 /* --- log time ------------------------------------------------------------------------------ */

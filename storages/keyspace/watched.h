@@ -4,7 +4,7 @@
 #pragma once
 
 #include "storages/keyspace/storages.h"
-#include "storages/keyspace/touches.h"
+#include "storages/structures/watch_ring.h"
 
 const struct touches *storages_touches(const struct storages *storages);
 

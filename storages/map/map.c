@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/packed.h"
 #include "base/table.h"
-#include "storages/keyspace/names.h"
+#include "storages/structures/field_names.h"
 
 struct map {
     struct packed *packed; /* NULL once it is a table */

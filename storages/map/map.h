@@ -2,7 +2,7 @@
  *
  * Small maps are packed lists; beyond the limits, and for ever after, a dense table with one
  * allocation per pair. Names of fields that many small maps have in common are kept once for all of
- * them (names.h). Pairs stand in the order in which their
+ * them (field_names.h). Pairs stand in the order in which their
  * fields were added; a new value keeps its field's position; deleting moves the last pair of a
  * table into the hole.
  *

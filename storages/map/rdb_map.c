@@ -1,10 +1,10 @@
 /* rdb_map.c: maps in RDB files: pair by pair from tables, else as a packed list. */
-#include "storages/keyspace/names.h"
 #include "storages/keyspace/storages.h"
 #include "storages/map/map.h"
 #include "storages/rdb/listpack.h"
 #include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_survey.h"
+#include "storages/rdb/rdb_validate.h"
+#include "storages/structures/field_names.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */
 

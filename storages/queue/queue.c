@@ -15,7 +15,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/keyspace/block_view.h"
+#include "storages/structures/block_view.h"
 
 enum {
     LONG_SIZE = 0xff,    /* the byte that announces a size of four bytes */

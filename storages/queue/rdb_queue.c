@@ -4,7 +4,7 @@
 #include "storages/queue/queue.h"
 #include "storages/rdb/listpack.h"
 #include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_survey.h"
+#include "storages/rdb/rdb_validate.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */
 

@@ -5,6 +5,6 @@ storages_sources += files(
   'rdb_input.c',
   'rdb_output.c',
   'rdb_packed.c',
-  'rdb_survey.c',
   'rdb_text.c',
+  'rdb_validate.c',
 )

@@ -41,7 +41,7 @@ struct rdb_loader {
     uint64_t left[3];    /* elements to come, and elements of these */
     void *parts[2];      /* of the value: what the next steps add to */
     struct buffer name;  /* of a field or member, until the rest of it is there */
-    struct buffer slots; /* rdb_survey.h */
+    struct buffer slots; /* rdb_validate.h */
 };
 
 /* Takes one thing from the input, or nothing if it is not all there (RDB_NEED_MORE), and says by

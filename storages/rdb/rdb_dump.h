@@ -2,8 +2,8 @@
  * the file would have, then the format's version and a checksum of it all. */
 #pragma once
 
-#include "storages/keyspace/libraries.h"
 #include "storages/rdb/rdb_input.h"
+#include "storages/scripts/libraries.h"
 
 /* Puts version and checksum behind what is there. */
 void dump_seal(struct buffer *dump);

@@ -2,7 +2,7 @@
 #include "base/integers.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_survey.h"
+#include "storages/rdb/rdb_validate.h"
 #include "storages/set/set.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */

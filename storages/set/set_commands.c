@@ -2,8 +2,8 @@
  */
 #include "base/hash.h"
 #include "storages/command/sample.h"
-#include "storages/command/scan.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/scan.h"
 #include "storages/keyspace/settings.h"
 #include "storages/keyspace/work.h"
 #include "storages/set/set.h"

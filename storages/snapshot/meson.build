@@ -4,8 +4,8 @@ storages_sources += files(
   'rdb_encoder.c',
   'rdb_file.c',
   'rdb_head.c',
-  'rdb_parked.c',
   'rdb_read.c',
+  'rdb_reorder.c',
   'rdb_write.c',
   'view.c',
 )

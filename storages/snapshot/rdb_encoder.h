@@ -2,10 +2,10 @@
  *
  * The view records fragments: those that belong where the file is now, those that come early
  * because something was about to change, and where these belong. The encoder keeps the early ones
- * until then (rdb_parked.h). It touches nothing but what it is given. */
+ * until then (rdb_reorder.h). It touches nothing but what it is given. */
 #pragma once
 
-#include "storages/snapshot/rdb_parked.h"
+#include "storages/snapshot/rdb_reorder.h"
 
 enum rdb_fragment_kind {
     RDB_FRAGMENT_NOW,

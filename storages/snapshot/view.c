@@ -5,7 +5,6 @@
 #include <stddef.h>
 
 #include "base/memory.h"
-#include "storages/keyspace/block_view.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
@@ -13,6 +12,7 @@
 #include "storages/rdb/rdb_text.h"
 #include "storages/snapshot/rdb_encoder.h"
 #include "storages/snapshot/rdb_file.h"
+#include "storages/structures/block_view.h"
 
 /* Values with more than so many elements, or blocks, are large. */
 enum { SMALL_ELEMENTS = 128, SMALL_BLOCKS = 8 };

@@ -3,7 +3,7 @@
 
 #include <math.h>
 
-#include "base/angles.h"
+#include "base/trigonometry.h"
 
 enum { STEPS = 26 }; /* halvings of each range */
 

@@ -2,7 +2,7 @@
  */
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_format.h"
-#include "storages/rdb/rdb_survey.h"
+#include "storages/rdb/rdb_validate.h"
 #include "storages/sorted_set/sorted_set.h"
 
 /* --- writing ---------------------------------------------------------------------------------- */

@@ -7,9 +7,9 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/command/sample.h"
-#include "storages/command/scan.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/scan.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 

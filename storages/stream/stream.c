@@ -3,8 +3,8 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/keyspace/block_view.h"
 #include "storages/stream/stream_groups.h"
+#include "storages/structures/block_view.h"
 
 static struct block_record *record_of(struct id_cursor cursor) {
     return id_cursor_record(cursor);

@@ -64,7 +64,7 @@ static off_t end_of_log(int fd) {
 }
 
 /* Of what the log has written: not of the 8 bytes at a sector's end that say for which segment
- * (raft/journal/cells.h). */
+ * (raft/journal/sector_stamps.h). */
 static off_t middle_of_log(int fd) {
     off_t middle = end_of_log(fd) / 2;
     return middle % SECTOR < SECTOR - 8 ? middle : middle - 8;

@@ -3,9 +3,9 @@
  * it has to keep: it is read back, written to, compacted, and found again after a restart. From
  * damage it has to find its way: behind the good prefix, or from an empty log. */
 #include "base/hash.h"
-#include "raft/journal/cells.h"
 #include "raft/journal/journal.h"
 #include "raft/journal/record.h"
+#include "raft/journal/sector_stamps.h"
 #include "raft/journal/segment.h"
 #include "tests/simulator/disk.h"
 

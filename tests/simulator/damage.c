@@ -7,8 +7,8 @@
  * is the seed's: a minority, which must come back; in a few seeds any number, of which nothing is
  * demanded but that they say nothing wrong. */
 #include "base/memory.h"
-#include "raft/journal/cells.h"
 #include "raft/journal/record.h"
+#include "raft/journal/sector_stamps.h"
 #include "raft/journal/segment.h"
 #include "tests/simulator/world.h"
 

@@ -7,7 +7,7 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "base/random.h"
-#include "raft/journal/cells.h"
+#include "raft/journal/sector_stamps.h"
 #include "raft/journal/segment.h"
 
 enum { SECTOR_SIZE = 512, QUEUES = 3, QUEUE_MAX = 256 };

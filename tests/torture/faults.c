@@ -13,8 +13,8 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "raft/journal/cells.h"
 #include "raft/journal/record.h"
+#include "raft/journal/sector_stamps.h"
 #include "raft/journal/segment.h"
 
 enum {

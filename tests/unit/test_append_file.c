@@ -14,7 +14,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "raft/journal/cells.h"
+#include "raft/journal/sector_stamps.h"
 #include "raft/types/disk.h"
 #include "src/server/disk/append_file.h"
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/access.h"
+#include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/state.h"
 #include "tests/unit/storages_fixture.h"
 

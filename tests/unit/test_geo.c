@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 #include <math.h>
 
-#include "base/angles.h"
 #include "base/random.h"
+#include "base/trigonometry.h"
 #include "storages/sorted_set/geo.h"
 #include "tests/unit/storages_fixture.h"
 

@@ -9,9 +9,9 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/random.h"
-#include "raft/journal/cells.h"
 #include "raft/journal/journal.h"
 #include "raft/journal/record.h"
+#include "raft/journal/sector_stamps.h"
 #include "raft/journal/segment.h"
 #include "tests/simulator/disk.h"
 

@@ -1,6 +1,6 @@
 /* Libraries of functions in the storages: their first line, the digests, files, and dumps as Redis
  * gives and takes them. Running them is src/lua's. */
-#include "storages/keyspace/libraries.h"
+#include "storages/scripts/libraries.h"
 
 #include <criterion/criterion.h>
 

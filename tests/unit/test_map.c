@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "storages/keyspace/names.h"
 #include "storages/map/map.h"
+#include "storages/structures/field_names.h"
 #include "tests/unit/storages_fixture.h"
 
 /* --- the module ------------------------------------------------------------------------------ */

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/scripts.h"
+#include "storages/scripts/scripts.h"
 #include "tests/unit/replica_box.h"
 
 static const struct command rows[] = {

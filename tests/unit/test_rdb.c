@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/emitter/emitter.h"
-#include "storages/keyspace/access.h"
+#include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_output.h"

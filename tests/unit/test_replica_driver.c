@@ -5,7 +5,7 @@
 
 #include "src/replica/state/replica_internal.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/access.h"
+#include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/state.h"
 #include "tests/unit/replica_box.h"
 

@@ -1,6 +1,6 @@
 /* The texts of scripts in the storages: found by name, in the digests, and in files as they were.
  */
-#include "storages/keyspace/scripts.h"
+#include "storages/scripts/scripts.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "base/random.h"
 #include "src/server/commands/registry.h"
-#include "storages/acl/user_judge.h"
+#include "storages/acl/acl_check.h"
 #include "storages/keyspace/storages.h"
 
 static struct command_registry *registry;

@@ -15,8 +15,8 @@
 #include "src/replica/replay.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/scripts.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/scripts/scripts.h"
 
 enum { RETRY_ELECTIONS = 4, FETCH_BYTES = 1 << 20 };
 

@@ -12,8 +12,8 @@
 #include "base/memory.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/scripts.h"
 #include "storages/keyspace/storages.h"
+#include "storages/scripts/scripts.h"
 
 enum {
     LOAD_PIECE = 1 << 20,

@@ -22,7 +22,7 @@
 #include "src/replica/state/halt_status.h"
 #include "src/replica/state/session.h"
 #include "src/replica/state/snapshot.h"
-#include "storages/acl/user_judge.h"
+#include "storages/acl/acl_check.h"
 #include "storages/keyspace/storages.h"
 
 struct command_registry;
@@ -128,7 +128,7 @@ struct replica_config {
     uint64_t nonce; /* random: of this boot's origin */
     uint64_t seed;  /* entry seeds, read seeds */
     uint64_t hash_seed;
-    void *script_region; /* storages/keyspace/scripts.h. NULL: reserved at the first script */
+    void *script_region; /* storages/scripts/scripts.h. NULL: reserved at the first script */
     /* The last script in the log that a build with another Lua applied, or 0. Entries up to this
      * index are neither replayed nor sent to a peer: the snapshot stands for them. */
     uint64_t foreign_script_index;

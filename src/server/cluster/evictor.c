@@ -5,8 +5,8 @@
 #include "src/server/persistence/saver.h"
 #include "src/server/state/server_state.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/access.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/storages.h"
 
 /* After a round that found too little, and on nodes that only judge. */

@@ -2,7 +2,7 @@
  * says of a key stands in storages/generic/keys.c. */
 #include "src/server/commands/commands.h"
 #include "src/server/os/memory_usage.h"
-#include "storages/keyspace/scripts.h"
+#include "storages/scripts/scripts.h"
 
 /* --- STATS ------------------------------------------------------------------------------------ */
 

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "raft/journal/cells.h"
+#include "raft/journal/sector_stamps.h"
 #include "raft/types/disk.h"
 #include "src/server/os/open_file.h"
 

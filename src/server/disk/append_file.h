@@ -22,7 +22,8 @@ struct append_file *append_file_create(bool (*await_room)(void *context), void *
 void append_file_destroy(struct append_file *file); /* NULL is allowed. */
 
 /* Opens an existing file of the directory in the place of the one before. `sequence`: of a segment
- * that has cells (raft/journal/cells.h), 0 if it has none: then offsets are those of its log. */
+ * that has cells (raft/journal/sector_stamps.h), 0 if it has none: then offsets are those of its
+ * log. */
 bool append_file_open(struct append_file *file, int directory, const char *name, uint64_t sequence);
 
 /* Adds bytes at an offset; they may stay in the buffer until append_file_finish(). */

@@ -29,7 +29,7 @@
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/saver.h"
 #include "storages/emitter/emitter.h"
-#include "storages/keyspace/scripts.h"
+#include "storages/scripts/scripts.h"
 
 /* What is looked up once for all fields of one INFO. */
 struct facts {

@@ -1,5 +1,5 @@
 /* libraries.c: see libraries.h. */
-#include "storages/keyspace/libraries.h"
+#include "storages/scripts/libraries.h"
 
 #include "base/hash.h"
 #include "base/memory.h"

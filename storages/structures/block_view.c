@@ -1,5 +1,5 @@
 /* block_view.c: see block_view.h. */
-#include "storages/keyspace/block_view.h"
+#include "storages/structures/block_view.h"
 
 #include "base/memory.h"
 

@@ -1,10 +1,10 @@
-/* rdb_parked.c: a heap of entries. Each is in memory, or stands for a run: then it is the run's
+/* rdb_reorder.c: a heap of entries. Each is in memory, or stands for a run: then it is the run's
  * first, and the next one of that run takes its place when it goes.
  *
  * Entries in memory stand one behind the other in blocks, which are used again. An allocation for
  * each would leave the allocator with five times as much memory as it has in use: freed pages come
  * together to pieces that are too large for it to use for small things. */
-#include "storages/snapshot/rdb_parked.h"
+#include "storages/snapshot/rdb_reorder.h"
 
 #include "base/memory.h"
 

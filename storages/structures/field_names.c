@@ -1,5 +1,6 @@
-/* names.c: see names.h. A list is found by a hash of its names, one behind the other. */
-#include "storages/keyspace/names.h"
+/* field_names.c: see field_names.h. A list is found by a hash of its names, one behind the other.
+ */
+#include "storages/structures/field_names.h"
 
 #include "base/hash.h"
 #include "base/memory.h"

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/hash.h"
-#include "raft/journal/cells.h"
+#include "raft/journal/sector_stamps.h"
 
 enum { PLACE = 3 * CELL_SIZE };
 

@@ -1,4 +1,4 @@
-/* user_judge.h: whether a user may run a command with these arguments. Nothing is allocated but for
+/* acl_check.h: whether a user may run a command with these arguments. Nothing is allocated but for
  * commands whose keys are counted or searched for. */
 #pragma once
 

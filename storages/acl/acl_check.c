@@ -1,5 +1,5 @@
-/* user_judge.c: see user_judge.h. */
-#include "storages/acl/user_judge.h"
+/* acl_check.c: see acl_check.h. */
+#include "storages/acl/acl_check.h"
 
 #include <stdio.h>
 

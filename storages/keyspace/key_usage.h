@@ -1,4 +1,4 @@
-/* access.h: how recently, or how often, a key was used: 24 bits in its item.
+/* key_usage.h: how recently, or how often, a key was used: 24 bits in its item.
  *
  * Each node keeps its own, outside of digests: for the choice of what is evicted, OBJECT IDLETIME
  * and OBJECT FREQ. By age they are seconds; by frequency 16 bits of minutes and a counter of 8 that

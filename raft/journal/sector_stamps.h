@@ -1,4 +1,4 @@
-/* cells.h: a log file that was used before, and reads as if it were new.
+/* sector_stamps.h: a log file that was used before, and reads as if it were new.
  *
  * The recovery tells a torn write from damage by sectors that are blank. In a file that was used
  * before none is. So a segment of format 2 says of each sector who wrote it: behind its header

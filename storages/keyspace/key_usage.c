@@ -1,5 +1,5 @@
-/* access.c: see access.h. */
-#include "storages/keyspace/access.h"
+/* key_usage.c: see key_usage.h. */
+#include "storages/keyspace/key_usage.h"
 
 enum {
     COUNTER_FIRST = 5, /* of a new key: it is not the first to go */

@@ -1,4 +1,4 @@
-/* rdb_parked.h: what came before its turn in the file, until that comes.
+/* rdb_reorder.h: what came before its turn in the file, until that comes.
  *
  * It waits in memory, in order. What would take more than `memory_max` is sorted and written into a
  * file of the caller's, as a run, from which it comes back piece by piece; so memory is bounded by

@@ -1,9 +1,9 @@
-/* touches.c: see touches.h.
+/* watch_ring.c: see watch_ring.h.
  *
  * A touch is the key's hash with its lowest bit cleared, or set where the key has only expired. The
  * lowest numbers stand for whole databases; a key whose hash is one of them is touched too often,
  * no more. */
-#include "storages/keyspace/touches.h"
+#include "storages/structures/watch_ring.h"
 
 #include "base/hash.h"
 #include "base/memory.h"

@@ -1,4 +1,4 @@
-/* names.h: the names of fields that many maps have in common, kept once.
+/* field_names.h: the names of fields that many maps have in common, kept once.
  *
  * Maps of one kind have the same fields in the same order: whoever has such a list of names needs
  * to keep nothing but values. Lists form a tree, in which each is another one with a name more; so

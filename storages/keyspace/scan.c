@@ -1,5 +1,5 @@
 /* scan.c: the parsing that SCAN and its relatives have in common, in Redis's order of errors. */
-#include "storages/command/scan.h"
+#include "storages/keyspace/scan.h"
 
 #include "base/number.h"
 #include "storages/keyspace/costs.h"

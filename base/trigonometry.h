@@ -1,4 +1,4 @@
-/* angles.h: sine, cosine and arc sine that are the same on every processor.
+/* trigonometry.h: sine, cosine and arc sine that are the same on every processor.
  *
  * The C library's differ between processors with and without fused multiply-add. These are made of
  * IEEE 754's exactly rounded operations alone, with as many digits as it takes, up to twice those

@@ -1,4 +1,4 @@
-/* touches.h: which keys were changed last, by the log's order: what EXEC after WATCH rests on.
+/* watch_ring.h: which keys were changed last, by the log's order: what EXEC after WATCH rests on.
  *
  * A ring of hashes, part of the replicated state from LEVEL_OF_TOUCHES on. Whoever watches a key
  * remembers how many touches there had been, and looks through those since: if the ring has gone

@@ -1,5 +1,5 @@
-/* cells.c: see cells.h. */
-#include "raft/journal/cells.h"
+/* sector_stamps.c: see sector_stamps.h. */
+#include "raft/journal/sector_stamps.h"
 
 #include "base/hash.h"
 

@@ -1,5 +1,5 @@
 /* scripts.c: see scripts.h. */
-#include "storages/keyspace/scripts.h"
+#include "storages/scripts/scripts.h"
 
 #include "base/hash.h"
 #include "base/memory.h"

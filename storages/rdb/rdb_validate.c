@@ -1,5 +1,5 @@
-/* rdb_survey.c: see rdb_survey.h. */
-#include "storages/rdb/rdb_survey.h"
+/* rdb_validate.c: see rdb_validate.h. */
+#include "storages/rdb/rdb_validate.h"
 
 #include "base/hash.h"
 #include "storages/keyspace/storages.h"

@@ -1,4 +1,4 @@
-/* rdb_survey.h: a first look at the packed lists inside of RDB files, for the codecs that build
+/* rdb_validate.h: a first look at the packed lists inside of RDB files, for the codecs that build
  * values from them: that all of a list is right, how long it is, what its elements need, and that
  * nothing comes twice. So what is built afterwards is right and has its final form at once. */
 #pragma once

@@ -1,0 +1,4 @@
+storages_sources += files(
+  'libraries.c',
+  'scripts.c',
+)

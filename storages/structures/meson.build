@@ -1,0 +1,5 @@
+storages_sources += files(
+  'block_view.c',
+  'field_names.c',
+  'watch_ring.c',
+)

@@ -182,11 +182,11 @@ static double turned_sine(double angle, int quarters) {
     return is_negative ? -result.high : result.high;
 }
 
-double angle_sine(double angle) {
+double trigonometry_sin(double angle) {
     return turned_sine(angle, 0);
 }
 
-double angle_cosine(double angle) {
+double trigonometry_cos(double angle) {
     return turned_sine(angle, 1);
 }
 
@@ -230,7 +230,7 @@ static struct wide whole_angle_of_sine(double sine, bool quickly) {
     return add(right, (struct wide){-2 * half.high, -2 * half.low});
 }
 
-double angle_of_sine(double sine) {
+double trigonometry_asin(double sine) {
     if (sine >= 1) return right.high;
     if (sine <= 1 / 16.0) { /* 800 km on the earth: the series is small beside the sine */
         struct wide near = add_smaller(sine, sine * arc_series(sine * sine, 7));

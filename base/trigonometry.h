@@ -6,7 +6,7 @@
 #pragma once
 
 /* Of an angle in radians, up to some thousands. */
-double angle_sine(double angle);
-double angle_cosine(double angle);
+double trigonometry_sin(double angle);
+double trigonometry_cos(double angle);
 /* Of 0 to 1; what is above counts as 1. */
-double angle_of_sine(double sine);
+double trigonometry_asin(double sine);

@@ -22,7 +22,7 @@ struct journal_segment *journal_add_segment(struct journal *journal) {
 void journal_size_segment(struct journal_segment *segment, uint64_t file_size, bool has_cells) {
     segment->file_size = file_size;
     segment->has_cells = has_cells;
-    segment->size = has_cells ? cells_capacity(file_size) : file_size;
+    segment->size = has_cells ? sector_stamps_capacity(file_size) : file_size;
 }
 
 void journal_use_cells(struct journal *journal) {

@@ -73,7 +73,7 @@ static inline uint64_t segment_seal(const struct journal_segment *segment) {
 
 /* Where in the file that byte of the log stands: for texts. */
 static inline uint64_t segment_place(const struct journal_segment *segment, uint64_t offset) {
-    return segment->has_cells ? cells_place(offset) : offset;
+    return segment->has_cells ? sector_stamps_place(offset) : offset;
 }
 
 /* --- reader --------------------------------------------------------------------------------- */

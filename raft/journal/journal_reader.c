@@ -21,7 +21,8 @@ void reader_clear(struct journal_reader *reader) {
 
 /* Cells are read whole. */
 static void widen_to_cells(struct journal_reader *reader, struct disk_request *call) {
-    uint64_t first = cells_place(call->offset), last = cells_place(call->offset + call->size - 1);
+    uint64_t first = sector_stamps_place(call->offset),
+             last = sector_stamps_place(call->offset + call->size - 1);
     reader->skipped = first % CELL_SIZE;
     call->offset = first - reader->skipped;
     call->size = last / CELL_SIZE * CELL_SIZE + CELL_SIZE - call->offset;
@@ -62,7 +63,7 @@ enum error reader_completed(struct journal_reader *reader,
     if (completion->size < call->size) return ERROR_TRUNCATED;
     size_t size = call->size;
     if (reader->seal != 0) {
-        size = cells_read(call->into, size, call->offset, reader->seal) - reader->skipped;
+        size = sector_stamps_read(call->into, size, call->offset, reader->seal) - reader->skipped;
         if (reader->skipped > 0) memmove(call->into, call->into + reader->skipped, size);
     }
     reader->window.size += size;

@@ -365,8 +365,8 @@ static void on_head(struct journal *journal, const struct disk_completion *compl
         segment->head_error = ERROR_TRUNCATED; /* Too small to be one of ours. */
     } else if (is_whole) {
         if (segment->has_cells)
-            (void)cells_read(recovery->head + SEGMENT_HEADER_SIZE, CELL_SIZE, SEGMENT_HEADER_SIZE,
-                             segment->sequence);
+            (void)sector_stamps_read(recovery->head + SEGMENT_HEADER_SIZE, CELL_SIZE,
+                                     SEGMENT_HEADER_SIZE, segment->sequence);
         read_first_mark(head, segment);
     }
     next_head(journal);

@@ -3,13 +3,13 @@
 
 #include "base/hash.h"
 
-uint64_t cells_place(uint64_t offset) {
+uint64_t sector_stamps_place(uint64_t offset) {
     CHECK(offset >= CELL_SIZE);
     uint64_t behind_header = offset - CELL_SIZE;
     return CELL_SIZE + behind_header / CELL_LOG_SIZE * CELL_SIZE + behind_header % CELL_LOG_SIZE;
 }
 
-uint64_t cells_capacity(uint64_t file_size) {
+uint64_t sector_stamps_capacity(uint64_t file_size) {
     return file_size < CELL_SIZE ? file_size
                                  : CELL_SIZE + (file_size / CELL_SIZE - 1) * CELL_LOG_SIZE;
 }
@@ -18,7 +18,7 @@ static uint32_t check_of(uint32_t sequence, uint64_t place) {
     return (uint32_t)(hash_chain(sequence, place) >> 32);
 }
 
-void cells_seal(char *cell, uint64_t place, uint64_t sequence) {
+void sector_stamps_seal(char *cell, uint64_t place, uint64_t sequence) {
     store_u32(cell + CELL_LOG_SIZE, (uint32_t)sequence);
     store_u32(cell + CELL_LOG_SIZE + 4, check_of((uint32_t)sequence, place));
 }
@@ -30,11 +30,11 @@ static bool is_older(const char *cell, uint64_t place, uint64_t sequence) {
     return (int32_t)((uint32_t)sequence - sealed) > 0;
 }
 
-void cells_claim(char *cell, uint64_t place, uint64_t sequence) {
+void sector_stamps_claim(char *cell, uint64_t place, uint64_t sequence) {
     if (is_older(cell, place, sequence)) memset(cell, 0, CELL_SIZE);
 }
 
-size_t cells_read(char *bytes, size_t size, uint64_t place, uint64_t sequence) {
+size_t sector_stamps_read(char *bytes, size_t size, uint64_t place, uint64_t sequence) {
     CHECK(size % CELL_SIZE == 0 && place % CELL_SIZE == 0);
     char *into = bytes;
     for (size_t at = 0; at < size; at += CELL_SIZE) {

@@ -21,17 +21,17 @@
 enum { CELL_SIZE = 512, CELL_LOG_SIZE = 504 };
 
 /* Where in the file that byte of the log stands; from the first cell on. */
-uint64_t cells_place(uint64_t offset);
+uint64_t sector_stamps_place(uint64_t offset);
 /* How many bytes of log fit, the header counted in. */
-uint64_t cells_capacity(uint64_t file_size);
+uint64_t sector_stamps_capacity(uint64_t file_size);
 
 /* The 8 bytes at the end of the cell that begins at `place`. */
-void cells_seal(char *cell, uint64_t place, uint64_t sequence);
+void sector_stamps_seal(char *cell, uint64_t place, uint64_t sequence);
 
 /* Of the cell that begins at `place` nothing is left if an earlier segment wrote it: before some of
  * it is written, and it gets this one's seal. */
-void cells_claim(char *cell, uint64_t place, uint64_t sequence);
+void sector_stamps_claim(char *cell, uint64_t place, uint64_t sequence);
 
 /* Turns whole cells, the first of them from `place`, into what the segment's log has there; returns
  * how many bytes that are. */
-size_t cells_read(char *bytes, size_t size, uint64_t place, uint64_t sequence);
+size_t sector_stamps_read(char *bytes, size_t size, uint64_t place, uint64_t sequence);

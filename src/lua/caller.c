@@ -195,10 +195,10 @@ static bool may_write(const struct command *command) {
     return (command->flags & (COMMAND_WRITE | COMMAND_MAY_REPLICATE)) != 0 || !is_read;
 }
 
-static enum judgement judge(const struct caller *caller, const struct command *command,
-                            const struct bytes *args, uint32_t count) {
+static enum acl_verdict judge(const struct caller *caller, const struct command *command,
+                              const struct bytes *args, uint32_t count) {
     const struct command_call *outer = caller->outer;
-    struct judged judged = {command, args, count};
+    struct acl_request judged = {command, args, count};
     return storages_judge(outer->storages, outer->registry, outer->user, &judged, NULL);
 }
 
@@ -219,7 +219,7 @@ static const char *why_refused(const struct caller *caller, const struct command
     if (!command_arity_fits(command, count))
         return "ERR Wrong number of args calling Redis command from script";
     if (!is_open(caller, command) && find_own(caller, command) == NULL) return not_allowed;
-    enum judgement verdict = judge(caller, command, args, count);
+    enum acl_verdict verdict = judge(caller, command, args, count);
     if (UNLIKELY(verdict != VERDICT_ALLOWED)) return forbidden[verdict];
     if (caller->is_read_only && may_write(command))
         return "ERR Write commands are not allowed from read-only scripts.";

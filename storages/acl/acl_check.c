@@ -9,7 +9,7 @@
  */
 
 static bool allows_command(const struct selector *selector, const struct rights *rights,
-                           const struct judged *judged) {
+                           const struct acl_request *judged) {
     uint16_t number = rights_number(rights, judged->command, judged->args, judged->count);
     if (LIKELY(command_rules_have(&selector->commands, number))) return true;
     if (rights->of[number].is_open) return true;
@@ -21,7 +21,7 @@ static bool allows_command(const struct selector *selector, const struct rights 
  */
 
 /* What is done to the key at this position. */
-static uint8_t access_at(const struct command_rights *row, const struct judged *judged,
+static uint8_t access_at(const struct command_rights *row, const struct acl_request *judged,
                          uint32_t position) {
     const struct command_keys *keys = &judged->command->keys;
     if (UNLIKELY(row->key_varies))
@@ -32,7 +32,7 @@ static uint8_t access_at(const struct command_rights *row, const struct judged *
 }
 
 static bool allows_key(const struct selector *selector, const struct command_rights *row,
-                       const struct judged *judged, uint32_t at) {
+                       const struct acl_request *judged, uint32_t at) {
     /* To find out what is done takes longer than to see that everything may be. */
     if (row->key_varies && patterns_match(&selector->keys, KEY_ALL, judged->args[at])) return true;
     return patterns_match(&selector->keys, access_at(row, judged, at), judged->args[at]);
@@ -40,7 +40,7 @@ static bool allows_key(const struct selector *selector, const struct command_rig
 
 /* Of those whose places the row says: from one to another. */
 static bool allows_range(const struct selector *selector, const struct command_rights *row,
-                         const struct judged *judged, uint32_t *at) {
+                         const struct acl_request *judged, uint32_t *at) {
     const struct command_keys *keys = &judged->command->keys;
     int64_t last = keys->last < 0 ? (int64_t)judged->count + keys->last : keys->last;
     for (int64_t i = keys->first; i <= last && i < judged->count; i += keys->step) {
@@ -52,7 +52,7 @@ static bool allows_range(const struct selector *selector, const struct command_r
 
 /* Where the arguments don't say which are keys the command comes to nothing, and says so itself. */
 static bool allows_found(const struct selector *selector, const struct command_rights *row,
-                         const struct judged *judged, uint32_t *at) {
+                         const struct acl_request *judged, uint32_t *at) {
     struct buffer positions = {0};
     bool allows = true;
     if (!command_key_positions(judged->command, judged->args, judged->count, &positions))
@@ -66,7 +66,7 @@ static bool allows_found(const struct selector *selector, const struct command_r
 }
 
 static bool allows_keys(const struct selector *selector, const struct rights *rights,
-                        const struct judged *judged, uint32_t *at) {
+                        const struct acl_request *judged, uint32_t *at) {
     const struct command_rights *row = &rights->of[judged->command->id];
     const struct command_keys *keys = &judged->command->keys;
     if (selector->all_keys || !row->has_keys) return true;
@@ -90,7 +90,7 @@ static bool allows_channel(const struct selector *selector, struct bytes channel
 }
 
 static bool allows_channels(const struct selector *selector, const struct rights *rights,
-                            const struct judged *judged, uint32_t *at) {
+                            const struct acl_request *judged, uint32_t *at) {
     enum command_channels channels = rights->of[judged->command->id].channels;
     if (LIKELY(channels == CHANNELS_NONE)) return true;
     /* redis.acl_check_cmd() may leave the channel out. */
@@ -102,14 +102,14 @@ static bool allows_channels(const struct selector *selector, const struct rights
     return true;
 }
 
-const char *judgement_text(enum judgement verdict, const struct command *command,
-                           char room[JUDGEMENT_TEXT_SIZE]) {
+const char *acl_verdict_text(enum acl_verdict verdict, const struct command *command,
+                             char room[ACL_VERDICT_TEXT_SIZE]) {
     if (verdict == VERDICT_NO_KEY)
         return "NOPERM this user has no permissions to access one of the keys used as arguments";
     if (verdict == VERDICT_NO_CHANNEL)
         return "NOPERM this user has no permissions to access one of the channels used as "
                "arguments";
-    snprintf(room, JUDGEMENT_TEXT_SIZE,
+    snprintf(room, ACL_VERDICT_TEXT_SIZE,
              "NOPERM this user has no permissions to run the '%s' command", command->name);
     return room;
 }
@@ -117,21 +117,21 @@ const char *judgement_text(enum judgement verdict, const struct command *command
 /* --- all of it ----------------------------------------------------------------------------------
  */
 
-static enum judgement selector_judge(const struct selector *selector, const struct rights *rights,
-                                     const struct judged *judged, uint32_t *at) {
+static enum acl_verdict selector_judge(const struct selector *selector, const struct rights *rights,
+                                       const struct acl_request *judged, uint32_t *at) {
     if (!allows_command(selector, rights, judged)) return VERDICT_NO_COMMAND;
     if (!allows_keys(selector, rights, judged, at)) return VERDICT_NO_KEY;
     if (!allows_channels(selector, rights, judged, at)) return VERDICT_NO_CHANNEL;
     return VERDICT_ALLOWED;
 }
 
-enum judgement user_judge(const struct user *user, const struct rights *rights,
-                          const struct judged *judged, uint32_t *at) {
-    enum judgement told = VERDICT_NO_COMMAND;
+enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
+                           const struct acl_request *judged, uint32_t *at) {
+    enum acl_verdict told = VERDICT_NO_COMMAND;
     uint32_t told_at = 0;
     for (uint32_t i = 0; i < user->selector_count; i++) {
         uint32_t found_at = 0;
-        enum judgement verdict = selector_judge(&user->selectors[i], rights, judged, &found_at);
+        enum acl_verdict verdict = selector_judge(&user->selectors[i], rights, judged, &found_at);
         if (LIKELY(verdict == VERDICT_ALLOWED)) return verdict;
         if (verdict < told || (verdict == told && found_at <= told_at)) continue;
         told = verdict;
@@ -149,7 +149,7 @@ static bool reads_every_key(const struct selector *selector) {
 }
 
 bool user_reads_every_key(const struct user *user, const struct rights *rights,
-                          const struct judged *judged) {
+                          const struct acl_request *judged) {
     for (uint32_t i = 0; i < user->selector_count; i++) {
         const struct selector *selector = &user->selectors[i];
         uint32_t at;

@@ -5,7 +5,7 @@
 #include "storages/acl/user.h"
 
 /* The later, the more is told of why: as in Redis. */
-enum judgement {
+enum acl_verdict {
     VERDICT_ALLOWED,
     VERDICT_NO_COMMAND,
     VERDICT_NO_KEY,
@@ -13,23 +13,23 @@ enum judgement {
 };
 
 /* What the client is told, in Redis's words; `room` is for those that name the command. */
-enum { JUDGEMENT_TEXT_SIZE = 128 };
-const char *judgement_text(enum judgement verdict, const struct command *command,
-                           char room[JUDGEMENT_TEXT_SIZE]);
+enum { ACL_VERDICT_TEXT_SIZE = 128 };
+const char *acl_verdict_text(enum acl_verdict verdict, const struct command *command,
+                             char room[ACL_VERDICT_TEXT_SIZE]);
 
 /* A command as it is to be run: its row, and its arguments, the name first. Lent. */
-struct judged {
+struct acl_request {
     const struct command *command;
     const struct bytes *args;
     uint32_t count;
 };
 
 /* `at`, if not NULL: the argument that a key or channel was refused for. */
-enum judgement user_judge(const struct user *user, const struct rights *rights,
-                          const struct judged *judged, uint32_t *at);
+enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
+                           const struct acl_request *judged, uint32_t *at);
 /* Whether it may run the command and read each key there is: SORT's BY and GET find keys that no
  * argument names. */
 bool user_reads_every_key(const struct user *user, const struct rights *rights,
-                          const struct judged *judged);
+                          const struct acl_request *judged);
 /* Whether it may hear this channel, or what matches this pattern. */
 bool user_may_hear(const struct user *user, struct bytes channel, bool is_pattern);

@@ -77,12 +77,12 @@ static inline bool users_may_bind(const struct users *users, uint32_t number) {
     return number != USER_DEFAULT || users->standard != NULL;
 }
 /* Whether the user may run the command. A user that is deleted may run none. */
-enum judgement storages_judge(struct storages *storages, const struct command_registry *registry,
-                              uint32_t number, const struct judged *judged, uint32_t *at);
+enum acl_verdict storages_judge(struct storages *storages, const struct command_registry *registry,
+                                uint32_t number, const struct acl_request *judged, uint32_t *at);
 
 /* And read each key that there is. */
 bool storages_reads_every_key(struct storages *storages, const struct command_registry *registry,
-                              uint32_t number, const struct judged *judged);
+                              uint32_t number, const struct acl_request *judged);
 
 /* By a log entry only: */
 /* Makes the user, or changes it; appends why not, in Redis's words without "ERR". */

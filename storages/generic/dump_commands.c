@@ -76,10 +76,10 @@ static void delete_instead(struct command_call *call) {
 
 static void note_use(struct command_call *call, struct bytes key,
                      const struct restoring *restoring) {
-    const struct access *access = &call->storages->access;
+    const struct key_usage *access = &call->storages->access;
     struct item *item = keyspace_physical(call->storages, call->db, key);
-    if (restoring->idle_s >= 0) access_set_idle(access, item, restoring->idle_s);
-    if (restoring->frequency >= 0) access_set_frequency(access, item, restoring->frequency);
+    if (restoring->idle_s >= 0) key_usage_set_idle(access, item, restoring->idle_s);
+    if (restoring->frequency >= 0) key_usage_set_frequency(access, item, restoring->frequency);
 }
 
 static void run_restore(struct command_call *call) {

@@ -39,9 +39,9 @@ static uint64_t merit_of(const struct storages *storages, const struct item *ite
     int64_t policy = storages->settings.maxmemory_policy;
     if (policy == EVICT_VOLATILE_TTL)
         return UINT64_MAX - (uint64_t)storages_log_ms(storages, item_deadline(item));
-    if (eviction_by_frequency(policy)) return 255 - access_frequency(&storages->access, item);
+    if (eviction_by_frequency(policy)) return 255 - key_usage_frequency(&storages->access, item);
     if (policy == EVICT_VOLATILE_LRU || policy == EVICT_ALL_LRU)
-        return access_idle_s(&storages->access, item);
+        return key_usage_idle_s(&storages->access, item);
     return 0; /* at random: as they were drawn */
 }
 
@@ -242,14 +242,14 @@ static struct item *find_named(const struct storages *storages, const char *name
 bool eviction_tell_uses(const struct storages *storages, struct bytes names, struct buffer *uses) {
     if (names.size % NAME_SIZE != 0 || names.size > (size_t)NAME_SIZE * EVICTION_ASKED_MAX)
         return false;
-    const struct access *access = &storages->access;
+    const struct key_usage *access = &storages->access;
     buffer_append_byte(uses, access->by_frequency);
     for (size_t at = 0; at < names.size; at += NAME_SIZE) {
         const struct item *item = find_named(storages, names.data + at);
         if (item == NULL) continue;
         buffer_append(uses, names.data + at, NAME_SIZE);
-        buffer_append_u32(uses, access->by_frequency ? access_frequency(access, item)
-                                                     : access_idle_s(access, item));
+        buffer_append_u32(uses, access->by_frequency ? key_usage_frequency(access, item)
+                                                     : key_usage_idle_s(access, item));
     }
     return true;
 }
@@ -257,17 +257,17 @@ bool eviction_tell_uses(const struct storages *storages, struct bytes names, str
 /* Who uses a key most, or last, speaks for all: so hearing it twice changes nothing. */
 bool eviction_hear_uses(struct storages *storages, struct bytes uses) {
     enum { USE_SIZE = NAME_SIZE + 4 };
-    struct access *access = &storages->access;
+    struct key_usage *access = &storages->access;
     if (uses.size % USE_SIZE != 1) return false;
     if (access->by_frequency != (uses.data[0] != 0)) return true;
     for (size_t at = 1; at < uses.size; at += USE_SIZE) {
         struct item *item = find_named(storages, uses.data + at);
         uint32_t told = load_u32(uses.data + at + NAME_SIZE);
-        if (item == NULL || told > ACCESS_MASK) continue;
-        if (access->by_frequency && told > access_frequency(access, item))
-            access_set_frequency(access, item, told);
-        else if (!access->by_frequency && told < access_idle_s(access, item))
-            access_set_idle(access, item, told);
+        if (item == NULL || told > KEY_USAGE_MASK) continue;
+        if (access->by_frequency && told > key_usage_frequency(access, item))
+            key_usage_set_frequency(access, item, told);
+        else if (!access->by_frequency && told < key_usage_idle_s(access, item))
+            key_usage_set_idle(access, item, told);
     }
     return true;
 }

@@ -427,7 +427,7 @@ bool keys_describe(struct command_call *call, struct bytes key, struct buffer *o
                          "Value at:%p refcount:1 encoding:%s serializedlength:%zu lru_seconds_idle:"
                          "%lld",
                          (const void *)item, encoding_of(item), saved.size - 1, /* of its type */
-                         (long long)access_idle_s(&call->storages->access, item));
+                         (long long)key_usage_idle_s(&call->storages->access, item));
     buffer_clear(&saved);
     return true;
 }
@@ -453,7 +453,7 @@ static bool needs_equal_reply(const struct command_call *call) {
 }
 
 static void run_object_idletime(struct command_call *call) {
-    const struct access *access = &call->storages->access;
+    const struct key_usage *access = &call->storages->access;
     const struct item *item = find_object(call);
     if (item == NULL) return;
     if (access->by_frequency)
@@ -461,17 +461,17 @@ static void run_object_idletime(struct command_call *call) {
             call->reply,
             "ERR An LFU maxmemory policy is selected, idle time not tracked." WHEN_SWITCHING);
     else
-        reply_integer(call->reply, needs_equal_reply(call) ? 0 : access_idle_s(access, item));
+        reply_integer(call->reply, needs_equal_reply(call) ? 0 : key_usage_idle_s(access, item));
 }
 
 static void run_object_freq(struct command_call *call) {
     enum { FREQUENCY_IN_LOG = 5 }; /* that of a new key */
-    const struct access *access = &call->storages->access;
+    const struct key_usage *access = &call->storages->access;
     const struct item *item = find_object(call);
     if (item == NULL) return;
     if (access->by_frequency)
-        reply_integer(call->reply,
-                      needs_equal_reply(call) ? FREQUENCY_IN_LOG : access_frequency(access, item));
+        reply_integer(call->reply, needs_equal_reply(call) ? FREQUENCY_IN_LOG
+                                                           : key_usage_frequency(access, item));
     else
         reply_error(call->reply,
                     "ERR An LFU maxmemory policy is not selected, access frequency not "

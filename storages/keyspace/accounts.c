@@ -56,26 +56,26 @@ const struct user *storages_user(struct storages *storages, const struct command
 
 /* As if each key or channel were compared with half of the user's patterns. Only the text of the
  * rules is equal on all nodes; their parsed form depends on whether it was loaded from the text. */
-static uint64_t cost_of_judging(const struct account *account, const struct judged *judged) {
+static uint64_t cost_of_judging(const struct account *account, const struct acl_request *judged) {
     enum { FREE_BYTES = 256, BYTES_PER_UNIT = 24 };
     if (LIKELY(account->text.size <= FREE_BYTES)) return 0;
     uint64_t names = judged->command->keys.last < 0 ? judged->count - 1 : 1;
     return names * ((account->text.size - FREE_BYTES) / BYTES_PER_UNIT);
 }
 
-enum judgement storages_judge(struct storages *storages, const struct command_registry *registry,
-                              uint32_t number, const struct judged *judged, uint32_t *at) {
+enum acl_verdict storages_judge(struct storages *storages, const struct command_registry *registry,
+                                uint32_t number, const struct acl_request *judged, uint32_t *at) {
     if (LIKELY(!users_may_bind(&storages->users, number)) || number == USER_OPERATOR)
         return VERDICT_ALLOWED;
     const struct user *user = storages_user(storages, registry, number);
     if (user == NULL) return VERDICT_NO_COMMAND;
     storages->work.done += cost_of_judging(storages->users.recent, judged);
     if (user_is_free(user)) return VERDICT_ALLOWED;
-    return user_judge(user, storages->users.rights, judged, at);
+    return acl_check(user, storages->users.rights, judged, at);
 }
 
 bool storages_reads_every_key(struct storages *storages, const struct command_registry *registry,
-                              uint32_t number, const struct judged *judged) {
+                              uint32_t number, const struct acl_request *judged) {
     if (LIKELY(!users_may_bind(&storages->users, number)) || number == USER_OPERATOR) return true;
     const struct user *user = storages_user(storages, registry, number);
     return user != NULL && user_reads_every_key(user, storages->users.rights, judged);

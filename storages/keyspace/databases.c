@@ -91,7 +91,7 @@ static inline struct item *find(struct command_call *call, struct bytes key, boo
         return forecast_find_original(call, key);
     if (item != NULL && !keyspace_item_is_live(call, item)) item = NULL;
     if (may_change && item != NULL) table_touch(table, position);
-    if (item != NULL && !call->command->looks_only) access_note(&call->storages->access, item);
+    if (item != NULL && !call->command->looks_only) key_usage_note(&call->storages->access, item);
     if (call->command->place == COMMAND_READ || call->only_reads) {
         statistics->keyspace_hits += item != NULL;
         statistics->keyspace_misses += item == NULL;
@@ -256,7 +256,7 @@ void keyspace_expire_item(struct storages *storages, uint8_t db, struct item *it
     if (UNLIKELY(storages->tells_changes))
         outbox_note(&storages->outbox, LETTER_CHANGED, item_key_span(item), 0, 0);
     if (storages->level >= LEVEL_OF_TOUCHES)
-        touches_note_expiry(&storages->touches, touches_hash(db, item_key_span(item)));
+        watch_ring_note_expiry(&storages->touches, watch_ring_hash(db, item_key_span(item)));
     delete_item(storages, db, item, CHANGE_EXPIRE);
 }
 
@@ -290,7 +290,7 @@ static void put_item(struct storages *storages, uint8_t db, struct item *item, b
     struct bytes key = item_key_span(item);
     uint64_t hash = table_hash(database->table, key);
     uint32_t position = table_find_hashed(database->table, key, hash);
-    access_begin(&storages->access, item);
+    key_usage_begin(&storages->access, item);
     if (position == TABLE_NONE) {
         position = table_add_hashed(database->table, item, hash);
         mix_change(storages, CHANGE_ADD, db, position);
@@ -386,7 +386,7 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
     uint32_t position = table_find_hashed(database->table, key, hash);
     if (position == TABLE_NONE) {
         struct item *item = item_create_record(key, value, 0);
-        access_begin(&storages->access, item);
+        key_usage_begin(&storages->access, item);
         position = table_add_hashed(database->table, item, hash);
         mix_change(storages, CHANGE_ADD, call->db, position);
         keyspace_signal(storages, call->db, key, "new");
@@ -400,7 +400,7 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
         keyspace_signal(storages, call->db, key, "new");
     }
     mix_change(storages, CHANGE_REPLACE, call->db, position);
-    access_note(&storages->access, item);
+    key_usage_note(&storages->access, item);
     if (item_type_of(item) == ITEM_RECORD) {
         if (item->flags & ITEM_DEADLINE && (expired || !keep_deadline)) {
             drop_from_deadlines(database, item);
@@ -419,7 +419,7 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
     note_loss(storages, call->db, old);
     drop_from_deadlines(database, old);
     item = item_create_record(key, value, 0);
-    access_begin(&storages->access, item);
+    key_usage_begin(&storages->access, item);
     table_replace(database->table, position, item);
     keyspace_release(storages, old);
     return deadline.at_ms < 0 ? item : keyspace_set_deadline(call, item, deadline);
@@ -537,7 +537,7 @@ void keyspace_flush(struct command_call *call, uint8_t db) {
     struct database *database = &storages->databases[db];
     work_add(storages, COST_FLUSH);
     mix_change(storages, CHANGE_FLUSH, db, table_size(database->table));
-    if (storages->level >= LEVEL_OF_TOUCHES) touches_note_flush(&storages->touches, db);
+    if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_flush(&storages->touches, db);
     if (database->table != storages->no_keys) detach_database(storages, db);
     if (UNLIKELY(storages->is_waited_for)) waiters_note_database(storages, db);
 }
@@ -559,7 +559,7 @@ void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b) {
     database_set_swap(&storages->unit_databases, a, b);
     swap_noted(storages, a, b);
     mix_change(storages, CHANGE_SWAP, a, b);
-    if (storages->level >= LEVEL_OF_TOUCHES) touches_note_swap(&storages->touches, a, b);
+    if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_swap(&storages->touches, a, b);
     if (UNLIKELY(storages->is_waited_for)) {
         waiters_note_database(storages, a);
         waiters_note_database(storages, b);
@@ -586,8 +586,8 @@ void keyspace_changed(struct command_call *call, struct bytes key, const char *e
         storages_mix_digest(storages, hash_chain(hash_bytes(key, what), detail));
         return;
     }
-    uint64_t hash = touches_hash(call->db, key); /* One hash of the key serves both. */
-    touches_note_change(&storages->touches, hash);
+    uint64_t hash = watch_ring_hash(call->db, key); /* One hash of the key serves both. */
+    watch_ring_note_change(&storages->touches, hash);
     storages_mix_digest(storages, hash_chain(hash_chain(hash, what), detail));
 }
 

@@ -28,7 +28,7 @@ static inline bool eviction_by_frequency(int64_t policy) {
     return policy == EVICT_VOLATILE_LFU || policy == EVICT_ALL_LFU;
 }
 
-struct access { /* zeroed: the clock stands at 0 */
+struct key_usage { /* zeroed: the clock stands at 0 */
     uint32_t clock_s;
     uint32_t began_s; /* the driver's clock when it was first told; 0: it never was */
     bool by_frequency;
@@ -36,22 +36,22 @@ struct access { /* zeroed: the clock stands at 0 */
     struct random random;              /* also for the draws of eviction.h */
 };
 
-enum { ACCESS_BITS = 24, ACCESS_MASK = (1 << ACCESS_BITS) - 1 };
+enum { KEY_USAGE_BITS = 24, KEY_USAGE_MASK = (1 << KEY_USAGE_BITS) - 1 };
 
 /* A key came to be. */
-void access_begin(const struct access *access, struct item *item);
+void key_usage_begin(const struct key_usage *usage, struct item *item);
 /* It was used. Mostly nothing is new, and its cache line stays clean. */
-void access_count(struct access *access, struct item *item);
-static inline void access_note(struct access *access, struct item *item) {
-    uint32_t now = access->clock_s & ACCESS_MASK;
-    if (UNLIKELY(access->by_frequency))
-        access_count(access, item);
+void key_usage_count(struct key_usage *usage, struct item *item);
+static inline void key_usage_note(struct key_usage *usage, struct item *item) {
+    uint32_t now = usage->clock_s & KEY_USAGE_MASK;
+    if (UNLIKELY(usage->by_frequency))
+        key_usage_count(usage, item);
     else if (UNLIKELY(item_access(item) != now))
         item_set_access(item, now);
 }
 /* What is known of it: seconds since it was used; how often, 0 to 255, by now. */
-uint32_t access_idle_s(const struct access *access, const struct item *item);
-uint32_t access_frequency(const struct access *access, const struct item *item);
+uint32_t key_usage_idle_s(const struct key_usage *usage, const struct item *item);
+uint32_t key_usage_frequency(const struct key_usage *usage, const struct item *item);
 /* RESTORE knows better. */
-void access_set_idle(const struct access *access, struct item *item, int64_t idle_s);
-void access_set_frequency(const struct access *access, struct item *item, int64_t frequency);
+void key_usage_set_idle(const struct key_usage *usage, struct item *item, int64_t idle_s);
+void key_usage_set_frequency(const struct key_usage *usage, struct item *item, int64_t frequency);

@@ -143,7 +143,7 @@ void storages_include_database(struct storages *storages, uint8_t db) {
 
 void storages_follow_settings(struct storages *storages) {
     const struct storages_settings *settings = &storages->settings;
-    struct access *access = &storages->access;
+    struct key_usage *access = &storages->access;
     while (storages->databases_allocated < storages_database_count(storages))
         storages->databases[storages->databases_allocated++].table =
             storages_create_table(storages);
@@ -155,7 +155,7 @@ void storages_follow_settings(struct storages *storages) {
 
 void storages_set_access_clock(struct storages *storages, uint32_t clock_s) {
     /* Ages that a file told count from there on, whatever the driver's clock shows. */
-    struct access *access = &storages->access;
+    struct key_usage *access = &storages->access;
     if (access->began_s == 0) access->began_s = clock_s;
     access->clock_s = clock_s - access->began_s;
 }
@@ -163,7 +163,7 @@ void storages_set_access_clock(struct storages *storages, uint32_t clock_s) {
 struct storages *storages_create(uint64_t hash_seed) {
     struct storages *storages = memory_allocate_zeroed(sizeof(*storages));
     storages->hash_seed = hash_seed;
-    storages->names = names_pool_create(hash_seed);
+    storages->names = field_names_pool_create(hash_seed);
     storages->settings = default_settings;
     storages->level = LEVEL_RELEASED;
     random_init(&storages->access.random, hash_seed);
@@ -192,12 +192,12 @@ void storages_destroy(struct storages *storages) {
     }
     table_destroy(storages->no_keys);
     storages_free_some(storages, UINT64_MAX);
-    names_pool_destroy(storages->names);
+    field_names_pool_destroy(storages->names);
     emitter_destroy(storages->emitter);
     waiters_destroy(storages->waiters);
     waiters_destroy(storages->followers);
     outbox_clear(&storages->outbox);
-    touches_clear(&storages->touches);
+    watch_ring_clear(&storages->touches);
     scripts_clear(&storages->scripts);
     libraries_clear(&storages->libraries);
     users_clear(&storages->users);
@@ -250,7 +250,7 @@ uint64_t storages_hash_seed(const struct storages *storages) {
     return storages->hash_seed;
 }
 
-struct names_pool *storages_names(const struct storages *storages) {
+struct field_names_pool *storages_names(const struct storages *storages) {
     return storages->names;
 }
 
@@ -524,10 +524,10 @@ void storages_add_garbage(struct storages *storages, const struct garbage *garba
 
 /* Of states whose maps were taken over as garbage. */
 static void free_other_names(struct storages *storages) {
-    struct names_pool *pool;
+    struct field_names_pool *pool;
     for (size_t at = 0; at < storages->other_names.size; at += sizeof(pool)) {
         memcpy(&pool, storages->other_names.data + at, sizeof(pool));
-        names_pool_destroy(pool);
+        field_names_pool_destroy(pool);
     }
     buffer_clear(&storages->other_names);
 }
@@ -603,7 +603,7 @@ uint64_t storages_digest_begin(const struct storages *storages) {
     if (storages->level > LEVEL_RELEASED) {
         digest = hash_chain(digest, storages->level);
         digest = hash_chain(digest, (uint64_t)storages->offset_ms);
-        digest = touches_digest(&storages->touches, digest);
+        digest = watch_ring_digest(&storages->touches, digest);
         digest = pause_digest(&storages->pause, digest);
         digest = users_digest(&storages->users, digest);
         digest = meter_digest(&storages->meter, digest);

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 
-struct names_pool;
+struct field_names_pool;
 struct storages;
 
 /* A database number is one byte in the Raft log, so every value of that byte is valid. The default
@@ -60,4 +60,4 @@ bool storages_has_keys_from(const struct storages *storages, int64_t db);
 /* The seed for the tables of values: node-local, so nothing a command shows may depend on it. */
 uint64_t storages_hash_seed(const struct storages *storages);
 /* The lists of names that its maps share: field_names.h. */
-struct names_pool *storages_names(const struct storages *storages);
+struct field_names_pool *storages_names(const struct storages *storages);

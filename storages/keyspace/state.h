@@ -62,11 +62,12 @@ struct storages {
     uint64_t unit_holes;                /* left in tables since the holes were last filled */
     struct buffer garbage;              /* of struct garbage, a stack */
     uint64_t hash_seed;                 /* node-local */
-    struct names_pool *names;           /* of maps; node-local; owned */
-    struct buffer other_names; /* of struct names_pool *: maps among the garbage still have them */
-    struct emitter *emitter;   /* subscribers; owned */
-    struct outbox outbox;      /* what they are told when the unit ends */
-    struct touches touches;
+    struct field_names_pool *names;     /* of maps; node-local; owned */
+    struct buffer
+        other_names; /* of struct field_names_pool *: maps among the garbage still have them */
+    struct emitter *emitter; /* subscribers; owned */
+    struct outbox outbox;    /* what they are told when the unit ends */
+    struct watch_ring touches;
     struct scripts scripts;
     int64_t script_time_us; /* script_clock.h: the last time that a script saw in the log, or 0 */
     struct libraries libraries;
@@ -76,7 +77,7 @@ struct storages {
     void (*destroy_engine)(void *engine);
     struct work work;
     struct storages_settings settings;
-    struct access access;
+    struct key_usage access;
     struct storages_statistics statistics; /* node-local */
     /* The first `databases_allocated` (node-local; never decreases) own a table. The others share
      * `no_keys`, which stays empty because storages_run() refuses to put keys there. */

@@ -366,16 +366,16 @@ static struct bytes *take_arguments(const struct waiter *waiter) {
 static void judge_all(struct waiters *waiters, const struct command_registry *registry) {
     struct waiter *next;
     for (struct waiter *waiter = waiters->first; waiter != NULL; waiter = next) {
-        char text[JUDGEMENT_TEXT_SIZE];
+        char text[ACL_VERDICT_TEXT_SIZE];
         next = waiter->next;
         if (!users_may_bind(storages_users(waiters->storages), waiter->user)) continue;
         struct bytes *args = take_arguments(waiter);
-        struct judged judged = {waiter->command, args, waiter->count + 1};
-        enum judgement verdict =
+        struct acl_request judged = {waiter->command, args, waiter->count + 1};
+        enum acl_verdict verdict =
             storages_judge(waiters->storages, registry, waiter->user, &judged, NULL);
         memory_release(args);
         if (verdict != VERDICT_ALLOWED)
-            dismiss(waiters, waiter, judgement_text(verdict, waiter->command, text));
+            dismiss(waiters, waiter, acl_verdict_text(verdict, waiter->command, text));
     }
 }
 

@@ -3,7 +3,7 @@
 
 #include "storages/keyspace/state.h"
 
-const struct touches *storages_touches(const struct storages *storages) {
+const struct watch_ring *storages_touches(const struct storages *storages) {
     return &storages->touches;
 }
 
@@ -15,7 +15,7 @@ void watched_meet(struct command_call *call, struct bytes key) {
 struct watched_key watched_begin(const struct storages *storages, uint8_t db, struct bytes key) {
     const struct item *item = keyspace_physical(storages, db, key);
     bool has_expired = item != NULL && keyspace_has_expired(storages, item);
-    return (struct watched_key){.hash = touches_hash(db, key),
+    return (struct watched_key){.hash = watch_ring_hash(db, key),
                                 .db = db,
                                 .was_there = item != NULL && !has_expired,
                                 .had_expired = has_expired,
@@ -40,10 +40,10 @@ bool watched_is_meant(const struct storages *storages, struct touch touch,
 
 bool watched_is_hit(const struct storages *storages, uint64_t since,
                     const struct watched_key *watched) {
-    const struct touches *touches = &storages->touches;
-    if (since > touches->count || since < touches_first_kept(touches)) return true;
+    const struct watch_ring *touches = &storages->touches;
+    if (since > touches->count || since < watch_ring_first_kept(touches)) return true;
     for (uint64_t number = since; number < touches->count; number++)
-        if (watched_is_meant(storages, touches_at(touches, number), watched)) return true;
+        if (watched_is_meant(storages, watch_ring_at(touches, number), watched)) return true;
     /* Expired, and not removed yet. */
     return watched->was_there && watched_begin(storages, watched->db, watched->key).had_expired;
 }

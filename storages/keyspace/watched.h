@@ -6,7 +6,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/structures/watch_ring.h"
 
-const struct touches *storages_touches(const struct storages *storages);
+const struct watch_ring *storages_touches(const struct storages *storages);
 
 /* A key as it was when somebody began to watch it. */
 struct watched_key {

@@ -14,8 +14,8 @@
 struct map {
     struct packed *packed; /* NULL once it is a table */
     union {
-        struct names *names; /* while packed: of the first fields */
-        struct table *table; /* of struct map_entry */
+        struct field_names *names; /* while packed: of the first fields */
+        struct table *table;       /* of struct map_entry */
     };
 };
 
@@ -63,9 +63,10 @@ static void add_entry(struct table *table, struct map_entry *entry, uint64_t has
     table_add_logical_size(table, entry_logical_size(entry));
 }
 
-struct map *map_create(struct names_pool *pool) {
+struct map *map_create(struct field_names_pool *pool) {
     struct map *map = memory_allocate(sizeof(*map));
-    *map = (struct map){.packed = packed_create(), .names = names_hold(names_pool_empty(pool))};
+    *map = (struct map){.packed = packed_create(),
+                        .names = field_names_hold(field_names_pool_empty(pool))};
     return map;
 }
 
@@ -76,7 +77,7 @@ struct map *map_create_table(uint64_t hash_seed) {
 }
 
 static void destroy_packed(struct map *map) {
-    names_release(map->names);
+    field_names_release(map->names);
     packed_destroy(map->packed);
 }
 
@@ -105,7 +106,8 @@ static struct table *copy_to_table(const struct map *map, uint64_t hash_seed) {
 struct map *map_copy(const struct map *map) {
     struct map *copy = memory_allocate(sizeof(*copy));
     if (map->packed != NULL)
-        *copy = (struct map){.packed = packed_copy(map->packed), .names = names_hold(map->names)};
+        *copy =
+            (struct map){.packed = packed_copy(map->packed), .names = field_names_hold(map->names)};
     else
         *copy = (struct map){.table = copy_to_table(map, table_seed(map->table))};
     return copy;
@@ -119,7 +121,7 @@ const struct packed *map_packed(const struct map *map) {
     return map->packed;
 }
 
-const struct names *map_names(const struct map *map) {
+const struct field_names *map_names(const struct map *map) {
     return map->packed == NULL ? NULL : map->names;
 }
 
@@ -141,8 +143,8 @@ static uint32_t first_own(const struct map *map) {
 
 /* Where the field's value stands, or PACKED_END; and its name among the common ones. */
 static uint32_t find_packed(const struct map *map, struct bytes field, uint32_t *shared) {
-    *shared = names_find(map->names, field);
-    if (*shared != NAMES_NONE) return packed_seek(map->packed, *shared);
+    *shared = field_names_find(map->names, field);
+    if (*shared != FIELD_NAMES_NONE) return packed_seek(map->packed, *shared);
     if (own_entries(map) == 0) return PACKED_END;
     struct packed_value wanted = packed_value_of(field);
     uint32_t at = packed_find(map->packed, first_own(map), &wanted, 2);
@@ -150,19 +152,19 @@ static uint32_t find_packed(const struct map *map, struct bytes field, uint32_t 
 }
 
 /* Whoever holds one list holds the other instead. */
-static void move_to_names(struct names **held, struct names *names) {
-    names_hold(names);
-    names_release(*held);
+static void move_to_names(struct field_names **held, struct field_names *names) {
+    field_names_hold(names);
+    field_names_release(*held);
     *held = names;
 }
 
 /* The list of names that the field would bring the map to; or NULL. */
-static struct names *names_with(const struct map *map, struct bytes field) {
-    return own_entries(map) == 0 ? names_add(map->names, field) : NULL;
+static struct field_names *names_with(const struct map *map, struct bytes field) {
+    return own_entries(map) == 0 ? field_names_add(map->names, field) : NULL;
 }
 
 static void add_packed(struct map *map, struct bytes field, const struct packed_value *value) {
-    struct names *longer = names_with(map, field);
+    struct field_names *longer = names_with(map, field);
     if (longer != NULL) {
         move_to_names(&map->names, longer);
     } else {
@@ -180,7 +182,7 @@ void map_append(struct map *map, const struct packed_value *field,
 
 static bool set_packed(struct map *map, struct bytes field, struct bytes text) {
     struct packed_value value = packed_value_of(text);
-    struct names *expected = names_expected(map->names, field);
+    struct field_names *expected = field_names_expected(map->names, field);
     if (expected != NULL && own_entries(map) == 0) { /* as most new fields: nothing to search */
         move_to_names(&map->names, expected);
         packed_append(&map->packed, &value);
@@ -197,9 +199,9 @@ static bool set_packed(struct map *map, struct bytes field, struct bytes text) {
 /* From now on the fields from this one on stand in the map's own list. */
 static void take_names_back(struct map *map, uint32_t from) {
     uint32_t at = packed_seek(map->packed, from);
-    struct names *names = map->names;
+    struct field_names *names = map->names;
     for (uint32_t i = from; i < map->names->count; i++) {
-        struct packed_value name = packed_value_of(names_at(map->names, i));
+        struct packed_value name = packed_value_of(field_names_at(map->names, i));
         at = packed_insert(&map->packed, at, &name);
         at = packed_next(map->packed, packed_next(map->packed, at));
         names = names->shorter;
@@ -209,26 +211,26 @@ static void take_names_back(struct map *map, uint32_t from) {
 
 /* Goes on with the list that has all names but this one, as far as there is one. */
 static void delete_shared(struct map *map, uint32_t index, uint32_t at) {
-    struct names *rest = map->names;
+    struct field_names *rest = map->names;
     while (rest->count > index)
         rest = rest->shorter;
-    names_hold(rest);
+    field_names_hold(rest);
     uint32_t next = index + 1;
     for (; next < map->names->count; next++) {
-        struct names *longer = names_add(rest, names_at(map->names, next));
+        struct field_names *longer = field_names_add(rest, field_names_at(map->names, next));
         if (longer == NULL) break;
         move_to_names(&rest, longer);
     }
     if (next < map->names->count) take_names_back(map, next);
     packed_delete(&map->packed, at, 1);
-    names_release(map->names);
+    field_names_release(map->names);
     map->names = rest;
 }
 
 static bool delete_packed(struct map *map, struct bytes field) {
     uint32_t shared, at = find_packed(map, field, &shared);
     if (at == PACKED_END) return false;
-    if (shared != NAMES_NONE)
+    if (shared != FIELD_NAMES_NONE)
         delete_shared(map, shared, at);
     else
         packed_delete(&map->packed, packed_previous(map->packed, at), 2);
@@ -262,7 +264,7 @@ bool map_get(const struct map *map, struct bytes field, struct bytes *value,
 }
 
 static void convert_to_table(struct map *map) {
-    struct table *table = copy_to_table(map, names_pool_seed(map->names->pool));
+    struct table *table = copy_to_table(map, field_names_pool_seed(map->names->pool));
     destroy_packed(map);
     *map = (struct map){.table = table};
 }
@@ -330,7 +332,7 @@ static uint32_t lend_packed(const struct map *map, uint32_t position, uint32_t a
                             struct map_pair *pair) {
     const struct packed *packed = map->packed;
     if (position < map->names->count) {
-        pair->field = names_at(map->names, position);
+        pair->field = field_names_at(map->names, position);
     } else {
         struct packed_value field = packed_get(packed, at);
         at = packed_next(packed, at);

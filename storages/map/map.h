@@ -14,8 +14,8 @@
 #include "base/packed.h"
 #include "storages/keyspace/keyspace.h"
 
-struct names;
-struct names_pool;
+struct field_names;
+struct field_names_pool;
 
 struct map; /* Opaque: its fields live in map.c. */
 
@@ -25,9 +25,10 @@ struct map_limits {
     int64_t packed_size_max; /* of one field or value */
 };
 
-struct map *map_create(struct names_pool *pool); /* which stays as long as the map is packed */
-void map_destroy(struct map *map);               /* NULL is allowed. */
-struct map *map_copy(const struct map *map);     /* in the same form and order; without holes */
+struct map *
+map_create(struct field_names_pool *pool);   /* which stays as long as the map is packed */
+void map_destroy(struct map *map);           /* NULL is allowed. */
+struct map *map_copy(const struct map *map); /* in the same form and order; without holes */
 
 uint32_t map_size(const struct map *map); /* pairs */
 bool map_is_packed(const struct map *map);
@@ -72,7 +73,7 @@ void map_check(const struct map *map);
 /* Of a packed map: the names of its first fields, whose values the packed list begins with; behind
  * them stand field, value, field, value … NULL for a table. */
 const struct packed *map_packed(const struct map *map);
-const struct names *map_names(const struct map *map);
+const struct field_names *map_names(const struct map *map);
 /* A packed map, whatever its limits are, gets one more pair, whose field it does not have yet. */
 void map_append(struct map *map, const struct packed_value *field,
                 const struct packed_value *value);

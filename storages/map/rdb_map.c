@@ -14,7 +14,7 @@ static enum rdb_type form_of(const void *map) {
 
 static bool write(struct rdb_output *output, const void *map, struct rdb_walk *walk) {
     if (map_is_packed(map)) {
-        const struct names *names = map_names(map);
+        const struct field_names *names = map_names(map);
         if (names->count == 0) return rdb_put_packed(output, map_packed(map), &walk->at);
         rdb_put_zipped(output, names->list, map_packed(map));
         return true;
@@ -82,8 +82,8 @@ static enum rdb_progress read_value(struct rdb_loader *loader) {
 
 /* --- from packed lists ------------------------------------------------------------------------ */
 
-static struct map *build_packed_map(const struct rdb_survey *survey, struct rdb_seen *seen,
-                                    struct names_pool *names) {
+static struct map *build_packed_map(const struct rdb_list_info *survey, struct rdb_seen *seen,
+                                    struct field_names_pool *names) {
     struct map *map = map_create(names);
     struct rdb_packed walk = survey->list;
     struct packed_value field, value;
@@ -102,7 +102,7 @@ static struct map *build_packed_map(const struct rdb_survey *survey, struct rdb_
     return map;
 }
 
-static struct map *build_table_map(const struct rdb_survey *survey, uint64_t hash_seed) {
+static struct map *build_table_map(const struct rdb_list_info *survey, uint64_t hash_seed) {
     struct map *map = map_create_table(hash_seed);
     struct rdb_packed walk = survey->list;
     struct packed_value field, value;
@@ -122,8 +122,8 @@ static struct map *build_table_map(const struct rdb_survey *survey, uint64_t has
 
 static struct map *build_map(struct rdb_loader *loader, enum rdb_packed_kind kind,
                              struct bytes bytes, const char **complaint) {
-    struct rdb_survey survey;
-    *complaint = rdb_survey_list(&survey, kind, bytes);
+    struct rdb_list_info survey;
+    *complaint = rdb_validate_list(&survey, kind, bytes);
     if (*complaint == NULL && survey.count % 2 != 0) *complaint = "a field has no value";
     if (*complaint != NULL) return NULL;
 
@@ -132,7 +132,7 @@ static struct map *build_map(struct rdb_loader *loader, enum rdb_packed_kind kin
                                       (int64_t)survey.longest[0] <= limits.packed_size_max &&
                                       (int64_t)survey.longest[1] <= limits.packed_size_max);
     struct map *map;
-    if (packed && rdb_survey_fits_packed(&survey)) {
+    if (packed && rdb_list_fits_packed(&survey)) {
         struct rdb_seen seen = rdb_seen_begin(loader, survey.count / 2);
         map = build_packed_map(&survey, &seen, storages_names(loader->storages));
     } else {

@@ -11,9 +11,9 @@ static size_t text_size(const struct packed_value *value) {
     return packed_value_bytes(value, scratch).size;
 }
 
-const char *rdb_survey_list(struct rdb_survey *survey, enum rdb_packed_kind kind,
-                            struct bytes bytes) {
-    *survey = (struct rdb_survey){0};
+const char *rdb_validate_list(struct rdb_list_info *survey, enum rdb_packed_kind kind,
+                              struct bytes bytes) {
+    *survey = (struct rdb_list_info){0};
     const char *complaint = rdb_packed_open(&survey->list, kind, bytes);
     if (complaint != NULL) return complaint;
     struct rdb_packed walk = survey->list;
@@ -27,7 +27,7 @@ const char *rdb_survey_list(struct rdb_survey *survey, enum rdb_packed_kind kind
     return complaint;
 }
 
-bool rdb_survey_fits_packed(const struct rdb_survey *survey) {
+bool rdb_list_fits_packed(const struct rdb_list_info *survey) {
     enum { HEADER = 64 }; /* more than a packed list's own */
     return survey->packed_size <= PACKED_SIZE_MAX - HEADER;
 }

@@ -8,17 +8,17 @@
 
 extern const char *const rdb_comes_twice; /* a complaint */
 
-struct rdb_survey {
+struct rdb_list_info {
     struct rdb_packed list; /* at its beginning */
     uint32_t count;         /* of entries */
     uint64_t packed_size;   /* bytes as a packed list */
     size_t longest[2];      /* texts at even and at odd places, bytes */
 };
 /* NULL or what is wrong. */
-const char *rdb_survey_list(struct rdb_survey *survey, enum rdb_packed_kind kind,
-                            struct bytes bytes) MUST_USE;
+const char *rdb_validate_list(struct rdb_list_info *survey, enum rdb_packed_kind kind,
+                              struct bytes bytes) MUST_USE;
 /* Whether base/packed.h can hold it. */
-bool rdb_survey_fits_packed(const struct rdb_survey *survey);
+bool rdb_list_fits_packed(const struct rdb_list_info *survey);
 
 /* An open hash index of entries that were seen, so that the effort stays linear. */
 struct rdb_seen {

@@ -6,7 +6,7 @@
 
 struct rdb_encoder {
     struct rdb_output *output;
-    struct rdb_parked *parked;
+    struct rdb_reorder *parked;
     struct bytes fragments;   /* those that have not been begun */
     struct rdb_replay replay; /* of the present one */
     struct rdb_fragment due;  /* whose early ones are being taken, `count` are left */
@@ -15,14 +15,14 @@ struct rdb_encoder {
 struct rdb_encoder *rdb_encoder_create(bool compress, const struct rdb_spill *spill) {
     struct rdb_encoder *encoder = memory_allocate_zeroed(sizeof(*encoder));
     encoder->output = rdb_output_create(compress);
-    encoder->parked = rdb_parked_create(spill);
+    encoder->parked = rdb_reorder_create(spill);
     return encoder;
 }
 
 void rdb_encoder_destroy(struct rdb_encoder *encoder) {
     if (encoder == NULL) return;
     rdb_output_destroy(encoder->output);
-    rdb_parked_destroy(encoder->parked);
+    rdb_reorder_destroy(encoder->parked);
     memory_release(encoder);
 }
 
@@ -33,7 +33,7 @@ void rdb_encoder_feed(struct rdb_encoder *encoder, struct bytes fragments) {
 
 static void take_parked(struct rdb_encoder *encoder) {
     struct rdb_fragment *due = &encoder->due;
-    encoder->replay = (struct rdb_replay){rdb_parked_take(encoder->parked, due->order), 0};
+    encoder->replay = (struct rdb_replay){rdb_reorder_take(encoder->parked, due->order), 0};
     if (due->kind == RDB_FRAGMENT_KEYS)
         due->order.key++;
     else
@@ -50,7 +50,7 @@ static void begin_fragment(struct rdb_encoder *encoder) {
     if (fragment.kind == RDB_FRAGMENT_NOW)
         encoder->replay = (struct rdb_replay){parts, 0};
     else if (fragment.kind == RDB_FRAGMENT_EARLY)
-        rdb_park(encoder->parked, fragment.order, parts);
+        rdb_reorder_put(encoder->parked, fragment.order, parts);
     else
         encoder->due = fragment;
 }
@@ -82,8 +82,8 @@ struct rdb_encoder_figures rdb_encoder_figures(const struct rdb_encoder *encoder
         .keys = encoder->output->keys,
         .bytes = encoder->output->bytes,
         .digest = encoder->output->file_digest,
-        .spilled_bytes = rdb_parked_spilled(encoder->parked),
-        .parked_bytes = rdb_parked_memory(encoder->parked),
-        .failed = rdb_parked_failed(encoder->parked),
+        .spilled_bytes = rdb_reorder_spilled(encoder->parked),
+        .parked_bytes = rdb_reorder_memory(encoder->parked),
+        .failed = rdb_reorder_failed(encoder->parked),
     };
 }

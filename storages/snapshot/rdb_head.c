@@ -38,10 +38,10 @@ static void begin_digest(struct rdb_output *output, uint64_t digest) {
 
 /* Behind the fields that are looked for at the beginning of a file. */
 static bool put_touches(struct rdb_head *head, struct rdb_output *output) {
-    const struct touches *touches = &head->storages->touches;
+    const struct watch_ring *touches = &head->storages->touches;
     if (touches->count == 0) return true;
     head->scratch.size = 0;
-    touches_save(touches, &head->scratch);
+    watch_ring_save(touches, &head->scratch);
     rdb_put_aux(output, BYTES(RDB_AUX_TOUCHES), buffer_bytes(&head->scratch));
     return true;
 }

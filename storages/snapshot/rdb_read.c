@@ -208,13 +208,13 @@ static enum rdb_progress put_all(struct rdb_reader *reader) {
 
 /* How the key was used counts if the policy asks for just that. */
 static void take_use(struct rdb_reader *reader, struct item *item) {
-    const struct access *access = &reader->storages->access;
-    access_begin(access, item);
+    const struct key_usage *access = &reader->storages->access;
+    key_usage_begin(access, item);
     if (reader->use_opcode == RDB_IDLE)
-        access_set_idle(access, item,
-                        reader->use > ACCESS_MASK ? ACCESS_MASK : (int64_t)reader->use);
+        key_usage_set_idle(access, item,
+                           reader->use > KEY_USAGE_MASK ? KEY_USAGE_MASK : (int64_t)reader->use);
     if (reader->use_opcode == RDB_FREQUENCY)
-        access_set_frequency(access, item, (int64_t)reader->use);
+        key_usage_set_frequency(access, item, (int64_t)reader->use);
 }
 
 static void mix_digest(struct rdb_reader *reader, uint64_t value) {
@@ -432,7 +432,7 @@ static bool take_head_field(struct rdb_reader *reader, struct bytes name, struct
     if (bytes_equal(name, BYTES(RDB_AUX_DEFERRED)))
         return number_parse_u64(value, &reader->storages->meter.deferred_nodes);
     if (bytes_equal(name, BYTES(RDB_AUX_TOUCHES)))
-        return touches_load(&reader->storages->touches, value);
+        return watch_ring_load(&reader->storages->touches, value);
     if (bytes_equal(name, BYTES(RDB_AUX_USERS)))
         return users_load(&reader->storages->users, value, reader->storages->hash_seed);
     if (bytes_equal(name, BYTES(RDB_AUX_ROLLING_DIGEST)))

@@ -43,7 +43,7 @@ struct place {
     };
 };
 
-struct rdb_parked {
+struct rdb_reorder {
     struct rdb_spill spill;
     struct place *heap;
     uint32_t count, capacity;
@@ -58,7 +58,7 @@ struct rdb_parked {
 
 /* --- blocks ----------------------------------------------------------------------------------- */
 
-static struct block *block_begin(struct rdb_parked *parked, size_t size) {
+static struct block *block_begin(struct rdb_reorder *parked, size_t size) {
     struct block *block = parked->free;
     if (size > BLOCK_SIZE || block == NULL) {
         if (size < BLOCK_SIZE) size = BLOCK_SIZE;
@@ -72,7 +72,7 @@ static struct block *block_begin(struct rdb_parked *parked, size_t size) {
     return block;
 }
 
-static void block_end(struct rdb_parked *parked, struct block *block) {
+static void block_end(struct rdb_reorder *parked, struct block *block) {
     parked->block_bytes -= block->size;
     if (parked->block == block) parked->block = NULL;
     if (block->size > BLOCK_SIZE) {
@@ -83,7 +83,7 @@ static void block_end(struct rdb_parked *parked, struct block *block) {
     parked->free = block;
 }
 
-static struct entry *entry_begin(struct rdb_parked *parked, size_t size, struct block **where) {
+static struct entry *entry_begin(struct rdb_reorder *parked, size_t size, struct block **where) {
     struct block *block = parked->block;
     size = (size + 7) / 8 * 8;
     if (block == NULL || block->size - block->used < size) {
@@ -97,7 +97,7 @@ static struct entry *entry_begin(struct rdb_parked *parked, size_t size, struct 
     return entry;
 }
 
-static void entry_end(struct rdb_parked *parked, struct block *block) {
+static void entry_end(struct rdb_reorder *parked, struct block *block) {
     if (--block->entries == 0) block_end(parked, block);
 }
 
@@ -107,7 +107,7 @@ static bool comes_before(struct rdb_order a, struct rdb_order b) {
     return a.key != b.key ? a.key < b.key : a.element < b.element;
 }
 
-static void push(struct rdb_parked *parked, struct place place) {
+static void push(struct rdb_reorder *parked, struct place place) {
     if (parked->count == parked->capacity) {
         parked->capacity = parked->capacity == 0 ? 64 : 2 * parked->capacity;
         parked->heap = memory_resize(parked->heap, parked->capacity * sizeof(place));
@@ -118,7 +118,7 @@ static void push(struct rdb_parked *parked, struct place place) {
     parked->heap[at] = place;
 }
 
-static struct place pop(struct rdb_parked *parked) {
+static struct place pop(struct rdb_reorder *parked) {
     CHECK(parked->count > 0);
     struct place *heap = parked->heap, first = heap[0], last = heap[--parked->count];
     uint32_t at = 0;
@@ -136,7 +136,7 @@ static struct place pop(struct rdb_parked *parked) {
 /* --- runs ------------------------------------------------------------------------------------- */
 
 /* Has so many bytes of the run at hand; false if it has no more, or can't be read. */
-static bool fetch(struct rdb_parked *parked, struct run *run, size_t size) {
+static bool fetch(struct rdb_reorder *parked, struct run *run, size_t size) {
     if (run->buffer.size - run->used >= size) return true;
     if (run->at == run->end) return false;
     buffer_consume(&run->buffer, run->used);
@@ -165,7 +165,7 @@ static struct entry first_of(const struct run *run) {
 }
 
 /* The run's first takes its place in the heap; or the run is over. */
-static void push_run(struct rdb_parked *parked, struct run *run) {
+static void push_run(struct rdb_reorder *parked, struct run *run) {
     if (fetch(parked, run, sizeof(struct entry)) &&
         fetch(parked, run, sizeof(struct entry) + first_of(run).size))
         push(parked, (struct place){.order = first_of(run).order, .run = run});
@@ -173,7 +173,7 @@ static void push_run(struct rdb_parked *parked, struct run *run) {
         end_run(run);
 }
 
-static void write_piece(struct rdb_parked *parked, struct buffer *piece) {
+static void write_piece(struct rdb_reorder *parked, struct buffer *piece) {
     if (!parked->failed &&
         !parked->spill.write(parked->spill.context, parked->spilled, buffer_bytes(piece)))
         parked->failed = true;
@@ -182,7 +182,7 @@ static void write_piece(struct rdb_parked *parked, struct buffer *piece) {
 }
 
 /* All that is in memory becomes a run. */
-static void spill(struct rdb_parked *parked) {
+static void spill(struct rdb_reorder *parked) {
     struct run *run = memory_allocate_zeroed(sizeof(*run));
     run->at = parked->spilled;
     struct buffer piece = {0};
@@ -212,7 +212,7 @@ static void spill(struct rdb_parked *parked) {
 
 /* --- parking ---------------------------------------------------------------------------------- */
 
-void rdb_park(struct rdb_parked *parked, struct rdb_order order, struct bytes bytes) {
+void rdb_reorder_put(struct rdb_reorder *parked, struct rdb_order order, struct bytes bytes) {
     if (parked->failed) return;
     struct block *block;
     struct entry *entry = entry_begin(parked, sizeof(*entry) + bytes.size, &block);
@@ -226,7 +226,7 @@ void rdb_park(struct rdb_parked *parked, struct rdb_order order, struct bytes by
     if (parked->spill.write != NULL && is_much) spill(parked);
 }
 
-struct bytes rdb_parked_take(struct rdb_parked *parked, struct rdb_order order) {
+struct bytes rdb_reorder_take(struct rdb_reorder *parked, struct rdb_order order) {
     if (parked->lent != NULL) entry_end(parked, parked->lent);
     parked->lent = NULL;
     if (parked->failed) return (struct bytes){0};
@@ -248,13 +248,13 @@ struct bytes rdb_parked_take(struct rdb_parked *parked, struct rdb_order order) 
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-struct rdb_parked *rdb_parked_create(const struct rdb_spill *spill) {
-    struct rdb_parked *parked = memory_allocate_zeroed(sizeof(*parked));
+struct rdb_reorder *rdb_reorder_create(const struct rdb_spill *spill) {
+    struct rdb_reorder *parked = memory_allocate_zeroed(sizeof(*parked));
     if (spill != NULL) parked->spill = *spill;
     return parked;
 }
 
-void rdb_parked_destroy(struct rdb_parked *parked) {
+void rdb_reorder_destroy(struct rdb_reorder *parked) {
     if (parked == NULL) return;
     for (uint32_t i = 0; i < parked->count; i++) {
         const struct place *place = &parked->heap[i];
@@ -275,18 +275,18 @@ void rdb_parked_destroy(struct rdb_parked *parked) {
     memory_release(parked);
 }
 
-bool rdb_parked_is_empty(const struct rdb_parked *parked) {
+bool rdb_reorder_is_empty(const struct rdb_reorder *parked) {
     return parked->count == 0;
 }
 
-bool rdb_parked_failed(const struct rdb_parked *parked) {
+bool rdb_reorder_failed(const struct rdb_reorder *parked) {
     return parked->failed;
 }
 
-size_t rdb_parked_memory(const struct rdb_parked *parked) {
+size_t rdb_reorder_memory(const struct rdb_reorder *parked) {
     return parked->memory;
 }
 
-uint64_t rdb_parked_spilled(const struct rdb_parked *parked) {
+uint64_t rdb_reorder_spilled(const struct rdb_reorder *parked) {
     return parked->spilled;
 }

@@ -14,7 +14,7 @@ struct rdb_order {
 };
 
 /* A file that is read and written at offsets. Both return false when that fails; then what was
- * parked is lost, and rdb_parked_failed(). */
+ * parked is lost, and rdb_reorder_failed(). */
 struct rdb_spill {
     bool (*write)(void *context, uint64_t offset, struct bytes bytes);
     bool (*read)(void *context, uint64_t offset, char *into, size_t size);
@@ -22,17 +22,18 @@ struct rdb_spill {
     size_t memory_max; /* bytes */
 };
 
-struct rdb_parked;
+struct rdb_reorder;
 
 /* Without `spill` everything stays in memory. */
-struct rdb_parked *rdb_parked_create(const struct rdb_spill *spill);
-void rdb_parked_destroy(struct rdb_parked *parked); /* NULL is allowed. */
+struct rdb_reorder *rdb_reorder_create(const struct rdb_spill *spill);
+void rdb_reorder_destroy(struct rdb_reorder *parked); /* NULL is allowed. */
 
-void rdb_park(struct rdb_parked *parked, struct rdb_order order, struct bytes bytes); /* copies */
+void rdb_reorder_put(struct rdb_reorder *parked, struct rdb_order order,
+                     struct bytes bytes); /* copies */
 /* The first of all, which must be this one; lent until the next call. */
-struct bytes rdb_parked_take(struct rdb_parked *parked, struct rdb_order order);
-bool rdb_parked_is_empty(const struct rdb_parked *parked);
-bool rdb_parked_failed(const struct rdb_parked *parked);
+struct bytes rdb_reorder_take(struct rdb_reorder *parked, struct rdb_order order);
+bool rdb_reorder_is_empty(const struct rdb_reorder *parked);
+bool rdb_reorder_failed(const struct rdb_reorder *parked);
 
-size_t rdb_parked_memory(const struct rdb_parked *parked);
-uint64_t rdb_parked_spilled(const struct rdb_parked *parked); /* bytes, so far */
+size_t rdb_reorder_memory(const struct rdb_reorder *parked);
+uint64_t rdb_reorder_spilled(const struct rdb_reorder *parked); /* bytes, so far */

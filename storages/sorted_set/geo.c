@@ -102,12 +102,12 @@ void geo_hash(struct place place, char hash[static GEO_HASH_SIZE]) {
 double geo_distance(struct place a, struct place b) {
     double latitude_a = a.latitude * radians_per_degree,
            latitude_b = b.latitude * radians_per_degree;
-    double u = angle_sine((latitude_b - latitude_a) / 2);
+    double u = trigonometry_sin((latitude_b - latitude_a) / 2);
     double v =
-        angle_sine((b.longitude * radians_per_degree - a.longitude * radians_per_degree) / 2);
+        trigonometry_sin((b.longitude * radians_per_degree - a.longitude * radians_per_degree) / 2);
     double square = u * u;
-    if (v != 0) square += angle_cosine(latitude_a) * angle_cosine(latitude_b) * v * v;
-    return 2.0 * earth_radius * angle_of_sine(sqrt(square));
+    if (v != 0) square += trigonometry_cos(latitude_a) * trigonometry_cos(latitude_b) * v * v;
+    return 2.0 * earth_radius * trigonometry_asin(sqrt(square));
 }
 
 bool geo_is_within(const struct geo_shape *shape, struct place place, double *distance) {
@@ -131,9 +131,9 @@ struct place geo_reach(const struct geo_shape *shape) {
     struct place reach = {360, height / earth_radius / radians_per_degree};
     double farthest = fabs(shape->centre.latitude) + reach.latitude;
     if (farthest < 89 && width < earth_radius) {
-        double sine =
-            angle_sine(width / earth_radius / 2) / angle_cosine(farthest * radians_per_degree);
-        reach.longitude = 2 * angle_of_sine(sine) / radians_per_degree;
+        double sine = trigonometry_sin(width / earth_radius / 2) /
+                      trigonometry_cos(farthest * radians_per_degree);
+        reach.longitude = 2 * trigonometry_asin(sine) / radians_per_degree;
     }
     reach.longitude += reach.longitude * 1e-6 + 1e-9;
     reach.latitude += reach.latitude * 1e-6 + 1e-9;
@@ -154,7 +154,8 @@ struct bounds {
 };
 
 static double longitude_span(double width, double latitude) {
-    return width / earth_radius / angle_cosine(latitude * radians_per_degree) / radians_per_degree;
+    return width / earth_radius / trigonometry_cos(latitude * radians_per_degree) /
+           radians_per_degree;
 }
 
 static struct bounds find_bounds(const struct geo_shape *shape) {

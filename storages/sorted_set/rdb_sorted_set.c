@@ -121,7 +121,7 @@ static bool comes_behind(struct ordered *ordered, const struct packed_value *mem
 }
 
 /* Into exactly one of `packed` and `large`. */
-static const char *fill_sorted_set(const struct rdb_survey *survey, struct rdb_seen *seen,
+static const char *fill_sorted_set(const struct rdb_list_info *survey, struct rdb_seen *seen,
                                    struct packed **packed, struct sorted_set *large) {
     struct rdb_packed walk = survey->list;
     struct packed_value member, text;
@@ -148,8 +148,8 @@ static const char *fill_sorted_set(const struct rdb_survey *survey, struct rdb_s
 
 static struct sorted_set *build_sorted_set(struct rdb_loader *loader, struct bytes bytes,
                                            const char **complaint) {
-    struct rdb_survey survey;
-    *complaint = rdb_survey_list(&survey, loader->form->packed, bytes);
+    struct rdb_list_info survey;
+    *complaint = rdb_validate_list(&survey, loader->form->packed, bytes);
     if (*complaint == NULL && survey.count % 2 != 0) *complaint = "a member has no score";
     if (*complaint != NULL) return NULL;
 
@@ -158,7 +158,7 @@ static struct sorted_set *build_sorted_set(struct rdb_loader *loader, struct byt
                                       (int64_t)survey.longest[0] <= limits.packed_size_max);
     uint64_t hash_seed = storages_hash_seed(loader->storages);
     struct rdb_seen seen = rdb_seen_begin(loader, survey.count / 2);
-    if (packed && rdb_survey_fits_packed(&survey)) {
+    if (packed && rdb_list_fits_packed(&survey)) {
         struct packed *list = packed_create();
         *complaint = fill_sorted_set(&survey, &seen, &list, NULL);
         if (*complaint == NULL) return sorted_set_of_packed(list, hash_seed);

@@ -10,51 +10,51 @@
 
 enum { CAPACITY_MIN = 1024, MARK_SWAP = 1, MARKS = 2 * 256 };
 
-void touches_clear(struct touches *touches) {
+void watch_ring_clear(struct watch_ring *touches) {
     memory_release(touches->ring);
-    *touches = (struct touches){0};
+    *touches = (struct watch_ring){0};
 }
 
-static uint64_t touch_at(const struct touches *touches, uint64_t number) {
+static uint64_t touch_at(const struct watch_ring *touches, uint64_t number) {
     return touches->ring[number & (touches->capacity - 1)];
 }
 
-uint64_t touches_first_kept(const struct touches *touches) {
-    return touches->count > TOUCHES_KEPT ? touches->count - TOUCHES_KEPT : 0;
+uint64_t watch_ring_first_kept(const struct watch_ring *touches) {
+    return touches->count > WATCH_RING_KEPT ? touches->count - WATCH_RING_KEPT : 0;
 }
 
 /* It grows before it has gone round: a touch keeps its place. */
-static void reserve(struct touches *touches, uint64_t count) {
-    if (count <= touches->capacity || touches->capacity == TOUCHES_KEPT) return;
+static void reserve(struct watch_ring *touches, uint64_t count) {
+    if (count <= touches->capacity || touches->capacity == WATCH_RING_KEPT) return;
     uint32_t capacity = touches->capacity == 0 ? CAPACITY_MIN : touches->capacity;
-    while (capacity < count && capacity < TOUCHES_KEPT)
+    while (capacity < count && capacity < WATCH_RING_KEPT)
         capacity *= 2;
     touches->ring = memory_resize(touches->ring, capacity * sizeof(*touches->ring));
     touches->capacity = capacity;
 }
 
-static void note(struct touches *touches, uint64_t touch) {
+static void note(struct watch_ring *touches, uint64_t touch) {
     if (UNLIKELY(touches->count >= touches->capacity)) reserve(touches, touches->count + 1);
     touches->ring[touches->count++ & (touches->capacity - 1)] = touch;
 }
 
-uint64_t touches_hash(uint8_t db, struct bytes key) {
+uint64_t watch_ring_hash(uint8_t db, struct bytes key) {
     return hash_bytes(key, db) & ~(uint64_t)1;
 }
 
-void touches_note_change(struct touches *touches, uint64_t hash) {
+void watch_ring_note_change(struct watch_ring *touches, uint64_t hash) {
     note(touches, hash);
 }
 
-void touches_note_expiry(struct touches *touches, uint64_t hash) {
+void watch_ring_note_expiry(struct watch_ring *touches, uint64_t hash) {
     note(touches, hash | 1);
 }
 
-void touches_note_flush(struct touches *touches, uint8_t db) {
+void watch_ring_note_flush(struct watch_ring *touches, uint8_t db) {
     note(touches, 2u * db);
 }
 
-void touches_note_swap(struct touches *touches, uint8_t a, uint8_t b) {
+void watch_ring_note_swap(struct watch_ring *touches, uint8_t a, uint8_t b) {
     note(touches, 2u * a + MARK_SWAP);
     note(touches, 2u * b + MARK_SWAP);
 }
@@ -62,23 +62,23 @@ void touches_note_swap(struct touches *touches, uint8_t a, uint8_t b) {
 /* --- the state ----------------------------------------------------------------------------------
  */
 
-uint64_t touches_digest(const struct touches *touches, uint64_t chain) {
+uint64_t watch_ring_digest(const struct watch_ring *touches, uint64_t chain) {
     chain = hash_chain(chain, touches->count);
-    for (uint64_t number = touches_first_kept(touches); number < touches->count; number++)
+    for (uint64_t number = watch_ring_first_kept(touches); number < touches->count; number++)
         chain = hash_chain(chain, touch_at(touches, number));
     return chain;
 }
 
-void touches_save(const struct touches *touches, struct buffer *out) {
+void watch_ring_save(const struct watch_ring *touches, struct buffer *out) {
     buffer_append_u64(out, touches->count);
-    for (uint64_t number = touches_first_kept(touches); number < touches->count; number++)
+    for (uint64_t number = watch_ring_first_kept(touches); number < touches->count; number++)
         buffer_append_u64(out, touch_at(touches, number));
 }
 
-bool touches_load(struct touches *touches, struct bytes bytes) {
+bool watch_ring_load(struct watch_ring *touches, struct bytes bytes) {
     if (bytes.size < 8 || bytes.size % 8 != 0 || touches->count != 0) return false;
     uint64_t count = load_u64(bytes.data), kept = bytes.size / 8 - 1;
-    if (kept != (count < TOUCHES_KEPT ? count : TOUCHES_KEPT)) return false;
+    if (kept != (count < WATCH_RING_KEPT ? count : WATCH_RING_KEPT)) return false;
     reserve(touches, kept);
     touches->count = count - kept;
     for (uint64_t i = 1; i <= kept; i++)
@@ -89,8 +89,8 @@ bool touches_load(struct touches *touches, struct bytes bytes) {
 /* --- looking at them ----------------------------------------------------------------------------
  */
 
-struct touch touches_at(const struct touches *touches, uint64_t number) {
-    CHECK(number >= touches_first_kept(touches) && number < touches->count);
+struct touch watch_ring_at(const struct watch_ring *touches, uint64_t number) {
+    CHECK(number >= watch_ring_first_kept(touches) && number < touches->count);
     uint64_t touch = touch_at(touches, number);
     if (touch >= MARKS)
         return (struct touch){.hash = touch & ~(uint64_t)1, .is_expiry = (touch & 1) != 0};

@@ -9,30 +9,30 @@
 
 #include "base/buffer.h"
 
-enum { TOUCHES_KEPT = 65536 };
+enum { WATCH_RING_KEPT = 65536 };
 
-struct touches {    /* zeroed: none */
+struct watch_ring { /* zeroed: none */
     uint64_t count; /* of all there ever were */
     uint64_t *ring; /* touch n, counted from 0, at n % capacity */
     uint32_t capacity;
 };
 
-void touches_clear(struct touches *touches);
-uint64_t touches_digest(const struct touches *touches, uint64_t chain);
-void touches_save(const struct touches *touches, struct buffer *out);
+void watch_ring_clear(struct watch_ring *touches);
+uint64_t watch_ring_digest(const struct watch_ring *touches, uint64_t chain);
+void watch_ring_save(const struct watch_ring *touches, struct buffer *out);
 /* False: those bytes are none. */
-bool touches_load(struct touches *touches, struct bytes bytes);
+bool watch_ring_load(struct watch_ring *touches, struct bytes bytes);
 
-/* Notes that the key under this hash (touches_hash()) was changed, or only expired; that all of a
- * database went; that two changed places. */
-uint64_t touches_hash(uint8_t db, struct bytes key);
-void touches_note_change(struct touches *touches, uint64_t hash);
-void touches_note_expiry(struct touches *touches, uint64_t hash);
-void touches_note_flush(struct touches *touches, uint8_t db);
-void touches_note_swap(struct touches *touches, uint8_t a, uint8_t b);
+/* Notes that the key under this hash (watch_ring_hash()) was changed, or only expired; that all of
+ * a database went; that two changed places. */
+uint64_t watch_ring_hash(uint8_t db, struct bytes key);
+void watch_ring_note_change(struct watch_ring *touches, uint64_t hash);
+void watch_ring_note_expiry(struct watch_ring *touches, uint64_t hash);
+void watch_ring_note_flush(struct watch_ring *touches, uint8_t db);
+void watch_ring_note_swap(struct watch_ring *touches, uint8_t a, uint8_t b);
 
 /* The last ones: from this number on. */
-uint64_t touches_first_kept(const struct touches *touches);
+uint64_t watch_ring_first_kept(const struct watch_ring *touches);
 /* What touch `number`, one of those, is: of one key, or of a whole database. */
 struct touch {
     uint64_t hash; /* of the key; 0: of a database */
@@ -40,4 +40,4 @@ struct touch {
     bool is_expiry; /* the key has only expired */
     bool is_swap;   /* the database has changed places with another one; or all of it went */
 };
-struct touch touches_at(const struct touches *touches, uint64_t number);
+struct touch watch_ring_at(const struct watch_ring *touches, uint64_t number);

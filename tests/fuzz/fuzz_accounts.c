@@ -66,11 +66,11 @@ static void set_all(struct storages *storages, const struct rights *rights, stru
 
 static void judge_all(struct storages *storages, const struct command_registry *registry) {
     struct bytes args[] = {BYTES("sort"), BYTES("a"), BYTES("store"), BYTES("b")};
-    struct judged judged = {command_lookup(registry, args, 4), args, 4};
+    struct acl_request judged = {command_lookup(registry, args, 4), args, 4};
     const struct users *users = storages_users(storages);
     for (uint32_t i = 0; i < users_count(users); i++) {
         uint32_t number = users_at(users, i)->number, at = 0;
-        enum judgement verdict = storages_judge(storages, registry, number, &judged, &at);
+        enum acl_verdict verdict = storages_judge(storages, registry, number, &judged, &at);
         CHECK(!storages_reads_every_key(storages, registry, number, &judged) ||
               verdict == VERDICT_ALLOWED);
         CHECK(bytes_equal(storages_user_name(storages, number), account_name(users_at(users, i))));

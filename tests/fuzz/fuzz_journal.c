@@ -51,7 +51,7 @@ struct writer {
 };
 
 static uint64_t capacity(const struct writer *writer) {
-    return writer->has_cells ? cells_capacity(SEGMENT_SIZE) : SEGMENT_SIZE;
+    return writer->has_cells ? sector_stamps_capacity(SEGMENT_SIZE) : SEGMENT_SIZE;
 }
 
 /* From the last one on, so that nothing is written over before it has moved. */
@@ -64,7 +64,7 @@ static void put_into_cells(struct writer *writer) {
         bool is_written = offset < writer->offset;
         if (!is_written && writer->is_used) memset(cell, 'o', CELL_LOG_SIZE);
         if (is_written || writer->is_used)
-            cells_seal(cell, at, writer->sequence - (is_written ? 0 : 1));
+            sector_stamps_seal(cell, at, writer->sequence - (is_written ? 0 : 1));
     }
 }
 

@@ -44,10 +44,10 @@ static void check_saved(const struct user *user, const struct rights *rights) {
 
 static void judge(const struct user *user, const struct rights *rights, const struct bytes *args,
                   uint32_t count) {
-    struct judged judged = {command_lookup(rights->registry, args, count), args, count};
+    struct acl_request judged = {command_lookup(rights->registry, args, count), args, count};
     uint32_t at = 0;
     if (judged.command == NULL || !command_arity_fits(judged.command, count)) return;
-    enum judgement verdict = user_judge(user, rights, &judged, &at);
+    enum acl_verdict verdict = acl_check(user, rights, &judged, &at);
     CHECK(at < count && (verdict < VERDICT_NO_KEY || at > 0));
     CHECK(!user_reads_every_key(user, rights, &judged) || verdict == VERDICT_ALLOWED);
     (void)user_may_hear(user, args[count - 1], true);

@@ -57,14 +57,15 @@ static bool read_log(const struct simulated_disk *disk, uint64_t sequence, struc
         bytes.size > SEGMENT_HEADER_SIZE && load_u32(bytes.data + 8) == SEGMENT_FORMAT_OF_CELLS;
     if (file->has_cells) {
         size_t size = (bytes.size - SEGMENT_HEADER_SIZE) / CELL_SIZE * CELL_SIZE;
-        file->log.size = SEGMENT_HEADER_SIZE + cells_read(file->log.data + SEGMENT_HEADER_SIZE,
-                                                          size, SEGMENT_HEADER_SIZE, sequence);
+        file->log.size =
+            SEGMENT_HEADER_SIZE + sector_stamps_read(file->log.data + SEGMENT_HEADER_SIZE, size,
+                                                     SEGMENT_HEADER_SIZE, sequence);
     }
     return true;
 }
 
 static uint64_t place_in_file(const struct log_file *file, uint64_t offset) {
-    return file->has_cells && offset >= SEGMENT_HEADER_SIZE ? cells_place(offset) : offset;
+    return file->has_cells && offset >= SEGMENT_HEADER_SIZE ? sector_stamps_place(offset) : offset;
 }
 
 static bool segment_salt(struct bytes log, uint64_t *salt) {

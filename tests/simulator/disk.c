@@ -334,9 +334,9 @@ static uint64_t span_bytes(const struct disk_request *call) {
 static void check_appendable(const struct file *file, const struct disk_request *call) {
     if (call->span_count == 0) return;
     bool has_cells = call->sequence != 0;
-    uint64_t from = has_cells ? cells_place(call->offset) : call->offset;
+    uint64_t from = has_cells ? sector_stamps_place(call->offset) : call->offset;
     uint64_t end = call->offset + span_bytes(call);
-    if (has_cells) end = cells_place(end);
+    if (has_cells) end = sector_stamps_place(end);
     end = (end + DISK_APPEND_BLOCK - 1) / DISK_APPEND_BLOCK * DISK_APPEND_BLOCK;
     if (end > file->kernel.size) end = file->kernel.size;
     while (from < end) {
@@ -344,7 +344,8 @@ static void check_appendable(const struct file *file, const struct disk_request 
         size_t skipped = from % CELL_SIZE, size = CELL_SIZE - skipped;
         if (size > end - from) size = end - from;
         memcpy(cell, file->kernel.data + from - skipped, skipped + size);
-        if (has_cells) size = cells_read(cell, CELL_SIZE, from - skipped, call->sequence) - skipped;
+        if (has_cells)
+            size = sector_stamps_read(cell, CELL_SIZE, from - skipped, call->sequence) - skipped;
         for (size_t i = 0; i < size; i++)
             CHECK(cell[skipped + i] == 0);
         from += CELL_SIZE - skipped;
@@ -356,14 +357,14 @@ static void write_cells(struct file *file, const struct disk_request *call, uint
                         struct bytes bytes) {
     while (bytes.size > 0) {
         char cell[CELL_SIZE];
-        uint64_t place = cells_place(offset);
+        uint64_t place = sector_stamps_place(offset);
         size_t at = place % CELL_SIZE;
         struct bytes piece = bytes_slice(bytes, 0, CELL_LOG_SIZE - at);
         memcpy(cell, file->kernel.data + place - at, CELL_SIZE);
-        cells_claim(cell, place - at, call->sequence);
+        sector_stamps_claim(cell, place - at, call->sequence);
         memcpy(cell + at, piece.data, piece.size);
         memset(cell + at + piece.size, 0, CELL_SIZE - at - piece.size);
-        cells_seal(cell, place - at, call->sequence);
+        sector_stamps_seal(cell, place - at, call->sequence);
         file_write(file, place - at, bytes_of(cell, CELL_SIZE));
         bytes = bytes_slice(bytes, piece.size, SIZE_MAX);
         offset += piece.size;
@@ -451,11 +452,11 @@ static void heal_cells(struct file *file, uint64_t sequence) {
     for (size_t at = CELL_SIZE; at + CELL_SIZE <= file->kernel.size; at += CELL_SIZE) {
         char cell[CELL_SIZE];
         memcpy(cell, file->kernel.data + at, CELL_SIZE);
-        (void)cells_read(cell, CELL_SIZE, at, sequence + 1);
+        (void)sector_stamps_read(cell, CELL_SIZE, at, sequence + 1);
         for (int i = 0; i < CELL_LOG_SIZE; i++) {
             if (cell[i] == 0) continue;
-            cells_seal(file->kernel.data + at, at, sequence);
-            cells_seal(file->durable.data + at, at, sequence);
+            sector_stamps_seal(file->kernel.data + at, at, sequence);
+            sector_stamps_seal(file->durable.data + at, at, sequence);
             break;
         }
     }

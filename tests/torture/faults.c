@@ -442,7 +442,8 @@ static long written_size(const struct node *node, const char *name) {
     bool has_cells = false;
     for (long at = 0; fread(sector, sizeof(sector), 1, file) == 1; at += CELL_SIZE) {
         if (at == 0) has_cells = load_u32(sector + 8) == SEGMENT_FORMAT_OF_CELLS;
-        if (at > 0 && has_cells) (void)cells_read(sector, CELL_SIZE, (uint64_t)at, sequence);
+        if (at > 0 && has_cells)
+            (void)sector_stamps_read(sector, CELL_SIZE, (uint64_t)at, sequence);
         if (record_nonzero_size(bytes_of(sector, CELL_LOG_SIZE)) > 0) end = at + CELL_SIZE;
     }
     fclose(file);

@@ -157,7 +157,7 @@ static void make_used_file(void) {
     cr_assert_geq(fd, 0);
     memset(cell, 'o', CELL_LOG_SIZE);
     for (uint64_t at = 0; at < SIZE; at += CELL_SIZE) {
-        cells_seal(cell, at, SEQUENCE - 1);
+        sector_stamps_seal(cell, at, SEQUENCE - 1);
         cr_assert_eq(write(fd, cell, sizeof(cell)), CELL_SIZE);
     }
     close(fd);
@@ -168,7 +168,7 @@ static void expect_log(const char *expected, const char *what) {
     int fd = open(name_of_file(), O_RDONLY);
     cr_assert_eq(read(fd, found, SIZE), SIZE, "%s", what);
     close(fd);
-    size_t size = cells_read(found + CELL_SIZE, SIZE - CELL_SIZE, CELL_SIZE, SEQUENCE);
+    size_t size = sector_stamps_read(found + CELL_SIZE, SIZE - CELL_SIZE, CELL_SIZE, SEQUENCE);
     for (size_t i = CELL_SIZE; i < CELL_SIZE + size; i++)
         cr_assert_eq(found[i], expected[i], "%s: byte %zu is %d, not %d", what, i, found[i],
                      expected[i]);
@@ -179,7 +179,7 @@ static void expect_log(const char *expected, const char *what) {
 static void hold_random_appends(uint64_t sequence) {
     struct append_file *file = append_file_create(await_room, NULL);
     char *expected = memory_allocate_zeroed(SIZE);
-    uint64_t capacity = sequence == 0 ? SIZE : cells_capacity(SIZE);
+    uint64_t capacity = sequence == 0 ? SIZE : sector_stamps_capacity(SIZE);
     struct random random;
     random_init(&random, 7);
     if (sequence == 0)

@@ -149,18 +149,18 @@ Test(eviction, the_use_of_a_key_is_known) {
 /* About as Redis's: 10 after a hundred hits, 142 after 100,000, by its documents. */
 Test(eviction, a_counter_grows_ever_more_slowly) {
     struct item *item = item_create(BYTES("k"), ITEM_RECORD, 0, 0, BYTES("v"));
-    struct access access = {.by_frequency = true, .log_factor = 10, .decay_minutes = 1};
+    struct key_usage access = {.by_frequency = true, .log_factor = 10, .decay_minutes = 1};
     random_init(&access.random, 1);
-    access_begin(&access, item);
+    key_usage_begin(&access, item);
     for (unsigned i = 0; i < 100; i++)
-        access_note(&access, item);
-    cr_expect(access_frequency(&access, item) >= 6 && access_frequency(&access, item) <= 18);
+        key_usage_note(&access, item);
+    cr_expect(key_usage_frequency(&access, item) >= 6 && key_usage_frequency(&access, item) <= 18);
     for (unsigned i = 100; i < 100000; i++)
-        access_note(&access, item);
-    uint32_t frequency = access_frequency(&access, item);
+        key_usage_note(&access, item);
+    uint32_t frequency = key_usage_frequency(&access, item);
     cr_expect(frequency > 110 && frequency < 175, "%u", frequency);
     access.clock_s += 60 * 20;
-    cr_expect_eq(access_frequency(&access, item), frequency - 20);
+    cr_expect_eq(key_usage_frequency(&access, item), frequency - 20);
     item_destroy(item);
 }
 
@@ -182,7 +182,7 @@ Test(eviction, what_other_nodes_have_seen_counts) {
     for (int i = 0; i < 100; i++) {
         char key[8];
         struct bytes name = bytes_of(key, (size_t)snprintf(key, sizeof(key), "k%d", i));
-        changed += access_idle_s(&storages->access, keyspace_physical(storages, 0, name)) == 3;
+        changed += key_usage_idle_s(&storages->access, keyspace_physical(storages, 0, name)) == 3;
     }
     cr_expect_gt(changed, 0);
     cr_expect_leq(changed, asked, "those that were used later here stay as they are");

@@ -26,8 +26,9 @@ Test(geo, angles_are_exact) {
         {0x1.1df46a2529d39p-6, 0x1.1df0b2b89dd1ep-6, 0x1.ffec097f5af8ap-1},
     };
     for (size_t i = 0; i < COUNT_OF(known); i++) {
-        cr_expect_eq(angle_sine(known[i].angle), known[i].sine, "sine %a", known[i].angle);
-        cr_expect_eq(angle_cosine(known[i].angle), known[i].cosine, "cosine %a", known[i].angle);
+        cr_expect_eq(trigonometry_sin(known[i].angle), known[i].sine, "sine %a", known[i].angle);
+        cr_expect_eq(trigonometry_cos(known[i].angle), known[i].cosine, "cosine %a",
+                     known[i].angle);
     }
     static const struct {
         double sine, angle;
@@ -46,7 +47,7 @@ Test(geo, angles_are_exact) {
         {0x1.fffffffffffffp-1, 0x1.921fb50442d18p+0},
     };
     for (size_t i = 0; i < COUNT_OF(arcs); i++)
-        cr_expect_eq(angle_of_sine(arcs[i].sine), arcs[i].angle, "of %a", arcs[i].sine);
+        cr_expect_eq(trigonometry_asin(arcs[i].sine), arcs[i].angle, "of %a", arcs[i].sine);
 }
 
 /* Of magnitudes down to 2^-30. */
@@ -68,9 +69,9 @@ Test(geo, angles_are_the_nearest_doubles) {
     random_init(&random, 3);
     for (unsigned i = 0; i < 100000; i++) {
         double angle = random_angle(&random, 4), sine = random_angle(&random, 1);
-        expect_nearest(angle_sine(angle), sinl(angle), "sine", angle);
-        expect_nearest(angle_cosine(-angle), cosl(angle), "cosine", angle);
-        expect_nearest(angle_of_sine(sine), asinl(sine), "arc sine", sine);
+        expect_nearest(trigonometry_sin(angle), sinl(angle), "sine", angle);
+        expect_nearest(trigonometry_cos(-angle), cosl(angle), "cosine", angle);
+        expect_nearest(trigonometry_asin(sine), asinl(sine), "arc sine", sine);
     }
 }
 

@@ -666,7 +666,7 @@ static char *file_copy(struct node *node, const char *name) {
 
 /* Where in the file a byte of the log stands. */
 static uint64_t place_of(const struct node *node, uint64_t offset) {
-    return node->uses_cells ? cells_place(offset) : offset;
+    return node->uses_cells ? sector_stamps_place(offset) : offset;
 }
 
 /* Not of the log: it does no harm when it changes. */
@@ -703,7 +703,7 @@ static void age_file(struct node *node, const char *name) {
     for (uint64_t at = CELL_SIZE; at < file_of(node, name).size; at += CELL_SIZE) {
         if (record_nonzero_size(bytes_slice(file_of(node, name), at, CELL_SIZE)) > 0) continue;
         body_fill(cell, CELL_LOG_SIZE, at);
-        cells_seal(cell, at, 0);
+        sector_stamps_seal(cell, at, 0);
         simulated_disk_put(node->disk, name, at, bytes_of(cell, CELL_SIZE));
     }
 }

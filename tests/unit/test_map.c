@@ -86,7 +86,7 @@ Test(map, agrees_with_a_model_in_both_forms) {
     for (uint64_t seed = 0; seed < 12; seed++) {
         struct random random;
         random_init(&random, seed);
-        struct names_pool *pool = names_pool_create(seed * 77);
+        struct field_names_pool *pool = field_names_pool_create(seed * 77);
         struct map *map = map_create(pool);
         struct model *model = memory_allocate_zeroed(sizeof(*model));
         for (int step = 0; step < 600; step++) {
@@ -104,7 +104,7 @@ Test(map, agrees_with_a_model_in_both_forms) {
             budget = 7;
         cr_expect_eq(pieces > 1, !map_is_packed(map) && model->count > 7);
         map_destroy(map);
-        names_pool_destroy(pool);
+        field_names_pool_destroy(pool);
         memory_release(model);
     }
 }
@@ -129,7 +129,7 @@ static uint64_t plain_digest(const struct map *map) {
 Test(map, shares_names_without_showing_it) {
     enum { MAPS = 8, FIELDS = 5 };
     static const struct map_limits limits = {50, 64};
-    struct names_pool *pool = names_pool_create(7);
+    struct field_names_pool *pool = field_names_pool_create(7);
     struct map *maps[MAPS];
     struct model *models = memory_allocate_zeroed(MAPS * sizeof(*models));
     struct random random;
@@ -153,14 +153,14 @@ Test(map, shares_names_without_showing_it) {
     for (size_t i = 0; i < MAPS; i++)
         map_destroy(maps[i]);
     memory_release(models);
-    names_pool_destroy(pool);
+    field_names_pool_destroy(pool);
 }
 
 /* Each list is wanted twice, and by nobody afterwards: far more of them than there is room for. */
 Test(map, gives_up_names_that_nobody_uses) {
     enum { LISTS = 20000 };
     static const struct map_limits limits = {50, 64};
-    struct names_pool *pool = names_pool_create(7);
+    struct field_names_pool *pool = field_names_pool_create(7);
     uint32_t last_shared = 0;
     for (uint32_t i = 0; i < 2 * LISTS; i++) {
         char field[100], value[100];
@@ -170,7 +170,7 @@ Test(map, gives_up_names_that_nobody_uses) {
         map_destroy(map);
     }
     cr_expect_gt(last_shared, 2 * LISTS - 100);
-    names_pool_destroy(pool);
+    field_names_pool_destroy(pool);
 }
 
 Test(map, becomes_a_table_only_beyond_its_limits) {
@@ -185,7 +185,7 @@ Test(map, becomes_a_table_only_beyond_its_limits) {
         {"no sizes allowed", {4, 0}, 1, 0, false},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        struct names_pool *pool = names_pool_create(i);
+        struct field_names_pool *pool = field_names_pool_create(i);
         struct map *map = map_create(pool);
         for (uint32_t pair = 0; pair < cases[i].pairs; pair++) {
             char field[100];
@@ -195,7 +195,7 @@ Test(map, becomes_a_table_only_beyond_its_limits) {
         cr_expect_eq(map_is_packed(map), cases[i].packed, "%s", cases[i].name);
         map_check(map);
         map_destroy(map);
-        names_pool_destroy(pool);
+        field_names_pool_destroy(pool);
     }
 }
 

@@ -232,7 +232,7 @@ Test(rdb, what_was_left_out_is_counted) {
 
 static uint32_t idle_s(const struct loaded *loaded, const char *key) {
     const struct storages *storages = loaded->storages;
-    return access_idle_s(&storages->access, keyspace_physical(storages, 0, bytes_of_text(key)));
+    return key_usage_idle_s(&storages->access, keyspace_physical(storages, 0, bytes_of_text(key)));
 }
 
 Test(rdb, ages_of_keys_are_taken_over) {

@@ -481,7 +481,7 @@ Test(replica_driver, asks_how_keys_are_used_on_other_nodes) {
     cr_assert(box_client_expect(&box, client, "$1\r\n1\r\n"));
     struct storages *storages = replica_storages(replica);
     const struct item *item = keyspace_physical(storages, 0, BYTES("k"));
-    cr_assert_eq(access_idle_s(&storages->access, item), 900);
+    cr_assert_eq(key_usage_idle_s(&storages->access, item), 900);
     struct eviction eviction = {.asks_others = true};
     struct buffer names = {0};
     (void)eviction_choose(&eviction, storages, 1, &names);
@@ -490,7 +490,7 @@ Test(replica_driver, asks_how_keys_are_used_on_other_nodes) {
     cr_expect(replica_awaits_key_usage(replica, replica->now.now_us));
     replica_box_run(&box, 10 * 1000);
     cr_expect_not(replica_awaits_key_usage(replica, replica->now.now_us));
-    cr_expect_eq(access_idle_s(&storages->access, item), 0);
+    cr_expect_eq(key_usage_idle_s(&storages->access, item), 0);
     buffer_clear(&names);
     eviction_clear(&eviction);
     box_client_close(&box, client);

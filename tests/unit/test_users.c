@@ -366,7 +366,7 @@ Test(users, rules_mean_what_they_mean_in_redis) {
 }
 
 /* As ask-redis writes it down. */
-static void print_verdict(enum judgement verdict, struct bytes argument, struct buffer *out) {
+static void print_verdict(enum acl_verdict verdict, struct bytes argument, struct buffer *out) {
     static const char marks[] = {'+', 'c', 'k', 'h'};
     buffer_append_byte(out, marks[verdict]);
     if (verdict >= VERDICT_NO_KEY) buffer_append_bytes(out, argument);
@@ -377,9 +377,9 @@ static void expect_verdict(const struct user *user, const char *rules, const cha
     struct bytes args[WORDS_MAX];
     struct buffer found = {0};
     uint32_t at = 0, count = split(command, ' ', args);
-    struct judged judged = {command_lookup(registry, args, count), args, count};
+    struct acl_request judged = {command_lookup(registry, args, count), args, count};
     cr_assert_not_null(judged.command, "%s", command);
-    enum judgement verdict = user_judge(user, rights, &judged, &at);
+    enum acl_verdict verdict = acl_check(user, rights, &judged, &at);
     print_verdict(verdict, args[at], &found);
     cr_expect(bytes_equal(buffer_bytes(&found), wanted), "%s: %s: %.*s, in Redis %.*s", rules,
               command, (int)found.size, found.data, (int)wanted.size, wanted.data);
@@ -405,9 +405,9 @@ Test(users, patterns_match_whatever_the_size) {
         cr_assert(user_change(&user, &by, rules, COUNT_OF(rules), &complaint));
         for (size_t k = 0; k < COUNT_OF(keys); k++) {
             struct bytes args[] = {BYTES("get"), bytes_of_text(keys[k])};
-            struct judged judged = {command_lookup(registry, args, 2), args, 2};
+            struct acl_request judged = {command_lookup(registry, args, 2), args, 2};
             bool matches = glob_match(bytes_of_text(patterns[i]), args[1], false);
-            cr_expect_eq(user_judge(&user, rights, &judged, NULL),
+            cr_expect_eq(acl_check(&user, rights, &judged, NULL),
                          matches ? VERDICT_ALLOWED : VERDICT_NO_KEY, "%s: %s", patterns[i],
                          keys[k]);
         }
@@ -483,9 +483,9 @@ static void expect_equal_verdicts(const struct user *user, const struct user *ot
     for (uint32_t i = 0; i < count; i++) {
         struct bytes args[WORDS_MAX];
         uint32_t words = split(commands[i], ' ', args), at = 0, other_at = 0;
-        struct judged judged = {command_lookup(registry, args, words), args, words};
-        enum judgement verdict = user_judge(user, rights, &judged, &at);
-        cr_assert_eq(user_judge(other, rights, &judged, &other_at), verdict, "%s: %s", text,
+        struct acl_request judged = {command_lookup(registry, args, words), args, words};
+        enum acl_verdict verdict = acl_check(user, rights, &judged, &at);
+        cr_assert_eq(acl_check(other, rights, &judged, &other_at), verdict, "%s: %s", text,
                      commands[i]);
         cr_assert_eq(other_at, at, "%s: %s", text, commands[i]);
     }

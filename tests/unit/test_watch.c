@@ -212,22 +212,22 @@ Test(watch, the_ring_goes_with_the_snapshot, .fini = end) {
 Test(watch, what_is_not_kept_any_more_counts_as_touched) {
     struct storages *storages = storages_create(1);
     struct watched_key watched = watched_begin(storages, 0, BYTES("k"));
-    struct touches *touches = (struct touches *)storages_touches(storages);
-    for (uint64_t i = 0; i < TOUCHES_KEPT; i++)
-        touches_note_change(touches, touches_hash(1, BYTES("k")));
+    struct watch_ring *touches = (struct watch_ring *)storages_touches(storages);
+    for (uint64_t i = 0; i < WATCH_RING_KEPT; i++)
+        watch_ring_note_change(touches, watch_ring_hash(1, BYTES("k")));
     cr_expect_not(watched_is_hit(storages, 0, &watched));
-    touches_note_change(touches, touches_hash(1, BYTES("k")));
+    watch_ring_note_change(touches, watch_ring_hash(1, BYTES("k")));
     cr_expect(watched_is_hit(storages, 0, &watched));
     cr_expect_not(watched_is_hit(storages, 1, &watched));
     struct buffer saved = {0};
-    struct touches loaded = {0};
-    touches_save(touches, &saved);
-    cr_expect(touches_load(&loaded, buffer_bytes(&saved)));
-    cr_expect_eq(touches_digest(&loaded, 0), touches_digest(touches, 0));
-    cr_expect_not(touches_load(&loaded, buffer_bytes(&saved)), "twice");
-    touches_clear(&loaded);
+    struct watch_ring loaded = {0};
+    watch_ring_save(touches, &saved);
+    cr_expect(watch_ring_load(&loaded, buffer_bytes(&saved)));
+    cr_expect_eq(watch_ring_digest(&loaded, 0), watch_ring_digest(touches, 0));
+    cr_expect_not(watch_ring_load(&loaded, buffer_bytes(&saved)), "twice");
+    watch_ring_clear(&loaded);
     for (size_t size = 0; size < 32; size += 5)
-        cr_expect_not(touches_load(&loaded, bytes_slice(buffer_bytes(&saved), 0, size)));
+        cr_expect_not(watch_ring_load(&loaded, bytes_slice(buffer_bytes(&saved), 0, size)));
     buffer_clear(&saved);
     storages_destroy(storages);
 }

@@ -7,9 +7,9 @@
  */
 
 static const char *refusal_text(struct replica *replica, const struct command *command,
-                                enum judgement verdict) {
-    _Static_assert(sizeof(replica->level_text) >= JUDGEMENT_TEXT_SIZE, "it has room");
-    return judgement_text(verdict, command, replica->level_text);
+                                enum acl_verdict verdict) {
+    _Static_assert(sizeof(replica->level_text) >= ACL_VERDICT_TEXT_SIZE, "it has room");
+    return acl_verdict_text(verdict, command, replica->level_text);
 }
 
 static const char *const group_reasons[] = {
@@ -19,7 +19,7 @@ static const char *const group_reasons[] = {
 };
 
 static void reply_refusal(struct replica *replica, const struct request *request,
-                          enum judgement verdict, struct reply *reply) {
+                          enum acl_verdict verdict, struct reply *reply) {
     if (request->in_group)
         reply_error_format(reply,
                            "NOPERM ACLs rules changed between the moment the transaction was "
@@ -34,13 +34,13 @@ static void reply_refusal(struct replica *replica, const struct request *request
  */
 
 struct finding {
-    enum judgement verdict;
+    enum acl_verdict verdict;
     uint32_t at; /* the argument that it was for */
 };
 
 static struct finding judge(const struct replica *replica, uint32_t user,
                             const struct request *request) {
-    struct judged judged = {request->command, request->args, request->count};
+    struct acl_request judged = {request->command, request->args, request->count};
     struct finding finding = {.verdict = VERDICT_ALLOWED};
     if (user != RECORD_OF_NOBODY)
         finding.verdict =

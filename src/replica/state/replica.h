@@ -112,7 +112,7 @@ struct replica_snapshot_limits {
 /* A command that a client's user may not run: what ACL LOG tells. */
 enum replica_context { CONTEXT_TOP_LEVEL, CONTEXT_MULTI, CONTEXT_SCRIPT };
 struct replica_forbidden {
-    enum judgement verdict;
+    enum acl_verdict verdict;
     enum replica_context context;
     struct bytes object; /* the command, key or channel; lent for the call */
 };

@@ -58,11 +58,11 @@ void watches_lose(struct watches *watches, const struct storages *storages) {
 }
 
 void watches_catch_up(struct watches *watches, const struct storages *storages) {
-    const struct touches *touches = storages_touches(storages);
+    const struct watch_ring *touches = storages_touches(storages);
     if (watches->count == 0) watches->seen = touches->count;
-    if (touches->count - watches->seen > TOUCHES_KEPT) watches_lose(watches, storages);
+    if (touches->count - watches->seen > WATCH_RING_KEPT) watches_lose(watches, storages);
     for (; watches->seen < touches->count; watches->seen++) {
-        struct touch touch = touches_at(touches, watches->seen);
+        struct touch touch = watch_ring_at(touches, watches->seen);
         if (touch.hash != 0) {
             look_at_bucket(*bucket_of(watches, touch.hash), storages, touch);
             continue;
@@ -78,7 +78,7 @@ void watches_catch_up(struct watches *watches, const struct storages *storages) 
 static bool is_watched(const struct watches *watches, const struct session *session, uint8_t db,
                        struct bytes key) {
     if (watches->count == 0) return false;
-    const struct watch *watch = *bucket_of(watches, touches_hash(db, key));
+    const struct watch *watch = *bucket_of(watches, watch_ring_hash(db, key));
     for (; watch != NULL; watch = watch->in_bucket) {
         const struct watched_key *watched = &watch->watched;
         if (watch->session == session && watched->db == db && bytes_equal(watched->key, key))
@@ -153,7 +153,7 @@ bool guard_holds(const struct storages *storages, const struct bytes *args, uint
     for (uint32_t i = 1; i < count; i++) {
         uint8_t db = (uint8_t)args[i].data[0], flags = (uint8_t)args[i].data[1];
         struct bytes key = bytes_slice(args[i], GUARD_HEAD, SIZE_MAX);
-        struct watched_key watched = {.hash = touches_hash(db, key),
+        struct watched_key watched = {.hash = watch_ring_hash(db, key),
                                       .db = db,
                                       .was_there = (flags & GUARD_WAS_THERE) != 0,
                                       .had_expired = (flags & GUARD_HAD_EXPIRED) != 0,

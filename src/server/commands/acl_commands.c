@@ -197,8 +197,8 @@ static void run_setuser(struct command_call *call) {
     call->instead_count = arguments->count;
 }
 
-static void reply_verdict(struct command_call *call, const struct judged *judged,
-                          enum judgement verdict, uint32_t at) {
+static void reply_verdict(struct command_call *call, const struct acl_request *judged,
+                          enum acl_verdict verdict, uint32_t at) {
     static const char *const kinds[] = {[VERDICT_NO_KEY] = "key", [VERDICT_NO_CHANNEL] = "channel"};
     struct buffer text = {0};
     if (verdict == VERDICT_NO_COMMAND)
@@ -212,7 +212,7 @@ static void reply_verdict(struct command_call *call, const struct judged *judged
 }
 
 static void run_dryrun(struct command_call *call) {
-    struct judged judged = {.args = call->args + 3, .count = call->count - 3};
+    struct acl_request judged = {.args = call->args + 3, .count = call->count - 3};
     struct user user;
     uint32_t at = 0;
     judged.command = command_lookup(command_names(call->registry), judged.args, judged.count);
@@ -228,7 +228,7 @@ static void run_dryrun(struct command_call *call) {
         reply_error_format(call->reply, "ERR wrong number of arguments for '%s' command",
                            judged.command->name);
     } else {
-        enum judgement verdict = user_judge(&user, rights_of(call), &judged, &at);
+        enum acl_verdict verdict = acl_check(&user, rights_of(call), &judged, &at);
         if (verdict == VERDICT_ALLOWED)
             reply_ok(call->reply);
         else

@@ -138,7 +138,7 @@ static bool is_full(int error) {
 /* The cell in which the buffer ends. */
 static void seal_cell(struct append_file *file) {
     size_t at = file->used / CELL_SIZE * CELL_SIZE;
-    cells_seal(file->buffer + at, file->start + at, file->sequence);
+    sector_stamps_seal(file->buffer + at, file->start + at, file->sequence);
 }
 
 /* The buffer as whole blocks, the last one filled up with the file's zeros; it stays in the buffer
@@ -175,7 +175,8 @@ static bool move_to(struct append_file *file, uint64_t offset) {
     if (size >= (ssize_t)file->used) {
         size_t cell = file->used / CELL_SIZE * CELL_SIZE;
         bool is_partial = file->sequence != 0 && file->used > cell;
-        if (is_partial) cells_claim(file->buffer + cell, file->start + cell, file->sequence);
+        if (is_partial)
+            sector_stamps_claim(file->buffer + cell, file->start + cell, file->sequence);
         return true;
     }
     if (size >= 0) errno = EIO; /* The file ends before the offset. */
@@ -190,12 +191,12 @@ static size_t piece_size(const struct append_file *file) {
 
 bool append_file_put(struct append_file *file, uint64_t offset, struct bytes bytes) {
     if (bytes.size == 0) return true;
-    uint64_t capacity = file->sequence != 0 ? cells_capacity(file->size) : file->size;
+    uint64_t capacity = file->sequence != 0 ? sector_stamps_capacity(file->size) : file->size;
     if (bytes.size > capacity || offset > capacity - bytes.size) {
         errno = EFBIG;
         return false;
     }
-    uint64_t place = file->sequence != 0 ? cells_place(offset) : offset;
+    uint64_t place = file->sequence != 0 ? sector_stamps_place(offset) : offset;
     if (place != file->start + file->used && !move_to(file, place)) return false;
     while (bytes.size > 0) {
         size_t size = piece_size(file);

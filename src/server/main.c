@@ -14,11 +14,11 @@
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/control.h"
+#include "src/server/export/export.h"
+#include "src/server/export/export_options.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/version.h"
-#include "src/server/persistence/export.h"
-#include "src/server/persistence/export_options.h"
 #include "src/server/server.h"
 
 static int print_version(void) {

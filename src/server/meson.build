@@ -8,7 +8,7 @@ config_lib = static_library('config', config_sources, include_directories: root)
 config = declare_dependency(link_with: config_lib, include_directories: root, dependencies: [base, libm])
 
 # How the configurations of a new cluster's nodes are merged: pure as well.
-bootstrap_plan_lib = static_library('bootstrap_plan', files('control/bootstrap_plan.c'), include_directories: root)
+bootstrap_plan_lib = static_library('bootstrap_plan', files('config/bootstrap_plan.c'), include_directories: root)
 bootstrap_plan = declare_dependency(link_with: bootstrap_plan_lib, dependencies: [config, storages])
 
 # The disk's threads; on its own so that its test links it alone.
@@ -72,6 +72,7 @@ server_sources = files(
   'cluster/address_probe.c',
   'cluster/admission.c',
   'cluster/cluster.c',
+  'cluster/config_transaction.c',
   'cluster/evictor.c',
   'cluster/membership.c',
   'cluster/node_figures.c',
@@ -95,15 +96,16 @@ server_sources = files(
   'config/daemon.c',
   'control/bootstrap.c',
   'control/cluster_settings.c',
-  'control/config_transaction.c',
   'control/control.c',
   'control/more_databases.c',
   'control/stop.c',
   'disk/known_dumps.c',
-  'disk/marker_file.c',
   'disk/own_files.c',
   'disk/paced_writer.c',
-  'disk/probe_file.c',
+  'export/export.c',
+  'export/export_file.c',
+  'export/export_options.c',
+  'export/export_skips.c',
   'monitor/acl_log.c',
   'monitor/clock_warnings.c',
   'monitor/halt_log.c',
@@ -132,13 +134,11 @@ server_sources = files(
   'peer/watchdog.c',
   'persistence/aof_import.c',
   'persistence/backup_writer.c',
-  'persistence/export.c',
-  'persistence/export_file.c',
-  'persistence/export_options.c',
-  'persistence/export_skips.c',
   'persistence/import.c',
+  'persistence/marker_file.c',
   'persistence/offline_log.c',
   'persistence/probe_check.c',
+  'persistence/probe_file.c',
   'persistence/restore.c',
   'persistence/saver.c',
   'persistence/snapshot_thread.c',

@@ -1,5 +1,5 @@
 /* fuzz_bootstrap_plan.c: a plan from a peer can be merged, printed, encoded and decoded again. */
-#include "src/server/control/bootstrap_plan.h"
+#include "src/server/config/bootstrap_plan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

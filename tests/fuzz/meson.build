@@ -6,7 +6,7 @@
 # replay.c runs the seeds through it, so that a crash once found stays a test.
 fuzz_targets = {
   'accounts': [storages, ['storages/keyspace/accounts.c', 'storages/acl/users.c']],
-  'bootstrap_plan': [bootstrap_plan, ['src/server/control/bootstrap_plan.c']],
+  'bootstrap_plan': [bootstrap_plan, ['src/server/config/bootstrap_plan.c']],
   'config': [config, ['src/server/config/config.c', 'src/server/config/config_lines.c', 'src/server/config/config_text.c']],
   'commands': [storages, ['base/glob.c', 'base/table.c', 'storages/command/command_docs.c',
     'storages/keyspace/databases.c', 'storages/keyspace/item.c', 'storages/generic/keys.c', 'storages/map/map_commands.c',

@@ -1,5 +1,5 @@
 /* How the plans of a new cluster's nodes are merged, and which texts are plans. */
-#include "src/server/control/bootstrap_plan.h"
+#include "src/server/config/bootstrap_plan.h"
 
 #include <criterion/criterion.h>
 

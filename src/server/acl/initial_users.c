@@ -6,7 +6,7 @@
 #include "src/server/acl/user_files.h"
 #include "src/server/acl/user_lines.h"
 #include "src/server/client/client.h"
-#include "src/server/control/bootstrap_plan.h"
+#include "src/server/config/bootstrap_plan.h"
 #include "storages/acl/users.h"
 #include "storages/keyspace/storages.h"
 

@@ -17,7 +17,7 @@
 #include "base/memory.h"
 #include "src/replica/session/tracking.h"
 #include "src/server/acl/logins.h"
-#include "src/server/control/config_transaction.h"
+#include "src/server/cluster/config_transaction.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/watchdog.h"

@@ -6,7 +6,7 @@
  * feature level 8. In those cases the first leader uses its own files. */
 #pragma once
 
-#include "src/server/control/bootstrap_plan.h"
+#include "src/server/config/bootstrap_plan.h"
 #include "src/server/state/server_state.h"
 
 struct rdb_reader;

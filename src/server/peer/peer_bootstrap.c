@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "src/server/control/bootstrap_plan.h"
+#include "src/server/config/bootstrap_plan.h"
 #include "src/server/peer/peers_internal.h"
 
 enum { PROTOCOL_OF_PLANS = 8 };

@@ -11,8 +11,8 @@
 
 #include "src/replica/state/batch.h"
 #include "src/replica/state/snapshot.h"
-#include "src/server/disk/probe_file.h"
 #include "src/server/persistence/offline_log.h"
+#include "src/server/persistence/probe_file.h"
 
 struct script_search {
     const struct command_registry *registry;

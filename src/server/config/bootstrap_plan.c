@@ -3,7 +3,7 @@
  *
  *   users SOURCE HASH NODE RESTRICTS_DEFAULT DIFFER RESTORES
  *   NAME SOURCE VALUE NODE */
-#include "src/server/control/bootstrap_plan.h"
+#include "src/server/config/bootstrap_plan.h"
 
 #include "base/number.h"
 #include "raft/core/raft.h"

@@ -1,5 +1,5 @@
 /* config_transaction.c: see config_transaction.h. */
-#include "src/server/control/config_transaction.h"
+#include "src/server/cluster/config_transaction.h"
 
 #include "base/memory.h"
 

@@ -1,5 +1,5 @@
 /* probe_file.c: see probe_file.h. */
-#include "src/server/disk/probe_file.h"
+#include "src/server/persistence/probe_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "src/replica/replay.h"
-#include "src/server/persistence/export_options.h"
+#include "src/server/export/export_options.h"
 
 struct export_skips {
     struct skips skips;

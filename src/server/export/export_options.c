@@ -1,5 +1,5 @@
 /* export_options.c: see export_options.h. */
-#include "src/server/persistence/export_options.h"
+#include "src/server/export/export_options.h"
 
 #include "base/number.h"
 

@@ -2,7 +2,7 @@
  *
  * It loads the snapshot and then reads the log twice. The first pass only inspects the entries, so
  * that corruption is reported before anything is applied. The second pass applies them. */
-#include "src/server/persistence/export.h"
+#include "src/server/export/export.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,12 +17,12 @@
 #include "src/replica/replay.h"
 #include "src/replica/state/batch.h"
 #include "src/server/commands/registry.h"
-#include "src/server/disk/probe_file.h"
+#include "src/server/export/export_file.h"
+#include "src/server/export/export_options.h"
+#include "src/server/export/export_skips.h"
 #include "src/server/os/crash.h"
-#include "src/server/persistence/export_file.h"
-#include "src/server/persistence/export_options.h"
-#include "src/server/persistence/export_skips.h"
 #include "src/server/persistence/offline_log.h"
+#include "src/server/persistence/probe_file.h"
 
 enum { PIECE_SIZE = 1 << 20 };
 

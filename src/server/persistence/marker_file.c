@@ -1,5 +1,5 @@
 /* marker_file.c: see marker_file.h. */
-#include "src/server/disk/marker_file.h"
+#include "src/server/persistence/marker_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

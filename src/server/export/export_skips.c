@@ -1,11 +1,11 @@
 /* export_skips.c: see export_skips.h. */
-#include "src/server/persistence/export_skips.h"
+#include "src/server/export/export_skips.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "src/replica/state/batch.h"
-#include "src/server/disk/marker_file.h"
+#include "src/server/persistence/marker_file.h"
 
 /* The only command or transaction of an entry. False: it has several, or none. */
 static bool find_only_command(const char *image, uint32_t *record) {

@@ -1,5 +1,5 @@
 /* export_file.c: see export_file.h. */
-#include "src/server/persistence/export_file.h"
+#include "src/server/export/export_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

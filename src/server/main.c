@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/server/commands/user_validator.h"
 #include "src/server/config/config_file.h"
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
@@ -20,6 +21,7 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/version.h"
 #include "src/server/server.h"
+#include "src/server/state/startup_report.h"
 
 static int print_version(void) {
     printf("Hamok server v=%s redis=%s malloc=%s bits=64 commit=%s\n", HAMOK_VERSION, REDIS_VERSION,
@@ -168,7 +170,11 @@ static void log_banner(const struct server *server) {
 
 static bool start(struct server *server, int count, char **arguments, struct buffer *error) {
     const struct config *config = &server->config;
-    if (!config_load(&server->config, count, arguments, &server->config_path, error)) return false;
+    struct config_validator validator = user_validator_create();
+    bool is_loaded =
+        config_load(&server->config, &validator, count, arguments, &server->config_path, error);
+    user_validator_destroy(&validator);
+    if (!is_loaded) return false;
     if (!check_port(config, error) || !check_timing(config, error)) return false;
     if (!enter_directory(server, error) || !open_log(server, error)) return false;
     bool detach = CONFIG_IS_ON(config, DAEMONIZE) && !daemon_is_supervised(config);

@@ -589,7 +589,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     rate_sample(&server->output_rate, server->statistics.output_bytes, now_us);
     clients_cron(server);
     listeners_resume(server);
-    credentials_cron(server);
+    credentials_cron(server->credentials);
     login_log_cron(server);
 }
 
@@ -610,7 +610,8 @@ static void on_signal(struct ev_loop *loop, struct ev_signal *watcher, int event
 static void on_renewal(struct ev_loop *loop, struct ev_signal *watcher, int events) {
     (void)loop;
     (void)events;
-    credentials_renew(watcher->data);
+    const struct server *server = watcher->data;
+    credentials_renew(server->credentials);
 }
 
 /* --- identity ------------------------------------------------------------------------------------
@@ -912,10 +913,10 @@ static void make_run_id(struct server *server) {
 }
 
 static bool open_credentials(struct server *server, struct buffer *error) {
-    server->credentials = credentials_create();
+    server->credentials = credentials_create(&server->config, &server->log);
     struct credentials_contexts contexts;
     if (!credentials_read(&server->config, &contexts, error)) return false;
-    credentials_use(server, &contexts);
+    credentials_use(server->credentials, &contexts);
     if (error->size > 0)
         log_line(&server->log, LOG_LEVEL_NOTICE, "Without effect: %.*s", (int)error->size,
                  error->data);

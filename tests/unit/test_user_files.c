@@ -6,6 +6,7 @@
 
 #include "src/server/acl/user_lines.h"
 #include "src/server/commands/registry.h"
+#include "src/server/commands/user_validator.h"
 #include "storages/keyspace/storages.h"
 
 #define END                                                                                        \
@@ -85,15 +86,16 @@ Test(user_files, have_lines_in_redis_conf) {
         {"user \"b c\" on", "Spaces not allowed in ACL usernames"},
     };
     struct config_words words = {0};
-    struct user_lines users = {0};
+    struct config_validator validator = user_validator_create();
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
         struct buffer error = {0};
         cr_assert(config_split(bytes_of_text(lines[i].line), &words));
-        cr_expect_eq(user_lines_judge(&users, &words, &error), lines[i].error[0] == '\0');
+        cr_expect_eq(validator.check_user(validator.context, &words, &error),
+                     lines[i].error[0] == '\0');
         buffer_append_byte(&error, '\0');
         cr_expect_str_eq(error.data, lines[i].error);
         buffer_clear(&error);
     }
     config_words_clear(&words);
-    user_lines_clear(&users);
+    user_validator_destroy(&validator);
 }

@@ -5,7 +5,6 @@
 #include "src/server/acl/logins.h"
 #include "src/server/acl/user_files.h"
 #include "src/server/acl/user_lines.h"
-#include "src/server/client/client.h"
 #include "src/server/config/bootstrap_plan.h"
 #include "storages/acl/users.h"
 #include "storages/keyspace/storages.h"
@@ -144,19 +143,14 @@ static void log_plan(const struct server *server, const struct bootstrap_plan *p
              source->id, source->host, source->port);
 }
 
-void initial_users_follow_plan(struct server *server) {
+bool initial_users_follow_plan(struct server *server) {
     const struct bootstrap_plan *plan = plan_of(server);
-    if (plan == NULL) return;
+    if (plan == NULL) return false;
     log_plan(server, plan);
     bool was_open = server_lets_in(server);
     server->first_users_wait = server->awaits_users = true;
     server->first_users_bind = plan->restricts_default || plan->restores_users;
-    if (!was_open) return;
-    /* These clients connected before the node knew that it may require a password. */
-    for (struct client *client = server->clients; client != NULL; client = client->next) {
-        client_log_in(client);
-        client_note_authentication(client);
-    }
+    return was_open;
 }
 
 void initial_users_begin(struct server *server) {

@@ -11,8 +11,9 @@ void initial_users_close(struct server *server);
 
 /* Fills in the users of this node's own plan. */
 void initial_users_describe(const struct server *server, struct bootstrap_plan *plan);
-/* Call this when server->plan has been set. */
-void initial_users_follow_plan(struct server *server);
+/* Call this when server->plan has been set. Returns true if clients were admitted without a
+ * password until now and must be authenticated again. */
+bool initial_users_follow_plan(struct server *server) MUST_USE;
 /* Call this after auth_cache_open(), which knows whether an earlier start left the bootstrap open.
  */
 void initial_users_begin(struct server *server);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/server/cluster/own_address.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
 

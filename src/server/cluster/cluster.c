@@ -6,12 +6,13 @@
 
 #include "base/memory.h"
 #include "src/server/cluster/admission.h"
-#include "src/server/control/bootstrap.h"
-#include "src/server/control/control.h"
+#include "src/server/cluster/own_address.h"
 #include "src/server/net/sockets.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/persistence/bootstrap_file.h"
+#include "src/server/state/startup_report.h"
 
 enum { PATIENCE_ELECTIONS = 10, PATIENCE_MIN_MS = 6000, PEER_BACKLOG = 128 };
 

@@ -4,6 +4,7 @@
 #include "src/server/acl/logins.h"
 #include "src/server/cluster/config_transaction.h"
 #include "src/server/commands/commands.h"
+#include "src/server/commands/user_validator.h"
 #include "src/server/config/config_file.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
@@ -288,6 +289,13 @@ static void refresh_users(struct command_call *call) {
     buffer_clear(&text);
 }
 
+static bool store_config(const struct server *server, struct buffer *error) {
+    struct config_validator validator = user_validator_create();
+    bool is_stored = config_store(&server->config, &validator, server->config_path.data, error);
+    user_validator_destroy(&validator);
+    return is_stored;
+}
+
 static void run_rewrite(struct command_call *call) {
     struct server *server = call_server(call);
     struct buffer error = {0};
@@ -295,7 +303,7 @@ static void run_rewrite(struct command_call *call) {
     refresh_users(call);
     if (server->config_path.size == 0) {
         reply_error(call->reply, "ERR The server is running without a config file");
-    } else if (config_store(&server->config, server->config_path.data, &error)) {
+    } else if (store_config(server, &error)) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "CONFIG REWRITE executed with success.");
         reply_ok(call->reply);
     } else {

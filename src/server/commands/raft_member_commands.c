@@ -8,6 +8,7 @@
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/cluster.h"
 #include "src/server/cluster/membership.h"
+#include "src/server/cluster/own_address.h"
 #include "src/server/commands/commands.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"

@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "src/server/acl/user_lines.h"
 #include "src/server/config/config_lines.h"
 #include "src/server/os/text_file.h"
 
@@ -24,8 +23,8 @@ struct place {
     bool skips_includes;
 };
 
-static bool read_text(struct config *config, struct bytes text, struct place *place,
-                      struct buffer *error);
+static bool read_text(struct config *config, const struct config_validator *validator,
+                      struct bytes text, struct place *place, struct buffer *error);
 
 static bool fail_at(const struct place *place, struct bytes line, struct buffer *error) {
     struct buffer reason = *error;
@@ -40,11 +39,12 @@ static bool fail_at(const struct place *place, struct bytes line, struct buffer 
 }
 
 /* The whole of a file, or of standard input. */
-static bool read_whole(struct config *config, struct buffer *file, const char *name, uint32_t depth,
+static bool read_whole(struct config *config, const struct config_validator *validator,
+                       struct buffer *file, const char *name, uint32_t depth,
                        struct buffer *error) {
     struct place place = {.name = name, .depth = depth};
     struct bytes text;
-    if (config_begin_text(file, &text)) return read_text(config, text, &place, error);
+    if (config_begin_text(file, &text)) return read_text(config, validator, text, &place, error);
     buffer_append_format(error,
                          "the config file '%s' is saved as UTF-16 or UTF-32: save it as UTF-8, or "
                          "convert it with iconv",
@@ -52,29 +52,29 @@ static bool read_whole(struct config *config, struct buffer *file, const char *n
     return false;
 }
 
-static bool read_file(struct config *config, const char *name, uint32_t depth,
-                      struct buffer *error) {
+static bool read_file(struct config *config, const struct config_validator *validator,
+                      const char *name, uint32_t depth, struct buffer *error) {
     struct buffer text = {0};
     bool done = text_file_read(name, &text);
     if (!done)
         buffer_append_format(error, "Fatal error, can't open config file '%s': %s", name,
                              strerror(errno));
-    done = done && read_whole(config, &text, name, depth, error);
+    done = done && read_whole(config, validator, &text, name, depth, error);
     buffer_clear(&text);
     return done;
 }
 
 /* A pattern that matches nothing is fine; a plain name that does not exist is not. */
-static bool read_matching(struct config *config, const char *pattern, uint32_t depth,
-                          struct buffer *error) {
+static bool read_matching(struct config *config, const struct config_validator *validator,
+                          const char *pattern, uint32_t depth, struct buffer *error) {
     glob_t found = {0};
     bool is_pattern = strpbrk(pattern, "*?[") != NULL;
     bool done = true;
     if (!is_pattern) {
-        done = read_file(config, pattern, depth, error);
+        done = read_file(config, validator, pattern, depth, error);
     } else if (glob(pattern, 0, NULL, &found) == 0) {
         for (size_t i = 0; i < found.gl_pathc && done; i++)
-            done = read_file(config, found.gl_pathv[i], depth, error);
+            done = read_file(config, validator, found.gl_pathv[i], depth, error);
     }
     globfree(&found);
     return done;
@@ -82,8 +82,8 @@ static bool read_matching(struct config *config, const char *pattern, uint32_t d
 
 /* Behind a `dir` line, Redis takes relative names from there. Where nothing has that name, they
  * count from where the server was started. */
-static bool read_included(struct config *config, const char *pattern, uint32_t depth,
-                          struct buffer *error) {
+static bool read_included(struct config *config, const struct config_validator *validator,
+                          const char *pattern, uint32_t depth, struct buffer *error) {
     if (depth > INCLUDE_DEPTH_MAX) {
         buffer_append_format(error, "files include each other more than %d deep",
                              INCLUDE_DEPTH_MAX);
@@ -95,7 +95,7 @@ static bool read_included(struct config *config, const char *pattern, uint32_t d
     buffer_append_byte(&below, '\0');
     bool is_below =
         CONFIG_IS_GIVEN(config, DIR) && pattern[0] != '/' && glob(below.data, 0, NULL, &found) == 0;
-    bool done = read_matching(config, is_below ? below.data : pattern, depth, error);
+    bool done = read_matching(config, validator, is_below ? below.data : pattern, depth, error);
     globfree(&found);
     buffer_clear(&below);
     return done;
@@ -117,10 +117,9 @@ static struct bytes as_shown(struct bytes line) {
     return bytes_slice(line, 0, id == CONFIG_USER_ROW ? end_of_word(line, size) : size);
 }
 
-static bool read_text(struct config *config, struct bytes text, struct place *place,
-                      struct buffer *error) {
+static bool read_text(struct config *config, const struct config_validator *validator,
+                      struct bytes text, struct place *place, struct buffer *error) {
     struct config_words words = {0};
-    struct user_lines users = {0};
     struct bytes line;
     bool done = true;
     config_change_file(config);
@@ -131,7 +130,8 @@ static bool read_text(struct config *config, struct bytes text, struct place *pl
             break;
         case CONFIG_LINE_TAKEN:
             if (config_find(words.at[0]) != CONFIG_USER_ROW) break;
-            done = user_lines_judge(&users, &words, error) || fail_at(place, as_shown(line), error);
+            done = validator->check_user(validator->context, &words, error) ||
+                   fail_at(place, as_shown(line), error);
             break;
         case CONFIG_LINE_WRONG:
             done = fail_at(place, as_shown(line), error);
@@ -141,7 +141,7 @@ static bool read_text(struct config *config, struct bytes text, struct place *pl
             struct buffer pattern = {0};
             buffer_append_bytes(&pattern, words.at[1]);
             buffer_append_byte(&pattern, '\0');
-            done = read_included(config, pattern.data, place->depth + 1, error);
+            done = read_included(config, validator, pattern.data, place->depth + 1, error);
             buffer_clear(&pattern);
             break;
         }
@@ -149,7 +149,6 @@ static bool read_text(struct config *config, struct bytes text, struct place *pl
     }
     config_change_file(config);
     config_words_clear(&words);
-    user_lines_clear(&users);
     return done;
 }
 
@@ -180,8 +179,8 @@ static void lines_of_arguments(int count, char *const *arguments, struct buffer 
     }
 }
 
-bool config_load(struct config *config, int count, char *const *arguments, struct buffer *path,
-                 struct buffer *error) {
+bool config_load(struct config *config, const struct config_validator *validator, int count,
+                 char *const *arguments, struct buffer *path, struct buffer *error) {
     bool has_file = count > 0 && arguments[0][0] != '-';
     bool from_input = false;
     if (has_file) {
@@ -190,7 +189,7 @@ bool config_load(struct config *config, int count, char *const *arguments, struc
         buffer_append_byte(path, '\0');
         path->size--;
         free(absolute);
-        if (!read_file(config, arguments[0], 1, error)) return false;
+        if (!read_file(config, validator, arguments[0], 1, error)) return false;
         count--;
         arguments++;
     }
@@ -201,7 +200,7 @@ bool config_load(struct config *config, int count, char *const *arguments, struc
         from_input |= strcmp(arguments[i], "-") == 0 && (i == 0 || i == count - 1);
     if (from_input) {
         done = text_file_read_all(STDIN_FILENO, &input) &&
-               read_whole(config, &input, "standard input", 1, error);
+               read_whole(config, validator, &input, "standard input", 1, error);
         bool first = strcmp(arguments[0], "-") == 0;
         count--;
         arguments += first ? 1 : 0;
@@ -218,7 +217,7 @@ bool config_load(struct config *config, int count, char *const *arguments, struc
     if (done) {
         struct place place = {.name = "the command line", .depth = 0};
         lines_of_arguments(count, arguments, &lines);
-        done = read_text(config, buffer_bytes(&lines), &place, error);
+        done = read_text(config, validator, buffer_bytes(&lines), &place, error);
     }
     buffer_clear(&lines);
     buffer_clear(&input);
@@ -229,16 +228,18 @@ bool config_load(struct config *config, int count, char *const *arguments, struc
  */
 
 /* Whether a start would accept this text. Included files are not rewritten, and not checked. */
-static bool would_load(struct bytes text, const char *path, struct buffer *error) {
+static bool would_load(const struct config_validator *validator, struct bytes text,
+                       const char *path, struct buffer *error) {
     struct config scratch;
     struct place place = {.name = path, .depth = 1, .skips_includes = true};
     config_init(&scratch);
-    bool loads = read_text(&scratch, text, &place, error);
+    bool loads = read_text(&scratch, validator, text, &place, error);
     config_clear(&scratch);
     return loads;
 }
 
-bool config_store(const struct config *config, const char *path, struct buffer *error) {
+bool config_store(const struct config *config, const struct config_validator *validator,
+                  const char *path, struct buffer *error) {
     struct buffer old = {0}, text = {0};
     struct bytes lines;
     struct stat status = {.st_mode = 0644};
@@ -252,7 +253,7 @@ bool config_store(const struct config *config, const char *path, struct buffer *
     struct buffer wrong = {0};
     if (done) {
         config_rewrite(config, lines, &text);
-        done = would_load(buffer_bytes(&text), path, &wrong) &&
+        done = would_load(validator, buffer_bytes(&text), path, &wrong) &&
                text_file_replace(path, buffer_bytes(&text), status.st_mode & 0777);
     }
     if (wrong.size > 0)

@@ -2,12 +2,21 @@
 #pragma once
 
 #include "src/server/config/config.h"
+#include "src/server/config/config_text.h"
+
+/* Checks what this folder cannot: a `user` line may name any command. */
+struct config_validator {
+    void *context;
+    /* words->at[0] is "user". Returns false with one line in `error`. */
+    bool (*check_user)(void *context, const struct config_words *words, struct buffer *error);
+};
 
 /* What stands behind the program's name, as redis-server takes it: a file or "-" for standard
  * input first, then "--directive value …" any number of times; later words win. On an error one
  * line stands in `error`. `path` becomes the file's absolute name, or stays empty. */
-bool config_load(struct config *config, int count, char *const *arguments, struct buffer *path,
-                 struct buffer *error) MUST_USE;
+bool config_load(struct config *config, const struct config_validator *validator, int count,
+                 char *const *arguments, struct buffer *path, struct buffer *error) MUST_USE;
 
 /* CONFIG REWRITE: replaces the file as a whole. False with one line in `error`. */
-bool config_store(const struct config *config, const char *path, struct buffer *error) MUST_USE;
+bool config_store(const struct config *config, const struct config_validator *validator,
+                  const char *path, struct buffer *error) MUST_USE;

@@ -34,13 +34,6 @@ void server_reset_statistics(struct server *server) {
            sizeof(struct storages_statistics));
 }
 
-void server_let_parent_go(struct server *server) {
-    if (server->has_begun) return;
-    server->has_begun = true;
-    if (server->report >= 0) daemon_report(server->report, (struct bytes){0}, server->log.path);
-    daemon_write_pid(&server->config, &server->log);
-}
-
 /* --- CONFIG SET ------------------------------------------------------------------------------ */
 
 static bool apply_listen(struct server *server, const struct config *wanted, struct buffer *error) {
@@ -240,7 +233,7 @@ bool server_reconfigure(struct server *server, const struct config *wanted, enum
     }
     if (i == count) {
         config_copy(&server->config, wanted);
-        if (renews) credentials_use(server, &contexts);
+        if (renews) credentials_use(server->credentials, &contexts);
         server_look_at_memory(server);
         evictor_report(server->evictor);
         server_tell_unfit(server);

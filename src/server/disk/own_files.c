@@ -6,8 +6,6 @@
 #include "base/check.h"
 #include "raft/journal/segment.h"
 #include "src/replica/state/snapshot.h"
-#include "src/server/persistence/marker_file.h"
-#include "src/server/persistence/probe_file.h"
 
 /* What a file is called while it is made (raft/types/disk.h). */
 static const char new_tail[] = ".new";

@@ -3,7 +3,9 @@
 
 #include <stdbool.h>
 
-#define BOOTSTRAP_FILE_NAME "bootstrap" /* bootstrap.h */
+#define BOOTSTRAP_FILE_NAME "bootstrap" /* bootstrap_file.h */
+#define MARKER_FILE_NAME "apply-marker" /* marker_file.h */
+#define PROBE_FILE_NAME "lua-probe"     /* probe_file.h */
 #define ADMIN_SOCKET_NAME "admin.sock"
 
 /* What makes a node of the directory: all but the lock, the mark of unsynced.h and a socket,

@@ -7,8 +7,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "src/server/os/clock.h"
 #include "src/server/os/open_file.h"
-#include "src/server/state/server_state.h"
 
 enum {
     ROOM_SIZE = 4 * PACED_WRITER_PIECE, /* written in one piece by who hurries */

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "src/server/os/clock.h"
 
 /* What tells one state of a file from another. */
 struct stamp {
@@ -32,6 +33,8 @@ static const int64_t day_s = 24 * 60 * 60;
 static const int64_t warning_days = 30;
 
 struct credentials {
+    const struct config *config;
+    const struct log *log;
     struct credentials_contexts contexts;
     struct stamp loaded[FILES], seen[FILES];
     uint64_t looked_us;
@@ -53,8 +56,11 @@ static void stamp_files(const struct config *config, struct stamp stamps[static 
     }
 }
 
-struct credentials *credentials_create(void) {
-    return memory_allocate_zeroed(sizeof(struct credentials));
+struct credentials *credentials_create(const struct config *config, const struct log *log) {
+    struct credentials *credentials = memory_allocate_zeroed(sizeof(*credentials));
+    credentials->config = config;
+    credentials->log = log;
+    return credentials;
 }
 
 void credentials_clear(struct credentials_contexts *contexts) {
@@ -130,13 +136,12 @@ bool credentials_read(const struct config *config, struct credentials_contexts *
     return false;
 }
 
-void credentials_use(struct server *server, const struct credentials_contexts *contexts) {
-    struct credentials *credentials = server->credentials;
+void credentials_use(struct credentials *credentials, const struct credentials_contexts *contexts) {
     credentials_clear(&credentials->contexts);
     credentials->contexts = *contexts;
     credentials->retry_at_s = 0;
     memset(credentials->told_day, 0, sizeof(credentials->told_day));
-    stamp_files(&server->config, credentials->loaded);
+    stamp_files(credentials->config, credentials->loaded);
     memcpy(credentials->seen, credentials->loaded, sizeof(credentials->seen));
 }
 
@@ -157,26 +162,26 @@ int64_t credentials_expiry(const struct credentials *credentials) {
 }
 
 /* Even if it could not be used so far. */
-static bool names_certificate(const struct server *server) {
-    return CONFIG_STRING(&server->config, TLS_CERT_FILE)[0] != '\0';
+static bool names_certificate(const struct credentials *credentials) {
+    return CONFIG_STRING(credentials->config, TLS_CERT_FILE)[0] != '\0';
 }
 
-static void tell_of_use(struct server *server) {
-    const struct credentials_contexts *contexts = &server->credentials->contexts;
-    const char *path = CONFIG_STRING(&server->config, TLS_CERT_FILE);
+static void tell_of_use(struct credentials *credentials) {
+    const struct credentials_contexts *contexts = &credentials->contexts;
+    const char *path = CONFIG_STRING(credentials->config, TLS_CERT_FILE);
     if (contexts->clients == NULL && contexts->accepting == NULL)
-        log_line(&server->log, LOG_LEVEL_NOTICE,
+        log_line(credentials->log, LOG_LEVEL_NOTICE,
                  "Nobody gets the certificate %s: there is neither a tls-port nor an authority for "
                  "other nodes (tls-ca-cert-file)",
                  path);
     else
-        log_line(&server->log, LOG_LEVEL_NOTICE,
+        log_line(credentials->log, LOG_LEVEL_NOTICE,
                  "New connections%s get the certificate that %s holds now",
                  contexts->clients == NULL ? " of other nodes" : "", path);
 }
 
-static const char *path_of(const struct server *server, enum certificate which) {
-    return server->config.values[certificate_rows[which]].text;
+static const char *path_of(const struct credentials *credentials, enum certificate which) {
+    return credentials->config->values[certificate_rows[which]].text;
 }
 
 static int64_t now_s(void) {
@@ -190,18 +195,19 @@ static bool is_valid(const struct tls_context *context, int64_t at_s) {
 
 /* False, with a line in `error`, if `fresh` would replace a valid certificate by an invalid one.
  * For one that is not valid yet, *retry_at_s moves up to the start of its validity. */
-static bool check_validity(const struct server *server, const struct credentials_contexts *fresh,
-                           int64_t *retry_at_s, struct buffer *error) {
+static bool check_validity(const struct credentials *credentials,
+                           const struct credentials_contexts *fresh, int64_t *retry_at_s,
+                           struct buffer *error) {
     int64_t at_s = now_s();
     for (enum certificate which = 0; which < CERTIFICATES; which++) {
         const struct tls_context *context = context_of(fresh, which);
-        if (context == NULL || path_of(server, which)[0] == '\0' || is_valid(context, at_s) ||
-            !is_valid(context_of(&server->credentials->contexts, which), at_s))
+        if (context == NULL || path_of(credentials, which)[0] == '\0' || is_valid(context, at_s) ||
+            !is_valid(context_of(&credentials->contexts, which), at_s))
             continue;
         int64_t from_s = tls_context_valid_from(context);
         if (from_s > at_s && from_s < *retry_at_s) *retry_at_s = from_s;
         buffer_append_format(error, "%s %s: the certificate %s",
-                             config_rows[certificate_rows[which]].name, path_of(server, which),
+                             config_rows[certificate_rows[which]].name, path_of(credentials, which),
                              from_s > at_s ? "is not valid yet" : "has expired");
         return false;
     }
@@ -209,21 +215,20 @@ static bool check_validity(const struct server *server, const struct credentials
 }
 
 /* A retry that fails again logs nothing. */
-static void reload(struct server *server, bool is_retry) {
-    struct credentials *credentials = server->credentials;
+static void reload(struct credentials *credentials, bool is_retry) {
     struct credentials_contexts contexts;
     struct buffer error = {0};
     struct stamp before[FILES]; /* so that a change during the read causes another reload */
-    stamp_files(&server->config, before);
+    stamp_files(credentials->config, before);
     credentials->retry_at_s = now_s() + retry_s;
-    if (credentials_read(&server->config, &contexts, &error) && error.size == 0 &&
-        check_validity(server, &contexts, &credentials->retry_at_s, &error)) {
-        credentials_use(server, &contexts);
-        tell_of_use(server);
+    if (credentials_read(credentials->config, &contexts, &error) && error.size == 0 &&
+        check_validity(credentials, &contexts, &credentials->retry_at_s, &error)) {
+        credentials_use(credentials, &contexts);
+        tell_of_use(credentials);
     } else {
         credentials_clear(&contexts);
         if (!is_retry)
-            log_line(&server->log, LOG_LEVEL_WARNING,
+            log_line(credentials->log, LOG_LEVEL_WARNING,
                      "The files of the tls- directives can't be used, what they held before stays "
                      "in force: %.*s",
                      (int)error.size, error.data);
@@ -232,40 +237,39 @@ static void reload(struct server *server, bool is_retry) {
     buffer_clear(&error);
 }
 
-void credentials_renew(struct server *server) {
-    if (names_certificate(server)) reload(server, false);
+void credentials_renew(struct credentials *credentials) {
+    if (names_certificate(credentials)) reload(credentials, false);
 }
 
 /* Once a day. */
-static void tell_of_expiry(struct server *server, enum certificate which) {
-    struct credentials *credentials = server->credentials;
+static void tell_of_expiry(struct credentials *credentials, enum certificate which) {
     const struct tls_context *context = context_of(&credentials->contexts, which);
-    const char *path = path_of(server, which);
+    const char *path = path_of(credentials, which);
     if (context == NULL || path[0] == '\0') return;
     int64_t at_s = now_s(), today = at_s / day_s;
     int64_t expiry = tls_context_expiry(context), days = expiry / day_s - today;
     if (today == credentials->told_day[which] || days > warning_days) return;
     credentials->told_day[which] = today;
     if (expiry <= at_s)
-        log_line(&server->log, LOG_LEVEL_WARNING, "The certificate %s has expired: renew it", path);
+        log_line(credentials->log, LOG_LEVEL_WARNING, "The certificate %s has expired: renew it",
+                 path);
     else
-        log_line(&server->log, LOG_LEVEL_WARNING, "The certificate %s expires in %lld days", path,
-                 (long long)days);
+        log_line(credentials->log, LOG_LEVEL_WARNING, "The certificate %s expires in %lld days",
+                 path, (long long)days);
 }
 
-void credentials_cron(struct server *server) {
-    struct credentials *credentials = server->credentials;
+void credentials_cron(struct credentials *credentials) {
     uint64_t now_us = clock_us();
-    if (!names_certificate(server) || now_us - credentials->looked_us < look_us) return;
+    if (!names_certificate(credentials) || now_us - credentials->looked_us < look_us) return;
     credentials->looked_us = now_us;
     struct stamp now[FILES];
-    stamp_files(&server->config, now);
+    stamp_files(credentials->config, now);
     /* Whoever replaces a certificate and its key does it one after the other. */
     bool rests = memcmp(now, credentials->seen, sizeof(now)) == 0;
     memcpy(credentials->seen, now, sizeof(now));
     bool has_changed = memcmp(now, credentials->loaded, sizeof(now)) != 0;
     bool is_retry_due = credentials->retry_at_s != 0 && now_s() >= credentials->retry_at_s;
-    if (rests && (has_changed || is_retry_due)) reload(server, !has_changed);
+    if (rests && (has_changed || is_retry_due)) reload(credentials, !has_changed);
     for (enum certificate which = 0; which < CERTIFICATES; which++)
-        tell_of_expiry(server, which);
+        tell_of_expiry(credentials, which);
 }

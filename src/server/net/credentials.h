@@ -8,12 +8,14 @@
  */
 #pragma once
 
+#include "src/server/config/config.h"
 #include "src/server/net/tls.h"
-#include "src/server/state/server_state.h"
+#include "src/server/os/log.h"
 
 struct credentials;
 
-struct credentials *credentials_create(void);
+/* `config` and `log` must outlive the result. */
+struct credentials *credentials_create(const struct config *config, const struct log *log);
 void credentials_destroy(struct credentials *credentials); /* NULL is allowed. */
 
 /* Each is NULL where there is none. */
@@ -29,12 +31,12 @@ bool credentials_read(const struct config *config, struct credentials_contexts *
                       struct buffer *error) MUST_USE;
 void credentials_clear(struct credentials_contexts *contexts);
 /* Puts them in force, and takes them over. */
-void credentials_use(struct server *server, const struct credentials_contexts *contexts);
+void credentials_use(struct credentials *credentials, const struct credentials_contexts *contexts);
 
 const struct credentials_contexts *credentials_contexts(const struct credentials *credentials);
 /* When the certificate is no longer valid, Unix time in seconds; 0: there is none. */
 int64_t credentials_expiry(const struct credentials *credentials);
 /* SIGHUP. */
-void credentials_renew(struct server *server);
+void credentials_renew(struct credentials *credentials);
 /* About once a second: looks at the files, and tells of a certificate that soon expires. */
-void credentials_cron(struct server *server);
+void credentials_cron(struct credentials *credentials);

@@ -13,8 +13,8 @@
 #include <sys/eventfd.h>
 
 #include "base/memory.h"
+#include "src/server/os/clock.h"
 #include "src/server/os/thread.h"
-#include "src/server/state/server_state.h"
 
 enum { STEPS_PER_POLL = 32 };
 static const uint64_t patience_us = 5 * 1000 * 1000, crowded_patience_us = 500 * 1000;

@@ -3,7 +3,8 @@
 
 #include <arpa/inet.h>
 #include <netdb.h>
-#include <stdio.h>
+#include <string.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -88,22 +89,6 @@ bool address_resolves_to_loopback(const char *host) {
     return loopback;
 }
 
-bool address_read_announced(const struct server *server, struct founding_address *announced,
-                            bool *given, struct buffer *error) {
-    const char *announce = CONFIG_STRING(&server->config, ANNOUNCE);
-    *given = announce[0] != '\0';
-    if (!*given) return true;
-    struct founding_address list[RAFT_NODES_MAX];
-    uint32_t count = 0;
-    enum error wrong = founding_parse_list(bytes_of_text(announce), list, &count);
-    if (wrong == ERROR_NONE && count == 1) {
-        *announced = list[0];
-        return true;
-    }
-    buffer_append_format(error, "--announce '%s' is not one host:port", announce);
-    return false;
-}
-
 bool address_is_near(int fd) {
     struct sockaddr_storage address = {0};
     socklen_t size = sizeof(address);
@@ -161,13 +146,12 @@ static bool is_any(const struct sockaddr *address) {
 
 /* Where others reach this node that talks to them from `source`: there, if it listens there, else
  * where it does. False: nowhere. */
-static bool find_reachable(const struct server *server, const struct own_end *source,
+static bool find_reachable(const int *listeners, uint32_t count, const struct own_end *source,
                            struct own_end *reachable) {
     bool found = false, is_near = address_is_of_loopback(address_of(source));
-    for (uint32_t i = 0; i < server->listener_count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         struct own_end end;
-        if (server->listeners[i].door != DOOR_PORT || !read_own_end(server->listeners[i].fd, &end))
-            continue;
+        if (!read_own_end(listeners[i], &end)) continue;
         const struct sockaddr *address = address_of(&end);
         bool is_all = address->sa_family == address_of(source)->sa_family && is_any(address);
         if (is_all || same_address(address, address_of(source))) {
@@ -181,48 +165,19 @@ static bool find_reachable(const struct server *server, const struct own_end *so
     return found;
 }
 
-bool address_towards(const struct server *server, const struct founding_address *member,
-                     struct founding_address *own, struct buffer *error) {
-    bool given;
-    if (!address_read_announced(server, own, &given, error)) return false;
-    if (given) return true;
-    own->port = (uint16_t)config_own_port(&server->config);
+enum address_route address_find_route(const struct founding_address *member, const int *listeners,
+                                      uint32_t count, struct founding_address *own) {
     struct addrinfo *found = resolve_host(member->host);
     struct own_end source, reachable;
     bool has_way = false, known = false;
     for (const struct addrinfo *at = found; at != NULL && !known; at = at->ai_next) {
         if (!find_source(at, &source)) continue;
         has_way = true;
-        known = find_reachable(server, &source, &reachable) &&
+        known = find_reachable(listeners, count, &source, &reachable) &&
                 getnameinfo(address_of(&reachable), reachable.size, own->host, sizeof(own->host),
                             NULL, 0, NI_NUMERICHOST) == 0;
     }
     if (found != NULL) freeaddrinfo(found);
-    if (known) return true;
-    buffer_append_format(error,
-                         has_way ? "%s could not reach this node, which listens elsewhere: add the "
-                                   "address that it has there to bind, or give --announce host:port"
-                                 : "can't tell under which address %s reaches this node: say so by "
-                                   "--announce host:port",
-                         member->host);
-    return false;
-}
-
-void address_of_self(const struct server *server, const struct joining_question *question,
-                     struct founding_address *address) {
-    struct buffer ignored = {0};
-    bool given;
-    bool sound = address_read_announced(server, address, &given, &ignored);
-    buffer_clear(&ignored);
-    if (sound && given) return;
-    const struct member *member =
-        members_find(replica_members(server->replica), server->identity.id);
-    *address = (struct founding_address){.port = (uint16_t)config_own_port(&server->config)};
-    snprintf(address->host, sizeof(address->host), "%s", member == NULL ? "" : member->host);
-    /* A lone node never had to know how others reach it. */
-    bool reached = question != NULL && address_is_loopback(address->host) &&
-                   !address_is_loopback(question->via_host);
-    if (!reached) return;
-    memcpy(address->host, question->via_host, sizeof(address->host));
-    address->port = question->via_port;
+    if (known) return ADDRESS_ROUTE_FOUND;
+    return has_way ? ADDRESS_ROUTE_NOT_LISTENING : ADDRESS_ROUTE_NONE;
 }

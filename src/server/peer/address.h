@@ -4,8 +4,6 @@
 #include <sys/socket.h>
 
 #include "src/server/peer/founding.h"
-#include "src/server/peer/joining.h"
-#include "src/server/state/server_state.h"
 
 /* These look names up and may take their time: at start-up only. */
 bool address_is_own_host(const char *host);
@@ -27,14 +25,8 @@ bool address_is_of_loopback(const struct sockaddr *address);
 /* Whoever is at the other end of this connection is on this machine, too. */
 bool address_is_near(int fd);
 
-/* What --announce says; *given is false if it says nothing. False with one line in `error`. */
-bool address_read_announced(const struct server *server, struct founding_address *announced,
-                            bool *given, struct buffer *error) MUST_USE;
-/* Where others find this node, which is to join through that member: by --announce, else the
- * address from which it reaches the member. At start-up only. */
-bool address_towards(const struct server *server, const struct founding_address *member,
-                     struct founding_address *own, struct buffer *error) MUST_USE;
-/* The address that this node has, or should have, among members: by --announce, as it is written
- * in the configuration in force, or as `question` (NULL: none) has reached it. */
-void address_of_self(const struct server *server, const struct joining_question *question,
-                     struct founding_address *address);
+/* Sets own->host to an address at which `member` can reach one of these listening sockets. Resolves
+ * names, so use it at start-up only. */
+enum address_route { ADDRESS_ROUTE_FOUND, ADDRESS_ROUTE_NOT_LISTENING, ADDRESS_ROUTE_NONE };
+enum address_route address_find_route(const struct founding_address *member, const int *listeners,
+                                      uint32_t count, struct founding_address *own);

@@ -11,9 +11,9 @@
 #include <time.h>
 
 #include "base/memory.h"
+#include "src/server/os/clock.h"
 #include "src/server/os/thread.h"
 #include "src/server/peer/frame.h"
-#include "src/server/state/server_state.h"
 
 struct line {
     struct stream *stream; /* NULL: none */

@@ -5,9 +5,8 @@
  * the same file and the same node. Otherwise the marker is reset to "may have applied anything". */
 #pragma once
 
+#include "src/server/disk/own_files.h"
 #include "src/server/state/server_state.h"
-
-#define MARKER_FILE_NAME "apply-marker"
 
 /* Once the node's identity is settled. If the file cannot be made, for example on a full disk, the
  * node runs without it and logs a warning. False, with a message: an old file is in the way. */

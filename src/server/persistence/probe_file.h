@@ -6,10 +6,9 @@
  *     level 8 1a2b3c4d            the probe at one feature level; one line for each */
 #pragma once
 
+#include "src/server/disk/own_files.h"
 #include "src/server/peer/identity.h"
 #include "storages/keyspace/storages.h"
-
-#define PROBE_FILE_NAME "lua-probe"
 
 struct probe_record {
     uint64_t foreign_script_index;

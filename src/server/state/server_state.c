@@ -1,28 +1,12 @@
 /* server_state.c: see server_state.h. */
 #include "src/server/state/server_state.h"
 
-#include <time.h>
-
 #include "base/chunk.h"
 #include "src/lua/runner.h"
 #include "src/server/os/memory_usage.h"
 
 /* --- clocks -------------------------------------------------------------------------------------
  */
-
-static uint64_t clock_read_us(clockid_t clock) {
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
-uint64_t clock_us(void) {
-    return clock_read_us(CLOCK_BOOTTIME);
-}
-
-uint64_t wall_clock_ms(void) {
-    return clock_read_us(CLOCK_REALTIME) / 1000;
-}
 
 struct replica_moment server_moment(const struct server *server) {
     /* The wall clock is read once a turn. What went by since counts, or after a long command it

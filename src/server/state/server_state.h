@@ -12,6 +12,7 @@
 #include "src/server/acl/log_arguments.h"
 #include "src/server/config/config.h"
 #include "src/server/disk/disk.h"
+#include "src/server/os/clock.h"
 #include "src/server/os/log.h"
 #include "src/server/peer/handshake.h"
 #include "src/server/peer/identity.h"
@@ -202,8 +203,6 @@ struct server {
 
 /* Now. The clock that counts suspend is read at each call, the wall clock once a turn. */
 struct replica_moment server_moment(const struct server *server);
-uint64_t clock_us(void); /* CLOCK_BOOTTIME */
-uint64_t wall_clock_ms(void);
 
 uint64_t rate_of(const struct rate *rate); /* per second */
 void rate_sample(struct rate *rate, uint64_t count, uint64_t now_us);

@@ -1,0 +1,63 @@
+/* own_address.c: see own_address.h. */
+#include "src/server/cluster/own_address.h"
+
+#include <stdio.h>
+
+#include "src/server/peer/address.h"
+
+bool address_read_announced(const struct server *server, struct founding_address *announced,
+                            bool *given, struct buffer *error) {
+    const char *announce = CONFIG_STRING(&server->config, ANNOUNCE);
+    *given = announce[0] != '\0';
+    if (!*given) return true;
+    struct founding_address list[RAFT_NODES_MAX];
+    uint32_t count = 0;
+    enum error wrong = founding_parse_list(bytes_of_text(announce), list, &count);
+    if (wrong == ERROR_NONE && count == 1) {
+        *announced = list[0];
+        return true;
+    }
+    buffer_append_format(error, "--announce '%s' is not one host:port", announce);
+    return false;
+}
+
+bool address_towards(const struct server *server, const struct founding_address *member,
+                     struct founding_address *own, struct buffer *error) {
+    bool given;
+    if (!address_read_announced(server, own, &given, error)) return false;
+    if (given) return true;
+    own->port = (uint16_t)config_own_port(&server->config);
+    int listeners[LISTENERS_MAX] = {0};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < server->listener_count; i++)
+        if (server->listeners[i].door == DOOR_PORT) listeners[count++] = server->listeners[i].fd;
+    enum address_route route = address_find_route(member, listeners, count, own);
+    if (route == ADDRESS_ROUTE_FOUND) return true;
+    buffer_append_format(error,
+                         route == ADDRESS_ROUTE_NOT_LISTENING
+                             ? "%s could not reach this node, which listens elsewhere: add the "
+                               "address that it has there to bind, or give --announce host:port"
+                             : "can't tell under which address %s reaches this node: say so by "
+                               "--announce host:port",
+                         member->host);
+    return false;
+}
+
+void address_of_self(const struct server *server, const struct joining_question *question,
+                     struct founding_address *address) {
+    struct buffer ignored = {0};
+    bool given;
+    bool sound = address_read_announced(server, address, &given, &ignored);
+    buffer_clear(&ignored);
+    if (sound && given) return;
+    const struct member *member =
+        members_find(replica_members(server->replica), server->identity.id);
+    *address = (struct founding_address){.port = (uint16_t)config_own_port(&server->config)};
+    snprintf(address->host, sizeof(address->host), "%s", member == NULL ? "" : member->host);
+    /* A lone node never had to know how others reach it. */
+    bool reached = question != NULL && address_is_loopback(address->host) &&
+                   !address_is_loopback(question->via_host);
+    if (!reached) return;
+    memcpy(address->host, question->via_host, sizeof(address->host));
+    address->port = question->via_port;
+}

@@ -1,0 +1,149 @@
+/* bootstrap_file.c: see bootstrap_file.h. The file holds the cluster's id on a line, then the plan.
+ */
+#include "src/server/persistence/bootstrap_file.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "src/server/acl/initial_users.h"
+#include "src/server/config/config_text.h"
+#include "src/server/disk/known_dumps.h"
+#include "src/server/disk/own_files.h"
+#include "src/server/os/text_file.h"
+#include "storages/acl/users.h"
+#include "storages/generic/settings_commands.h"
+#include "storages/keyspace/storages.h"
+#include "storages/rdb/rdb_format.h"
+#include "storages/snapshot/rdb_read.h"
+
+struct bootstrap {
+    struct bootstrap_plan own, merged;
+};
+
+/* --- this node's plan ------------------------------------------------------------------------- */
+
+/* The two timeouts must fit together, so they always come from the same source. */
+static bool is_given(const struct config *config, enum config_id id) {
+    if (id != CONFIG_RAFT_HEARTBEAT_INTERVAL_ROW && id != CONFIG_RAFT_ELECTION_TIMEOUT_ROW)
+        return config->values[id].given;
+    return CONFIG_IS_GIVEN(config, RAFT_HEARTBEAT_INTERVAL) ||
+           CONFIG_IS_GIVEN(config, RAFT_ELECTION_TIMEOUT);
+}
+
+void bootstrap_open(struct server *server) {
+    server->bootstrap = memory_allocate_zeroed(sizeof(*server->bootstrap));
+    struct bootstrap_plan *own = &server->bootstrap->own;
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        if ((config_rows[id].flags & CONFIG_CLUSTER) == 0 || !is_given(&server->config, id))
+            continue;
+        own->settings[id] = (struct planned_setting){.source = SETTING_FROM_FILE,
+                                                     .value = server->config.values[id].number};
+    }
+    initial_users_describe(server, own);
+}
+
+void bootstrap_close(struct server *server) {
+    memory_release(server->bootstrap);
+    server->bootstrap = NULL;
+    server->plan = NULL;
+}
+
+const struct bootstrap_plan *bootstrap_own_plan(const struct server *server) {
+    return &server->bootstrap->own;
+}
+
+static bool find_number(const struct rdb_reader *reader, const char *prefix, const char *name,
+                        int64_t *number) {
+    struct buffer field = {0};
+    struct bytes value;
+    buffer_append_format(&field, "%s%s", prefix, name);
+    bool is_found = rdb_reader_find_pair(reader, buffer_bytes(&field), &value) &&
+                    number_parse_i64(value, number);
+    buffer_clear(&field);
+    return is_found;
+}
+
+/* A backup omits a setting that has the value in `omitted`. In the backup of an older version that
+ * was also the default, so today's default applies instead. */
+static void take_settings(struct bootstrap_plan *own, const struct rdb_reader *reader,
+                          const struct storages_settings *omitted) {
+    int64_t level;
+    bool is_current = find_number(reader, RDB_AUX_LEVEL, "", &level) && level >= LEVEL_OF_PARITY;
+    for (uint32_t i = 0; settings_name(i) != NULL; i++) {
+        struct bytes name = bytes_of_text(settings_name(i));
+        struct planned_setting setting = {.source = SETTING_FROM_BACKUP,
+                                          .value = settings_value(omitted, i)};
+        if (own->settings[config_find(name)].source == SETTING_FROM_FILE) continue;
+        if (find_number(reader, RDB_AUX_SETTING, settings_name(i), &setting.value) || is_current)
+            (void)bootstrap_plan_set(own, name, setting);
+    }
+}
+
+bool bootstrap_take_backup(struct server *server, const struct rdb_reader *reader,
+                           struct storages *storages) {
+    struct bootstrap_plan *own = &server->bootstrap->own;
+    struct bytes users;
+    if (CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) < LEVEL_OF_PARITY) return true;
+    take_settings(own, reader, storages_settings(storages));
+    own->restores_users = rdb_reader_find_pair(reader, BYTES(RDB_AUX_USERS), &users);
+    return !own->restores_users || storages_restore_users(storages, users);
+}
+
+/* --- the file --------------------------------------------------------------------------------- */
+
+bool bootstrap_remove_file(void) {
+    return unlink(BOOTSTRAP_FILE_NAME) == 0 ? known_dumps_sync_names() : errno == ENOENT;
+}
+
+bool bootstrap_store(struct server *server, const struct identity *identity,
+                     const struct bootstrap_plan *plans, struct buffer *error) {
+    struct bootstrap_plan merged;
+    bool is_done;
+    if (plans != NULL && bootstrap_plan_merge(plans, identity->member_count, &merged)) {
+        char cluster[2 * IDENTITY_ID_SIZE + 1];
+        struct buffer text = {0};
+        identity_print_id(identity->cluster, IDENTITY_ID_SIZE, cluster);
+        buffer_append_format(&text, "%s\n", cluster);
+        bootstrap_plan_encode(&merged, &text);
+        is_done = text_file_replace(BOOTSTRAP_FILE_NAME, buffer_bytes(&text), 0600);
+        buffer_clear(&text);
+    } else {
+        is_done = bootstrap_remove_file();
+    }
+    if (!is_done)
+        buffer_append_format(error,
+                             "can't write %s/" BOOTSTRAP_FILE_NAME
+                             ": %s: make the directory writable, or free disk space",
+                             server->directory, strerror(errno));
+    return is_done;
+}
+
+static bool decode_file(const struct server *server, struct bytes text,
+                        struct bootstrap_plan *plan) {
+    char cluster[2 * IDENTITY_ID_SIZE + 1];
+    struct bytes line;
+    identity_print_id(server->identity.cluster, IDENTITY_ID_SIZE, cluster);
+    return config_next_line(&text, &line) && bytes_equal(line, bytes_of_text(cluster)) &&
+           bootstrap_plan_decode(text, plan);
+}
+
+bool bootstrap_load(struct server *server, struct buffer *error) {
+    struct buffer text = {0};
+    bool is_read = text_file_read(BOOTSTRAP_FILE_NAME, &text);
+    bool is_absent = !is_read && errno == ENOENT;
+    const char *problem = is_read ? "it is corrupt or belongs to another cluster" : strerror(errno);
+    bool is_usable =
+        is_read && decode_file(server, buffer_bytes(&text), &server->bootstrap->merged);
+    buffer_clear(&text);
+    if (is_absent) return true;
+    if (!is_usable) {
+        buffer_append_format(error,
+                             "can't use %s/" BOOTSTRAP_FILE_NAME
+                             ": %s: copy it from another node, or remove it",
+                             server->directory, problem);
+        return false;
+    }
+    server->plan = &server->bootstrap->merged;
+    return true;
+}

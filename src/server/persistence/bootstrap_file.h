@@ -1,0 +1,32 @@
+/* bootstrap_file.h: builds this node's bootstrap plan (bootstrap_plan.h) and stores the merged one.
+ *
+ * The merged plan is stored in the file `bootstrap` before the node's identity, so that it survives
+ * a crash. It is removed once the log contains the users and the settings. There is no such file if
+ * all nodes have the same configuration and no backup is restored, or if a node is older than
+ * feature level 8. In those cases the first leader uses its own files. */
+#pragma once
+
+#include "src/server/config/bootstrap_plan.h"
+#include "src/server/state/server_state.h"
+
+struct rdb_reader;
+
+/* Describes this node's files. Requires initial_users_open(). */
+void bootstrap_open(struct server *server);
+void bootstrap_close(struct server *server);
+
+/* After reading a dump with `keeps_configuration`: loads the backup's users into `storages` and
+ * adds its settings to this node's plan. Returns false if the users are corrupt. */
+bool bootstrap_take_backup(struct server *server, const struct rdb_reader *reader,
+                           struct storages *storages) MUST_USE;
+const struct bootstrap_plan *bootstrap_own_plan(const struct server *server);
+
+/* Merges and stores the plans of all nodes of `identity`, or removes the file if `plans` is NULL.
+ * Call it before that identity is stored. Returns false with one line in `error`. */
+bool bootstrap_store(struct server *server, const struct identity *identity,
+                     const struct bootstrap_plan *plans, struct buffer *error) MUST_USE;
+/* Sets server->plan to the stored plan, if there is one. Returns false with one line in `error` if
+ * the file cannot be used. */
+bool bootstrap_load(struct server *server, struct buffer *error) MUST_USE;
+/* Returns false and sets errno on failure. A missing file is not an error. */
+bool bootstrap_remove_file(void) MUST_USE;

@@ -1,4 +1,5 @@
-/* address_probe.h: who is at an address: a thread goes there and asks.
+/* address_probe.h: connects to an address on a worker thread and returns the UUID of the node that
+ * answers.
  *
  * A node has several addresses, and names for them that not every machine knows alike. So whether
  * two of them mean the same node is not judged by their text, nor by what a name resolves to here,
@@ -11,9 +12,8 @@
 #include "src/server/peer/founding.h"
 #include "src/server/state/server_state.h"
 
-enum {
-    ADDRESS_PROBE_ANSWERS_MAX = 8
-}; /* a name may have so many addresses; others are not visited */
+/* Further addresses of a host name are not probed. */
+enum { ADDRESS_PROBE_ANSWERS_MAX = 8 };
 
 struct address_probe_answer {
     char uuid[IDENTITY_ID_SIZE], cluster[IDENTITY_ID_SIZE];
@@ -33,8 +33,8 @@ struct address_probes;
 struct address_probes *address_probes_create(void);
 void address_probes_destroy(struct address_probes *probes); /* NULL is allowed. */
 
-/* What the last visit found; NULL: none is back yet. As long as this is asked, somebody goes there
- * again and again. */
+/* The result of the last probe, or NULL if none has finished. The address is probed repeatedly for
+ * as long as this is called. */
 const struct address_probe *address_probes_look(struct address_probes *probes,
                                                 const struct server *server,
                                                 const struct founding_address *address);

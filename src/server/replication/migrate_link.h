@@ -13,7 +13,7 @@ enum migrate_link_outcome {
     MIGRATE_LINK_ANSWERED,    /* there are as many answers as were wanted, or an error to the first
                                  part */
     MIGRATE_LINK_NOT_FOUND,   /* no such name, or no socket */
-    MIGRATE_LINK_NOT_WRITTEN, /* nobody listens there, or he does not take it in time */
+    MIGRATE_LINK_NOT_WRITTEN, /* connecting or sending failed or timed out */
     MIGRATE_LINK_NOT_READ,    /* not all answers have come in time */
 };
 
@@ -35,6 +35,6 @@ struct migrate_link *migrate_link_send(struct ev_loop *loop, struct migrate_link
                                        void (*returned)(void *context), void *context);
 void migrate_link_destroy(struct migrate_link *link); /* NULL is allowed. */
 
-/* When he has returned. The lines that have come are his. */
+/* Call these after `returned`. The link owns the reply lines. */
 enum migrate_link_outcome migrate_link_outcome(const struct migrate_link *link);
 struct bytes migrate_link_answers(const struct migrate_link *link);

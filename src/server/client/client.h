@@ -7,6 +7,7 @@
 
 #include "src/server/net/stream.h"
 #include "src/server/state/server_state.h"
+#include "storages/command/command.h"
 
 enum { CLIENT_ADDRESS_SIZE = 128 };
 
@@ -30,6 +31,16 @@ struct client {
     bool closing;
     bool no_evict;
 };
+
+static inline struct session *call_session(const struct command_call *call) {
+    return call->session;
+}
+static inline struct client *call_client(const struct command_call *call) {
+    return call_session(call)->owner;
+}
+static inline struct server *call_server(const struct command_call *call) {
+    return call_session(call)->server;
+}
 
 /* Takes over a fresh non-blocking socket; with TLS its handshake is done. */
 void client_accept(struct server *server, struct stream stream, enum client_door door);

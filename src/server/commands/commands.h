@@ -29,16 +29,6 @@ enum { COMMANDS_ID_DEBUG = 776, COMMANDS_ID_RAFT_CRASH = 698 }; /* locked by ena
 /* Whether RAFT CRASH aborts this process when it is applied. */
 void commands_allow_crash(bool allowed);
 
-static inline struct session *call_session(const struct command_call *call) {
-    return call->session;
-}
-static inline struct client *call_client(const struct command_call *call) {
-    return call_session(call)->owner;
-}
-static inline struct server *call_server(const struct command_call *call) {
-    return call_session(call)->server;
-}
-
 /* Replica's question between two commands (replica_config.turn_is_long). */
 bool commands_turn_is_long(const struct session *session);
 /* Who may log in is not known yet. */
@@ -61,15 +51,6 @@ void commands_reply_help(struct command_call *call, const char *const *lines, ui
 
 /* A name for a connection or library: printable ASCII without spaces. */
 bool commands_is_plain_name(struct bytes name);
-
-/* By its own word. */
-bool commands_is_leader(const struct server *server);
-/* To clients in Redis's words: the leader, or any node that is to be written to. */
-bool commands_is_master(const struct server *server);
-/* Words for INFO raft and RAFT STATUS. */
-const char *commands_state_name(const struct server *server);
-const char *commands_role_name(const struct server *server);
-const char *commands_snapshot_phase(enum replica_snapshot_phase phase);
 
 /* What the rows of RAFT's subcommands share, but for those that the log runs. */
 #define COMMANDS_RAFT_ROW .place = COMMAND_LOCAL, .group = "server", .since = "7.0.0"

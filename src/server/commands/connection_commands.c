@@ -3,6 +3,7 @@
 #include "base/number.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
+#include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/monitor/acl_log.h"
 #include "src/server/os/version.h"
@@ -186,7 +187,7 @@ static void reply_hello(struct command_call *call) {
     reply_bulk_text(reply, "mode");
     reply_bulk_text(reply, "standalone");
     reply_bulk_text(reply, "role");
-    reply_bulk_text(reply, commands_is_master(call_server(call)) ? "master" : "replica");
+    reply_bulk_text(reply, status_is_master(call_server(call)) ? "master" : "replica");
     reply_bulk_text(reply, "modules");
     reply_array(reply, 0);
 }

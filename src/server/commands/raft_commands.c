@@ -8,6 +8,7 @@
 
 #include "base/number.h"
 #include "src/server/cluster/node_figures.h"
+#include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/persistence/saver.h"
@@ -78,10 +79,10 @@ static void print_cluster(const struct page *page, struct buffer *out) {
     buffer_append_format(out, "%s", text);
 }
 static void print_state(const struct page *page, struct buffer *out) {
-    buffer_append_format(out, "%s", commands_state_name(page->server));
+    buffer_append_format(out, "%s", status_state_name(page->server));
 }
 static void print_role(const struct page *page, struct buffer *out) {
-    buffer_append_format(out, "%s", commands_role_name(page->server));
+    buffer_append_format(out, "%s", status_role_name(page->server));
 }
 static const char *standing_name(enum raft_standing standing) {
     static const char *const names[] = {
@@ -92,7 +93,7 @@ static void print_standing(const struct page *page, struct buffer *out) {
     buffer_append_format(out, "%s", page->is_up ? standing_name(page->raft.standing) : "");
 }
 static void print_snapshot_state(const struct page *page, struct buffer *out) {
-    buffer_append_format(out, "%s", commands_snapshot_phase(page->snapshot.phase));
+    buffer_append_format(out, "%s", status_snapshot_phase(page->snapshot.phase));
 }
 static void print_digest(const struct page *page, struct buffer *out) {
     buffer_append_format(out, "%016llx", (unsigned long long)replica_digest(page->server->replica));
@@ -162,9 +163,9 @@ static const char *node_role(const struct node_figures *node) {
 static void print_headline(const struct page *page, struct buffer *out) {
     const struct identity *identity = &page->server->identity;
     buffer_append_format(out, "Node %u of %u: %s", identity->id, page->node_count,
-                         commands_state_name(page->server));
+                         status_state_name(page->server));
     if (page->is_up && replica_state(page->server->replica) == REPLICA_RUNNING) {
-        buffer_append_format(out, ", %s", commands_role_name(page->server));
+        buffer_append_format(out, ", %s", status_role_name(page->server));
         if (page->raft.leader == 0)
             buffer_append_format(out, ", knows no leader");
         else if (page->raft.leader != identity->id)
@@ -600,7 +601,7 @@ static void run_failover(struct command_call *call) {
     struct server *server = call_server(call);
     struct failover failover = {0};
     if (!read_failover(call, &failover)) return;
-    bool leads = commands_is_leader(server);
+    bool leads = status_is_leader(server);
     bool is_under_way = leads && raft_transfer_target(replica_raft(server->replica)) != 0;
     if (failover.abort && is_under_way) {
         operate(call, (struct replica_operation){.kind = REPLICA_KEEP});

@@ -1,153 +1,13 @@
-/* server_commands.c: INFO, ROLE, TIME, WAIT, SHUTDOWN, LOLWUT, and what all families share.
- */
-#include <ctype.h>
+/* server_commands.c: INFO, ROLE, TIME, WAIT, SHUTDOWN and LOLWUT. */
 #include <time.h>
 
 #include "base/number.h"
-#include "src/server/acl/initial_users.h"
-#include "src/server/cluster/cluster.h"
+#include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
-#include "src/server/control/cluster_settings.h"
-#include "src/server/control/control.h"
 #include "src/server/control/stop.h"
 #include "src/server/monitor/info.h"
 #include "src/server/os/version.h"
-#include "src/server/peer/watchdog.h"
 #include "src/server/persistence/saver.h"
-#include "storages/generic/settings_commands.h"
-#include "storages/keyspace/allowance.h"
-
-/* --- shared ---------------------------------------------------------------------------------- */
-
-bool commands_is_plain_name(struct bytes name) {
-    for (size_t i = 0; i < name.size; i++)
-        if (name.data[i] < '!' || name.data[i] > '~') return false;
-    return true;
-}
-
-void commands_reply_help(struct command_call *call, const char *const *lines, uint32_t count) {
-    struct buffer head = {0};
-    struct bytes name = command_called(call->registry, call->command);
-    for (size_t i = 0; i < name.size; i++)
-        buffer_append_byte(&head, (char)toupper((unsigned char)name.data[i]));
-    buffer_append_format(&head, " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
-    buffer_append_byte(&head, '\0');
-    reply_array(call->reply, count + 3);
-    reply_simple(call->reply, head.data);
-    buffer_clear(&head);
-    for (uint32_t i = 0; i < count; i++)
-        reply_simple(call->reply, lines[i]);
-    reply_simple(call->reply, "HELP");
-    reply_simple(call->reply, "    Prints this help.");
-}
-
-bool commands_is_leader(const struct server *server) {
-    const struct raft *raft = replica_raft(server->replica);
-    return raft != NULL && raft_role(raft) == RAFT_LEADER;
-}
-
-bool commands_is_master(const struct server *server) {
-    return commands_is_leader(server) || CONFIG_IS_ON(&server->config, ANNOUNCE_AS_MASTER);
-}
-
-const char *commands_state_name(const struct server *server) {
-    static const char *const names[] = {[REPLICA_FOUNDING] = "founding",
-                                        [REPLICA_RECOVERING] = "loading",
-                                        [REPLICA_RUNNING] = "up",
-                                        [REPLICA_DAMAGED] = "damaged"};
-    if (cluster_is_joining(server)) return "joining";
-    if (replica_is_removed(server->replica)) return "removed";
-    if (replica_is_halted(server->replica)) return "halted";
-    struct replica_repair repair;
-    replica_get_repair(server->replica, &repair);
-    if (repair.is_damaged || repair.vote_is_lost) return "repairing";
-    if (replica_is_unloaded(server->replica)) return "loading";
-    return names[replica_state(server->replica)];
-}
-
-const char *commands_role_name(const struct server *server) {
-    static const char *const names[] = {"follower", "pre-candidate", "candidate", "leader"};
-    const struct raft *raft = replica_raft(server->replica);
-    return raft == NULL ? "starting" : names[raft_role(raft)];
-}
-
-const char *commands_snapshot_phase(enum replica_snapshot_phase phase) {
-    static const char *const names[] = {
-        [REPLICA_SNAPSHOT_LISTING] = "looking",   [REPLICA_SNAPSHOT_LOADING] = "loading",
-        [REPLICA_SNAPSHOT_IDLE] = "idle",         [REPLICA_SNAPSHOT_WRITING] = "writing",
-        [REPLICA_SNAPSHOT_CHECKING] = "checking", [REPLICA_SNAPSHOT_WAITING] = "waiting",
-        [REPLICA_SNAPSHOT_RENAMING] = "renaming", [REPLICA_SNAPSHOT_CONFIRMING] = "confirming",
-    };
-    return (size_t)phase < COUNT_OF(names) && names[phase] != NULL ? names[phase] : "busy";
-}
-
-static bool is_debug_allowed(const struct session *session) {
-    const struct client *client = session->owner;
-    int64_t protection = CONFIG_NUMBER(&client->server->config, ENABLE_DEBUG_COMMAND);
-    return protection == 1 || (protection == 2 && client->is_local);
-}
-
-bool commands_turn_is_long(const struct session *session) {
-    const struct server *server = session->server;
-    return watchdog_turn_is_long(server->watchdog);
-}
-
-/* PFCOUNT may store something, and can do without. */
-static bool needs_log(const struct command *command) {
-    return command->place == COMMAND_LOG && (command->flags & COMMAND_READONLY) == 0;
-}
-
-/* A change of users that reached the log before the first users would keep them out. */
-static bool would_overtake_first_users(const struct server *server, const struct command *command) {
-    return command->level == LEVEL_OF_USERS && strncmp(command->name, "acl|", 4) == 0 &&
-           storages_level(replica_storages(server->replica)) >= LEVEL_OF_USERS &&
-           initial_users_are_pending(server);
-}
-
-static const char *hold_back(const struct server *server, const struct session *session) {
-    uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
-    return clock_us() - session->last_active_us < limit_us ? session_not_yet
-                                                           : commands_still_loading;
-}
-
-const char *commands_admit(struct session *session, const struct command *command) {
-    const struct server *server = session->server;
-    if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
-        !client_is_in(session->owner))
-        return server->awaits_users ? commands_still_loading : "NOAUTH Authentication required.";
-    bool is_debug = command->id == COMMANDS_ID_DEBUG || command->id == COMMANDS_ID_RAFT_CRASH;
-    if (UNLIKELY(is_debug) && !is_debug_allowed(session))
-        return "ERR DEBUG command not allowed. If the enable-debug-command option is set to "
-               "\"local\", you can run it from a local connection, otherwise you need to set this "
-               "option in the configuration file, and then restart the server.";
-    const struct client *client = session->owner;
-    if (UNLIKELY((command->flags & COMMAND_SUBSTITUTE) != 0) && client != NULL)
-        return "ERR nodes write this into the log for their clients: use ACL SETUSER, ACL LOAD or "
-               "CONFIG SET requirepass";
-    if (UNLIKELY(server->first_users_wait) && would_overtake_first_users(server, command))
-        return hold_back(server, session);
-    bool on_keys = command->place == COMMAND_LOG || command->place == COMMAND_READ;
-    if (UNLIKELY(server->monitor_count > 0) && on_keys && client != NULL &&
-        client->session->monitors)
-        return "ERR Replica can't interact with the keyspace"; /* Redis's words for a monitor */
-    if (UNLIKELY(server->over_memory) && (command->flags & COMMAND_DENYOOM) != 0)
-        return REPLY_NO_MEMORY;
-    if (UNLIKELY(server->write_refusal != NULL) && needs_log(command)) return server->write_refusal;
-    bool sets = command->id == COMMAND_ID_RAFT_SET && client != NULL;
-    if (UNLIKELY(sets) && cluster_settings_are_held_back(server)) return cluster_settings_older;
-    if (UNLIKELY(server->stopping) && needs_log(command))
-        return "CLUSTERDOWN this node is shutting down: not executed";
-    return NULL;
-}
-
-void commands_look_at_memory(const struct session *session) {
-    server_look_at_memory(session->server);
-}
-
-void commands_write_line(const struct session *session, int level, struct bytes text) {
-    const struct server *server = session->server;
-    log_line(&server->log, (enum log_level)level, "%.*s", (int)text.size, text.data);
-}
 
 /* --- INFO ------------------------------------------------------------------------------------ */
 
@@ -162,7 +22,7 @@ static void run_info(struct command_call *call) {
 
 static void reply_master_role(struct command_call *call, const struct server *server) {
     struct raft_peer_status peers[RAFT_NODES_MAX];
-    bool leads = commands_is_leader(server); /* only a leader knows how far the others are */
+    bool leads = status_is_leader(server); /* only a leader knows how far the others are */
     uint32_t count = leads ? raft_peers(replica_raft(server->replica), peers, RAFT_NODES_MAX) : 0;
     reply_array(call->reply, 3);
     reply_bulk_text(call->reply, "master");
@@ -183,7 +43,7 @@ static void reply_master_role(struct command_call *call, const struct server *se
 
 static void run_role(struct command_call *call) {
     const struct server *server = call_server(call);
-    if (commands_is_master(server)) {
+    if (status_is_master(server)) {
         reply_master_role(call, server);
         return;
     }

@@ -2,7 +2,7 @@
 #include "src/server/monitor/acl_log.h"
 
 #include "base/memory.h"
-#include "src/server/commands/commands.h"
+#include "src/server/client/client.h"
 #include "src/server/monitor/login_log.h"
 #include "src/server/state/server_state.h"
 #include "storages/acl/users.h"

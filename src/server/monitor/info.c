@@ -16,7 +16,7 @@
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/node_figures.h"
-#include "src/server/commands/commands.h"
+#include "src/server/cluster/status.h"
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
 #include "src/server/monitor/halt_log.h"
@@ -639,7 +639,7 @@ static void print_master(const struct facts *facts, struct buffer *out) {
 }
 
 static void print_role(const struct facts *facts, struct buffer *out) {
-    if (commands_is_master(facts->server))
+    if (status_is_master(facts->server))
         print_master(facts, out);
     else
         print_fields(follower_fields, COUNT_OF(follower_fields), facts, out);
@@ -700,10 +700,10 @@ static const struct field cpu_fields[] = {
 /* --- Raft ------------------------------------------------------------------------------------ */
 
 static void print_raft_role(const struct facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", commands_role_name(facts->server));
+    buffer_append_format(out, "%s", status_role_name(facts->server));
 }
 static void print_raft_state(const struct facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", commands_state_name(facts->server));
+    buffer_append_format(out, "%s", status_state_name(facts->server));
 }
 DEFINE_NUMBER(raft_node_id, facts->server->identity.id)
 DEFINE_NUMBER(raft_leader_id, facts->raft == NULL ? 0 : raft_leader(facts->raft))
@@ -792,7 +792,7 @@ DEFINE_NUMBER(snapshot_term, snapshot_of(facts).position.term)
 DEFINE_NUMBER(snapshots_failed, snapshot_of(facts).failed)
 
 static void print_snapshot_state(const struct facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", commands_snapshot_phase(snapshot_of(facts).phase));
+    buffer_append_format(out, "%s", status_snapshot_phase(snapshot_of(facts).phase));
 }
 
 DEFINE_NUMBER(log_appends, disk_figures(facts->server->disk).appends)
@@ -1014,7 +1014,7 @@ static void gather(struct server *server, struct facts *facts) {
     facts->raft = replica_raft(server->replica);
     facts->replica = replica_statistics(server->replica);
     facts->storages = storages_statistics(replica_storages(server->replica));
-    facts->leads = commands_is_leader(server);
+    facts->leads = status_is_leader(server);
     facts->members = replica_members(server->replica);
     if (facts->members == NULL) {
         membership_last_seen(server, &facts->seen);

@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "src/replica/state/name_case.h"
 #include "src/server/client/client.h"
-#include "src/server/commands/commands.h"
 #include "src/server/config/config_text.h"
 
 /* As in Redis: so much of a slow command's arguments is kept. */

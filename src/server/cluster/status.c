@@ -1,0 +1,44 @@
+/* status.c: see status.h. */
+#include "src/server/cluster/status.h"
+
+#include "src/server/cluster/cluster.h"
+
+bool status_is_leader(const struct server *server) {
+    const struct raft *raft = replica_raft(server->replica);
+    return raft != NULL && raft_role(raft) == RAFT_LEADER;
+}
+
+bool status_is_master(const struct server *server) {
+    return status_is_leader(server) || CONFIG_IS_ON(&server->config, ANNOUNCE_AS_MASTER);
+}
+
+const char *status_state_name(const struct server *server) {
+    static const char *const names[] = {[REPLICA_FOUNDING] = "founding",
+                                        [REPLICA_RECOVERING] = "loading",
+                                        [REPLICA_RUNNING] = "up",
+                                        [REPLICA_DAMAGED] = "damaged"};
+    if (cluster_is_joining(server)) return "joining";
+    if (replica_is_removed(server->replica)) return "removed";
+    if (replica_is_halted(server->replica)) return "halted";
+    struct replica_repair repair;
+    replica_get_repair(server->replica, &repair);
+    if (repair.is_damaged || repair.vote_is_lost) return "repairing";
+    if (replica_is_unloaded(server->replica)) return "loading";
+    return names[replica_state(server->replica)];
+}
+
+const char *status_role_name(const struct server *server) {
+    static const char *const names[] = {"follower", "pre-candidate", "candidate", "leader"};
+    const struct raft *raft = replica_raft(server->replica);
+    return raft == NULL ? "starting" : names[raft_role(raft)];
+}
+
+const char *status_snapshot_phase(enum replica_snapshot_phase phase) {
+    static const char *const names[] = {
+        [REPLICA_SNAPSHOT_LISTING] = "looking",   [REPLICA_SNAPSHOT_LOADING] = "loading",
+        [REPLICA_SNAPSHOT_IDLE] = "idle",         [REPLICA_SNAPSHOT_WRITING] = "writing",
+        [REPLICA_SNAPSHOT_CHECKING] = "checking", [REPLICA_SNAPSHOT_WAITING] = "waiting",
+        [REPLICA_SNAPSHOT_RENAMING] = "renaming", [REPLICA_SNAPSHOT_CONFIRMING] = "confirming",
+    };
+    return (size_t)phase < COUNT_OF(names) && names[phase] != NULL ? names[phase] : "busy";
+}

@@ -1,0 +1,77 @@
+/* replica_hooks.c: the callbacks that the replica calls around each command; see commands.h.
+ * The main one, commands_admit(), decides whether a client's command may run. */
+#include "src/server/commands/commands.h"
+
+#include "src/server/acl/initial_users.h"
+#include "src/server/control/cluster_settings.h"
+#include "src/server/peer/watchdog.h"
+#include "storages/generic/settings_commands.h"
+#include "storages/keyspace/allowance.h"
+
+static bool is_debug_allowed(const struct session *session) {
+    const struct client *client = session->owner;
+    int64_t protection = CONFIG_NUMBER(&client->server->config, ENABLE_DEBUG_COMMAND);
+    return protection == 1 || (protection == 2 && client->is_local);
+}
+
+bool commands_turn_is_long(const struct session *session) {
+    const struct server *server = session->server;
+    return watchdog_turn_is_long(server->watchdog);
+}
+
+/* PFCOUNT may store something, and can do without. */
+static bool needs_log(const struct command *command) {
+    return command->place == COMMAND_LOG && (command->flags & COMMAND_READONLY) == 0;
+}
+
+/* A change of users that reached the log before the first users would keep them out. */
+static bool would_overtake_first_users(const struct server *server, const struct command *command) {
+    return command->level == LEVEL_OF_USERS && strncmp(command->name, "acl|", 4) == 0 &&
+           storages_level(replica_storages(server->replica)) >= LEVEL_OF_USERS &&
+           initial_users_are_pending(server);
+}
+
+static const char *hold_back(const struct server *server, const struct session *session) {
+    uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
+    return clock_us() - session->last_active_us < limit_us ? session_not_yet
+                                                           : commands_still_loading;
+}
+
+const char *commands_admit(struct session *session, const struct command *command) {
+    const struct server *server = session->server;
+    if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
+        !client_is_in(session->owner))
+        return server->awaits_users ? commands_still_loading : "NOAUTH Authentication required.";
+    bool is_debug = command->id == COMMANDS_ID_DEBUG || command->id == COMMANDS_ID_RAFT_CRASH;
+    if (UNLIKELY(is_debug) && !is_debug_allowed(session))
+        return "ERR DEBUG command not allowed. If the enable-debug-command option is set to "
+               "\"local\", you can run it from a local connection, otherwise you need to set this "
+               "option in the configuration file, and then restart the server.";
+    const struct client *client = session->owner;
+    if (UNLIKELY((command->flags & COMMAND_SUBSTITUTE) != 0) && client != NULL)
+        return "ERR nodes write this into the log for their clients: use ACL SETUSER, ACL LOAD or "
+               "CONFIG SET requirepass";
+    if (UNLIKELY(server->first_users_wait) && would_overtake_first_users(server, command))
+        return hold_back(server, session);
+    bool on_keys = command->place == COMMAND_LOG || command->place == COMMAND_READ;
+    if (UNLIKELY(server->monitor_count > 0) && on_keys && client != NULL &&
+        client->session->monitors)
+        return "ERR Replica can't interact with the keyspace"; /* Redis's words for a monitor */
+    if (UNLIKELY(server->over_memory) && (command->flags & COMMAND_DENYOOM) != 0)
+        return REPLY_NO_MEMORY;
+    if (UNLIKELY(server->write_refusal != NULL) && needs_log(command)) return server->write_refusal;
+    bool sets = command->id == COMMAND_ID_RAFT_SET && client != NULL;
+    if (UNLIKELY(sets) && cluster_settings_are_held_back(server)) return cluster_settings_older;
+    if (UNLIKELY(server->stopping) && needs_log(command))
+        return "CLUSTERDOWN this node is shutting down: not executed";
+    return NULL;
+}
+
+void commands_look_at_memory(const struct session *session) {
+    server_look_at_memory(session->server);
+}
+
+void commands_write_line(const struct session *session, int level, struct bytes text) {
+    const struct server *server = session->server;
+    log_line(&server->log, (enum log_level)level, "%.*s", (int)text.size, text.data);
+}

@@ -115,6 +115,7 @@ server_sources = files(
   'monitor/clock_warnings.c',
   'monitor/halt_log.c',
   'monitor/info.c',
+  'monitor/info_fields.c',
   'monitor/login_log.c',
   'monitor/observer.c',
   'monitor/repair_log.c',

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """What INFO and CLIENT LIST show has a test that moves it: each field's name stands, quoted, in a
-test; a field whose value never changes says why in its row (src/server/monitor/info.c), which the compiler
-sees to. This looks for names only; whether the test moves the field is for its reader to judge.
+test; a field whose value never changes says why in its row (src/server/monitor/info_fields.c),
+which the compiler sees to. This looks for names only; whether the test moves the field is for its
+reader to judge.
 What Redis's INFO shows and ours does not is named in docs/compatibility.md.
 
 usage: test_shown.py
@@ -74,7 +75,7 @@ def main():
     tests = "".join(join_literals(read(path)) for path in sorted(
         glob.glob(os.path.join(ROOT, "tests", "*", "*.c")) +
         glob.glob(os.path.join(ROOT, "tests", "cluster", "test-*"))))
-    info, client = read("src/server/monitor/info.c"), read("src/server/client/client.c")
+    info, client = read("src/server/monitor/info_fields.c"), read("src/server/client/client.c")
     wanted = [(f"INFO's {name}", rf'"{name}[":%0-9A-Z]|{name}:') for name in info_fields(info)]
     wanted += [(f"INFO's raft_{name}", rf"\b(raft_)?{name}\b")
                for name in statistics(read("src/replica/state/replica.h"))]

@@ -1,4 +1,4 @@
-/* info.h: INFO's sections and fields, one row each. */
+/* info.h: INFO's text. Its sections and fields are in info_fields.h. */
 #pragma once
 
 #include "src/server/state/server_state.h"

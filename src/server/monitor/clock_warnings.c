@@ -11,11 +11,11 @@ enum {
 };
 
 /* Below LEVEL_OF_DATES log time follows the leader's wall clock. */
-static void note_jump(struct server *server) {
+static void note_jump(struct clock_warnings *logged, struct server *server) {
     uint64_t ahead_ms = replica_clock_ahead_ms(server->replica);
     bool is_ahead = ahead_ms > 0;
-    if (is_ahead == server->clock_is_ahead) return;
-    server->clock_is_ahead = is_ahead;
+    if (is_ahead == logged->is_ahead) return;
+    logged->is_ahead = is_ahead;
     if (is_ahead)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "This machine's clock is %llu ms ahead of the log's time: keys expire by the "
@@ -25,41 +25,41 @@ static void note_jump(struct server *server) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "The log's time has caught up with the clock");
 }
 
-static void note_offset(struct server *server) {
+static void note_offset(struct clock_warnings *logged, struct server *server) {
     int64_t offset_ms = storages_offset_ms(replica_storages(server->replica));
-    int64_t moved_ms = offset_ms - server->offset_told_ms;
-    if (server->offset_is_known && moved_ms != 0)
+    int64_t moved_ms = offset_ms - logged->offset_ms;
+    if (logged->offset_is_known && moved_ms != 0)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Wall time has moved %s by %lld ms, as the clocks of a majority have: keys that "
                  "expire at a date follow it, those with a time to live do not",
                  moved_ms > 0 ? "on" : "back", llabs(moved_ms));
-    server->offset_is_known = true;
-    server->offset_told_ms = offset_ms;
+    logged->offset_is_known = true;
+    logged->offset_ms = offset_ms;
 }
 
-static void note_error(struct server *server) {
+static void note_error(struct clock_warnings *logged, struct server *server) {
     int64_t error_ms = replica_clock_error_ms(server->replica);
     uint64_t now_us = clock_us();
     if (llabs(error_ms) < ERROR_MS) {
-        if (server->clock_is_wrong)
+        if (logged->is_wrong)
             log_line(&server->log, LOG_LEVEL_NOTICE,
                      "This machine's clock agrees with the cluster's wall time again");
-        server->clock_is_wrong = false;
-        server->clock_wrong_since_us = 0;
+        logged->is_wrong = false;
+        logged->wrong_since_us = 0;
         return;
     }
-    if (server->clock_wrong_since_us == 0) server->clock_wrong_since_us = now_us;
-    if (server->clock_is_wrong || now_us - server->clock_wrong_since_us < ERROR_US) return;
-    server->clock_is_wrong = true;
+    if (logged->wrong_since_us == 0) logged->wrong_since_us = now_us;
+    if (logged->is_wrong || now_us - logged->wrong_since_us < ERROR_US) return;
+    logged->is_wrong = true;
     log_line(&server->log, LOG_LEVEL_WARNING,
              "This machine's clock is %lld ms %s the cluster's wall time, which the clocks of a "
              "majority show: set it right",
              llabs(error_ms), error_ms > 0 ? "ahead of" : "behind");
 }
 
-void clock_warnings_log(struct server *server) {
+void clock_warnings_log(struct clock_warnings *logged, struct server *server) {
     if (!server->ready_announced) return; /* What is being caught up with is old. */
-    note_jump(server);
-    note_offset(server);
-    note_error(server);
+    note_jump(logged, server);
+    note_offset(logged, server);
+    note_error(logged, server);
 }

@@ -4,4 +4,13 @@
 
 #include "src/server/state/server_state.h"
 
-void clock_warnings_log(struct server *server);
+/* What has been logged so far. Starts zeroed. */
+struct clock_warnings {
+    bool is_ahead; /* this machine's clock is ahead of the log's time */
+    bool offset_is_known;
+    int64_t offset_ms;
+    bool is_wrong;           /* this machine's clock differs from the cluster's wall time */
+    uint64_t wrong_since_us; /* 0: the clock is right */
+};
+
+void clock_warnings_log(struct clock_warnings *logged, struct server *server);

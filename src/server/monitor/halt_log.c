@@ -127,20 +127,20 @@ static void log_skip(const struct server *server, const struct skip *skip) {
     buffer_clear(&text);
 }
 
-static void log_halt(struct server *server) {
+static void log_halt(struct halt_log *logged, struct server *server) {
     uint64_t now_us = clock_us();
-    if (server->halt_logged != 0 && now_us - server->halt_logged_us < LOG_AGAIN_US) return;
+    if (logged->hash != 0 && now_us - logged->checked_us < LOG_AGAIN_US) return;
     struct buffer text = {0};
     halt_describe(server, &text);
     uint64_t hash = hash_bytes(buffer_bytes(&text), 0) | 1;
-    if (hash != server->halt_logged)
+    if (hash != logged->hash)
         log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)text.size, text.data);
-    server->halt_logged = hash;
-    server->halt_logged_us = now_us;
+    logged->hash = hash;
+    logged->checked_us = now_us;
     buffer_clear(&text);
 }
 
-void halt_log_update(struct server *server) {
+void halt_log_update(struct halt_log *logged, struct server *server) {
     struct skip skip;
     if (UNLIKELY(replica_skips_were_corrupt(server->replica)))
         log_line(&server->log, LOG_LEVEL_WARNING,
@@ -148,9 +148,9 @@ void halt_log_update(struct server *server) {
     while (replica_next_skip(server->replica, &skip))
         log_skip(server, &skip);
     if (UNLIKELY(replica_is_halted(server->replica))) {
-        log_halt(server);
-    } else if (UNLIKELY(server->halt_logged != 0)) {
-        server->halt_logged = 0;
+        log_halt(logged, server);
+    } else if (UNLIKELY(logged->hash != 0)) {
+        logged->hash = 0;
         log_line(&server->log, LOG_LEVEL_NOTICE, "No longer halted: this node applies its log");
     }
 }

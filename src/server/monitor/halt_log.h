@@ -5,8 +5,14 @@
 
 #include "src/server/state/server_state.h"
 
+/* What has been logged so far. Starts zeroed. */
+struct halt_log {
+    uint64_t hash;       /* of the last line; 0: not halted */
+    uint64_t checked_us; /* when that line was last compared with the current state */
+};
+
 /* At the end of each event-loop iteration: logs halts, their changes, and skipped commands. */
-void halt_log_update(struct server *server);
+void halt_log_update(struct halt_log *logged, struct server *server);
 /* One line with the cause and the remedy. Appends nothing if the node is not halted. */
 void halt_describe(const struct server *server, struct buffer *out);
 /* The lines of INFO raft. */

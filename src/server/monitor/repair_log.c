@@ -41,13 +41,13 @@ static void tell_way_on(const struct server *server, uint32_t lost_too) {
             names, term);
 }
 
-void repair_log_tell(struct server *server) {
+void repair_log_tell(struct repair_log *logged, struct server *server) {
     if (replica_state(server->replica) != REPLICA_RUNNING) return;
     struct replica_repair repair;
     replica_get_repair(server->replica, &repair);
-    if (!server->losses_told) note_what_is_lost(server, &repair);
-    server->losses_told = true;
-    if (repair.vote_is_lost && repair.untold != server->untold_told) {
+    if (!logged->losses) note_what_is_lost(server, &repair);
+    logged->losses = true;
+    if (repair.vote_is_lost && repair.untold != logged->untold) {
         char missing[RAFT_NODES_MAX * 10];
         name_nodes(repair.untold, missing, sizeof(missing));
         log_line(&server->log, LOG_LEVEL_WARNING,
@@ -55,16 +55,16 @@ void repair_log_tell(struct server *server) {
                  "terms. Not yet: %s",
                  missing);
     }
-    if (!repair.vote_is_lost && server->untold_told != 0) tell_way_on(server, repair.lost_too);
-    server->untold_told = repair.untold;
-    if (server->has_unreadable && repair.unreadable_index == 0)
+    if (!repair.vote_is_lost && logged->untold != 0) tell_way_on(server, repair.lost_too);
+    logged->untold = repair.untold;
+    if (logged->has_unreadable && repair.unreadable_index == 0)
         log_line(&server->log, LOG_LEVEL_NOTICE,
                  "What could not be read has left the log: the snapshot holds it");
-    server->has_unreadable = repair.unreadable_index != 0;
-    if (server->is_damaged && !repair.is_damaged)
+    logged->has_unreadable = repair.unreadable_index != 0;
+    if (logged->is_damaged && !repair.is_damaged)
         log_line(&server->log, LOG_LEVEL_NOTICE,
                  "All that this node's disk had lost has been supplied again, up to index %llu: it "
                  "votes again",
                  (unsigned long long)repair.index);
-    server->is_damaged = repair.is_damaged;
+    logged->is_damaged = repair.is_damaged;
 }

@@ -24,6 +24,7 @@ struct bootstrap;
 struct bootstrap_plan;
 struct client;
 struct credentials;
+struct event_loop;
 struct tls_worker;
 struct login_log;
 struct membership;
@@ -98,7 +99,6 @@ struct server {
     struct watchdog *watchdog;           /* so is this */
     struct founding_wait *founding_wait; /* while the cluster is being founded */
     bool founded_now;                    /* by this start */
-    uint64_t level_tried_us; /* when the level was last to be written into the identity */
     /* cluster_settings.c: what this founder's file says is not all told to the log; a part of it is
      */
     bool founding_waits, founding_begun;
@@ -124,15 +124,9 @@ struct server {
     const char *redis_log; /* aof_import.h; NULL: there is none, or it does not count */
     char redis_log_name[512];
 
-    struct ev_prepare end_watcher;
-    struct ev_check begin_watcher, read_watcher;
-    struct ev_timer replica_timer, cron_timer;
-    struct ev_io disk_watcher;
-    struct ev_signal signal_watchers[2], renew_watcher;
-    uint64_t timer_deadline_us; /* what replica_timer is set to */
-    struct ev_idle no_wait;     /* active: the replica has work at once, so poll must not block */
+    struct event_loop *event_loop; /* server.c */
+    struct ev_timer cron_timer;
     uint64_t wall_ms, turn_began_us; /* of this turn's beginning */
-    bool owes_tick;                  /* the last one came too late in its turn to be believed */
 
     struct credentials *credentials;
     struct tls_worker *greeter; /* NULL: no client has come by TLS yet */
@@ -153,7 +147,6 @@ struct server {
     uint64_t turns;
     uint64_t commands_gone; /* processed for clients that have left */
     uint64_t commands_before;
-    uint64_t cron_calls;
     char run_id[41];
     int report;     /* a daemon's line to its parent: daemon_report()'s to close; -1: no daemon */
     bool has_begun; /* that was said, or there is nobody to say it to; the pid is told */
@@ -161,27 +154,10 @@ struct server {
     uint64_t stop_since_us, stop_deadline_us;
     bool is_leaving;         /* is to lead no more: it stops */
     bool stopping, stop_now; /* CLOSING; and that at once */
-    bool has_served, ready_announced, trouble_told;
-    bool disk_is_full;         /* no room for the log's next segment */
+    bool has_served, ready_announced;
     const char *write_refusal; /* the error while no node has room for writes; else NULL */
-    bool clock_is_ahead;       /* of the log's time, as it was told (clock_warnings.c) */
-    bool offset_is_known, clock_is_wrong;
-    int64_t offset_told_ms;
-    uint64_t clock_wrong_since_us;        /* 0: it is right */
-    uint64_t heartbeat_ms, election_ms;   /* in force, as told last; 0: not yet */
-    bool losses_told, is_damaged;         /* what the disk has lost; it is not supplied again yet */
-    bool has_unreadable;                  /* some of the log, while it runs */
-    uint32_t untold_told;                 /* the vote is lost: who had not told its term */
-    uint64_t halt_logged, halt_logged_us; /* halt_log.c: the last line's hash, or 0; when */
-    uint64_t progress_told_us;
-    uint64_t fetches_failed_told, fetch_problem_told; /* a count; a text's hash */
-    struct import *import;       /* the dump.rdb that this start takes over; else NULL */
-    uint32_t receive_phase_told; /* of another node's snapshot */
-    uint64_t installed_told, receives_failed_told;
-    bool unloaded_data_is_purged;
-    uint64_t reloads_logged, reloads_failed_logged;
+    struct import *import;     /* the dump.rdb that this start takes over; else NULL */
     uint64_t loaded_us; /* the last turn in which the node had its data: replica_is_unloaded() */
-    int exit_status;
 
     struct server_statistics statistics;
     struct bytes settings_arguments[SETTINGS_ARGUMENTS_MAX]; /* scratch of cluster_settings.c */

@@ -1,0 +1,229 @@
+/* status_log.c: see status_log.h. */
+#include "src/server/monitor/status_log.h"
+
+#include <stdio.h>
+
+#include "base/hash.h"
+
+static const uint64_t progress_every_us = 1000 * 1000;
+
+/* What to do about a log that the recovery refused. */
+static const char *mend_of_log(const struct server *server) {
+    struct journal *journal = replica_journal(server->replica);
+    enum journal_state state = journal_state(journal);
+    bool is_shared = identity_known(&server->identity).count > 1;
+    if (replica_could_not_read(server->replica))
+        return is_shared ? "nothing was changed, and the next start may be luckier. If it stays so "
+                           "look at the disk, and move that file away: the other nodes supply what "
+                           "is missing then"
+                         : "nothing was changed, and the next start may be luckier. If it stays so "
+                           "look at the disk, and restore the whole directory from a copy";
+    if (state != JOURNAL_REFUSED && state != JOURNAL_DAMAGED) return NULL;
+    switch (journal_error(journal)) {
+    case ERROR_VERSION:
+        return "start that version, or choose another --dir";
+    case ERROR_FOREIGN:
+        return "bring back the files that belong together, or choose another --dir";
+    default:
+        break;
+    }
+    if (is_shared)
+        return "this node takes no part and changes nothing; the others go on while they are a "
+               "majority";
+    return "this node serves nothing and changes nothing: restore the whole directory from a copy, "
+           "or choose another --dir to start empty";
+}
+
+/* A disk that failed, a log of others or of the future and a file that could not be read end the
+ * process; a damaged one keeps it from taking part. */
+bool status_log_trouble(const struct server *server, const char *trouble) {
+    const char *mend = mend_of_log(server);
+    if (journal_state(replica_journal(server->replica)) == JOURNAL_FAILED) {
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "%s. What the disk holds is unknown, so this node stops; mend the disk and start "
+                 "it again.",
+                 trouble);
+        return true;
+    }
+    if (mend == NULL) {
+        log_line(&server->log, LOG_LEVEL_WARNING, "%s", trouble);
+        return false;
+    }
+    log_line(&server->log, LOG_LEVEL_WARNING, "%s/%s: %s", server->directory, trouble, mend);
+    enum error error = journal_error(replica_journal(server->replica));
+    return error == ERROR_VERSION || error == ERROR_FOREIGN ||
+           replica_could_not_read(server->replica);
+}
+
+static uint64_t megabytes(uint64_t bytes) {
+    return (bytes + (1 << 20) - 1) >> 20;
+}
+
+/* While snapshot and log are read, or the first data are waited for: a line every second. */
+void status_log_progress(struct status_log *logged, const struct server *server) {
+    uint64_t now_us = clock_us();
+    if (logged->progress_us == 0) logged->progress_us = server->started_us;
+    if (now_us - logged->progress_us < progress_every_us) return;
+    logged->progress_us = now_us;
+    struct replica_snapshot_status snapshot = replica_snapshot_status(server->replica);
+    if (snapshot.phase == REPLICA_SNAPSHOT_LOADING) {
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Loading " SNAPSHOT_NAME ": %llu of %llu MiB",
+                 (unsigned long long)megabytes(snapshot.loaded),
+                 (unsigned long long)megabytes(snapshot.load_total));
+        return;
+    }
+    if (snapshot.receive_phase != REPLICA_RECEIVE_NOTHING) {
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "The cluster begins with data that this node has not: node %u is asked for them, "
+                 "%llu of %llu MiB have come",
+                 snapshot.receive_node, (unsigned long long)(snapshot.received >> 20),
+                 (unsigned long long)megabytes(snapshot.receive_total));
+        return;
+    }
+    struct journal_progress progress = journal_progress(replica_journal(server->replica));
+    log_line(&server->log, LOG_LEVEL_NOTICE, "Reading the log: %llu of about %llu MiB",
+             (unsigned long long)megabytes(progress.done_bytes),
+             (unsigned long long)megabytes(progress.total_bytes));
+}
+
+/* The log has been read. */
+void status_log_recovery(const struct server *server) {
+    struct replica_snapshot_status snapshot = replica_snapshot_status(server->replica);
+    if (snapshot.position.index > 0)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 SNAPSHOT_NAME " was loaded: up to index %llu, "
+                               "%llu MiB",
+                 (unsigned long long)snapshot.position.index,
+                 (unsigned long long)megabytes(snapshot.size));
+    struct journal_progress progress = journal_progress(replica_journal(server->replica));
+    if (progress.done_bytes > 0)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "The log was read: %llu entries, %llu MiB (after %llu ms)",
+                 (unsigned long long)raft_last_index(replica_raft(server->replica)),
+                 (unsigned long long)megabytes(progress.done_bytes),
+                 (unsigned long long)(clock_us() - server->started_us) / 1000);
+    uint64_t torn_bytes = journal_torn_bytes(replica_journal(server->replica));
+    if (torn_bytes == 0) return;
+    log_line(&server->log, LOG_LEVEL_NOTICE,
+             "The log ended in a write that never became durable: its %llu bytes were cut off",
+             (unsigned long long)torn_bytes);
+}
+
+void status_log_disk(struct status_log *logged, const struct server *server) {
+    bool is_full = replica_disk_is_full(server->replica);
+    if (is_full == logged->disk_is_full) return;
+    logged->disk_is_full = is_full;
+    if (is_full)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "No space left in %s for the log: make room. Reads go on; writes do as soon as "
+                 "there is",
+                 server->directory);
+    else
+        log_line(&server->log, LOG_LEVEL_NOTICE, "There is space for the log again");
+}
+
+/* What another node misses can't be read here. It asks again and again: each damage is told once.
+ */
+void status_log_fetches(struct status_log *logged, const struct server *server) {
+    uint64_t failed = replica_statistics(server->replica)->fetches_failed;
+    if (failed == logged->fetches_failed) return;
+    logged->fetches_failed = failed;
+    const char *problem = journal_problem(replica_journal(server->replica));
+    uint64_t hash = hash_bytes(bytes_of_text(problem), 0);
+    if (hash == logged->fetch_problem_hash) return;
+    logged->fetch_problem_hash = hash;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "%s/%s: another node needs what stands there. This node lets another one lead, if it "
+             "can, and makes a snapshot in the place of that part of its log",
+             server->directory, problem);
+}
+
+static void note_receipt(struct status_log *logged, const struct server *server,
+                         const struct replica_snapshot_status *status) {
+    const struct log *log = &server->log;
+    uint64_t now_us = clock_us();
+    bool is_new = (uint32_t)status->receive_phase != logged->receive_phase;
+    bool is_due = is_new || now_us - logged->progress_us >= progress_every_us;
+    logged->receive_phase = status->receive_phase;
+    if (!is_due) return;
+    logged->progress_us = now_us;
+    switch (status->receive_phase) {
+    case REPLICA_RECEIVE_NOTHING:
+        return;
+    case REPLICA_RECEIVE_RESUMING:
+        log_line(log, LOG_LEVEL_NOTICE,
+                 "The snapshot that node %u sends, up to index %llu, is here in part: looking at "
+                 "%llu MiB of it, to go on there",
+                 status->receive_node, (unsigned long long)status->receive_position.index,
+                 (unsigned long long)megabytes(status->receive_total));
+        return;
+    case REPLICA_RECEIVE_FETCHING:
+        log_line(log, LOG_LEVEL_NOTICE,
+                 "This node has fallen behind the log: node %u sends its snapshot up to index "
+                 "%llu: %llu of %llu MiB",
+                 status->receive_node, (unsigned long long)status->receive_position.index,
+                 (unsigned long long)(status->received >> 20),
+                 (unsigned long long)megabytes(status->receive_total));
+        return;
+    case REPLICA_RECEIVE_UNLOADING:
+        log_line(log, LOG_LEVEL_NOTICE, "Freeing this node's data to load the received snapshot");
+        return;
+    default:
+        log_line(log, LOG_LEVEL_NOTICE, "%s the received snapshot: %llu of %llu MiB",
+                 status->receive_phase < REPLICA_RECEIVE_LOADING ? "Verifying" : "Loading",
+                 (unsigned long long)(status->verified >> 20),
+                 (unsigned long long)megabytes(status->receive_total));
+    }
+}
+
+static void note_reloads(struct status_log *logged, const struct server *server,
+                         const struct replica_snapshot_status *status) {
+    uint64_t reloads = replica_statistics(server->replica)->reloads;
+    if (reloads > logged->reloads)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "This node has reloaded its own snapshot and Raft log");
+    logged->reloads = reloads;
+    if (status->reloads_failed != logged->reloads_failed)
+        log_line(
+            &server->log, LOG_LEVEL_WARNING,
+            "Can't reload this node's data: %s. It answers -LOADING, tries again, and asks the "
+            "leader for a snapshot",
+            status->reload_problem);
+    logged->reloads_failed = status->reloads_failed;
+}
+
+void status_log_transfers(struct status_log *logged, const struct server *server) {
+    struct replica_snapshot_status status = replica_snapshot_status(server->replica);
+    uint64_t installed = replica_statistics(server->replica)->snapshots_installed;
+    if (installed != logged->installed)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "A received snapshot has taken the place of this node's state: up to index %llu, "
+                 "%llu MiB",
+                 (unsigned long long)status.position.index,
+                 (unsigned long long)megabytes(status.size));
+    logged->installed = installed;
+    if (status.receives_failed != logged->receives_failed)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "A received snapshot is of no use: %s. This node keeps what it has, and asks "
+                 "again",
+                 status.receive_problem);
+    logged->receives_failed = status.receives_failed;
+    note_receipt(logged, server, &status);
+    note_reloads(logged, server, &status);
+}
+
+void status_log_lapses(const struct server *server) {
+    struct raft_lapse lapse;
+    while (replica_next_lapse(server->replica, &lapse)) {
+        bool own = lapse.node == server->identity.id;
+        char who[32] = "This node";
+        if (!own) snprintf(who, sizeof(who), "Node %u", lapse.node);
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "%s has lost entries that it had acknowledged as durable: up to index %llu; it "
+                 "has none behind %llu. %s. Look after its disk: it forgets what was synced, runs "
+                 "with raft-fsync no, or was put back to an earlier state",
+                 who, (unsigned long long)lapse.acknowledged, (unsigned long long)lapse.kept,
+                 own ? "It neither votes nor campaigns until its leader has supplied them again"
+                     : "It is supplied again, and not counted until then");
+    }
+}

@@ -1,0 +1,261 @@
+/* startup.c: creates the parts of a server in dependency order, and destroys them; see server.h. */
+#include "src/server/server.h"
+
+#include <errno.h>
+
+#include "src/server/acl/auth_cache.h"
+#include "src/server/acl/initial_users.h"
+#include "src/server/client/client.h"
+#include "src/server/client/listener.h"
+#include "src/server/cluster/admission.h"
+#include "src/server/cluster/cluster.h"
+#include "src/server/cluster/config_transaction.h"
+#include "src/server/cluster/evictor.h"
+#include "src/server/cluster/membership.h"
+#include "src/server/commands/commands.h"
+#include "src/server/commands/registry.h"
+#include "src/server/config/daemon.h"
+#include "src/server/control/bootstrap.h"
+#include "src/server/control/control.h"
+#include "src/server/control/more_databases.h"
+#include "src/server/event_loop.h"
+#include "src/server/monitor/acl_log.h"
+#include "src/server/monitor/login_log.h"
+#include "src/server/monitor/observer.h"
+#include "src/server/net/credentials.h"
+#include "src/server/net/tls_worker.h"
+#include "src/server/os/memory_usage.h"
+#include "src/server/peer/frame.h"
+#include "src/server/persistence/import.h"
+#include "src/server/persistence/marker_file.h"
+#include "src/server/persistence/probe_check.h"
+#include "src/server/persistence/saver.h"
+#include "src/server/persistence/unsynced.h"
+#include "src/server/persistence/verifier.h"
+#include "src/server/replication/migration.h"
+#include "src/server/startup_identity.h"
+#include "src/server/state/output_limits.h"
+#include "src/server/state/script_memory.h"
+
+static uint64_t random_u64(void) {
+    uint64_t value;
+    entropy_fill(&value, sizeof(value));
+    return value;
+}
+
+static enum journal_sync sync_of(const struct config *config) {
+    switch ((enum config_sync)CONFIG_NUMBER(config, APPENDFSYNC)) {
+    case CONFIG_SYNC_EACH_SECOND:
+        return JOURNAL_SYNC_EVERYSEC;
+    case CONFIG_SYNC_NEVER:
+        return JOURNAL_SYNC_NEVER;
+    case CONFIG_SYNC_ALWAYS:
+        break;
+    }
+    return JOURNAL_SYNC_ALWAYS;
+}
+
+/* SAFETY 5. The same for all nodes and all times: a node that comes back with another election
+ * time-out keeps the promise that it has forgotten. */
+static const uint64_t promise_max_us = 400 * 1000;
+
+static void configure_raft(const struct server *server, struct raft_config *raft) {
+    const struct identity *identity = &server->identity;
+    const struct config *config = &server->config;
+    raft->id = identity->id;
+    raft->members = &server->founders;
+    raft->joined_index = identity->joined_index;
+    raft->joined_term = identity->joined_term;
+    raft->heartbeat_us = (uint64_t)CONFIG_NUMBER(config, RAFT_HEARTBEAT_INTERVAL) * 1000;
+    raft->election_us = (uint64_t)CONFIG_NUMBER(config, RAFT_ELECTION_TIMEOUT) * 1000;
+    raft->promise_max_us = promise_max_us;
+    raft->unfit = server_unfit(server);
+    raft->seed = random_u64();
+    raft->base_hash = identity_base_hash(identity);
+    raft->tail_bytes_max = (size_t)CONFIG_NUMBER(config, RAFT_LOG_MEMORY);
+}
+
+_Static_assert((int)LEVEL_NEWEST == (int)PEER_PROTOCOL_NEWEST, "a level is what all members speak");
+
+/* As far as this directory knows. */
+static bool is_alone(const struct server *server) {
+    return identity_is_founded(&server->identity) ? identity_known(&server->identity).count == 1
+                                                  : !cluster_is_wanted(server);
+}
+
+static struct replica_config describe_replica(struct server *server) {
+    const struct config *config = &server->config;
+    struct replica_config wanted;
+    replica_config_defaults(&wanted);
+    identity_founders(&server->identity, &server->founders);
+    configure_raft(server, &wanted.raft);
+    wanted.is_joining = cluster_is_joining(server);
+    wanted.is_alone = is_alone(server);
+    memcpy(wanted.node_uuid, server->identity.node, sizeof(wanted.node_uuid));
+    memcpy(wanted.cluster, server->identity.cluster, sizeof(wanted.cluster));
+    wanted.nonce = random_u64();
+    wanted.seed = random_u64();
+    wanted.hash_seed = random_u64();
+    wanted.script_region = server->script_region;
+    wanted.registry = server->registry;
+    wanted.has_log = server->identity.phase == IDENTITY_VOTING;
+    wanted.read_mode = (enum replica_read_mode)CONFIG_NUMBER(config, RAFT_READ_MODE);
+    wanted.protocol = (uint32_t)CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL);
+    wanted.sync = sync_of(config);
+    wanted.sync_shared =
+        CONFIG_IS_ON(config, RAFT_FSYNC) ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_NEVER;
+    wanted.inflight_batches_max = (size_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BATCHES);
+    wanted.inflight_bytes_max = (size_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BYTES);
+    wanted.unsealed_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_UNSEALED_TIMEOUT) * 1000;
+    wanted.give_up_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_GIVE_UP_TIMEOUT) * 1000;
+    wanted.sealed_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_SEALED_TIMEOUT) * 1000;
+    wanted.output_bytes_soft = (uint64_t)CONFIG_NUMBER(config, RAFT_OUTPUT_PAUSE);
+    wanted.output_limits = output_limits_of(config, memory_of_process());
+    wanted.snapshot = server_snapshot_limits(config);
+    wanted.query_buffer_limit = (size_t)CONFIG_NUMBER(config, CLIENT_QUERY_BUFFER_LIMIT);
+    wanted.tracked_keys_max = (uint64_t)CONFIG_NUMBER(config, TRACKING_TABLE_MAX_KEYS);
+    wanted.admit = commands_admit;
+    wanted.look_at_memory = commands_look_at_memory;
+    wanted.turn_is_long = commands_turn_is_long;
+    wanted.write_line = commands_write_line;
+    wanted.observer = observer_hooks();
+    wanted.forbidden = acl_log_forbidden;
+    wanted.log_in = commands_log_in_certified;
+    wanted.awaits_snapshot = server->identity.initial != 0;
+    wanted.is_unfounded = !identity_is_founded(&server->identity) || import_is_wanted(server) ||
+                          server->import != NULL;
+    return wanted;
+}
+
+static bool open_cluster(struct server *server, struct buffer *error) {
+    if (!cluster_check_alone(server, error)) return false;
+    if (cluster_is_wanted(server)) return cluster_open(server, error);
+    if (identity_is_founded(&server->identity)) return true;
+    buffer_append_format(error,
+                         "%s belongs to a node of a cluster that was never founded: give the "
+                         "--cluster list or --join, or remove the file 'node' in it",
+                         server->directory);
+    return false;
+}
+
+static void make_run_id(struct server *server) {
+    char bytes[20];
+    entropy_fill(bytes, sizeof(bytes));
+    identity_print_id(bytes, sizeof(bytes), server->run_id);
+}
+
+static bool open_credentials(struct server *server, struct buffer *error) {
+    server->credentials = credentials_create(&server->config, &server->log);
+    struct credentials_contexts contexts;
+    if (!credentials_read(&server->config, &contexts, error)) return false;
+    credentials_use(server->credentials, &contexts);
+    if (error->size > 0)
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Without effect: %.*s", (int)error->size,
+                 error->data);
+    error->size = 0;
+    return true;
+}
+
+bool server_open(struct server *server, struct buffer *error) {
+    server->started_us = server->turn_began_us = clock_us();
+    server->wall_ms = server->started_wall_ms = wall_clock_ms();
+    server->log.role = 'X';
+    make_run_id(server);
+    memory_give_back_in_background(CONFIG_IS_ON(&server->config, JEMALLOC_BG_THREAD));
+    server->loop = ev_loop_new(EVBACKEND_EPOLL | EVFLAG_NOENV);
+    if (server->loop == NULL) {
+        buffer_append_format(error, "can't use epoll: %s", strerror(errno));
+        return false;
+    }
+    if (disk_open(server->directory, &server->log, &server->disk, error) != ERROR_NONE)
+        return false;
+    /* Before the identity: a start that fails at a command's name, at its users, at a certificate
+     * or at a busy port must not found a cluster of one. */
+    server->registry = command_registry_create();
+    registry_fill(server->registry);
+    if (!registry_rename(server->registry, &server->config, error)) return false;
+    if (!initial_users_open(server, error)) return false;
+    bootstrap_open(server);
+    if (!open_credentials(server, error) || !listeners_open(server, error)) return false;
+    if (!script_memory_open(server, error)) return false;
+    if (!startup_open_identity(server, error)) return false;
+    config_settle(&server->config, is_alone(server));
+    if (!unsynced_begin(server, error)) return false;
+    server->membership = membership_create();
+    server->admission = admission_create();
+    uint64_t wanted = (uint64_t)CONFIG_NUMBER(&server->config, MAXCLIENTS);
+    server->maxclients = daemon_raise_files(&server->log, wanted);
+    CONFIG_NUMBER(&server->config, MAXCLIENTS) = (int64_t)server->maxclients; /* what is in force */
+    server->observer = observer_create();
+    more_databases_init(server);
+    server->acl_log = acl_log_create();
+    server->login_log = login_log_create();
+    struct replica_config described = describe_replica(server);
+    if (!described.is_unfounded && !probe_check(server, &described.foreign_script_index, error))
+        return false;
+    if (!described.is_unfounded && !marker_file_open(server, error)) return false;
+    described.apply_marker = server->apply_marker;
+    commands_allow_crash(CONFIG_NUMBER(&server->config, ENABLE_DEBUG_COMMAND) != 0);
+    server->replica = replica_create(&described, server_moment(server));
+    server->saver = saver_create(server);
+    server->evictor = evictor_create(server);
+    server->verifier = verifier_create(server);
+    event_loop_start(server);
+    if (!bootstrap_resume(server, error)) return false;
+    if (!startup_import_data(server, error)) return false;
+    if (server->stopping) return true;
+    if (!open_cluster(server, error)) return false;
+    if (server->stopping) return true;
+    if (described.is_unfounded && identity_is_founded(&server->identity)) {
+        if (!bootstrap_resume(server, error)) return false;
+        if (!startup_begin_with_data(server, error)) return false;
+        if (server->stopping) return true;
+        if (!marker_file_open(server, error)) return false;
+        described = describe_replica(server);
+        described.apply_marker = server->apply_marker;
+        if (!probe_check(server, &described.foreign_script_index, error)) return false;
+        replica_found(server->replica, &described);
+    }
+    if (server->peers != NULL) cluster_start(server);
+    auth_cache_open(server);
+    initial_users_begin(server);
+    server_look_at_memory(server);
+    server->startup_memory = server->used_memory;
+    return true;
+}
+
+void server_close(struct server *server) {
+    if (server->replica != NULL) clients_close_all(server);
+    if (server->loop != NULL) listeners_close(server);
+    tls_worker_destroy(server->greeter);
+    credentials_destroy(server->credentials);
+    cluster_close(server);
+    admission_destroy(server->admission);
+    membership_destroy(server->membership);
+    saver_destroy(server->saver);
+    evictor_destroy(server->evictor);
+    migrations_clear(server);
+    config_transaction_clear(server);
+    verifier_destroy(server->verifier);
+    import_destroy(server->import);
+    bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
+                    replica_state(server->replica) == REPLICA_RUNNING;
+    if (server->disk != NULL) disk_close(server->disk);
+    if (is_clean) unsynced_end();
+    if (server->replica != NULL) replica_destroy(server->replica);
+    marker_file_close(server);
+    script_memory_close(server);
+    if (server->registry != NULL) command_registry_destroy(server->registry);
+    observer_destroy(server->observer);
+    acl_log_destroy(server->acl_log);
+    login_log_destroy(server->login_log);
+    if (server->loop != NULL) ev_loop_destroy(server->loop);
+    event_loop_destroy(server->event_loop);
+    initial_users_close(server);
+    bootstrap_close(server);
+    log_arguments_clear(&server->user_arguments);
+    auth_cache_destroy(server->access);
+    buffer_clear(&server->config_path);
+    config_clear(&server->config);
+    log_clear(&server->log);
+}

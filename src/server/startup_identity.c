@@ -1,0 +1,153 @@
+/* startup_identity.c: see startup_identity.h. */
+#include "src/server/startup_identity.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "src/server/cluster/cluster.h"
+#include "src/server/persistence/aof_import.h"
+#include "src/server/persistence/bootstrap_file.h"
+#include "src/server/persistence/import.h"
+#include "src/server/persistence/restore.h"
+
+static void draw_identity(struct server *server) {
+    struct identity *identity = &server->identity;
+    memset(identity, 0, sizeof(*identity));
+    entropy_fill(identity->node, sizeof(identity->node));
+    identity->phase = IDENTITY_EMPTY;
+}
+
+static void found_alone(struct server *server) {
+    struct identity *identity = &server->identity;
+    entropy_fill(identity->cluster, sizeof(identity->cluster));
+    identity->phase = IDENTITY_FOUNDED;
+    identity->id = 1;
+    identity->member_count = 1;
+    struct identity_member *member = &identity->members[0];
+    member->id = 1;
+    member->port = (uint16_t)config_own_port(&server->config);
+    strcpy(member->host, "127.0.0.1");
+    memcpy(member->uuid, identity->node, sizeof(member->uuid));
+    server->founded_now = true;
+}
+
+static bool refuse_directory(const struct server *server, enum error error, struct buffer *text) {
+    static const struct {
+        enum error error;
+        const char *what;
+    } reasons[] = {
+        {ERROR_VERSION,
+         "was written by a newer Hamok: start that version, or choose another --dir"},
+        {ERROR_CHECKSUM, "is damaged: restore the directory, or choose another --dir"},
+        {ERROR_TRUNCATED, "is damaged: restore the directory, or choose another --dir"},
+        {ERROR_MALFORMED, "is not Hamok's: choose another --dir"},
+        {ERROR_DISK_FULL, "can't be written: make room on that disk"},
+    };
+    for (size_t i = 0; i < COUNT_OF(reasons); i++) {
+        if (reasons[i].error != error) continue;
+        buffer_append_format(text, "%s/node %s", server->directory, reasons[i].what);
+        return false;
+    }
+    buffer_append_format(text,
+                         "%s/node can't be used: %s: make it accessible for this user, or choose "
+                         "another --dir",
+                         server->directory, strerror(errno));
+    return false;
+}
+
+/* A log without the file that says whose it is: an empty node must not take it over. */
+static bool has_orphaned_log(const struct server *server, struct buffer *error) {
+    static const char *const names[] = {"vote", "log-0000000001"};
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        if (access(names[i], F_OK) != 0) continue;
+        buffer_append_format(error,
+                             "%s holds a node's %s but not its file 'node': bring that back, or "
+                             "choose another --dir",
+                             server->directory, names[i]);
+        return true;
+    }
+    return false;
+}
+
+/* What the directory's log and snapshot need, this process has to speak. */
+static bool speaks_level(const struct server *server, struct buffer *error) {
+    uint32_t level = server->identity.level;
+    long long spoken = CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL);
+    if (level > LEVEL_NEWEST) return refuse_directory(server, ERROR_VERSION, error);
+    if (level <= spoken) return true;
+    buffer_append_format(error,
+                         "%s holds what came with version %u of the peer protocol, and "
+                         "raft-peer-protocol is %lld: there is no way back, take that out",
+                         server->directory, level, spoken);
+    return false;
+}
+
+bool startup_open_identity(struct server *server, struct buffer *error) {
+    if (!restore_mend(server, error)) return false;
+    enum error wrong = identity_load(&server->identity);
+    if (wrong == ERROR_NONE && !speaks_level(server, error)) return false;
+    bool begins_anew = false;
+    /* A dump that is about to be read is judged there. */
+    bool is_read = !restore_is_wanted(server) && import_is_missing(server);
+    if (wrong == ERROR_NONE && !is_read && !restore_judge(server, &begins_anew, error))
+        return false;
+    bool has_nothing = wrong == ERROR_NOT_FOUND || begins_anew || import_is_missing(server);
+    if (has_nothing && !aof_import_choose(server, error)) return false;
+    if (wrong == ERROR_NOT_FOUND || begins_anew) {
+        if (!begins_anew && has_orphaned_log(server, error)) return false;
+        draw_identity(server);
+        if (!cluster_check(server, error)) return false;
+        if (import_is_wanted(server)) return true; /* It is nobody's until that is read. */
+        if (!bootstrap_store(server, &server->identity, NULL, error)) return false;
+        if (!cluster_is_wanted(server)) found_alone(server);
+        wrong = identity_store(&server->identity);
+    }
+    struct identity *identity = &server->identity;
+    bool brings = wrong == ERROR_NONE && import_is_wanted(server);
+    if (identity->phase == IDENTITY_EMPTY && !brings) identity->initial = 0; /* not any more */
+    return wrong == ERROR_NONE || refuse_directory(server, wrong, error);
+}
+
+/* The dump is read. What it holds may be that of a founding that was interrupted. */
+static bool settle_identity(struct server *server, struct buffer *error) {
+    struct identity *identity = &server->identity;
+    uint64_t digest = import_digest(server->import);
+    if (identity->phase != IDENTITY_EMPTY && identity->initial != digest) {
+        buffer_append_format(error,
+                             "%s/%s is not the one that its cluster was founded with: bring that "
+                             "one back, or move this one away",
+                             server->directory, import_name(server));
+        return false;
+    }
+    if (identity->phase != IDENTITY_EMPTY) return true;
+    identity->initial = digest;
+    if (!cluster_is_wanted(server)) {
+        found_alone(server);
+        if (!bootstrap_store(server, identity, bootstrap_own_plan(server), error)) return false;
+    }
+    enum error wrong = identity_store(identity);
+    return wrong == ERROR_NONE || refuse_directory(server, wrong, error);
+}
+
+bool startup_import_data(struct server *server, struct buffer *error) {
+    if (!import_is_wanted(server)) return true;
+    if (cluster_is_joining(server)) {
+        buffer_append_format(error,
+                             "%s holds %s, but a node that joins a cluster takes over that one's "
+                             "data: move it away, or choose another --dir",
+                             server->directory, import_name(server));
+        return false;
+    }
+    if (!import_read(server, error)) return false;
+    return server->stopping || settle_identity(server, error);
+}
+
+/* There is a cluster: what this node brought becomes its first snapshot. */
+bool startup_begin_with_data(struct server *server, struct buffer *error) {
+    bool good = true;
+    if (import_digest(server->import) != 0 && import_is_missing(server))
+        good = import_write(server, error);
+    import_destroy(server->import);
+    server->import = NULL;
+    return good;
+}

@@ -5,6 +5,7 @@
 
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/initial_users.h"
+#include "src/server/acl/log_arguments.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/admission.h"
@@ -16,8 +17,10 @@
 #include "src/server/commands/registry.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/bootstrap.h"
+#include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
 #include "src/server/control/more_databases.h"
+#include "src/server/control/stop.h"
 #include "src/server/event_loop.h"
 #include "src/server/monitor/acl_log.h"
 #include "src/server/monitor/login_log.h"
@@ -161,6 +164,10 @@ bool server_open(struct server *server, struct buffer *error) {
     server->wall_ms = server->started_wall_ms = wall_clock_ms();
     server->log.role = 'X';
     make_run_id(server);
+    server->user_arguments = log_arguments_create();
+    server->stop = stop_create();
+    server->client_list = client_list_create();
+    server->cluster_settings = cluster_settings_create();
     memory_give_back_in_background(CONFIG_IS_ON(&server->config, JEMALLOC_BG_THREAD));
     server->loop = ev_loop_new(EVBACKEND_EPOLL | EVFLAG_NOENV);
     if (server->loop == NULL) {
@@ -253,8 +260,11 @@ void server_close(struct server *server) {
     event_loop_destroy(server->event_loop);
     initial_users_close(server);
     bootstrap_close(server);
-    log_arguments_clear(&server->user_arguments);
+    log_arguments_destroy(server->user_arguments);
     auth_cache_destroy(server->access);
+    cluster_settings_destroy(server->cluster_settings);
+    client_list_destroy(server->client_list);
+    stop_destroy(server->stop);
     buffer_clear(&server->config_path);
     config_clear(&server->config);
     log_clear(&server->log);

@@ -2,6 +2,8 @@
 #include "src/server/acl/initial_users.h"
 
 #include "base/hash.h"
+#include "base/memory.h"
+#include "src/server/acl/log_arguments.h"
 #include "src/server/acl/logins.h"
 #include "src/server/acl/user_files.h"
 #include "src/server/acl/user_lines.h"
@@ -12,6 +14,14 @@
 static const uint64_t TELL_AGAIN_US = 1000 * 1000, GIVEN_TO_TELL_US = 3000 * 1000;
 
 enum { HEAD = 4 }; /* "raft users first resetchannels" */
+
+struct initial_users {
+    struct log_arguments arguments; /* the users of this node's files, for the log */
+    uint32_t named;                 /* count of arguments, without a line implied for "default" */
+    struct session *session;        /* of the proposal in flight, or NULL */
+    uint64_t proposed_us, since_us;
+    bool delay_logged;
+};
 
 static bool is_given(const struct server *server) {
     return CONFIG_STRING(&server->config, ACLFILE)[0] != '\0' ||
@@ -66,7 +76,7 @@ static bool read_users(struct server *server, struct log_arguments *users, struc
     if (name[0] == '\0') user_lines_add(&server->config, users);
     bool implies_default = false;
     bool is_good = name[0] == '\0' || user_files_read(name, &by, users, &implies_default, &wrong);
-    server->first_users_named = users->count - implies_default;
+    server->initial_users->named = users->count - implies_default;
     log_arguments_end(users);
     const struct bytes *line = line_of_default(users);
     if (!is_good)
@@ -83,7 +93,8 @@ static bool read_users(struct server *server, struct log_arguments *users, struc
 }
 
 bool initial_users_open(struct server *server, struct buffer *error) {
-    struct log_arguments *users = &server->first_users;
+    server->initial_users = memory_allocate_zeroed(sizeof(*server->initial_users));
+    struct log_arguments *users = &server->initial_users->arguments;
     const struct config *config = &server->config;
     bool has_file = CONFIG_STRING(config, ACLFILE)[0] != '\0';
     bool is_open = CONFIG_NUMBER(config, ACL_PUBSUB_DEFAULT) == 0;
@@ -106,17 +117,20 @@ bool initial_users_open(struct server *server, struct buffer *error) {
 }
 
 void initial_users_close(struct server *server) {
-    log_arguments_clear(&server->first_users);
+    if (server->initial_users == NULL) return;
+    log_arguments_clear(&server->initial_users->arguments);
+    memory_release(server->initial_users);
+    server->initial_users = NULL;
 }
 
 /* --- telling ------------------------------------------------------------------------------------
  */
 
 void initial_users_describe(const struct server *server, struct bootstrap_plan *plan) {
-    const struct log_arguments *users = &server->first_users;
+    const struct log_arguments *users = &server->initial_users->arguments;
     if (users->count == HEAD) return;
     plan->users = is_given(server) ? USERS_FROM_FILE : USERS_FROM_REQUIREPASS;
-    plan->users_hash = server->first_users_named;
+    plan->users_hash = server->initial_users->named;
     for (uint32_t i = 0; i < users->count; i++)
         plan->users_hash = hash_bytes(users->args[i], plan->users_hash);
     plan->restricts_default =
@@ -187,8 +201,8 @@ bool initial_users_are_pending(const struct server *server) {
 /* Over a backup, only what the files name is sent: a line implied for "default" would replace the
  * backup's rules for that user. */
 static struct session *propose_planned(struct server *server, const struct bootstrap_plan *plan) {
-    const struct log_arguments *users = &server->first_users;
-    uint32_t count = plan->restores_users ? server->first_users_named : users->count;
+    const struct log_arguments *users = &server->initial_users->arguments;
+    uint32_t count = plan->restores_users ? server->initial_users->named : users->count;
     bool has_password = count < users->count && CONFIG_STRING(&server->config, ACLFILE)[0] == '\0';
     struct bytes password = CONFIG_BYTES(&server->config, REQUIREPASS);
     char changes[NUMBER_TEXT_MAX], rule[1 + PASSWORD_SIZE] = "#";
@@ -213,19 +227,19 @@ static struct session *propose_planned(struct server *server, const struct boots
 }
 
 bool initial_users_take_reply(struct server *server, struct session *session) {
-    if (session != server->first_users_session) return false;
+    if (session != server->initial_users->session) return false;
     struct bytes reply = buffer_bytes(&session->output);
     if (reply.size > 0 && reply.data[0] == '-')
         log_line(&server->log, LOG_LEVEL_WARNING, "The files' users were not taken over: %.*s",
                  (int)reply.size, reply.data);
-    server->first_users_session = NULL;
+    server->initial_users->session = NULL;
     replica_client_close(server->replica, session);
     return true;
 }
 
 static void note_difference(struct server *server) {
     struct storages *storages = replica_storages(server->replica);
-    const struct log_arguments *users = &server->first_users;
+    const struct log_arguments *users = &server->initial_users->arguments;
     struct user_rules by = rules_by(server, storages_rights(storages, server->registry));
     bool has_file = CONFIG_STRING(&server->config, ACLFILE)[0] != '\0';
     struct user standard;
@@ -243,17 +257,18 @@ static void note_difference(struct server *server) {
 
 static void propose(struct server *server, uint64_t now_us) {
     const struct bootstrap_plan *plan = plan_of(server);
-    bool is_due = now_us - server->first_users_told_us >= TELL_AGAIN_US;
-    if (server->first_users_session != NULL || !is_due) return;
-    server->first_users_told_us = now_us;
-    server->first_users_session =
+    bool is_due = now_us - server->initial_users->proposed_us >= TELL_AGAIN_US;
+    if (server->initial_users->session != NULL || !is_due) return;
+    server->initial_users->proposed_us = now_us;
+    server->initial_users->session =
         plan != NULL ? propose_planned(server, plan)
-                     : server_propose(server, server->first_users.args, server->first_users.count);
+                     : server_propose(server, server->initial_users->arguments.args,
+                                      server->initial_users->arguments.count);
 }
 
 static void log_delay(struct server *server) {
-    if (server->first_users_delay_logged) return;
-    server->first_users_delay_logged = true;
+    if (server->initial_users->delay_logged) return;
+    server->initial_users->delay_logged = true;
     log_line(&server->log, LOG_LEVEL_WARNING,
              "Bootstrap: still waiting for the first users: start all nodes. If one is lost, stop "
              "the others, empty their data directories and bootstrap again");
@@ -267,9 +282,9 @@ void initial_users_tend(struct server *server) {
     bool is_known = level >= (plan != NULL ? LEVEL_OF_PARITY : LEVEL_OF_USERS);
     bool leads = raft_role(replica_raft(server->replica)) == RAFT_LEADER;
     uint64_t now_us = clock_us();
-    if ((!is_known && plan == NULL) || server->first_users_since_us == 0)
-        server->first_users_since_us = now_us;
-    bool is_late = now_us - server->first_users_since_us >= GIVEN_TO_TELL_US;
+    if ((!is_known && plan == NULL) || server->initial_users->since_us == 0)
+        server->initial_users->since_us = now_us;
+    bool is_late = now_us - server->initial_users->since_us >= GIVEN_TO_TELL_US;
     bool waits_for_plan = plan != NULL && !are_told(server);
     if (waits_for_plan && is_late) log_delay(server);
     if (!is_known) return;

@@ -49,6 +49,16 @@ void password_hide(struct bytes rule, struct buffer *out) {
         hide_word(rule, out);
 }
 
+struct log_arguments *log_arguments_create(void) {
+    return memory_allocate_zeroed(sizeof(struct log_arguments));
+}
+
+void log_arguments_destroy(struct log_arguments *arguments) {
+    if (arguments == NULL) return;
+    log_arguments_clear(arguments);
+    memory_release(arguments);
+}
+
 void log_arguments_clear(struct log_arguments *arguments) {
     memory_release(arguments->args);
     buffer_clear(&arguments->sizes);

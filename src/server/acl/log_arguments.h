@@ -18,6 +18,8 @@ struct log_arguments {   /* zeroed: none */
     struct buffer text;
     uint32_t count;
 };
+struct log_arguments *log_arguments_create(void);
+void log_arguments_destroy(struct log_arguments *arguments); /* NULL is allowed. */
 void log_arguments_clear(struct log_arguments *arguments);
 void log_arguments_add(struct log_arguments *arguments, struct bytes argument);
 /* By password_hide(). */

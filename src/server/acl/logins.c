@@ -2,6 +2,7 @@
 #include "src/server/acl/logins.h"
 
 #include "src/server/acl/auth_cache.h"
+#include "src/server/acl/log_arguments.h"
 #include "src/server/state/server_state.h"
 #include "storages/acl/users.h"
 #include "storages/generic/user_commands.h"
@@ -78,7 +79,7 @@ bool server_knows(const struct server *server, struct bytes name, uint32_t *numb
 void logins_propose_password(struct command_call *call, struct bytes password) {
     struct session *session = call->session;
     struct server *server = session->server;
-    struct log_arguments *arguments = &server->user_arguments;
+    struct log_arguments *arguments = server->user_arguments;
     const struct bytes head[] = {BYTES("raft"), BYTES("password"), BYTES("default"),
                                  BYTES("allchannels"), BYTES("resetpass")};
     auth_cache_expect_password(server, password);

@@ -1,6 +1,7 @@
 /* user_lines.c: see user_lines.h. */
 #include "src/server/acl/user_lines.h"
 
+#include "src/server/acl/log_arguments.h"
 #include "src/server/config/config.h"
 #include "storages/acl/users.h"
 

@@ -31,6 +31,21 @@ static const uint64_t taking_patience_us = 1000 * 1000;
 /* Output that is kept in its buffer for the next reply; more is given back. */
 enum { KEPT_OUTPUT_BYTES = 64 * 1024, KEPT_INPUT_BYTES = 32 * 1024 };
 
+struct client_list {
+    struct client *last;        /* the newest of server->clients */
+    struct client *cron_cursor; /* the next client that the cron looks at */
+    struct client *readable;    /* found so by this turn's poll, and not yet read from */
+    uint64_t commands_gone;     /* processed for clients that have left */
+};
+
+struct client_list *client_list_create(void) {
+    return memory_allocate_zeroed(sizeof(struct client_list));
+}
+
+void client_list_destroy(struct client_list *list) {
+    memory_release(list);
+}
+
 static const char protected_mode_text[] =
     "-DENIED Redis is running in protected mode because protected mode is enabled and no password "
     "is set for the default user. In this mode connections are only accepted from the loopback "
@@ -126,7 +141,7 @@ static void close_now(struct client *client) {
     if (client->paused) remove_from_paused(client);
     if (client->unauthenticated) server->unauthenticated_count--;
     client_set_monitor(client, false);
-    if (server->cron_cursor == client) server->cron_cursor = client->next;
+    if (server->client_list->cron_cursor == client) server->client_list->cron_cursor = client->next;
     if (client->previous != NULL)
         client->previous->next = client->next;
     else
@@ -134,9 +149,9 @@ static void close_now(struct client *client) {
     if (client->next != NULL)
         client->next->previous = client->previous;
     else
-        server->clients_last = client->previous;
+        server->client_list->last = client->previous;
     server->client_count--;
-    server->commands_gone += client->session->commands_processed;
+    server->client_list->commands_gone += client->session->commands_processed;
     migrations_forget(server, client->session);
     config_transaction_forget(server, client->session);
     replica_client_close(server->replica, client->session);
@@ -396,19 +411,19 @@ static void on_readable(struct ev_loop *loop, struct ev_io *watcher, int events)
     (void)loop;
     (void)events;
     struct client *client = watcher->data;
-    client->readable_next = client->server->readable;
-    client->server->readable = client;
+    client->readable_next = client->server->client_list->readable;
+    client->server->client_list->readable = client;
 }
 
 /* After a slow command the peers come first again (SAFETY 16); epoll tells once more of whoever was
  * not read from, in the same order. */
 void clients_read(struct server *server) {
-    while (server->readable != NULL) {
-        struct client *client = server->readable;
-        server->readable = client->readable_next;
+    while (server->client_list->readable != NULL) {
+        struct client *client = server->client_list->readable;
+        server->client_list->readable = client->readable_next;
         bool reads = ev_is_active(&client->read_watcher); /* else closing, or stopped meanwhile */
         if (reads) read_client(client);
-        if (watchdog_turn_is_long(server->watchdog)) server->readable = NULL;
+        if (watchdog_turn_is_long(server->watchdog)) server->client_list->readable = NULL;
     }
 }
 
@@ -495,12 +510,12 @@ void client_accept(struct server *server, struct stream stream, enum client_door
     client_log_in(client);
     client->unauthenticated = !client->session->authenticated;
     server->unauthenticated_count += client->unauthenticated;
-    client->previous = server->clients_last;
-    if (server->clients_last != NULL)
-        server->clients_last->next = client;
+    client->previous = server->client_list->last;
+    if (server->client_list->last != NULL)
+        server->client_list->last->next = client;
     else
         server->clients = client;
-    server->clients_last = client;
+    server->client_list->last = client;
     server->client_count++;
     if (door == DOOR_PORT) set_options(server, stream.fd);
     ev_io_init(&client->read_watcher, on_readable, stream.fd, EV_READ);
@@ -573,16 +588,17 @@ void clients_cron(struct server *server) {
     uint64_t count = server->client_count / per_second + 1;
     uint64_t now_us = clock_us();
     for (uint64_t i = 0; i < count && server->clients != NULL; i++) {
-        if (server->cron_cursor == NULL) server->cron_cursor = server->clients;
-        struct client *client = server->cron_cursor;
-        server->cron_cursor = client->next;
+        if (server->client_list->cron_cursor == NULL)
+            server->client_list->cron_cursor = server->clients;
+        struct client *client = server->client_list->cron_cursor;
+        server->client_list->cron_cursor = client->next;
         look_at(client, now_us);
     }
     clients_close_marked(server);
 }
 
 uint64_t clients_commands_processed(const struct server *server) {
-    uint64_t count = server->commands_gone - server->commands_before;
+    uint64_t count = server->client_list->commands_gone - server->commands_before;
     for (const struct client *client = server->clients; client != NULL; client = client->next)
         count += client->session->commands_processed;
     return count;

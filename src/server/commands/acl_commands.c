@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "src/server/acl/log_arguments.h"
 #include "src/server/acl/logins.h"
 #include "src/server/acl/user_files.h"
 #include "src/server/commands/commands.h"
@@ -181,7 +182,7 @@ static void tell_own(const struct command_call *call, struct log_arguments *argu
 
 static void run_setuser(struct command_call *call) {
     struct server *server = call_server(call);
-    struct log_arguments *arguments = &server->user_arguments;
+    struct log_arguments *arguments = server->user_arguments;
     bool is_open = is_open_to_channels(call);
     log_arguments_clear(arguments);
     log_arguments_add(arguments, BYTES("raft"));
@@ -253,7 +254,7 @@ static bool has_file(struct command_call *call) {
 
 static void run_load(struct command_call *call) {
     struct server *server = call_server(call);
-    struct log_arguments *arguments = &server->user_arguments;
+    struct log_arguments *arguments = server->user_arguments;
     bool is_open = is_open_to_channels(call);
     struct user_rules by = {rights_of(call), is_open};
     struct buffer errors = {0};

@@ -1,6 +1,7 @@
 /* cluster_settings.c: see cluster_settings.h. */
 #include "src/server/control/cluster_settings.h"
 
+#include "base/memory.h"
 #include "base/number.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/storages.h"
@@ -10,6 +11,26 @@ static const uint64_t PROPOSE_AGAIN_US = 1000 * 1000, GIVEN_TO_FOUND_US = 3000 *
 const char cluster_settings_older[] =
     "ERR a member runs an older version that does not know this, or has not been heard of since "
     "this node's start: bring all nodes to one version first";
+
+enum { SETTINGS_ARGUMENTS_MAX = 48 };
+
+struct cluster_settings {
+    bool founding_begun;   /* a part of the bootstrap node's settings is in the log */
+    bool founding_is_open; /* at the last check, all settings could be proposed */
+    uint64_t proposed_us;
+    bool of_file_kept;
+    int64_t of_file[CONFIG_ROW_COUNT];              /* by enum config_id */
+    struct bytes arguments[SETTINGS_ARGUMENTS_MAX]; /* scratch space for a RAFT SET */
+    char texts[SETTINGS_ARGUMENTS_MAX / 2][NUMBER_TEXT_MAX];
+};
+
+struct cluster_settings *cluster_settings_create(void) {
+    return memory_allocate_zeroed(sizeof(struct cluster_settings));
+}
+
+void cluster_settings_destroy(struct cluster_settings *settings) {
+    memory_release(settings);
+}
 
 static int64_t *field_of(struct server *server, enum config_id id) {
     if ((config_rows[id].flags & CONFIG_CLUSTER) == 0) return NULL;
@@ -36,16 +57,16 @@ static bool is_told(const struct server *server, enum config_id id) {
 
 /* What the node's file says is still needed when the config shows the cluster's values. */
 static void keep_file(struct server *server) {
-    if (server->settings_of_file_kept) return;
-    server->settings_of_file_kept = true;
+    if (server->cluster_settings->of_file_kept) return;
+    server->cluster_settings->of_file_kept = true;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
-        server->settings_of_file[id] = server->config.values[id].number;
+        server->cluster_settings->of_file[id] = server->config.values[id].number;
 }
 
 int64_t cluster_settings_replace_initial(struct server *server, enum config_id id, int64_t value) {
     keep_file(server);
-    int64_t previous = server->settings_of_file[id];
-    server->settings_of_file[id] = value;
+    int64_t previous = server->cluster_settings->of_file[id];
+    server->cluster_settings->of_file[id] = value;
     return previous;
 }
 
@@ -88,18 +109,18 @@ const char *cluster_settings_problem(struct server *server, const struct config 
 
 static uint32_t begin_arguments(struct server *server, bool only_untold) {
     uint32_t count = 0;
-    server->settings_arguments[count++] = BYTES("raft");
-    server->settings_arguments[count++] = BYTES("set");
-    if (only_untold) server->settings_arguments[count++] = BYTES("nx");
+    server->cluster_settings->arguments[count++] = BYTES("raft");
+    server->cluster_settings->arguments[count++] = BYTES("set");
+    if (only_untold) server->cluster_settings->arguments[count++] = BYTES("nx");
     return count;
 }
 
 static uint32_t add_pair(struct server *server, uint32_t count, enum config_id id, int64_t value) {
     CHECK(count + 2 <= SETTINGS_ARGUMENTS_MAX);
-    char *text = server->settings_texts[count / 2];
+    char *text = server->cluster_settings->texts[count / 2];
     size_t size = number_print_i64(text, value);
-    server->settings_arguments[count++] = bytes_of_text(config_rows[id].name);
-    server->settings_arguments[count++] = bytes_of(text, size);
+    server->cluster_settings->arguments[count++] = bytes_of_text(config_rows[id].name);
+    server->cluster_settings->arguments[count++] = bytes_of(text, size);
     return count;
 }
 
@@ -113,7 +134,7 @@ uint32_t cluster_settings_arguments(struct server *server, struct config *wanted
         count = add_pair(server, count, id, wanted->values[id].number);
         wanted->values[id].number = value;
     }
-    *arguments = server->settings_arguments;
+    *arguments = server->cluster_settings->arguments;
     return count == none ? 0 : count;
 }
 
@@ -124,7 +145,7 @@ uint32_t cluster_settings_arguments(struct server *server, struct config *wanted
 
 /* The first word to a new log names the timing, which is never 0. */
 static bool has_begun(const struct server *server) {
-    return server->founding_begun ||
+    return server->cluster_settings->founding_begun ||
            storages_settings(replica_storages(server->replica))->raft_heartbeat_interval != 0;
 }
 
@@ -135,12 +156,13 @@ static bool is_more_databases(enum config_id id, int64_t value) {
 
 static bool is_wanted(struct server *server, enum config_id id) {
     const int64_t *field = field_of(server, id);
-    if (field == NULL || server->settings_of_file[id] == *field) return false;
-    if (is_more_databases(id, server->settings_of_file[id]) || is_more_databases(id, *field))
+    if (field == NULL || server->cluster_settings->of_file[id] == *field) return false;
+    if (is_more_databases(id, server->cluster_settings->of_file[id]) ||
+        is_more_databases(id, *field))
         return false;
     /* The log would refuse this, and with it all other settings of the same entry. */
-    if (id == CONFIG_DATABASES_ROW &&
-        storages_has_keys_from(replica_storages(server->replica), server->settings_of_file[id]))
+    if (id == CONFIG_DATABASES_ROW && storages_has_keys_from(replica_storages(server->replica),
+                                                             server->cluster_settings->of_file[id]))
         return false;
     const struct storages_settings *settings = storages_settings(replica_storages(server->replica));
     bool is_open = protocol_of(id) == 0
@@ -154,14 +176,14 @@ static uint32_t make_founding(struct server *server) {
     uint32_t none = begin_arguments(server, has_begun(server)), count = none;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
         if (is_wanted(server, id))
-            count = add_pair(server, count, id, server->settings_of_file[id]);
+            count = add_pair(server, count, id, server->cluster_settings->of_file[id]);
     return count == none ? 0 : count;
 }
 
 /* What the file says and does not count. */
 static void note_without_effect(struct server *server) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
-        int64_t wanted = server->settings_of_file[id];
+        int64_t wanted = server->cluster_settings->of_file[id];
         if (field_of(server, id) == NULL || wanted == value_in_force(server, id)) continue;
         if (is_more_databases(id, wanted) && wanted > value_in_force(server, id)) continue;
         struct buffer value = {0};
@@ -189,15 +211,15 @@ static void lead_founding(struct server *server) {
         finish_if_understood(server);
         return;
     }
-    server->settings_proposed_us = clock_us();
-    (void)server_propose(server, server->settings_arguments, count);
+    server->cluster_settings->proposed_us = clock_us();
+    (void)server_propose(server, server->cluster_settings->arguments, count);
 }
 
 /* Without a plan it can't see that the leader has said all, so it gives it time. */
 static void follow_founding(struct server *server) {
     if (!has_begun(server) || !all_is_understood(server))
-        server->settings_proposed_us = clock_us();
-    else if (clock_us() - server->settings_proposed_us > GIVEN_TO_FOUND_US ||
+        server->cluster_settings->proposed_us = clock_us();
+    else if (clock_us() - server->cluster_settings->proposed_us > GIVEN_TO_FOUND_US ||
              (server->plan != NULL && make_founding(server) == 0))
         server->founding_waits = false;
     if (!server->founding_waits) note_without_effect(server);
@@ -209,11 +231,11 @@ void cluster_settings_tend(struct server *server) {
         replica_serves(server->replica) && raft_role(replica_raft(server->replica)) == RAFT_LEADER;
     /* All at once, if that is possible soon: then a part is never lost. */
     bool may_tell_all = leads && all_is_understood(server);
-    bool is_news = may_tell_all && !server->founding_is_open;
-    server->founding_is_open = may_tell_all;
+    bool is_news = may_tell_all && !server->cluster_settings->founding_is_open;
+    server->cluster_settings->founding_is_open = may_tell_all;
     if (!leads)
         follow_founding(server);
-    else if (is_news || clock_us() - server->settings_proposed_us >= PROPOSE_AGAIN_US)
+    else if (is_news || clock_us() - server->cluster_settings->proposed_us >= PROPOSE_AGAIN_US)
         lead_founding(server);
 }
 
@@ -222,7 +244,7 @@ void cluster_settings_take_reply(struct server *server, struct bytes reply) {
     if (failed)
         log_line(&server->log, LOG_LEVEL_WARNING, "The file's settings were not taken over: %.*s",
                  (int)reply.size, reply.data);
-    server->founding_begun |= !failed;
+    server->cluster_settings->founding_begun |= !failed;
     if (!failed && server->founding_waits && make_founding(server) == 0)
         finish_if_understood(server);
 }
@@ -246,7 +268,7 @@ static bool is_untold(struct server *server) {
 void cluster_settings_found(struct server *server) {
     keep_file(server);
     server->founding_waits = server->founded_now || server->plan != NULL || is_untold(server);
-    server->settings_proposed_us = clock_us();
+    server->cluster_settings->proposed_us = clock_us();
     if (server->founding_waits)
         cluster_settings_tend(server);
     else

@@ -4,6 +4,9 @@
 
 #include "src/server/state/server_state.h"
 
+struct cluster_settings *cluster_settings_create(void);
+void cluster_settings_destroy(struct cluster_settings *settings); /* NULL is allowed. */
+
 /* Brings the cluster's values into the server's config, before it is shown or compared. */
 void cluster_settings_refresh(struct server *server);
 

@@ -1,6 +1,7 @@
 /* stop.c: see stop.h. */
 #include "src/server/control/stop.h"
 
+#include "base/memory.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
 #include "src/server/config/daemon.h"
@@ -8,6 +9,18 @@
 
 /* Until another node's leadership shows, or who can't hand over knows it. */
 enum { HAND_OVER_ELECTIONS = 3 };
+
+struct stop {
+    uint64_t since_us, deadline_us;
+};
+
+struct stop *stop_create(void) {
+    return memory_allocate_zeroed(sizeof(struct stop));
+}
+
+void stop_destroy(struct stop *stop) {
+    memory_release(stop);
+}
 
 static bool runs(const struct server *server) {
     return replica_state(server->replica) == REPLICA_RUNNING;
@@ -30,7 +43,7 @@ static bool has_handed_over(const struct server *server, uint64_t now_us) {
     struct raft *raft = replica_raft(server->replica);
     if (!runs(server) || raft_members(raft)->count < 2) return true;
     uint64_t wait_us = HAND_OVER_ELECTIONS * replica_timing(server->replica).election_us;
-    if (now_us - server->stop_since_us >= wait_us) return true;
+    if (now_us - server->stop->since_us >= wait_us) return true;
     if (raft_role(raft) != RAFT_LEADER) return raft_leader(raft) != 0;
     struct raft_status status;
     raft_get_status(raft, &status);
@@ -103,8 +116,8 @@ void server_stop(struct server *server, bool now) {
         return;
     }
     server->stop_phase = STOP_HANDING_OVER;
-    server->stop_since_us = clock_us();
-    server->stop_deadline_us = server->stop_since_us + timeout_us;
+    server->stop->since_us = clock_us();
+    server->stop->deadline_us = server->stop->since_us + timeout_us;
     set_stopping(server, true);
 }
 
@@ -119,7 +132,7 @@ bool server_tend_stop(struct server *server) {
     enum stop_phase phase = server->stop_phase;
     if (phase == STOP_NONE || phase == STOP_CLOSING) return false;
     uint64_t now_us = clock_us();
-    bool is_over = now_us >= server->stop_deadline_us;
+    bool is_over = now_us >= server->stop->deadline_us;
     if (phase == STOP_HANDING_OVER && (is_over || has_handed_over(server, now_us)))
         begin_draining(server);
     if (server->stop_phase != STOP_DRAINING) return false;

@@ -11,6 +11,9 @@
 
 #include "src/server/state/server_state.h"
 
+struct stop *stop_create(void);
+void stop_destroy(struct stop *stop); /* NULL is allowed. */
+
 /* `now`: straight to CLOSING. Asked twice: the end at once. */
 void server_stop(struct server *server, bool now);
 /* SHUTDOWN ABORT: serves on. False if that is not possible, or no stop is under way. */

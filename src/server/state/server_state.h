@@ -9,7 +9,6 @@
 
 #include "base/number.h"
 #include "src/replica/state/replica.h"
-#include "src/server/acl/log_arguments.h"
 #include "src/server/config/config.h"
 #include "src/server/disk/disk.h"
 #include "src/server/os/clock.h"
@@ -18,23 +17,28 @@
 #include "src/server/peer/identity.h"
 
 struct acl_log;
-struct auth_cache;
 struct admission;
+struct auth_cache;
 struct bootstrap;
 struct bootstrap_plan;
 struct client;
+struct client_list;
+struct cluster_settings;
 struct credentials;
 struct event_loop;
-struct tls_worker;
+struct initial_users;
+struct log_arguments;
 struct login_log;
 struct membership;
 struct observer;
 struct peers;
 struct saver;
+struct stop;
+struct tls_worker;
 struct verifier;
 struct watchdog;
 
-enum { LISTENERS_MAX = 36, HISTORY_SIZE = 16, SETTINGS_ARGUMENTS_MAX = 48 };
+enum { LISTENERS_MAX = 36, HISTORY_SIZE = 16 };
 
 /* By which kind of socket clients come: bind's, unixsocket, admin-socket. */
 enum client_door { DOOR_PORT, DOOR_UNIX, DOOR_ADMIN };
@@ -99,23 +103,14 @@ struct server {
     struct watchdog *watchdog;           /* so is this */
     struct founding_wait *founding_wait; /* while the cluster is being founded */
     bool founded_now;                    /* by this start */
-    /* cluster_settings.c: what this founder's file says is not all told to the log; a part of it is
-     */
-    bool founding_waits, founding_begun;
-    bool founding_is_open; /* at the last look all could be told */
-    uint64_t settings_proposed_us;
-    bool settings_of_file_kept;
-    int64_t settings_of_file[CONFIG_ROW_COUNT]; /* by enum config_id */
-    struct log_arguments first_users; /* initial_users.c: of this node's files, for the log */
-    bool first_users_wait;            /* to be told, or compared with the cluster's */
-    bool first_users_bind;            /* "default" is among them, and is not open to all */
+    struct cluster_settings *cluster_settings;
+    bool founding_waits; /* some settings of this bootstrap node's file are not in the log yet */
+    struct initial_users *initial_users;
+    bool first_users_wait; /* to be told, or compared with the cluster's */
+    bool first_users_bind; /* "default" is among them, and is not open to all */
     bool awaits_users; /* the cluster is being founded with such: who may log in is not known yet */
-    bool first_users_delay_logged;
-    struct session *first_users_session;
-    uint32_t first_users_named; /* arguments of first_users, without a line implied for "default" */
     struct bootstrap *bootstrap;
     const struct bootstrap_plan *plan; /* bootstrap.h: being carried out, or NULL */
-    uint64_t first_users_told_us, first_users_since_us;
     struct evictor *evictor;
     void *script_region; /* script_memory.h */
     uint32_t script_probes[HANDSHAKE_PROBES];
@@ -133,36 +128,32 @@ struct server {
     struct listener listeners[LISTENERS_MAX];
     uint32_t listener_count;
 
-    struct client *clients, *clients_last; /* by age */
+    struct client *clients;          /* by age */
+    struct client_list *client_list; /* client.c */
     uint64_t client_count, unauthenticated_count, monitor_count;
     struct observer *observer;  /* what commands cost; slow ones; MONITOR */
-    struct client *cron_cursor; /* the next client that the cron looks at */
     struct client *closing;     /* to be closed at the end of the turn */
-    struct client *readable;    /* found so by this turn's poll, and not yet read from */
     struct client *paused;      /* not read from: back-pressure */
     uint64_t rejected_until_us; /* the accept watchers rest: no file descriptor was left */
     uint64_t maxclients;        /* in force: the limit on open files may be lower */
 
     uint64_t started_us, started_wall_ms;
     uint64_t turns;
-    uint64_t commands_gone; /* processed for clients that have left */
     uint64_t commands_before;
     char run_id[41];
     int report;     /* a daemon's line to its parent: daemon_report()'s to close; -1: no daemon */
     bool has_begun; /* that was said, or there is nobody to say it to; the pid is told */
+    struct stop *stop;
     enum stop_phase stop_phase; /* stop.c */
-    uint64_t stop_since_us, stop_deadline_us;
-    bool is_leaving;         /* is to lead no more: it stops */
-    bool stopping, stop_now; /* CLOSING; and that at once */
+    bool is_leaving;            /* is to lead no more: it stops */
+    bool stopping, stop_now;    /* CLOSING; and that at once */
     bool has_served, ready_announced;
     const char *write_refusal; /* the error while no node has room for writes; else NULL */
     struct import *import;     /* the dump.rdb that this start takes over; else NULL */
     uint64_t loaded_us; /* the last turn in which the node had its data: replica_is_unloaded() */
 
     struct server_statistics statistics;
-    struct bytes settings_arguments[SETTINGS_ARGUMENTS_MAX]; /* scratch of cluster_settings.c */
-    char settings_texts[SETTINGS_ARGUMENTS_MAX / 2][NUMBER_TEXT_MAX];
-    struct log_arguments user_arguments; /* scratch of acl_commands.c */
+    struct log_arguments *user_arguments; /* scratch of acl_commands.c and logins.c */
     struct acl_log *acl_log;
     struct login_log *login_log;
     struct rate command_rate, input_rate, output_rate;

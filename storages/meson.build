@@ -1,4 +1,4 @@
-storages_sources = []
+storages_sources = files('types.c')
 subdir('command')
 subdir('structures')
 subdir('scripts')

@@ -3,7 +3,7 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
-#include "storages/keyspace/storages.h"
+#include "storages/command/levels.h"
 
 /* --- commands of Redis 7.0 that are not here ----------------------------------------------------
  */

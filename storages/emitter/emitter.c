@@ -6,9 +6,6 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/emitter/emitter_internal.h"
-#include "storages/keyspace/costs.h"
-#include "storages/keyspace/storages.h"
-#include "storages/keyspace/work.h"
 
 struct bytes topic_key(const void *entry) {
     const struct topic *topic = entry;
@@ -20,9 +17,9 @@ struct bytes subscriber_key(const void *entry) {
     return bytes_of(&subscriber->id, sizeof(subscriber->id));
 }
 
-struct emitter *emitter_create(struct storages *storages, uint64_t hash_seed) {
+struct emitter *emitter_create(uint64_t *rolling_digest, uint64_t hash_seed) {
     struct emitter *emitter = memory_allocate_zeroed(sizeof(*emitter));
-    emitter->storages = storages;
+    emitter->rolling_digest = rolling_digest;
     emitter->hash_seed = hash_seed;
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
         emitter->topics[kind] = table_create(topic_key, hash_seed);
@@ -90,7 +87,8 @@ static void note_change(struct emitter *emitter, struct subscriber_id id, enum t
                         struct bytes name, bool added) {
     uint64_t value = hash_chain(id.origin, id.client);
     value = hash_chain(value, (uint64_t)kind * 2 + added);
-    storages_mix_digest(emitter->storages, hash_chain(value, hash_bytes(name, 0)));
+    value = hash_chain(value, hash_bytes(name, 0));
+    *emitter->rolling_digest = hash_chain(*emitter->rolling_digest, value);
 }
 
 void emitter_subscribe(struct emitter *emitter, struct subscriber_id id, enum topic_kind kind,
@@ -223,45 +221,6 @@ void emitter_check(const struct emitter *emitter) {
         }
         CHECK(subscriptions[kind] == 0);
     }
-}
-
-/* --- messages -------------------------------------------------------------------------------- */
-
-static uint32_t address_all(struct storages *storages, const struct topic *topic,
-                            struct bytes text) {
-    struct outbox *outbox = storages_outbox(storages);
-    uint32_t count = table_size(topic->subscribers);
-    work_add(storages,
-             COST_MESSAGE + text.size / 6 + count * (COST_RECIPIENT + cost_of_bytes(text.size)));
-    for (uint32_t i = 0; i < count; i++) {
-        const struct subscriber *subscriber = table_at(topic->subscribers, i);
-        outbox_address(outbox, subscriber->id.origin, subscriber->id.client);
-    }
-    return count;
-}
-
-uint64_t emitter_publish_to(struct emitter *emitter, enum topic_kind kind, struct bytes channel,
-                            struct bytes text) {
-    struct outbox *outbox = storages_outbox(emitter->storages);
-    const struct topic *topic = table_get(emitter->topics[kind], channel);
-    if (topic == NULL) return 0;
-    outbox_write(outbox, kind == TOPIC_SHARDED ? LETTER_SHARDED_MESSAGE : LETTER_MESSAGE, channel,
-                 text);
-    return address_all(emitter->storages, topic, text);
-}
-
-uint64_t emitter_publish(struct emitter *emitter, struct bytes channel, struct bytes text) {
-    struct outbox *outbox = storages_outbox(emitter->storages);
-    uint64_t count = emitter_publish_to(emitter, TOPIC_CHANNEL, channel, text);
-    const struct table *patterns = emitter->topics[TOPIC_PATTERN];
-    for (uint32_t i = 0; i < table_size(patterns); i++) {
-        const struct topic *pattern = table_at(patterns, i);
-        if (!work_match_linear(emitter->storages, topic_key(pattern), channel)) continue;
-        if (count == 0) outbox_write(outbox, LETTER_MESSAGE, channel, text);
-        outbox_write_again(outbox, topic_key(pattern));
-        count += address_all(emitter->storages, pattern, text);
-    }
-    return count;
 }
 
 uint32_t emitter_topics(const struct emitter *emitter, enum topic_kind kind) {

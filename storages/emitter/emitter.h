@@ -15,10 +15,6 @@ enum topic_kind { TOPIC_CHANNEL, TOPIC_PATTERN, TOPIC_SHARDED, TOPIC_KINDS };
 /* The emitter of these storages. */
 struct emitter *storages_emitter(struct storages *storages);
 
-/* Writes to all who listen to the channel, or to a pattern that it fits, in Redis's order. Returns
- * how many that are. */
-uint64_t emitter_publish(struct emitter *emitter, struct bytes channel, struct bytes text);
-
 /* A client went away; an origin was closed. Applied like commands, on every node alike. */
 void emitter_remove_client(struct emitter *emitter, uint64_t origin, uint64_t client);
 void emitter_remove_origin(struct emitter *emitter, uint64_t origin);

@@ -8,7 +8,8 @@
 
 extern const struct command_family emitter_family;
 
-struct emitter *emitter_create(struct storages *storages, uint64_t hash_seed);
+/* Every change of a subscription is mixed into *rolling_digest, which must outlive the emitter. */
+struct emitter *emitter_create(uint64_t *rolling_digest, uint64_t hash_seed);
 void emitter_destroy(struct emitter *emitter);
 /* Everything, in array order. */
 uint64_t emitter_digest(const struct emitter *emitter);
@@ -45,7 +46,7 @@ struct subscriber {
 };
 
 struct emitter {
-    struct storages *storages;
+    uint64_t *rolling_digest; /* lent */
     uint64_t hash_seed;
     struct table *topics[TOPIC_KINDS]; /* by name */
     struct table *subscribers;
@@ -69,6 +70,3 @@ void emitter_subscribe(struct emitter *emitter, struct subscriber_id id, enum to
 /* The subscriber listens to the topic; either may be gone afterwards. */
 void emitter_unsubscribe(struct emitter *emitter, struct subscriber *subscriber,
                          enum topic_kind kind, struct topic *topic);
-/* Writes to those who listen to this very name; returns how many. */
-uint64_t emitter_publish_to(struct emitter *emitter, enum topic_kind kind, struct bytes channel,
-                            struct bytes text);

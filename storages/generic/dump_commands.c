@@ -16,7 +16,7 @@ static void run_dump(struct command_call *call) {
         reply_null(call->reply);
         return;
     }
-    if (!work_try(call, cost_of_dump(item))) return;
+    if (!work_try(call, cost_of_dump(call->storages, item))) return;
     struct buffer dump = {0};
     rdb_write_value(call->storages, item, &dump);
     dump_seal(&dump);
@@ -108,7 +108,7 @@ static void run_restore(struct command_call *call) {
         reply_error(call->reply, "ERR Bad data format");
         return;
     }
-    work_add(call->storages, cost_of_restore(item, dump.size));
+    work_add(call->storages, cost_of_restore(call->storages, item, dump.size));
     if (deadline.at_ms >= 0 && expiry_has_passed(call, deadline)) {
         keyspace_release(call->storages, item);
         delete_instead(call);

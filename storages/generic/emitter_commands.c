@@ -2,6 +2,7 @@
 
 #include "storages/emitter/emitter_internal.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/publish.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 
@@ -84,13 +85,13 @@ static void run_unsubscribe(struct command_call *call) {
 }
 
 static void run_publish(struct command_call *call) {
-    struct emitter *emitter = storages_emitter(call->storages);
-    reply_integer(call->reply, (int64_t)emitter_publish(emitter, call->args[1], call->args[2]));
+    reply_integer(call->reply,
+                  (int64_t)emitter_publish(call->storages, call->args[1], call->args[2]));
 }
 
 static void run_spublish(struct command_call *call) {
-    struct emitter *emitter = storages_emitter(call->storages);
-    uint64_t count = emitter_publish_to(emitter, TOPIC_SHARDED, call->args[1], call->args[2]);
+    uint64_t count =
+        emitter_publish_to(call->storages, TOPIC_SHARDED, call->args[1], call->args[2]);
     reply_integer(call->reply, (int64_t)count);
 }
 

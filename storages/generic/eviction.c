@@ -125,7 +125,8 @@ static void drop_doubles(struct eviction *eviction) {
 static uint64_t size_of(const struct storages *storages, const struct victim *victim) {
     const struct item *item = table_at(storages->databases[victim->db].table, victim->position);
     enum item_type type = item_type_of(item);
-    uint64_t value = type == ITEM_RECORD ? 0 : storages_class(type)->memory(item_value(item));
+    uint64_t value =
+        type == ITEM_RECORD ? 0 : storages_class(storages, type)->memory(item_value(item));
     return item_memory(item) + value;
 }
 

@@ -48,13 +48,14 @@ static void run_exists(struct command_call *call) {
     reply_integer(call->reply, found);
 }
 
-static const char *type_name(const struct item *item) {
-    return item_type(item) == ITEM_RECORD ? "string" : storages_class(item_type(item))->name;
+static const char *type_name(const struct storages *storages, const struct item *item) {
+    return item_type(item) == ITEM_RECORD ? "string"
+                                          : storages_class(storages, item_type(item))->name;
 }
 
 static void run_type(struct command_call *call) {
     struct item *item = keyspace_find(call, call->args[1]);
-    reply_simple(call->reply, item == NULL ? "none" : type_name(item));
+    reply_simple(call->reply, item == NULL ? "none" : type_name(call->storages, item));
 }
 
 static void run_dbsize(struct command_call *call) {
@@ -90,8 +91,8 @@ static void run_scan(struct command_call *call) {
     for (uint32_t i = range.start; i > range.end; i--) {
         const struct item *item = table_at(table, i - 1);
         if (item == NULL || !scan_matches(&request, item_key(item))) continue;
-        if (request.has_type &&
-            !bytes_equal_ignoring_case(request.type, bytes_of_text(type_name(item))))
+        if (request.has_type && !bytes_equal_ignoring_case(
+                                    request.type, bytes_of_text(type_name(call->storages, item))))
             continue;
         if (!keyspace_item_is_live(call, item)) continue;
         reply_bulk(call->reply, item_key(item));
@@ -407,15 +408,15 @@ static const char *record_encoding(const struct item *item) {
     return is_short && !(item->flags & ITEM_RAW) ? "embstr" : "raw";
 }
 
-static const char *encoding_of(const struct item *item) {
+static const char *encoding_of(const struct storages *storages, const struct item *item) {
     return item_type(item) == ITEM_RECORD
                ? record_encoding(item)
-               : storages_class(item_type(item))->encoding(item_value(item));
+               : storages_class(storages, item_type(item))->encoding(item_value(item));
 }
 
 static void run_object_encoding(struct command_call *call) {
     const struct item *item = find_object(call);
-    if (item != NULL) reply_bulk_text(call->reply, encoding_of(item));
+    if (item != NULL) reply_bulk_text(call->reply, encoding_of(call->storages, item));
 }
 
 bool keys_describe(struct command_call *call, struct bytes key, struct buffer *out) {
@@ -426,7 +427,8 @@ bool keys_describe(struct command_call *call, struct bytes key, struct buffer *o
     buffer_append_format(out,
                          "Value at:%p refcount:1 encoding:%s serializedlength:%zu lru_seconds_idle:"
                          "%lld",
-                         (const void *)item, encoding_of(item), saved.size - 1, /* of its type */
+                         (const void *)item, encoding_of(call->storages, item),
+                         saved.size - 1, /* of its type */
                          (long long)key_usage_idle_s(&call->storages->access, item));
     buffer_clear(&saved);
     return true;
@@ -522,7 +524,7 @@ static void run_memory_usage(struct command_call *call) {
     } else {
         size += item_memory(item);
         if (item_type(item) != ITEM_RECORD)
-            size += storages_class(item_type(item))->memory(item_value(item));
+            size += storages_class(call->storages, item_type(item))->memory(item_value(item));
         /* Measuring a large value may visit all of its blocks. */
         if (call->in_script) work_add(call->storages, size / 1024);
     }

@@ -2,37 +2,12 @@
 #pragma once
 
 #include "storages/command/command.h"
-#include "storages/keyspace/settings.h"
-
-enum { LUA_MEMORY_MAX = 1 << 30 }; /* bytes */
+#include "storages/keyspace/settings_table.h"
 
 enum { COMMAND_ID_RAFT_SET = 671 };
 
 extern const struct command_family settings_family;
 
-/* The field with a directive's name ("hash-max-listpack-entries"); NULL if none has it. */
-int64_t *settings_field(struct storages_settings *settings, struct bytes name);
-
-/* Whether the log has said which value it has; of most the default counts until then. */
-bool settings_is_told(const struct storages_settings *settings, struct bytes name);
-
 /* Whether RAFT SET with these arguments would be carried out now; false after an error reply. */
 bool settings_accept(const struct command_call *call, const struct bytes *args,
                      uint32_t count) MUST_USE;
-
-/* The version of the peer protocol that it came with, if the log may leave it open: nodes that
- * speak an older one know nothing of it. Else 0. */
-uint32_t settings_protocol(struct bytes name);
-
-/* Every setting, for files. NULL behind the last. */
-const char *settings_name(uint32_t index);
-/* Files that are without it say the same, and older versions understand them. */
-bool settings_is_left_out(const struct storages_settings *settings, uint32_t index);
-int64_t settings_value(const struct storages_settings *settings, uint32_t index);
-/* Goes on with `digest`, by all that is not left out and came after the first release. */
-uint64_t settings_digest(const struct storages_settings *settings, uint64_t digest);
-/* False if it may not have this value. */
-bool settings_put(struct storages_settings *settings, uint32_t index, int64_t value) MUST_USE;
-
-/* The feature level from which `databases` may have this value. */
-uint32_t settings_level_of_databases(int64_t databases);

@@ -6,13 +6,6 @@
 
 #include "storages/keyspace/keyspace.h"
 
-struct map;
-struct queue;
-struct set;
-struct sorted_set;
-struct stream;
-struct stream_id;
-
 enum {
     COST_STEP = 1,    /* moving to the next element of a list or a packed value */
     COST_VISIT = 4,   /* looking at an element of a table, or at a hole */
@@ -54,24 +47,32 @@ uint64_t cost_of_printing(double value);
 /* Sorting `count` elements when only the first `wanted` are needed (base/sort.h). */
 uint64_t cost_of_sorting(uint64_t count, uint64_t wanted);
 
-/* Finding an entry in a hash table of this size. */
-uint64_t cost_of_table_lookup(uint64_t size);
+/* The number of binary digits. */
+static inline uint64_t cost_bits_of(uint64_t count) {
+    return count == 0 ? 0 : 64 - (uint64_t)__builtin_clzll(count);
+}
+
+/* Finding an entry in a hash table of this size. A table of more than some thousand entries does
+ * not stay in the CPU's nearest caches. */
+static inline uint64_t cost_of_table_lookup(uint64_t size) {
+    enum { CACHED = 6, CACHED_BITS = 11, PER_BIT = 8 };
+    uint64_t bits = cost_bits_of(size);
+    return CACHED + (bits > CACHED_BITS ? PER_BIT * (bits - CACHED_BITS) : 0);
+}
+
 /* Finding the keys that a call names. */
 uint64_t cost_of_keys(const struct command_call *call);
-/* Finding one element by its name or its position. The value may be NULL. */
-uint64_t cost_of_map_lookup(const struct map *map);
-uint64_t cost_of_set_lookup(const struct set *set);
-uint64_t cost_of_sorted_set_lookup(const struct sorted_set *set);
-/* Finding a rank, or the place of a score. */
-uint64_t cost_of_sorted_set_seek(const struct sorted_set *set);
-/* Adding, moving or removing one member. */
-uint64_t cost_of_set_change(const struct set *set);
-uint64_t cost_of_sorted_set_change(const struct sorted_set *set);
-/* `limit`: list-max-listpack-size. */
-uint64_t cost_of_queue_seek(const struct queue *queue, uint64_t index, int64_t limit);
-uint64_t cost_of_stream_seek(const struct stream *stream, struct stream_id id);
+
+/* The size of a value, from which the costs below are computed. Each type has its own costs in its
+ * folder: map_costs.h and so on. */
+struct extent {
+    uint64_t bytes;
+    uint64_t packed;  /* elements that a copy moves together with their neighbours */
+    uint64_t inserts; /* units to insert the others one by one */
+};
 
 /* Of a whole value. These take time proportional to the value's size themselves. */
-uint64_t cost_of_copy(const struct item *item);
-uint64_t cost_of_dump(const struct item *item);
-uint64_t cost_of_restore(const struct item *item, size_t dump_size);
+uint64_t cost_of_copy(const struct storages *storages, const struct item *item);
+uint64_t cost_of_dump(const struct storages *storages, const struct item *item);
+uint64_t cost_of_restore(const struct storages *storages, const struct item *item,
+                         size_t dump_size);

@@ -12,8 +12,6 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
-#include "storages/queue/queue.h"
-#include "storages/snapshot/view.h"
 
 /* What a structural change was, in the rolling digest. */
 enum change {
@@ -151,21 +149,23 @@ uint64_t keyspace_key_digest(const struct item *item) {
     return deadline.is_date ? hash_chain(digest, 1) : digest;
 }
 
-uint64_t keyspace_item_digest(const struct item *item) {
+uint64_t keyspace_item_digest(const struct storages *storages, const struct item *item) {
     uint64_t content = item_type_of(item) == ITEM_RECORD
                            ? item_record_digest(item)
-                           : storages_class(item_type_of(item))->digest(item_value(item));
+                           : storages_class(storages, item_type_of(item))->digest(item_value(item));
     return hash_chain(keyspace_key_digest(item), content);
 }
 
 uint64_t keyspace_value_logical_size(const struct storages *storages, enum item_type type,
                                      const void *value) {
     const uint64_t block_bytes = 64;
-    uint64_t size = storages_class(type)->logical_size(value);
+    const struct item_class *class = storages_class(storages, type);
+    uint64_t size = class->logical_size(value);
     /* Nodes split a list into blocks differently, so the setting stands in for their number. */
     int64_t block_items = storages->settings.list_max_listpack_size;
     if (type != ITEM_QUEUE || block_items < 0) return size;
-    return size + queue_size(value) / (uint64_t)(block_items == 0 ? 1 : block_items) * block_bytes;
+    uint64_t length = class->extent(value).packed;
+    return size + length / (uint64_t)(block_items == 0 ? 1 : block_items) * block_bytes;
 }
 
 uint64_t keyspace_logical_size(const struct storages *storages, const struct item *item) {
@@ -180,8 +180,8 @@ uint64_t keyspace_logical_size(const struct storages *storages, const struct ite
 /* --- destroying ----------------------------------------------------------------------------- */
 
 void keyspace_release_value(struct storages *storages, enum item_type type, void *value) {
-    const struct item_class *class = storages_class(type);
-    if (UNLIKELY(storages->view != NULL) && view_keeps_value(class, value)) return;
+    const struct item_class *class = storages_class(storages, type);
+    if (UNLIKELY(storages->view != NULL) && storages->view_hooks->keeps_value(class, value)) return;
     if (class->destroy_some != NULL && class->effort(value) > KEYSPACE_FREE_AT_ONCE) {
         struct garbage garbage = {.class = class, .value = value};
         storages_add_garbage(storages, &garbage);
@@ -193,7 +193,7 @@ void keyspace_release_value(struct storages *storages, enum item_type type, void
 /* Before a record's old value goes. */
 static inline void release_text(struct storages *storages, struct item *item) {
     if (LIKELY(!(item->flags & ITEM_LONG)) || item_type_of(item) != ITEM_RECORD) return;
-    if (storages->view != NULL) view_keep_text(storages->view, item);
+    if (storages->view != NULL) storages->view_hooks->keep_text(storages->view, item);
     if (item->flags & ITEM_INTEGER) return;
     size_t size = item_text(item).size;
     char *text = item_give_text(item);
@@ -367,9 +367,9 @@ struct item *keyspace_edit_text(struct command_call *call, struct item *item, si
         return item_moved(call_database(call), old, item_resize_text(item, size, text));
     struct bytes before = item_text(item);
     if (size < before.size) range = (struct text_range){0, before.size};
-    view_touch_text(view, before.data, range.offset, range.size);
+    call->storages->view_hooks->touch_text(view, before.data, range.offset, range.size);
     item = item_resize_text(item, size, text);
-    if (*text != before.data) view_move_text(view, before.data, *text);
+    if (*text != before.data) call->storages->view_hooks->move_text(view, before.data, *text);
     return item_moved(call_database(call), old, item);
 }
 
@@ -467,7 +467,8 @@ static void note_holes(struct storages *storages, uint8_t db, struct bytes key) 
 }
 
 void keyspace_note_holes(struct command_call *call, struct item *item) {
-    const struct table *table = storages_class(item_type_of(item))->elements(item_value(item));
+    const struct table *table =
+        storages_class(call->storages, item_type_of(item))->elements(item_value(item));
     call->storages->unit_holes += table_take_new_holes((struct table *)(uintptr_t)table);
     note_holes(call->storages, call->db, item_key_span(item));
 }
@@ -506,9 +507,9 @@ void keyspace_copy(struct command_call *call, const struct item *item, uint8_t d
                    struct bytes key) {
     struct item *copy;
     unsigned kept_flags = item->flags & (ITEM_INTEGER | ITEM_WORD | ITEM_RAW);
-    work_add(call->storages, cost_of_copy(item));
+    work_add(call->storages, cost_of_copy(call->storages, item));
     if (item_type_of(item) != ITEM_RECORD) {
-        void *value = storages_class(item_type_of(item))->copy(item_value(item));
+        void *value = storages_class(call->storages, item_type_of(item))->copy(item_value(item));
         copy = item_create(key, item_type_of(item), ITEM_WORD, (uintptr_t)value, (struct bytes){0});
     } else if (item->flags & ITEM_INTEGER) {
         copy = item_create(key, ITEM_RECORD, kept_flags, item_word(item), (struct bytes){0});
@@ -525,7 +526,7 @@ void keyspace_restore(struct command_call *call, struct item *item, struct deadl
 static void detach_database(struct storages *storages, uint8_t db) {
     struct database *database = &storages->databases[db];
     struct garbage garbage = {.database = *database, .remaining = table_span(database->table)};
-    if (storages->view == NULL || !view_keeps_database(&garbage))
+    if (storages->view == NULL || !storages->view_hooks->keeps_database(&garbage))
         storages_add_garbage(storages, &garbage);
     *database = (struct database){.table = storages_create_table(storages)};
     database_set_remove(&storages->dated, db);

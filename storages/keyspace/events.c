@@ -4,6 +4,7 @@
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/event_classes.h"
+#include "storages/keyspace/publish.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 
@@ -98,7 +99,7 @@ static void publish(struct storages *storages, struct buffer *channel, const cha
     channel->size = 0;
     buffer_append_format(channel, "__%s@%u__:", kind, db);
     buffer_append_bytes(channel, name);
-    (void)emitter_publish(storages->emitter, buffer_bytes(channel), text);
+    (void)emitter_publish(storages, buffer_bytes(channel), text);
 }
 
 void events_tell(struct storages *storages, uint8_t db, struct bytes key, const char *event) {

@@ -49,7 +49,7 @@ static uint64_t expanded_size(const struct storages *storages, const struct item
     uint64_t size = keyspace_logical_size(storages, item);
     enum item_type type = item_type_of(item);
     if (type == ITEM_RECORD) return size;
-    const struct item_class *class = storages_class(type);
+    const struct item_class *class = storages_class(storages, type);
     if (class->elements == NULL) return size;
     if (class->elements(item_value(item)) == NULL) return size * PACKED_EXPANSION;
     return type == ITEM_SET ? size * SET_EXPANSION : size;
@@ -204,7 +204,7 @@ static bool prepare(struct dry_run *run, const struct forecast_command *queued,
 
 static struct storages *create_scratch(struct dry_run *run) {
     const struct storages *original = run->original;
-    struct storages *scratch = storages_create(original->hash_seed);
+    struct storages *scratch = storages_create_with(original->catalog, original->hash_seed);
     storages_include_database(scratch, (uint8_t)(storages_database_count(original) - 1));
     scratch->settings = original->settings;
     scratch->level = original->level;

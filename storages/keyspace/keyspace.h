@@ -21,6 +21,7 @@ enum { KEYSPACE_FREE_AT_ONCE = 64 };
 enum { COMMAND_ID_COPY = 131, COMMAND_ID_MOVE = 132, COMMAND_ID_SWAPDB = 133 };
 
 struct block_view;
+struct extent;
 struct table;
 struct item; /* one key with its value; see databases.c for the layout */
 
@@ -34,7 +35,7 @@ enum item_type {
 };
 
 /* What an aggregate type tells the keyspace about its values: one row per type, in the type's own
- * file, collected in life.c (classes, families). The value of an aggregate is one pointer. */
+ * file, collected in types.c. The value of an aggregate is one pointer. */
 struct item_class {
     enum item_type type;
     const char *name; /* TYPE's answer */
@@ -55,7 +56,8 @@ struct item_class {
      * whether they loaded the value from a snapshot or replayed the log. The formulas belong to
      * LEVEL_OF_LIMITS: they decide what the apply computes (allowance.h). */
     uint64_t (*logical_size)(const void *value);
-    uint64_t (*effort)(const void *value); /* elements: large ones are freed in pieces */
+    uint64_t (*effort)(const void *value);      /* elements: large ones are freed in pieces */
+    struct extent (*extent)(const void *value); /* for the cost of COPY and DUMP: costs.h */
     /* The table that finds an element by its hash, if there is one: for prefetches. NULL: never. */
     const struct table *(*elements)(const void *value);
     /* For types that are no tables but a row of blocks: block_view.h; NULL ends the view. */

@@ -6,91 +6,15 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/command/command_docs.h"
 #include "storages/emitter/emitter_internal.h"
-#include "storages/generic/dump_commands.h"
-#include "storages/generic/eviction.h"
-#include "storages/generic/keys.h"
-#include "storages/generic/settings_commands.h"
-#include "storages/generic/sort_commands.h"
-#include "storages/generic/user_commands.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/script_clock.h"
+#include "storages/keyspace/settings_table.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
-#include "storages/map/map.h"
-#include "storages/queue/queue_commands.h"
-#include "storages/record/bitmap_commands.h"
-#include "storages/record/hyperloglog_commands.h"
-#include "storages/record/record.h"
-#include "storages/set/set.h"
-#include "storages/snapshot/view.h"
-#include "storages/sorted_set/geo_commands.h"
-#include "storages/sorted_set/sorted_set_commands.h"
-#include "storages/stream/stream_commands.h"
 #include "storages/structures/field_names.h"
-
-/* --- what there is -------------------------------------------------------------------------- */
-
-/* The types whose values are pointers. A new type adds its row here, its family below. */
-static const struct item_class *const item_classes[ITEM_STREAM + 1] = {
-    [ITEM_RECORD] = NULL, /* its bytes stand in the item */
-    [ITEM_QUEUE] = &queue_class,
-    [ITEM_SET] = &set_class,
-    [ITEM_SORTED_SET] = &sorted_set_class,
-    [ITEM_MAP] = &map_class,
-    [ITEM_STREAM] = &stream_class,
-};
-
-/* clang-format off */
-static const struct command_family *const families[] = {
-    &bitmap_family,
-    &command_family,
-    &dump_family,
-    &emitter_family,
-    &geo_family,
-    &geo_search_family,
-    &hyperloglog_family,
-    &key_family,
-    &map_family,
-    &queue_family,
-    &queue_pop_family,
-    &record_family,
-    &set_algebra_family,
-    &set_family,
-    &settings_family,
-    &eviction_family, /* behind its container */
-    &sort_family,
-    &sorted_set_algebra_family,
-    &sorted_set_family,
-    &sorted_set_pop_family,
-    &sorted_set_range_family,
-    &stream_family,
-    &stream_group_family,
-    &stream_info_family,
-    &stream_read_family,
-    &user_family, /* behind its container */
-};
-/* clang-format on */
-
-void storages_register(struct command_registry *registry) {
-    for (size_t i = 0; i < COUNT_OF(families); i++)
-        command_registry_add(registry, families[i]);
-}
-
-const struct command *storages_command(uint16_t id) {
-    for (size_t i = 0; i < COUNT_OF(families); i++)
-        for (uint32_t k = 0; k < families[i]->count; k++)
-            if (families[i]->commands[k].id == id) return &families[i]->commands[k];
-    return NULL;
-}
-
-const struct item_class *storages_class(enum item_type type) {
-    CHECK(type < COUNT_OF(item_classes) && item_classes[type] != NULL);
-    return item_classes[type];
-}
 
 /* --- life ----------------------------------------------------------------------------------- */
 
@@ -160,8 +84,9 @@ void storages_set_access_clock(struct storages *storages, uint32_t clock_s) {
     access->clock_s = clock_s - access->began_s;
 }
 
-struct storages *storages_create(uint64_t hash_seed) {
+struct storages *storages_create_with(const struct storages_catalog *catalog, uint64_t hash_seed) {
     struct storages *storages = memory_allocate_zeroed(sizeof(*storages));
+    storages->catalog = catalog;
     storages->hash_seed = hash_seed;
     storages->names = field_names_pool_create(hash_seed);
     storages->settings = default_settings;
@@ -171,7 +96,7 @@ struct storages *storages_create(uint64_t hash_seed) {
     storages->no_keys = storages_create_table(storages);
     for (unsigned db = storages->databases_allocated; db < STORAGES_DATABASES_MAX; db++)
         storages->databases[db].table = storages->no_keys;
-    storages->emitter = emitter_create(storages, hash_seed);
+    storages->emitter = emitter_create(&storages->rolling_digest, hash_seed);
     storages->waiters = waiters_create(storages);
     storages->followers = waiters_create(storages);
     return storages;
@@ -179,7 +104,7 @@ struct storages *storages_create(uint64_t hash_seed) {
 
 void storages_destroy(struct storages *storages) {
     if (storages == NULL) return;
-    view_lose(storages->view);
+    if (storages->view != NULL) storages->view_hooks->lose(storages->view);
     for (unsigned db = 0; db < storages->databases_allocated; db++) {
         struct database *database = &storages->databases[db];
         for (uint32_t i = 0; i < table_span(database->table); i++) {
@@ -206,6 +131,14 @@ void storages_destroy(struct storages *storages) {
     buffer_clear(&storages->garbage);
     buffer_clear(&storages->other_names);
     memory_release(storages);
+}
+
+const struct command *storages_command(const struct storages *storages, uint16_t id) {
+    const struct command_family *const *families = storages->catalog->families;
+    for (size_t i = 0; i < storages->catalog->family_count; i++)
+        for (uint32_t k = 0; k < families[i]->count; k++)
+            if (families[i]->commands[k].id == id) return &families[i]->commands[k];
+    return NULL;
 }
 
 struct emitter *storages_emitter(struct storages *storages) {
@@ -389,7 +322,7 @@ void storages_prefetch_element(const struct storages *storages, uint8_t db, uint
                                uint64_t element_hash, unsigned stage) {
     const struct item *item = table_guess(storages->databases[db].table, key_hash);
     if (item == NULL || item_type_of(item) == ITEM_RECORD) return;
-    const struct item_class *class = item_classes[item_type_of(item)];
+    const struct item_class *class = storages_class(storages, item_type_of(item));
     const struct table *table = class->elements == NULL ? NULL : class->elements(item_value(item));
     if (table != NULL) prefetch_stage(table, element_hash, stage);
 }
@@ -432,7 +365,7 @@ static void fill_noted_holes(struct storages *storages) {
         struct bytes key = {list->data + at + sizeof(noted), noted.key_size};
         struct item *item = keyspace_physical(storages, (uint8_t)noted.db, key);
         if (item == NULL || item_type_of(item) == ITEM_RECORD) continue;
-        const struct item_class *class = storages_class(item_type_of(item));
+        const struct item_class *class = storages_class(storages, item_type_of(item));
         if (class->fill_holes != NULL) class->fill_holes(item_value(item));
     }
     list->size = 0;
@@ -569,7 +502,7 @@ void storages_unload(struct storages *storages) {
 }
 
 void storages_take_garbage(struct storages *storages, struct storages *old) {
-    view_lose(old->view);
+    if (old->view != NULL) old->view_hooks->lose(old->view);
     buffer_append_bytes(&storages->garbage, buffer_bytes(&old->garbage));
     old->garbage.size = 0;
     detach_databases(storages, old);
@@ -631,7 +564,7 @@ uint64_t storages_digest(const struct storages *storages) {
         digest = hash_chain(digest, table_size(table));
         for (uint32_t i = 0; i < table_span(table); i++) {
             const struct item *item = table_at(table, i); /* DEBUG DIGEST in MULTI meets holes */
-            if (item != NULL) digest = hash_chain(digest, keyspace_item_digest(item));
+            if (item != NULL) digest = hash_chain(digest, keyspace_item_digest(storages, item));
         }
     }
     return storages_digest_end(storages, digest);
@@ -641,12 +574,6 @@ uint64_t storages_digest(const struct storages *storages) {
 
 uint64_t storages_db_size(const struct storages *storages, uint8_t db) {
     return table_size(storages->databases[db].table);
-}
-
-size_t storages_string_size(const struct storages *storages, uint8_t db, struct bytes key) {
-    const struct item *item = keyspace_physical(storages, db, key);
-    char scratch[RECORD_SCRATCH_SIZE];
-    return item == NULL || item_type_of(item) != ITEM_RECORD ? 0 : record_bytes(item, scratch).size;
 }
 
 uint64_t storages_db_expires(const struct storages *storages, uint8_t db) {
@@ -680,13 +607,13 @@ size_t storages_memory(const struct storages *storages) {
     return size;
 }
 
-static void check_item(const struct item *item) {
+static void check_item(const struct storages *storages, const struct item *item) {
     if (item_type_of(item) == ITEM_RECORD) {
         CHECK(!(item->flags & ITEM_INTEGER) || item->flags & ITEM_WORD);
         return;
     }
     CHECK(item->flags & ITEM_WORD);
-    const struct item_class *class = storages_class(item_type_of(item));
+    const struct item_class *class = storages_class(storages, item_type_of(item));
     CHECK(class->effort(item_value(item)) > 0); /* an empty collection is no key */
     class->check(item_value(item));
 }
@@ -709,7 +636,7 @@ void storages_check(struct storages *storages) {
         for (uint32_t i = 0; i < table_size(database->table); i++) {
             const struct item *item = table_at(database->table, i);
             with_deadline += item->flags & ITEM_DEADLINE;
-            check_item(item);
+            check_item(storages, item);
         }
         CHECK(with_deadline == storages_db_expires(storages, (uint8_t)db));
     }

@@ -1,16 +1,18 @@
-/* state.h: the inside of struct storages, shared by the files that make it up: life.c (life,
- * running, digests), databases.c (items), keys.c and record.c (their commands). */
+/* state.h: the inside of struct storages, shared by the files that make it up: life.c, run.c,
+ * log_time.c, garbage.c, digest.c, databases.c (items), keys.c and record.c (their commands). */
 #pragma once
 
 #include "base/table.h"
 #include "storages/acl/users.h"
 #include "storages/emitter/outbox.h"
+#include "storages/keyspace/catalog.h"
 #include "storages/keyspace/database_set.h"
 #include "storages/keyspace/deadlines.h"
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/meter.h"
 #include "storages/keyspace/pause.h"
 #include "storages/keyspace/settings.h"
+#include "storages/keyspace/view_hooks.h"
 #include "storages/keyspace/work_counter.h"
 #include "storages/scripts/libraries.h"
 #include "storages/scripts/scripts.h"
@@ -78,6 +80,8 @@ struct storages {
     struct work work;
     struct storages_settings settings;
     struct key_usage access;
+    const struct storages_catalog *catalog;
+    const struct view_hooks *view_hooks;   /* set while `view` is not NULL */
     struct storages_statistics statistics; /* node-local */
     /* The first `databases_allocated` (node-local; never decreases) own a table. The others share
      * `no_keys`, which stays empty because storages_run() refuses to put keys there. */
@@ -86,6 +90,8 @@ struct storages {
     struct database databases[STORAGES_DATABASES_MAX];
 };
 
+/* For storages_create(). The catalog must outlive the storages. */
+struct storages *storages_create_with(const struct storages_catalog *catalog, uint64_t hash_seed);
 /* Settings that stand in other places too have changed. */
 void storages_follow_settings(struct storages *storages);
 /* For imports: raises the `databases` setting, if necessary, so that database `db` exists. */
@@ -96,7 +102,12 @@ void storages_add_garbage(struct storages *storages, const struct garbage *garba
 /* The bytes of a string that is gone; in pieces, if they are many. */
 void storages_release_text(struct storages *storages, char *text, size_t size);
 /* The row of a type that is not ITEM_RECORD. */
-const struct item_class *storages_class(enum item_type type);
+static inline const struct item_class *storages_class(const struct storages *storages,
+                                                      enum item_type type) {
+    const struct storages_catalog *catalog = storages->catalog;
+    CHECK(type < catalog->type_count && catalog->types[type].class != NULL);
+    return catalog->types[type].class;
+}
 
 /* --- for the commands on keys and records; LOG only, where they change something ----------------
  */
@@ -151,7 +162,7 @@ uint64_t storages_digest_end(const struct storages *storages, uint64_t digest);
 /* The same from what stood there: waiters_digest() and emitter_digest(). */
 uint64_t storages_digest_tail(uint64_t digest, uint64_t waiters, uint64_t emitter);
 /* Of all contents of the item, in order; and what that begins with: key, type and deadline. */
-uint64_t keyspace_item_digest(const struct item *item);
+uint64_t keyspace_item_digest(const struct storages *storages, const struct item *item);
 uint64_t keyspace_key_digest(const struct item *item);
 /* Detaches what could be freed in one go too slowly, frees the rest. */
 void keyspace_release(struct storages *storages, struct item *item);

@@ -4,38 +4,18 @@
  * byte in storages_digest(). Owned by the replica; commands reach it through their call. */
 #pragma once
 
+#include "storages/command/levels.h"
 #include "storages/emitter/outbox.h"
 #include "storages/keyspace/keyspace.h"
 #include "storages/keyspace/pause.h"
 #include "storages/keyspace/settings.h"
 
+/* This and storages_register() are in storages/types.c, which knows all types. */
 struct storages *storages_create(uint64_t hash_seed); /* settings: Redis 7.0's defaults */
 void storages_destroy(struct storages *storages);
 
 /* --- the level (docs/design.md) ------------------------------------------------------------ */
 
-/* What entries, commands and effects may be, as a number in the log: the version of the peer
- * protocol that all members speak. It rises, never falls. A new one: its name here, what it brings
- * in docs/design.md. */
-enum storages_level {
-    LEVEL_RELEASED = 3,    /* of the first release, and of each log that says none */
-    LEVEL_OF_DATES = 4,    /* log time is elapsed time; dates follow wall time */
-    LEVEL_OF_TOUCHES = 4,  /* changed keys are remembered: WATCH */
-    LEVEL_OF_MESSAGES = 4, /* sharded channels; keyspace events */
-    LEVEL_OF_DATA = 4,     /* bitmaps, HyperLogLog, SORT, geo */
-    LEVEL_OF_PAUSES = 4,   /* CLIENT PAUSE */
-    LEVEL_OF_WAITERS = 4,  /* clients wait for keys: BLPOP and its kin */
-    LEVEL_OF_EVICTION = 4, /* RAFT EVICT */
-    LEVEL_OF_SCRIPTS = 4,  /* texts are remembered, and run on every node */
-    LEVEL_OF_LISTS = 5,    /* what programs pay for keys that share a list (src/lua/vm/costs.c) */
-    LEVEL_OF_USERS = 5,    /* users and their rules; records are judged by them */
-    LEVEL_OF_ASKING = 5,   /* RESTORE-ASKING */
-    LEVEL_OF_CELLS = 6,    /* the log's files are used again (raft/journal/sector_stamps.h) */
-    LEVEL_OF_LIMITS = 7,   /* the memory and the work of each entry are limited */
-    LEVEL_OF_SKIPS = 7,    /* a command that crashes the apply can be skipped */
-    LEVEL_OF_PARITY = 8,   /* scripts, databases and commands accept what Redis 7.0 accepts */
-    LEVEL_NEWEST = LEVEL_OF_PARITY,
-};
 uint32_t storages_level(const struct storages *storages);
 /* Requires a level above the present one. */
 void storages_raise_level(struct storages *storages, uint32_t level);
@@ -127,8 +107,6 @@ uint64_t storages_digest(const struct storages *storages);
 /* --- looking at it ------------------------------------------------------------------------- */
 
 uint64_t storages_db_size(const struct storages *storages, uint8_t db);
-/* The size of the string at this key, even if expired; 0 for anything else. Counts as no access. */
-size_t storages_string_size(const struct storages *storages, uint8_t db, struct bytes key);
 uint64_t storages_db_expires(const struct storages *storages, uint8_t db);
 /* The mean time to live in ms of keys with a deadline, 0 if none, at this moment of log time: INFO
  * keyspace's avg_ttl. */
@@ -140,6 +118,6 @@ bool storages_has_view(const struct storages *storages);
 void storages_check(struct storages *storages);
 
 /* The row of a command of storages/, NULL if there is none with this id. */
-const struct command *storages_command(uint16_t id);
+const struct command *storages_command(const struct storages *storages, uint16_t id);
 /* All families of storages/: records, keys, maps, queues, sets, sorted sets, emitter, COMMAND. */
 void storages_register(struct command_registry *registry);

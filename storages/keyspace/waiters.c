@@ -727,7 +727,7 @@ static bool load_waiter(struct waiters *waiters, struct bytes saved) {
         .count = load_u32(at + 32),
         .db = (uint8_t)at[40],
         .protocol = (uint8_t)at[41],
-        .command = storages_command(load_u16(at + 42)),
+        .command = storages_command(waiters->storages, load_u16(at + 42)),
     };
     struct bytes arguments = bytes_slice(saved, SAVED_FIELDS, SIZE_MAX);
     uint32_t bytes = load_u32(at + 36); /* of all arguments */

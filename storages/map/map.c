@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/packed.h"
 #include "base/table.h"
+#include "storages/map/map_costs.h"
 #include "storages/structures/field_names.h"
 
 struct map {
@@ -497,6 +498,7 @@ const struct item_class map_class = {
     .memory = class_memory,
     .logical_size = class_logical_size,
     .effort = class_effort,
+    .extent = map_extent,
     .elements = class_elements,
     .check = class_check,
 };

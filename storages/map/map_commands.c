@@ -8,6 +8,7 @@
 #include "storages/keyspace/settings.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/map.h"
+#include "storages/map/map_costs.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
 

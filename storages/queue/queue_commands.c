@@ -8,6 +8,7 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
+#include "storages/queue/queue_costs.h"
 
 /* --- shared with queue_pops.c
  * -------------------------------------------------------------------------- */
@@ -413,6 +414,7 @@ const struct item_class queue_class = {
     .memory = class_memory,
     .logical_size = class_logical_size,
     .effort = class_effort,
+    .extent = queue_extent,
     .view_blocks = class_view_blocks,
     .viewed_blocks = class_viewed_blocks,
     .check = class_check,

@@ -1,34 +1,25 @@
-/* rdb_codec.c: the list of codecs, and what they share. */
+/* rdb_codec.c: finds the codec of a type; functions that all codecs share. */
 #include "storages/rdb/rdb_codec.h"
 
 #include "base/memory.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
-#include "storages/map/map.h"
-#include "storages/queue/queue.h"
 #include "storages/rdb/rdb_format.h"
-#include "storages/record/record.h"
-#include "storages/set/set.h"
-#include "storages/sorted_set/sorted_set.h"
-#include "storages/stream/stream.h"
 
-/* A new type adds its row here. */
-static const struct rdb_codec *const codecs[] = {
-    &record_codec, &queue_codec, &set_codec, &map_codec, &sorted_set_codec, &stream_codec,
-};
-
-const struct rdb_codec *rdb_codec_of(enum item_type type) {
-    for (size_t i = 0; i < COUNT_OF(codecs); i++)
-        if (codecs[i]->type == type) return codecs[i];
-    CHECK(false); /* no other type exists */
-    return NULL;
+const struct rdb_codec *rdb_codec_of(const struct storages *storages, enum item_type type) {
+    const struct storages_catalog *catalog = storages->catalog;
+    CHECK(type < catalog->type_count && catalog->types[type].codec != NULL);
+    return catalog->types[type].codec;
 }
 
-const struct rdb_codec *rdb_codec_reading(uint8_t type, const struct rdb_form **form) {
-    for (size_t i = 0; i < COUNT_OF(codecs); i++) {
-        for (uint32_t k = 0; k < codecs[i]->form_count; k++) {
-            *form = &codecs[i]->forms[k];
-            if ((*form)->type == type) return codecs[i];
+const struct rdb_codec *rdb_codec_reading(const struct storages *storages, uint8_t type,
+                                          const struct rdb_form **form) {
+    const struct storages_catalog *catalog = storages->catalog;
+    for (size_t i = ITEM_RECORD; i < catalog->type_count; i++) {
+        const struct rdb_codec *codec = catalog->types[i].codec;
+        for (uint32_t k = 0; k < codec->form_count; k++) {
+            *form = &codec->forms[k];
+            if ((*form)->type == type) return codec;
         }
     }
     *form = NULL;
@@ -84,7 +75,8 @@ bool rdb_loader_is_empty(const struct rdb_loader *loader) {
 }
 
 void rdb_loader_drop(struct rdb_loader *loader) {
-    if (loader->value != NULL) storages_class(loader->codec->type)->destroy(loader->value);
+    if (loader->value != NULL)
+        storages_class(loader->storages, loader->codec->type)->destroy(loader->value);
     loader->value = NULL;
 }
 
@@ -106,7 +98,7 @@ enum rdb_progress rdb_read_element(struct rdb_loader *loader, struct bytes *stri
 /* --- single values ---------------------------------------------------------------------------- */
 
 void rdb_write_value(const struct storages *storages, const struct item *item, struct buffer *out) {
-    const struct rdb_codec *codec = rdb_codec_of(item_type_of(item));
+    const struct rdb_codec *codec = rdb_codec_of(storages, item_type_of(item));
     const void *value = rdb_value_of(item);
     void *own = codec->recut == NULL ? NULL : codec->recut(value, &storages->settings);
     if (own != NULL) value = own;
@@ -121,7 +113,7 @@ void rdb_write_value(const struct storages *storages, const struct item *item, s
             continue;
     }
     rdb_output_destroy(output);
-    if (own != NULL) storages_class(codec->type)->destroy(own);
+    if (own != NULL) storages_class(storages, codec->type)->destroy(own);
 }
 
 /* How many bytes of memory one decompressed byte may need within a single step. A packed form is
@@ -137,7 +129,7 @@ struct item *rdb_read_value_within(struct storages *storages, struct bytes key, 
     *is_too_large = false;
     if (bytes.size == 0) return NULL;
     const struct rdb_form *form;
-    const struct rdb_codec *codec = rdb_codec_reading((uint8_t)bytes.data[0], &form);
+    const struct rdb_codec *codec = rdb_codec_reading(storages, (uint8_t)bytes.data[0], &form);
     if (codec == NULL) return NULL;
     struct rdb_input input = {.at = bytes.data + 1, .end = bytes.data + bytes.size};
     struct rdb_loader loader = {.input = &input, .storages = storages};

@@ -1,5 +1,5 @@
 /* rdb_codec.h: how values stand in RDB files: a row for each type, in a file of the type's own, and
- * all of them in the list of rdb_codec.c. Snapshots, imports, DUMP and RESTORE use them alike.
+ * all of them in storages/types.c. Snapshots, imports, DUMP and RESTORE use them alike.
  *
  * A row knows nothing of files: it puts a value into an rdb_output element by element, and takes it
  * out of an rdb_input step by step. */
@@ -87,9 +87,10 @@ struct rdb_codec {
     bool (*is_empty)(const void *value); /* such a key is left out; NULL: there may be empty ones */
 };
 
-const struct rdb_codec *rdb_codec_of(enum item_type type);
+const struct rdb_codec *rdb_codec_of(const struct storages *storages, enum item_type type);
 /* By enum rdb_type; NULL: nothing that we have. */
-const struct rdb_codec *rdb_codec_reading(uint8_t type, const struct rdb_form **form);
+const struct rdb_codec *rdb_codec_reading(const struct storages *storages, uint8_t type,
+                                          const struct rdb_form **form);
 
 static inline const void *rdb_value_of(const struct item *item) {
     return item_type_of(item) == ITEM_RECORD ? (const void *)item

@@ -22,6 +22,12 @@ struct bytes record_bytes(const struct item *item, char scratch[RECORD_SCRATCH_S
     return bytes_of(scratch, number_print_i64(scratch, (int64_t)item_word(item)));
 }
 
+size_t storages_string_size(const struct storages *storages, uint8_t db, struct bytes key) {
+    const struct item *item = keyspace_physical(storages, db, key);
+    char scratch[RECORD_SCRATCH_SIZE];
+    return item == NULL || item_type_of(item) != ITEM_RECORD ? 0 : record_bytes(item, scratch).size;
+}
+
 static void reply_record(struct reply *reply, const struct item *item) {
     char scratch[RECORD_SCRATCH_SIZE];
     reply_bulk(reply, record_bytes(item, scratch));

@@ -10,3 +10,6 @@ struct bytes record_bytes(const struct item *item, char scratch[RECORD_SCRATCH_S
 extern const struct rdb_codec record_codec; /* rdb_codec.h */
 
 extern const struct command_family record_family;
+
+/* The size of the string at this key, even if expired; 0 for anything else. Counts as no access. */
+size_t storages_string_size(const struct storages *storages, uint8_t db, struct bytes key);

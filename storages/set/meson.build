@@ -3,4 +3,5 @@ storages_sources += files(
   'set.c',
   'set_algebra_commands.c',
   'set_commands.c',
+  'set_costs.c',
 )

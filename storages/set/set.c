@@ -6,6 +6,7 @@
 #include "base/integers.h"
 #include "base/memory.h"
 #include "base/table.h"
+#include "storages/set/set_costs.h"
 
 struct set {
     struct integers *integers; /* NULL once it is a table */
@@ -281,6 +282,7 @@ const struct item_class set_class = {
     .memory = class_memory,
     .logical_size = class_logical_size,
     .effort = class_effort,
+    .extent = set_extent,
     .elements = class_elements,
     .check = class_check,
 };

@@ -92,14 +92,15 @@ static bool key_part(struct rdb_output *output, struct bytes bytes, uint64_t *at
     return true;
 }
 
-void rdb_put_key(struct rdb_output *output, const struct item *item) {
+void rdb_put_key(const struct storages *storages, struct rdb_output *output,
+                 const struct item *item) {
     struct deadline deadline = item_deadline(item);
     int64_t offset_ms = deadline.is_date ? 0 : output->offset_ms;
     struct key_head head = {
         .digest = keyspace_key_digest(item),
         .deadline_ms = (int64_t)((uint64_t)deadline.at_ms + (uint64_t)offset_ms),
         .has_deadline = (item->flags & ITEM_DEADLINE) != 0,
-        .type = rdb_codec_of(item_type_of(item))->form_of(rdb_value_of(item)),
+        .type = rdb_codec_of(storages, item_type_of(item))->form_of(rdb_value_of(item)),
     };
     rdb_put_two(output, key_part, bytes_of(&head, sizeof(head)), item_key_span(item));
 }

@@ -29,7 +29,8 @@ void rdb_add_form(struct buffer *forms, char letter, uint32_t distance);
 void rdb_put_forms(struct rdb_output *output, const struct buffer *forms);
 
 /* All in front of the item's value, which is to follow. */
-void rdb_put_key(struct rdb_output *output, const struct item *item);
+void rdb_put_key(const struct storages *storages, struct rdb_output *output,
+                 const struct item *item);
 
 /* --- the end ---------------------------------------------------------------------------------- */
 

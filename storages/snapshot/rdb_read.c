@@ -233,10 +233,10 @@ static struct stream_groups *doubtful_groups(const struct rdb_reader *reader,
 static void mix_item(struct rdb_reader *reader, const struct item *item) {
     struct stream_groups *groups = doubtful_groups(reader, item);
     int64_t offset_ms = reader->storages->offset_ms;
-    uint64_t digest = keyspace_item_digest(item), other = digest;
+    uint64_t digest = keyspace_item_digest(reader->storages, item), other = digest;
     if (groups != NULL) {
         stream_groups_move_deliveries(groups, offset_ms);
-        other = keyspace_item_digest(item);
+        other = keyspace_item_digest(reader->storages, item);
         stream_groups_move_deliveries(groups, (int64_t)(0 - (uint64_t)offset_ms));
     }
     reader->digest = hash_chain(reader->digest, digest);
@@ -344,7 +344,7 @@ static enum rdb_progress state_key(struct rdb_reader *reader) {
 
 static enum rdb_progress begin_key(struct rdb_reader *reader, uint8_t type) {
     bool literal = reader->options.mode == RDB_LITERAL;
-    reader->codec = rdb_codec_reading(type, &reader->form);
+    reader->codec = rdb_codec_reading(reader->storages, type, &reader->form);
     bool is_known = reader->codec != NULL || is_of_module(type);
     if (!is_known) return fail(reader, ERROR_MALFORMED, "a key of unknown type %u", type);
     if (literal && (reader->codec == NULL || !reader->form->is_ours || !reader->has_size))

@@ -37,12 +37,12 @@ static void put_forms(struct rdb_writer *writer, const struct table *table) {
 }
 
 static void put_key(struct rdb_writer *writer, const struct item *item) {
-    writer->codec = rdb_codec_of(item_type_of(item));
+    writer->codec = rdb_codec_of(writer->storages, item_type_of(item));
     writer->value = rdb_value_of(item);
     writer->walk = (struct rdb_walk){0};
     writer->position++;
     writer->keys_written++;
-    rdb_put_key(writer->output, item);
+    rdb_put_key(writer->storages, writer->output, item);
 }
 
 /* A piece of the databases; false if nothing is left. */

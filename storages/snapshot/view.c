@@ -141,18 +141,18 @@ static void put_due(struct view *view, enum rdb_fragment_kind kind, struct rdb_o
 
 /* --- large values ----------------------------------------------------------------------------- */
 
-static const struct table *elements_of(const struct item *item) {
+static const struct table *elements_of(const struct view *view, const struct item *item) {
     if (item_type_of(item) == ITEM_RECORD) return NULL;
-    const struct item_class *class = storages_class(item_type_of(item));
+    const struct item_class *class = storages_class(view->storages, item_type_of(item));
     return class->elements == NULL ? NULL : class->elements(item_value(item));
 }
 
-static bool is_large(const struct item *item) {
+static bool is_large(const struct view *view, const struct item *item) {
     if (item_type_of(item) == ITEM_RECORD)
         return !(item->flags & ITEM_INTEGER) && item_text(item).size > SMALL_TEXT;
-    const struct item_class *class = storages_class(item_type_of(item));
+    const struct item_class *class = storages_class(view->storages, item_type_of(item));
     if (class->view_blocks != NULL) return class->effort(item_value(item)) > SMALL_BLOCKS;
-    const struct table *elements = elements_of(item);
+    const struct table *elements = elements_of(view, item);
     return elements != NULL && table_size(elements) > SMALL_ELEMENTS;
 }
 
@@ -164,7 +164,7 @@ static void put_element(const struct value_view *value, uint32_t position, const
                      bytes_slice(bytes_of(value->text, value->text_size), from, TEXT_CHUNK));
         return;
     }
-    const struct rdb_codec *codec = rdb_codec_of(value->class->type);
+    const struct rdb_codec *codec = rdb_codec_of(value->owner->storages, value->class->type);
     struct rdb_output *output = value->owner->output;
     if (block != NULL)
         codec->write_block(output, block);
@@ -221,7 +221,7 @@ static struct value_view *viewed_text(const struct view *view, const char *text)
     return NULL;
 }
 
-void view_keep_text(struct view *view, struct item *item) {
+static void view_keep_text(struct view *view, struct item *item) {
     if (item_type_of(item) != ITEM_RECORD || item->flags & ITEM_INTEGER) return;
     struct value_view *value = viewed_text(view, item_text(item).data);
     if (value == NULL) return;
@@ -229,7 +229,7 @@ void view_keep_text(struct view *view, struct item *item) {
     CHECK(value->is_kept);
 }
 
-void view_move_text(struct view *view, const char *from, char *to) {
+static void view_move_text(struct view *view, const char *from, char *to) {
     struct value_view *value = viewed_text(view, from);
     if (value == NULL) return;
     struct block_view *chunks = &value->of.blocks;
@@ -238,7 +238,7 @@ void view_move_text(struct view *view, const char *from, char *to) {
         if (chunks->blocks[i] != NULL) chunks->blocks[i] = to + (size_t)i * TEXT_CHUNK;
 }
 
-void view_touch_text(struct view *view, const char *text, size_t offset, size_t size) {
+static void view_touch_text(struct view *view, const char *text, size_t offset, size_t size) {
     struct value_view *value = viewed_text(view, text);
     if (value == NULL || size == 0) return;
     struct block_view *chunks = &value->of.blocks;
@@ -257,17 +257,17 @@ static struct value_view *open_value(struct view *view, uint64_t key, const stru
     if (item_type_of(item) == ITEM_RECORD) {
         value->key = key;
         view->output->out = &value->shell;
-        rdb_put_key(view->output, item);
+        rdb_put_key(view->storages, view->output, item);
         open_text(value, item);
         view->output->out = &view->piece;
         return value;
     }
-    value->class = storages_class(item_type_of(item));
+    value->class = storages_class(view->storages, item_type_of(item));
     value->value = item_value(item);
     value->key = key;
     view->output->out = &value->shell;
-    rdb_put_key(view->output, item);
-    const struct rdb_codec *codec = rdb_codec_of(item_type_of(item));
+    rdb_put_key(view->storages, view->output, item);
+    const struct rdb_codec *codec = rdb_codec_of(view->storages, item_type_of(item));
     (void)codec->write(view->output, value->value, &(struct rdb_walk){0});
     view->output->out = &value->tail;
     struct rdb_walk walk = {.at = codec->behind_blocks};
@@ -278,7 +278,7 @@ static struct value_view *open_value(struct view *view, uint64_t key, const stru
         value->of.blocks.keep = keep_block;
         value->class->view_blocks(value->value, &value->of.blocks);
     } else {
-        value->elements = (struct table *)(uintptr_t)elements_of(item);
+        value->elements = (struct table *)(uintptr_t)elements_of(view, item);
         value->of.table.keep = keep_element;
         table_view_open(value->elements, &value->of.table);
     }
@@ -356,10 +356,10 @@ static bool take_elements(struct view *view, size_t until) {
 /* --- keys ------------------------------------------------------------------------------------- */
 
 static void put_item(struct view *view, const struct item *item) {
-    const struct rdb_codec *codec = rdb_codec_of(item_type_of(item));
+    const struct rdb_codec *codec = rdb_codec_of(view->storages, item_type_of(item));
     const void *value = rdb_value_of(item);
     struct rdb_walk walk = {0};
-    rdb_put_key(view->output, item);
+    rdb_put_key(view->storages, view->output, item);
     while (!codec->write(view->output, value, &walk))
         continue;
 }
@@ -372,7 +372,7 @@ static void keep_item(struct table_view *table, uint32_t position, const void *e
     bool is_told = database->db == view->db && position < view->forms_next;
     if (letter != 0 && !is_told)
         heap_push(&view->forms, (struct due){key, (void *)(uintptr_t)letter});
-    if (is_large(entry)) {
+    if (is_large(view, entry)) {
         heap_push(&view->values, (struct due){key, open_value(view, key, entry)});
         return;
     }
@@ -438,7 +438,7 @@ static void take_small_keys(struct view *view, struct database_view *database, s
         if ((!is_first && view->piece.size >= until) || table_view_is_early(table, table->next))
             break;
         const struct item *item = table_at(database->of, table->next);
-        if (is_large(item)) break;
+        if (is_large(view, item)) break;
         prefetch(database, table->next + AHEAD);
         put_item(view, item);
         table->next++;
@@ -459,7 +459,7 @@ static void take_keys(struct view *view, struct database_view *database, size_t 
         uint32_t run = early_keys(view, database);
         put_due(view, RDB_FRAGMENT_KEYS, (struct rdb_order){key, 0}, run);
         table->next += run;
-    } else if (has_form && is_large(table_at(database->of, before))) {
+    } else if (has_form && is_large(view, table_at(database->of, before))) {
         begin_value(view, open_value(view, key, table_at(database->of, before)));
         table->next++;
     } else {
@@ -507,10 +507,41 @@ static void put_head(struct view *view, const struct rdb_write_options *options)
     rdb_head_destroy(head);
 }
 
+static bool view_keeps_value(const struct item_class *class, void *value) {
+    struct value_view *viewed = NULL;
+    const struct table *elements = class->elements == NULL ? NULL : class->elements(value);
+    if (elements != NULL)
+        viewed = (struct value_view *)(void *)table_view_of(elements);
+    else if (class->viewed_blocks != NULL)
+        viewed = (struct value_view *)(void *)class->viewed_blocks(value);
+    if (viewed == NULL) return false;
+    viewed->is_kept = true;
+    return true;
+}
+
+static bool view_keeps_database(const struct garbage *garbage) {
+    struct table_view *table = table_view_of(garbage->database.table);
+    if (table == NULL) return false;
+    struct database_view *database = (struct database_view *)(void *)table;
+    database->is_kept = true;
+    database->kept = *garbage;
+    return true;
+}
+
+static const struct view_hooks hooks = {
+    .keeps_value = view_keeps_value,
+    .keeps_database = view_keeps_database,
+    .keep_text = view_keep_text,
+    .move_text = view_move_text,
+    .touch_text = view_touch_text,
+    .lose = view_lose,
+};
+
 struct view *view_begin(struct storages *storages, const struct rdb_write_options *options) {
     CHECK(storages->view == NULL && database_set_is_empty(&storages->unit_databases));
     struct view *view = memory_allocate_zeroed(sizeof(*view));
     view->storages = storages;
+    storages->view_hooks = &hooks;
     view->output = rdb_output_create(false);
     view->output->records = true;
     view->output->out = &view->piece;
@@ -588,27 +619,4 @@ struct view_figures view_figures(const struct view *view) {
         if (view->databases[db].of != NULL && view->databases[db].is_kept)
             figures.kept_keys += view->databases[db].table.size;
     return figures;
-}
-
-/* --- what commands can't reach any more ------------------------------------------------------- */
-
-bool view_keeps_value(const struct item_class *class, void *value) {
-    struct value_view *viewed = NULL;
-    const struct table *elements = class->elements == NULL ? NULL : class->elements(value);
-    if (elements != NULL)
-        viewed = (struct value_view *)(void *)table_view_of(elements);
-    else if (class->viewed_blocks != NULL)
-        viewed = (struct value_view *)(void *)class->viewed_blocks(value);
-    if (viewed == NULL) return false;
-    viewed->is_kept = true;
-    return true;
-}
-
-bool view_keeps_database(const struct garbage *garbage) {
-    struct table_view *table = table_view_of(garbage->database.table);
-    if (table == NULL) return false;
-    struct database_view *database = (struct database_view *)(void *)table;
-    database->is_kept = true;
-    database->kept = *garbage;
-    return true;
 }

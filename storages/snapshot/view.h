@@ -14,9 +14,6 @@
 #include "base/buffer.h"
 #include "storages/snapshot/rdb_options.h"
 
-struct garbage;
-struct item;
-struct item_class;
 struct storages;
 struct view;
 
@@ -41,17 +38,3 @@ struct view_figures view_figures(const struct view *view);
  * owner's, who notices by view_is_lost(). */
 void view_lose(struct view *view);
 bool view_is_lost(const struct view *view);
-
-/* --- for databases.c -------------------------------------------------------------------------- */
-
-/* No command can reach it any more. True if the view still reads it: then it is the view's, and
- * becomes garbage when it has been read. */
-bool view_keeps_value(const struct item_class *class, void *value);
-bool view_keeps_database(const struct garbage *garbage);
-
-/* The string's bytes are about to be released: if the view still reads them, it takes them, and the
- * item has no value any more. */
-void view_keep_text(struct view *view, struct item *item);
-/* They have moved; some of them are about to change. */
-void view_move_text(struct view *view, const char *from, char *to);
-void view_touch_text(struct view *view, const char *text, size_t offset, size_t size);

@@ -9,6 +9,7 @@
 #include "storages/keyspace/work.h"
 #include "storages/sorted_set/geo_arguments.h"
 #include "storages/sorted_set/sorted_set_commands.h"
+#include "storages/sorted_set/sorted_set_costs.h"
 
 /* --- arguments that several commands have ---------------------------------------------------- */
 

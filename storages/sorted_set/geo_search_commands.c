@@ -12,6 +12,7 @@
 #include "storages/keyspace/work.h"
 #include "storages/sorted_set/geo_arguments.h"
 #include "storages/sorted_set/sorted_set_commands.h"
+#include "storages/sorted_set/sorted_set_costs.h"
 
 enum form { BY_PLACE, BY_MEMBER, BY_OPTIONS, STORES }; /* GEORADIUS, …BYMEMBER, GEOSEARCH, …STORE */
 enum order { AS_FOUND, ASCENDING, DESCENDING };

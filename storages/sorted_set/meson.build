@@ -7,6 +7,7 @@ storages_sources += files(
   'sorted_set.c',
   'sorted_set_algebra.c',
   'sorted_set_commands.c',
+  'sorted_set_costs.c',
   'sorted_set_pops.c',
   'sorted_set_ranges.c',
 )

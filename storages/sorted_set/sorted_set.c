@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/packed.h"
 #include "base/table.h"
+#include "storages/sorted_set/sorted_set_costs.h"
 
 struct sorted_set {
     struct packed *packed;   /* NULL once it is large */
@@ -508,6 +509,7 @@ const struct item_class sorted_set_class = {
     .memory = class_memory,
     .logical_size = class_logical_size,
     .effort = class_effort,
+    .extent = sorted_set_extent,
     .elements = class_elements,
     .check = class_check,
 };

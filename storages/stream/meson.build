@@ -5,6 +5,7 @@ storages_sources += files(
   'stream_arguments.c',
   'stream_block.c',
   'stream_commands.c',
+  'stream_costs.c',
   'stream_group_commands.c',
   'stream_groups.c',
   'stream_info.c',

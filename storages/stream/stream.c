@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/stream/stream_costs.h"
 #include "storages/stream/stream_groups.h"
 #include "storages/structures/block_view.h"
 
@@ -374,6 +375,7 @@ const struct item_class stream_class = {
     .memory = class_memory,
     .logical_size = class_logical_size,
     .effort = class_effort,
+    .extent = stream_extent,
     .view_blocks = class_view_blocks,
     .viewed_blocks = class_viewed_blocks,
     .check = class_check,

@@ -5,6 +5,7 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
 #include "storages/stream/stream_commands.h"
+#include "storages/stream/stream_costs.h"
 
 static const struct stream_id_form plain_id = {0};
 

@@ -81,7 +81,8 @@ static void read_single(struct bytes bytes) {
         struct buffer dump = {0};
         rdb_write_value(storages, item, &dump);
         again = rdb_read_value(storages, BYTES("k"), buffer_bytes(&dump));
-        CHECK(again != NULL && keyspace_item_digest(again) == keyspace_item_digest(item));
+        CHECK(again != NULL &&
+              keyspace_item_digest(storages, again) == keyspace_item_digest(storages, item));
         keyspace_release(storages, again);
         buffer_clear(&dump);
         CHECK(keyspace_load(storages, 0, item, storages_key_hash(storages, BYTES("k"))));

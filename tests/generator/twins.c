@@ -138,7 +138,7 @@ uint64_t twins_data_bytes(struct twins *twins, uint32_t node) {
             const struct item *item = table_at(table, i);
             bytes += item_memory(item);
             if (item_type(item) != ITEM_RECORD)
-                bytes += storages_class(item_type(item))->memory(item_value(item));
+                bytes += storages_class(storages, item_type(item))->memory(item_value(item));
         }
     }
     return bytes;

@@ -206,7 +206,7 @@ Test(streams, a_stream_of_redis_is_read) {
     rdb_write_value(storages, item, &dump);
     struct item *again = rdb_read_value(storages, BYTES("k"), buffer_bytes(&dump));
     cr_assert_not_null(again);
-    cr_expect_eq(keyspace_item_digest(again), keyspace_item_digest(item));
+    cr_expect_eq(keyspace_item_digest(storages, again), keyspace_item_digest(storages, item));
     buffer_clear(&dump);
     keyspace_release(storages, again);
     keyspace_release(storages, item);

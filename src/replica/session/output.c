@@ -6,6 +6,8 @@
  * reply is large or a queued read names a large string. */
 #include "src/replica/session/output.h"
 
+#include "storages/record/record.h"
+
 enum {
     READ_WINDOW_GROWTH = 7, /* for each small reply: eight times the window in each round trip */
     SAMPLE_INTERVAL = 16,   /* one queued read in so many has its key looked up */

@@ -1,0 +1,25 @@
+/* levels.h: the feature levels, and the features that each one enables. */
+#pragma once
+
+/* What entries, commands and effects may be, as a number in the log: the version of the peer
+ * protocol that all members speak. It rises, never falls. A new one: its name here, what it brings
+ * in docs/design.md. */
+enum storages_level {
+    LEVEL_RELEASED = 3,    /* of the first release, and of each log that says none */
+    LEVEL_OF_DATES = 4,    /* log time is elapsed time; dates follow wall time */
+    LEVEL_OF_TOUCHES = 4,  /* changed keys are remembered: WATCH */
+    LEVEL_OF_MESSAGES = 4, /* sharded channels; keyspace events */
+    LEVEL_OF_DATA = 4,     /* bitmaps, HyperLogLog, SORT, geo */
+    LEVEL_OF_PAUSES = 4,   /* CLIENT PAUSE */
+    LEVEL_OF_WAITERS = 4,  /* clients wait for keys: BLPOP and its kin */
+    LEVEL_OF_EVICTION = 4, /* RAFT EVICT */
+    LEVEL_OF_SCRIPTS = 4,  /* texts are remembered, and run on every node */
+    LEVEL_OF_LISTS = 5,    /* what programs pay for keys that share a list (src/lua/vm/costs.c) */
+    LEVEL_OF_USERS = 5,    /* users and their rules; records are judged by them */
+    LEVEL_OF_ASKING = 5,   /* RESTORE-ASKING */
+    LEVEL_OF_CELLS = 6,    /* the log's files are used again (raft/journal/sector_stamps.h) */
+    LEVEL_OF_LIMITS = 7,   /* the memory and the work of each entry are limited */
+    LEVEL_OF_SKIPS = 7,    /* a command that crashes the apply can be skipped */
+    LEVEL_OF_PARITY = 8,   /* scripts, databases and commands accept what Redis 7.0 accepts */
+    LEVEL_NEWEST = LEVEL_OF_PARITY,
+};

@@ -1,0 +1,21 @@
+/* catalog.h: the data types and command families of a struct storages. The keyspace reaches them
+ * only through this description; storages/types.c fills it in. */
+#pragma once
+
+#include <stddef.h>
+
+struct command_family;
+struct item_class;
+struct rdb_codec;
+
+struct storages_type {
+    const struct item_class *class; /* NULL for strings, whose bytes are stored in the item */
+    const struct rdb_codec *codec;
+};
+
+struct storages_catalog {
+    const struct storages_type *types; /* indexed by enum item_type; row 0 is empty */
+    size_t type_count;
+    const struct command_family *const *families;
+    size_t family_count;
+};

@@ -1,0 +1,43 @@
+/* settings_table.h: the name, range and feature level of each cluster-wide setting. */
+#pragma once
+
+#include <stddef.h>
+
+#include "storages/keyspace/settings.h"
+
+enum { LUA_MEMORY_MAX = 1 << 30 }; /* bytes */
+
+struct setting {
+    const char *name;
+    size_t offset;
+    int64_t minimum, maximum;
+    uint32_t protocol; /* it came with, where the log may leave it open; 0: as old as all */
+    int64_t usual;     /* with `protocol`: what it is while the log says nothing */
+};
+
+/* NULL if no setting has this name. */
+const struct setting *settings_find(struct bytes name);
+int64_t *settings_field_of(struct storages_settings *all, const struct setting *setting);
+
+/* The field with a directive's name ("hash-max-listpack-entries"); NULL if none has it. */
+int64_t *settings_field(struct storages_settings *all, struct bytes name);
+
+/* Whether the log has said which value it has; of most the default counts until then. */
+bool settings_is_told(const struct storages_settings *all, struct bytes name);
+
+/* The version of the peer protocol that it came with, if the log may leave it open: nodes that
+ * speak an older one know nothing of it. Else 0. */
+uint32_t settings_protocol(struct bytes name);
+
+/* Every setting, for files. NULL behind the last. */
+const char *settings_name(uint32_t index);
+/* Files that are without it say the same, and older versions understand them. */
+bool settings_is_left_out(const struct storages_settings *all, uint32_t index);
+int64_t settings_value(const struct storages_settings *all, uint32_t index);
+/* Goes on with `digest`, by all that is not left out and came after the first release. */
+uint64_t settings_digest(const struct storages_settings *all, uint64_t digest);
+/* False if it may not have this value. */
+bool settings_put(struct storages_settings *all, uint32_t index, int64_t value) MUST_USE;
+
+/* The feature level from which `databases` may have this value. */
+uint32_t settings_level_of_databases(int64_t databases);

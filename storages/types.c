@@ -1,0 +1,80 @@
+/* types.c: the table of data types and the list of command families. */
+#include "storages/command/command_docs.h"
+#include "storages/emitter/emitter_internal.h"
+#include "storages/generic/dump_commands.h"
+#include "storages/generic/eviction.h"
+#include "storages/generic/keys.h"
+#include "storages/generic/settings_commands.h"
+#include "storages/generic/sort_commands.h"
+#include "storages/generic/user_commands.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/map/map.h"
+#include "storages/queue/queue.h"
+#include "storages/queue/queue_commands.h"
+#include "storages/record/bitmap_commands.h"
+#include "storages/record/hyperloglog_commands.h"
+#include "storages/record/record.h"
+#include "storages/set/set.h"
+#include "storages/sorted_set/geo_commands.h"
+#include "storages/sorted_set/sorted_set.h"
+#include "storages/sorted_set/sorted_set_commands.h"
+#include "storages/stream/stream.h"
+#include "storages/stream/stream_commands.h"
+
+static const struct storages_type types[] = {
+    [ITEM_RECORD] = {NULL, &record_codec},
+    [ITEM_QUEUE] = {&queue_class, &queue_codec},
+    [ITEM_SET] = {&set_class, &set_codec},
+    [ITEM_SORTED_SET] = {&sorted_set_class, &sorted_set_codec},
+    [ITEM_MAP] = {&map_class, &map_codec},
+    [ITEM_STREAM] = {&stream_class, &stream_codec},
+};
+
+/* COMMAND and ACL CAT list the commands in this order. */
+/* clang-format off */
+static const struct command_family *const families[] = {
+    &bitmap_family,
+    &command_family,
+    &dump_family,
+    &emitter_family,
+    &geo_family,
+    &geo_search_family,
+    &hyperloglog_family,
+    &key_family,
+    &map_family,
+    &queue_family,
+    &queue_pop_family,
+    &record_family,
+    &set_algebra_family,
+    &set_family,
+    &settings_family,
+    &eviction_family, /* after its container */
+    &sort_family,
+    &sorted_set_algebra_family,
+    &sorted_set_family,
+    &sorted_set_pop_family,
+    &sorted_set_range_family,
+    &stream_family,
+    &stream_group_family,
+    &stream_info_family,
+    &stream_read_family,
+    &user_family, /* after its container */
+};
+/* clang-format on */
+
+static const struct storages_catalog catalog = {
+    .types = types,
+    .type_count = COUNT_OF(types),
+    .families = families,
+    .family_count = COUNT_OF(families),
+};
+
+struct storages *storages_create(uint64_t hash_seed) {
+    return storages_create_with(&catalog, hash_seed);
+}
+
+void storages_register(struct command_registry *registry) {
+    for (size_t i = 0; i < COUNT_OF(families); i++)
+        command_registry_add(registry, families[i]);
+}

@@ -1,0 +1,93 @@
+/* log_time.c: log time, its offset to wall time, and the expiry of keys. See storages.h. */
+#include "storages/keyspace/script_clock.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/waiters.h"
+
+int64_t storages_now_ms(const struct storages *storages) {
+    return storages->now_ms;
+}
+
+void storages_set_now(struct storages *storages, int64_t now_ms) {
+    if (now_ms > storages->now_ms) storages->now_ms = now_ms;
+}
+
+int64_t storages_offset_ms(const struct storages *storages) {
+    return storages->offset_ms;
+}
+
+static int64_t add_saturating(int64_t a, int64_t b) {
+    int64_t sum;
+    if (!__builtin_add_overflow(a, b, &sum)) return sum;
+    return b < 0 ? INT64_MIN : INT64_MAX;
+}
+
+int64_t storages_wall_ms(const struct storages *storages, struct deadline deadline) {
+    return deadline.is_date ? deadline.at_ms : add_saturating(deadline.at_ms, storages->offset_ms);
+}
+
+int64_t storages_log_ms(const struct storages *storages, struct deadline deadline) {
+    return deadline.is_date ? add_saturating(deadline.at_ms, -storages->offset_ms) : deadline.at_ms;
+}
+
+bool storages_set_offset(struct storages *storages, int64_t offset_ms, uint64_t max) {
+    (void)storages_expire(storages, max);
+    bool may_fall = storages->pause.mode == PAUSE_NONE &&
+                    storages_next_deadline_ms(storages) > storages->now_ms;
+    bool falls = offset_ms < storages->offset_ms;
+    if (falls && !may_fall) return false;
+    storages->offset_ms = offset_ms;
+    if (falls) script_clock_follow_step_back(storages);
+    storages_mix_digest(storages, (uint64_t)offset_ms);
+    return true;
+}
+
+/* Of the databases in the set: the first key to expire of that one whose deadline is the
+ * earliest, the lowest of several; or NULL. */
+static struct item *first_to_expire(const struct storages *storages, struct database_set databases,
+                                    bool is_date, uint8_t *of) {
+    struct item *first = NULL;
+    for (uint8_t db; database_set_pop(&databases, &db);) {
+        const struct database *database = &storages->databases[db];
+        struct item *item = deadlines_first(is_date ? &database->dates : &database->spans);
+        if (item == NULL) continue;
+        if (first != NULL && item_expiry(item)->deadline_ms >= item_expiry(first)->deadline_ms)
+            continue;
+        first = item;
+        *of = db;
+    }
+    return first;
+}
+
+/* All spans that are due come before all dates. */
+uint64_t storages_expire(struct storages *storages, uint64_t max) {
+    uint64_t expired = 0;
+    if (UNLIKELY(storages->is_waited_for)) waiters_time_out(storages->waiters, storages->now_ms);
+    pause_tend(&storages->pause, storages->now_ms);
+    if (UNLIKELY(storages->pause.mode != PAUSE_NONE)) max = 0;
+    for (; expired < max; expired++) {
+        uint8_t db = 0;
+        struct item *item = first_to_expire(storages, storages->spanned, false, &db);
+        if (item == NULL || storages_log_ms(storages, item_deadline(item)) > storages->now_ms)
+            item = first_to_expire(storages, storages->dated, true, &db);
+        if (item == NULL || storages_log_ms(storages, item_deadline(item)) > storages->now_ms)
+            break;
+        keyspace_expire_item(storages, db, item);
+    }
+    storages_unit_end(storages);
+    return expired;
+}
+
+int64_t storages_next_deadline_ms(const struct storages *storages) {
+    uint8_t db;
+    int64_t wait_ms = waiters_next_deadline_ms(storages->waiters);
+    const struct pause *pause = &storages->pause;
+    if (UNLIKELY(pause->mode != PAUSE_NONE)) /* No key expires meanwhile. */
+        return pause->until_ms < wait_ms ? pause->until_ms : wait_ms;
+    const struct item *span = first_to_expire(storages, storages->spanned, false, &db);
+    const struct item *date = first_to_expire(storages, storages->dated, true, &db);
+    int64_t span_ms = span == NULL ? INT64_MAX : item_expiry(span)->deadline_ms;
+    int64_t date_ms = date == NULL ? INT64_MAX : storages_log_ms(storages, item_deadline(date));
+    if (wait_ms < span_ms) span_ms = wait_ms;
+    return span_ms < date_ms ? span_ms : date_ms;
+}

@@ -1,0 +1,97 @@
+/* run.c: prefetches keys, runs a command and ends a command or transaction. See storages.h. */
+#include "base/hash.h"
+#include "storages/keyspace/allowance.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/waiters.h"
+#include "storages/keyspace/work.h"
+
+uint64_t storages_key_hash(const struct storages *storages, struct bytes key) {
+    return hash_bytes(key, storages->hash_seed);
+}
+
+static void prefetch_stage(const struct table *table, uint64_t hash, unsigned stage) {
+    if (stage == 0) table_prefetch(table, hash);
+    if (stage == 1) table_prefetch_slot(table, hash);
+    if (stage == 2) table_prefetch_entry(table, hash);
+}
+
+void storages_prefetch(const struct storages *storages, uint8_t db, uint64_t hash, unsigned stage) {
+    prefetch_stage(storages->databases[db].table, hash, stage);
+}
+
+/* All tables of a storages have one seed, so one hash does whichever value it turns out to be. */
+void storages_prefetch_element(const struct storages *storages, uint8_t db, uint64_t key_hash,
+                               uint64_t element_hash, unsigned stage) {
+    const struct item *item = table_guess(storages->databases[db].table, key_hash);
+    if (item == NULL || item_type_of(item) == ITEM_RECORD) return;
+    const struct item_class *class = storages_class(storages, item_type_of(item));
+    const struct table *table = class->elements == NULL ? NULL : class->elements(item_value(item));
+    if (table != NULL) prefetch_stage(table, element_hash, stage);
+}
+
+/* Elements that are freed after each command while there is garbage: a few dozen microseconds. */
+static const uint64_t free_elements_per_command = 256;
+
+void storages_run(struct command_call *call) {
+    struct storages *storages = call->storages;
+    /* RAFT SET may have taken away the database that the client had selected: empty as it is, it
+     * has to stay so. */
+    if (UNLIKELY(call->db >= storages->settings.databases) && call->command->key_flags != NULL &&
+        !(call->command->flags & COMMAND_PUBSUB)) {
+        reply_error(call->reply, "ERR DB index is out of range");
+        return;
+    }
+    uint64_t began = storages->work.command_began = storages->work.done;
+    size_t mark = call->reply->out == NULL ? 0 : call->reply->out->size;
+    meter_run(&storages->meter, call);
+    if (UNLIKELY(storages->work.is_refused)) work_reply_refusal(call, mark);
+    if (call->command->place != COMMAND_LOG || call->only_reads) return;
+    if (!call->in_group) storages_unit_end(storages);
+    if (LIKELY(storages->garbage.size == 0)) return;
+    storages_free_some(storages, free_elements_per_command);
+    if (!(call->command->flags & COMMAND_SCRIPTED))
+        storages_free_for_work(storages, storages->work.done - began);
+}
+
+void storages_free_for_work(struct storages *storages, uint64_t units) {
+    enum { UNITS_PER_ELEMENT = 8 }; /* creating one costs more */
+    if (UNLIKELY(storages->garbage.size > 0))
+        storages_free_some(storages, units / UNITS_PER_ELEMENT);
+}
+
+static void fill_noted_holes(struct storages *storages) {
+    struct noted_key noted;
+    struct buffer *list = &storages->unit_noted;
+    for (size_t at = 0; at < list->size; at += sizeof(noted) + noted.key_size) {
+        memcpy(&noted, list->data + at, sizeof(noted));
+        struct bytes key = {list->data + at + sizeof(noted), noted.key_size};
+        struct item *item = keyspace_physical(storages, (uint8_t)noted.db, key);
+        if (item == NULL || item_type_of(item) == ITEM_RECORD) continue;
+        const struct item_class *class = storages_class(storages, item_type_of(item));
+        if (class->fill_holes != NULL) class->fill_holes(item_value(item));
+    }
+    list->size = 0;
+    buffer_trim(list);
+}
+
+static inline void fill_holes(struct storages *storages) {
+    storages->unit_holes = 0;
+    if (UNLIKELY(storages->unit_noted.size > 0)) fill_noted_holes(storages);
+    if (LIKELY(database_set_is_empty(&storages->unit_databases))) return;
+    for (uint8_t db; database_set_pop(&storages->unit_databases, &db);)
+        table_fill_holes(storages->databases[db].table);
+}
+
+void storages_unit_end(struct storages *storages) {
+    if (UNLIKELY(storages->unit_serves)) waiters_serve(storages);
+    fill_holes(storages);
+    storages->work.unit_messages = 0;
+}
+
+void storages_limit_holes(struct storages *storages) {
+    enum { HOLE_BYTES = 24, HOLES_BYTES_MAX = 32 << 20 }; /* array slot, index slot and note */
+    uint64_t size = storages->unit_holes * HOLE_BYTES + storages->unit_noted.size;
+    if (UNLIKELY(size > HOLES_BYTES_MAX) && storages->level >= LEVEL_OF_LIMITS)
+        fill_holes(storages);
+}

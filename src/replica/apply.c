@@ -4,15 +4,17 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/consensus/deferral.h"
+#include "src/replica/node_internal.h"
+#include "src/replica/session/memory_admission.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/tracking.h"
-#include "src/replica/state/replica_internal.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
 
 /* Keys that one entry may expire: the rest waits for the next entry. */
 enum { EXPIRED_BY_BATCH = 64, EXPIRED_BY_TICK = 4096, FREED_BY_ENTRY = 4096 };
+
 /* No freed element takes less memory. */
 enum { ELEMENT_BYTES_MIN = 32 };
 
@@ -21,6 +23,7 @@ enum { ELEMENT_BYTES_MIN = 32 };
  * three more for that. A prefetch holds the processor up until its page is found, which takes as
  * long as a cache miss. So a stage is done for a group of records in a row: these waits overlap. */
 enum { AHEAD_GROUP = 16, AHEAD_STAGES = 6, AHEAD_SIZE = 128 };
+
 _Static_assert(AHEAD_SIZE >= AHEAD_GROUP * AHEAD_STAGES, "the ring holds all stages");
 
 struct ahead_key {
@@ -549,11 +552,6 @@ static void apply_batch(struct replica *replica, const struct entry_header *head
     window_pop(replica);
 }
 
-void replica_release_origin(void *context, uint64_t id) {
-    struct replica *replica = context;
-    storages_remove_origin(replica->storages, id);
-}
-
 static void apply_origin(struct replica *replica, const struct entry_header *header,
                          const char *image) {
     struct origin origin;
@@ -597,7 +595,7 @@ static void apply_entry(struct replica *replica, const char *image) {
     bool is_local = replica->config.planted & REPLICA_PLANTED_LOCAL_CLOCK;
     storages_set_now(replica->storages,
                      (int64_t)(is_local ? replica->now.wall_ms : header.stamp_ms));
-    replica->present_told_us = 0;
+    replica->time.present_told_us = 0;
     if (replica->origin != 0) replica_follow_stamp(replica, header.stamp_ms, false);
     if (header.type == ENTRY_CONFIG) apply_config(replica, image);
     if (header.type != ENTRY_DATA) return;

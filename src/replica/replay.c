@@ -5,7 +5,7 @@
 #include "src/replica/replay.h"
 
 #include "base/memory.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/node_internal.h"
 #include "storages/scripts/scripts.h"
 
 struct replay {

@@ -10,7 +10,7 @@
 
 #include "base/memory.h"
 #include "src/lua/script_commands.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/state/snapshot_packets.h"
 #include "tests/simulator/disk.h"
 

@@ -1,7 +1,7 @@
 /* Clients that wait for keys, on nodes that come and go. */
 #include <criterion/criterion.h>
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 #include "storages/keyspace/waiters.h"
 #include "tests/unit/replica_box.h"
 

@@ -1,7 +1,7 @@
 /* Commands that find their batch's allowance used up are proposed again, in order and once. */
 #include <criterion/criterion.h>
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/consensus/consensus_internal.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/replica_box.h"

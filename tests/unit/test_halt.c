@@ -1,7 +1,7 @@
 /* Nodes that crashed in a command: when they halt, and when the command is skipped (SAFETY 31). */
 #include <criterion/criterion.h>
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/halt/halt_internal.h"
 #include "tests/unit/replica_box.h"
 
 enum { SECOND_US = 1000 * 1000 };

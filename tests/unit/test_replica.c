@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/consensus/consensus_internal.h"
 #include "tests/unit/replica_box.h"
 
 Test(replica, one_node_answers_in_the_order_of_the_requests) {
@@ -1138,10 +1138,10 @@ Test(replica, what_waits_for_a_disk_that_takes_nothing_is_bounded) {
     uint64_t term = raft_term(replica_raft(box.replicas[follower])) + 1;
     for (uint64_t number = 1; number <= QUESTIONS; number++)
         give_heartbeat(&box, leader, follower, term, number);
-    cr_expect_gt(box.replicas[follower]->held_count, 0);
-    cr_expect_lt(box.replicas[follower]->held_count, BOUND);
+    cr_expect_gt(box.replicas[follower]->outgoing.held_count, 0);
+    cr_expect_lt(box.replicas[follower]->outgoing.held_count, BOUND);
     replica_box_run(&box, 1000 * 1000);
-    cr_expect_eq(box.replicas[follower]->held_count, 0);
+    cr_expect_eq(box.replicas[follower]->outgoing.held_count, 0);
     box.cut[follower] = false;
     cr_assert(replica_box_settle(&box));
     set_key(&box, follower, "SET key value\r\n");

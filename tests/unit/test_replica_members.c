@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/cluster/cluster_internal.h"
 #include "tests/unit/replica_box.h"
 
 static struct replica_change add(const struct replica_box *box, uint32_t node) {
@@ -611,7 +611,7 @@ static void use_up_ids(struct replica_box *box, uint32_t asked, uint32_t id) {
 
 static bool was_told_of(const struct replica_box *box, uint32_t node, uint32_t id) {
     for (uint32_t i = 0; i < COMPARE_KEPT; i++)
-        if (box->replicas[node]->compare.told[id][i].index != 0) return true;
+        if (box->replicas[node]->digests.compare.told[id][i].index != 0) return true;
     return false;
 }
 
@@ -620,7 +620,7 @@ Test(replica_members, an_id_that_is_given_out_again_is_another_nodes) {
     struct replica_box box;
     uint32_t leader = replica_box_begin(&box, 3), id = leader % 3 + 1, other = id % 3 + 1;
     write_some(&box, id, 20);
-    compare_note(&box.replicas[leader]->compare, id, COMPARE_INTERVAL, 7);
+    compare_note(&box.replicas[leader]->digests.compare, id, COMPARE_INTERVAL, 7);
     uint64_t origin = replica_origin(box.replicas[id]);
     cr_expect_not_null(origins_find(&box.replicas[leader]->origins, origin));
     expect_removed(&box, other, id);

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 #include "storages/acl/users.h"
 #include "storages/generic/user_commands.h"
 #include "tests/unit/replica_box.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/snapshot/snapshot_internal.h"
 #include "tests/unit/replica_box.h"
 
 /* --- the head -----------------------------------------------------------------------------------

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 #include "tests/unit/replica_box.h"
 
 static struct replica_box box;

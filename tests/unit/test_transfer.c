@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "raft/core/raft_internal.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/node_internal.h"
 #include "src/replica/state/snapshot_packets.h"
 #include "tests/unit/replica_box.h"
 

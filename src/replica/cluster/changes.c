@@ -19,7 +19,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/table.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/cluster/cluster_internal.h"
 
 enum {
     ASK_AGAIN_US = 50 * 1000,
@@ -34,19 +34,12 @@ enum {
 /* Fewer than this: whoever starts again draws from elsewhere (replica_create()). */
 static const uint64_t TICKETS_OF_A_BOOT = (uint64_t)1 << 32;
 
-const char replica_removed_text[] =
-    "CLUSTERDOWN this node was removed from its cluster: not executed; ask another one";
-
 /* --- what a configuration means ----------------------------------------------------------------
  */
 
-const struct members *replica_members(const struct replica *replica) {
-    return replica->raft == NULL ? NULL : raft_members(replica->raft);
-}
-
 bool replica_members_changed(struct replica *replica) {
-    bool changed = replica->members_changed;
-    replica->members_changed = false;
+    bool changed = replica->membership.members_changed;
+    replica->membership.members_changed = false;
     return changed;
 }
 
@@ -78,22 +71,22 @@ void replica_note_removed(struct replica *replica, uint64_t members_index) {
     bool runs = replica->raft != NULL && replica->state == REPLICA_RUNNING;
     if (!runs || replica->is_removed || !is_outside_at(replica, members_index)) return;
     note_removal(replica);
-    replica->members_changed = true;
+    replica->membership.members_changed = true;
 }
 
 /* Under an id that is nobody's at present: it may be given to another node. */
 static void forget_what_was_told(struct replica *replica, const struct members *members) {
     for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
         if (id == replica->config.raft.id || members_find(members, id) != NULL) continue;
-        compare_forget(&replica->compare, id);
-        compare_forget(&replica->verified, id);
+        compare_forget(&replica->digests.compare, id);
+        compare_forget(&replica->digests.verified, id);
         replica->speaks[id] = 0;
     }
 }
 
 void replica_note_members(struct replica *replica) {
     const struct members *members = raft_members(replica->raft);
-    replica->members_changed = true;
+    replica->membership.members_changed = true;
     forget_what_was_told(replica, members);
     if (members->count > 1) journal_set_sync(replica->journal, replica->config.sync_shared);
     if (replica->state == REPLICA_RUNNING && raft_is_removed(replica->raft)) note_removal(replica);
@@ -171,7 +164,7 @@ static void settle_by(struct open_change *open, const struct members *members) {
 
 void replica_settle_changes(struct replica *replica, const struct members *members) {
     for (uint32_t i = 0; i < CHANGES_MAX && !members->joint; i++) {
-        struct open_change *open = &replica->changes[i];
+        struct open_change *open = &replica->membership.changes[i];
         bool is_open = open->ticket != 0 && open->status.state == REPLICA_CHANGE_OPEN;
         if (is_open) settle_by(open, members);
     }
@@ -249,6 +242,7 @@ static uint64_t basis(const struct replica *replica) {
 static bool is_outdated(const struct replica *replica, const struct question *question) {
     return question->basis != basis(replica);
 }
+
 static struct verdict outdated(void) {
     return wait_for("the node that was asked does not know the newest members yet");
 }
@@ -304,7 +298,7 @@ static bool is_awaited_still(const struct replica *replica, const struct awaited
 /* Whom this node is to replace; 0: nobody. */
 static uint32_t awaited_instead_of(const struct replica *replica, const struct member *wanted) {
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
-        const struct awaited_member *awaited = &replica->awaited[i];
+        const struct awaited_member *awaited = &replica->membership.awaited[i];
         if (!is_awaited_still(replica, awaited)) continue;
         bool is_meant = is_at(&awaited->member, wanted) ||
                         memcmp(awaited->member.uuid, wanted->uuid, MEMBER_UUID_SIZE) == 0;
@@ -317,7 +311,7 @@ static uint32_t awaited_instead_of(const struct replica *replica, const struct m
  * let in without that task it would be one voter more beside the one that is lost. */
 static bool may_be_awaited(const struct replica *replica, struct verdict *until_known) {
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
-        const struct awaited_member *awaited = &replica->awaited[i];
+        const struct awaited_member *awaited = &replica->membership.awaited[i];
         const struct member *member = &awaited->member;
         if (!is_awaited_still(replica, awaited) || has_uuid(member)) continue;
         *until_known = wait_for("");
@@ -333,7 +327,7 @@ static bool may_be_awaited(const struct replica *replica, struct verdict *until_
 static bool await_member(struct replica *replica, const struct replica_change *change) {
     struct awaited_member *free = NULL;
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
-        struct awaited_member *awaited = &replica->awaited[i];
+        struct awaited_member *awaited = &replica->membership.awaited[i];
         bool is_the_one = is_at(&awaited->member, &change->member);
         if (is_the_one || !is_awaited_still(replica, awaited)) free = awaited;
         if (is_the_one) break;
@@ -505,7 +499,7 @@ static struct verdict judge_move(struct replica *replica, const struct question 
  * tickets in turn: the question comes again until that is there. */
 static bool is_certain(struct replica *replica, const struct question *question) {
     if (raft_has_lease(replica->raft, replica->now.now_us)) return true;
-    struct doubt *doubt = &replica->doubts[question->from];
+    struct doubt *doubt = &replica->membership.doubts[question->from];
     bool is_covered = doubt->context != 0 && doubt->ticket - question->ticket < TICKETS_OF_A_BOOT;
     if (is_covered && replica_barrier_is_passed(replica, doubt->context)) return true;
     uint64_t context = replica_ask_for_index(replica); /* the one before may be lost */
@@ -595,7 +589,8 @@ enum error replica_accept_change(struct replica *replica, uint32_t from, struct 
 
 static struct open_change *find_change(struct replica *replica, uint64_t ticket) {
     for (uint32_t i = 0; i < CHANGES_MAX; i++)
-        if (ticket != 0 && replica->changes[i].ticket == ticket) return &replica->changes[i];
+        if (ticket != 0 && replica->membership.changes[i].ticket == ticket)
+            return &replica->membership.changes[i];
     return NULL;
 }
 
@@ -667,13 +662,14 @@ static void tend_change(struct replica *replica, struct open_change *open) {
 
 void replica_tend_changes(struct replica *replica) {
     for (uint32_t i = 0; i < CHANGES_MAX; i++)
-        if (replica->changes[i].ticket != 0) tend_change(replica, &replica->changes[i]);
+        if (replica->membership.changes[i].ticket != 0)
+            tend_change(replica, &replica->membership.changes[i]);
 }
 
 uint64_t replica_changes_deadline_us(const struct replica *replica) {
     uint64_t deadline = UINT64_MAX;
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
-        const struct open_change *open = &replica->changes[i];
+        const struct open_change *open = &replica->membership.changes[i];
         if (open->ticket == 0) continue;
         bool is_open = open->status.state == REPLICA_CHANGE_OPEN;
         uint64_t next = is_open ? replica->ticked_us + ASK_AGAIN_US : open->since_us + FORGET_US;
@@ -695,10 +691,11 @@ uint64_t replica_change_members(struct replica *replica, const struct replica_ch
     if (replica->state != REPLICA_RUNNING) return 0;
     struct open_change *open = NULL;
     for (uint32_t i = 0; i < CHANGES_MAX && open == NULL; i++)
-        if (replica->changes[i].ticket == 0) open = &replica->changes[i];
+        if (replica->membership.changes[i].ticket == 0) open = &replica->membership.changes[i];
     if (open == NULL) return 0;
-    *open = (struct open_change){
-        .ticket = ++replica->next_ticket, .change = *change, .since_us = replica->now.now_us};
+    *open = (struct open_change){.ticket = ++replica->membership.next_ticket,
+                                 .change = *change,
+                                 .since_us = replica->now.now_us};
     if (names_nobody(replica, change)) {
         open->status.state = REPLICA_CHANGE_REFUSED;
         snprintf(open->status.reason, sizeof(open->status.reason), "there is no node %u",

@@ -1,6 +1,6 @@
 /* eviction_poll.c: how recently, or how often, keys were used on other nodes
  * (storages/generic/eviction.h): the leader asks when it is about to choose what is evicted. */
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/cluster/cluster_internal.h"
 #include "storages/generic/eviction.h"
 
 /* A node that does not answer for so long holds nobody up. */
@@ -8,8 +8,8 @@ static const uint64_t patience_us = 50 * 1000;
 
 bool replica_poll_key_usage(struct replica *replica, struct bytes names) {
     const struct members *members = replica_members(replica);
-    replica->uses_awaited = 0;
-    replica->uses_asked_us = replica->now.now_us;
+    replica->eviction_poll.uses_awaited = 0;
+    replica->eviction_poll.uses_asked_us = replica->now.now_us;
     for (uint32_t i = 0; members != NULL && i < members->count; i++) {
         uint32_t id = members->at[i].id;
         if (id == replica->config.raft.id || !replica->link_up[id] ||
@@ -18,13 +18,14 @@ bool replica_poll_key_usage(struct replica *replica, struct bytes names) {
         struct replica_packet *packet = packet_create(id, false, PACKET_USES_ASK);
         buffer_append_bytes(&packet->head, names);
         replica_send(replica, packet, 0);
-        replica->uses_awaited |= 1u << id;
+        replica->eviction_poll.uses_awaited |= 1u << id;
     }
-    return replica->uses_awaited != 0;
+    return replica->eviction_poll.uses_awaited != 0;
 }
 
 bool replica_awaits_key_usage(const struct replica *replica, uint64_t now_us) {
-    return replica->uses_awaited != 0 && now_us - replica->uses_asked_us < patience_us;
+    return replica->eviction_poll.uses_awaited != 0 &&
+           now_us - replica->eviction_poll.uses_asked_us < patience_us;
 }
 
 enum error replica_send_key_usage(struct replica *replica, uint32_t from, struct bytes names) {
@@ -39,6 +40,6 @@ enum error replica_send_key_usage(struct replica *replica, uint32_t from, struct
 
 enum error replica_receive_key_usage(struct replica *replica, uint32_t from, struct bytes uses) {
     if (!eviction_hear_uses(replica->storages, uses)) return ERROR_MALFORMED;
-    replica->uses_awaited &= ~(1u << from);
+    replica->eviction_poll.uses_awaited &= ~(1u << from);
     return ERROR_NONE;
 }

@@ -9,7 +9,7 @@
  * of the state. If the node lives, its clients hear so when it applies that; it gives them up
  * itself when it has had no leader for as long. */
 #include "base/table.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/cluster/cluster_internal.h"
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/waiters.h"
 

@@ -6,7 +6,7 @@
  * at that entry, or at a snapshot behind it, and says why. */
 #include <stdio.h>
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/consensus/consensus_internal.h"
 
 enum { LEVEL_BODY_SIZE = 4 };
 

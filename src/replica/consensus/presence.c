@@ -1,6 +1,6 @@
 /* presence.c: see replica.h ("what a watchdog says"); which version of the protocol came with what.
  */
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/consensus/consensus_internal.h"
 
 struct replica_presence replica_presence(const struct replica *replica) {
     struct replica_presence presence = {.id = replica->config.raft.id};

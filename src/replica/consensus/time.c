@@ -3,7 +3,7 @@
  * From LEVEL_OF_DATES on log time is elapsed time: the leader goes on from where the log was, by
  * its boot clock, and the others follow what it tells. Before, it is the leader's wall clock, held
  * so that it neither falls nor jumps ahead, as the first release has it. */
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/consensus/consensus_internal.h"
 
 enum {
     TELL_US = 250 * 1000,
@@ -25,7 +25,7 @@ static bool keeps_dates(const struct replica *replica) {
 
 /* What a wall clock that never jumped would show. */
 static uint64_t expected_ms(const struct replica *replica) {
-    return replica->wall_ms + (replica->now.now_us - replica->wall_us) / 1000;
+    return replica->time.wall_ms + (replica->now.now_us - replica->time.wall_us) / 1000;
 }
 
 /* The wall clock, but never running away from the log's time and the boot clock: a jump ahead is
@@ -33,7 +33,7 @@ static uint64_t expected_ms(const struct replica *replica) {
 static uint64_t followed_wall_ms(const struct replica *replica) {
     uint64_t expected = expected_ms(replica), present = replica->now.wall_ms;
     if (present <= expected + WALL_LEAD_MS) return present;
-    return expected + (expected - replica->wall_ms) / 10;
+    return expected + (expected - replica->time.wall_ms) / 10;
 }
 
 uint64_t replica_peek_present_ms(const struct replica *replica) {
@@ -50,22 +50,22 @@ uint64_t replica_present_ms(struct replica *replica) {
     uint64_t present = replica_peek_present_ms(replica);
     if (keeps_dates(replica)) return present;
     uint64_t expected = expected_ms(replica), wall = replica->now.wall_ms;
-    replica->clock_ahead_ms = wall > expected + WALL_LEAD_MS ? wall - expected : 0;
-    if (replica->now.now_us - replica->wall_us >= 100 * 1000) {
-        replica->wall_ms = followed_wall_ms(replica);
-        replica->wall_us = replica->now.now_us;
+    replica->time.clock_ahead_ms = wall > expected + WALL_LEAD_MS ? wall - expected : 0;
+    if (replica->now.now_us - replica->time.wall_us >= 100 * 1000) {
+        replica->time.wall_ms = followed_wall_ms(replica);
+        replica->time.wall_us = replica->now.now_us;
     }
     return present;
 }
 
 /* The clock stands still for a turn; only what is applied meanwhile may lead beyond it. */
 int64_t replica_log_ms(struct replica *replica) {
-    if (LIKELY(replica->present_told_us == replica->now.now_us))
-        return (int64_t)replica->present_told_ms;
+    if (LIKELY(replica->time.present_told_us == replica->now.now_us))
+        return (int64_t)replica->time.present_told_ms;
     uint64_t present = replica_present_ms(replica);
-    replica->present_told_us = replica->now.now_us;
-    if (present > replica->present_told_ms) replica->present_told_ms = present;
-    return (int64_t)replica->present_told_ms;
+    replica->time.present_told_us = replica->now.now_us;
+    if (present > replica->time.present_told_ms) replica->time.present_told_ms = present;
+    return (int64_t)replica->time.present_told_ms;
 }
 
 /* A follower takes the log's time for its reference, lest it lead with a clock that was wrong from
@@ -77,8 +77,8 @@ void replica_follow_stamp(struct replica *replica, uint64_t stamp_ms, bool is_pr
         log_clock_set(&replica->clock, stamp_ms, replica->now.now_us);
     log_clock_follow(&replica->clock, stamp_ms, replica->now.now_us);
     if (!is_present && stamp_ms <= expected_ms(replica)) return;
-    replica->wall_ms = stamp_ms;
-    replica->wall_us = replica->now.now_us;
+    replica->time.wall_ms = stamp_ms;
+    replica->time.wall_us = replica->now.now_us;
 }
 
 static void hear_own_clock(struct replica *replica) {
@@ -114,8 +114,8 @@ void replica_begin_clock(struct replica *replica, int64_t offset_ms) {
 
 void replica_notice_pause(struct replica *replica) {
     int64_t gap_ms = (int64_t)replica->now.wall_ms - (int64_t)(replica->now.now_us / 1000);
-    bool may_have_paused = gap_ms - replica->gap_ms > PAUSE_MS;
-    replica->gap_ms = gap_ms;
+    bool may_have_paused = gap_ms - replica->time.gap_ms > PAUSE_MS;
+    replica->time.gap_ms = gap_ms;
     if (LIKELY(!may_have_paused) || !replica->leading || replica->state != REPLICA_RUNNING) return;
     struct raft_event event = {.type = RAFT_EVENT_PAUSED};
     replica_raft_step(replica, &event);
@@ -179,7 +179,7 @@ void replica_follow_own_clock(struct replica *replica) {
 void replica_tend_clock(struct replica *replica) {
     if (replica->now.now_us < replica_clock_deadline_us(replica)) return;
     const struct members *members = raft_members(replica->raft);
-    replica->clock_told_us = replica->now.now_us;
+    replica->time.clock_told_us = replica->now.now_us;
     hear_own_clock(replica);
     for (uint32_t i = 0; i < members->count; i++)
         replica_tell_clock(replica, members->at[i].id);
@@ -187,7 +187,7 @@ void replica_tend_clock(struct replica *replica) {
 }
 
 uint64_t replica_clock_deadline_us(const struct replica *replica) {
-    return keeps_dates(replica) ? replica->clock_told_us + TELL_US : UINT64_MAX;
+    return keeps_dates(replica) ? replica->time.clock_told_us + TELL_US : UINT64_MAX;
 }
 
 bool replica_read_clock(struct bytes body, int64_t *offset_ms) {
@@ -212,7 +212,7 @@ void replica_apply_clock(struct replica *replica, struct bytes body) {
  */
 
 uint64_t replica_clock_ahead_ms(const struct replica *replica) {
-    return keeps_dates(replica) ? 0 : replica->clock_ahead_ms;
+    return keeps_dates(replica) ? 0 : replica->time.clock_ahead_ms;
 }
 
 int64_t replica_clock_error_ms(const struct replica *replica) {

@@ -4,7 +4,7 @@
  * crashed twice at one command of the next entry, because it promised to, or because its state
  * includes a command that the log has skipped. */
 #include "base/hash.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/halt/halt_internal.h"
 
 enum {
     WRITE_RETRY_US = 1000 * 1000,
@@ -13,10 +13,6 @@ enum {
 };
 
 /* --- the file -------------------------------------------------------------------------------- */
-
-uint64_t replica_halt_key(const struct replica *replica) {
-    return hash_bytes(bytes_of(replica->config.cluster, sizeof(replica->config.cluster)), 0);
-}
 
 void replica_halt_find_file(struct replica *replica, const struct disk_completion *listed) {
     struct halt *halt = &replica->halt;
@@ -364,17 +360,9 @@ void replica_tend_halt(struct replica *replica) {
 
 /* --- looking at it --------------------------------------------------------------------------- */
 
-bool replica_is_halted(const struct replica *replica) {
-    return replica->halt.kind != HALT_NONE && replica->state == REPLICA_RUNNING;
-}
-
 enum halt_kind replica_halt_kind(const struct replica *replica) {
     const struct halt *halt = &replica->halt;
     return halt->kind == HALT_PROMISED && !file_is_current(halt) ? HALT_PENDING : halt->kind;
-}
-
-bool replica_halt_needs_snapshot(const struct replica *replica) {
-    return replica->halt.source != 0 || replica->halt.kind == HALT_DIVERGED;
 }
 
 bool replica_next_skip(struct replica *replica, struct skip *skip) {

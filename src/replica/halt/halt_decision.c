@@ -8,7 +8,7 @@
  * halt_report from applied_index to cannot_save: four indexes (8 each), the promise (SKIP_SIZE),
  * kind and source (4 each), two flags (1 each); then a checksum (8). */
 #include "base/hash.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/halt/halt_internal.h"
 
 enum {
     REPORT_US = 100 * 1000,
@@ -147,7 +147,7 @@ static void fetch_snapshot(struct replica *replica) {
     const struct halt *halt = &replica->halt;
     if (replica->leading || halt->reports[halt->source].snapshot_index < halt->needed_index) return;
     struct raft_wanted wanted = {.node = halt->source, .position = {.index = halt->needed_index}};
-    replica_receiver_want(replica, &wanted);
+    replica->callbacks->snapshot_wanted(replica, &wanted);
 }
 
 /* --- whether the command can be skipped ------------------------------------------------------ */
@@ -372,22 +372,6 @@ void replica_decide(struct replica *replica, const struct replica_operation *ope
 }
 
 /* --- decisions for peers that catch up ------------------------------------------------------- */
-
-void replica_send_skips(struct replica *replica, const struct raft_message *append) {
-    const struct skips *skips = &replica->halt.skips;
-    uint64_t first = entry_index(append->entries[0].image), end = first + append->entry_count;
-    struct replica_packet *packet = NULL;
-    for (uint32_t i = 0; i < skips->count; i++) {
-        const struct skip *skip = &skips->at[i];
-        uint64_t index = skip->position.index;
-        if (!skip_omits_command(skip) || index < first || index >= end) continue;
-        if (packet == NULL) packet = packet_create(append->to, append->bulk, PACKET_SKIPS);
-        skip_write(skip, &packet->head);
-    }
-    if (packet == NULL) return;
-    skips_seal(&packet->head, 1, replica_halt_key(replica));
-    replica_send(replica, packet, 0);
-}
 
 enum error replica_receive_skips(struct replica *replica, struct bytes body) {
     struct skips received = {0};

@@ -14,7 +14,7 @@
  *     it is blocked (WAIT, BLPOP)         its requests are kept; no turn looks at it */
 #include "base/memory.h"
 #include "src/replica/session/output.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 
 /* A client that has this many bytes of waiting reads and replies is not read from any further. */
 static const size_t waiting_max = 1 << 20;

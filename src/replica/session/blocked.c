@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/session/output.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 #include "storages/keyspace/waiters.h"
 
 void session_park(struct replica *replica, struct session *session, bool silent) {

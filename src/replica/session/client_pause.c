@@ -5,15 +5,11 @@
  * alike. So they have certainly not been done, and the node that they came from takes them apart:
  * what the pause stops it keeps until the end, with all that the same clients sent behind it; the
  * rest goes into its next batch. No client hears an error. */
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 #include "storages/acl/users.h"
 
 static const struct pause *pause_of(const struct replica *replica) {
     return storages_pause(replica->storages);
-}
-
-uint32_t replica_batch_flags(const struct replica *replica) {
-    return REPLICA_ENTRY_BATCH | (pause_of(replica)->count & 0xff) << 8;
 }
 
 bool replica_postpones(const struct replica *replica, uint32_t flags) {

@@ -4,7 +4,7 @@
 #include "base/table.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 
 /* The leader applies an entry first. An idle node would hear with the next heartbeat only that it
  * is committed. */

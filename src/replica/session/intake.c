@@ -6,7 +6,7 @@
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 #include "storages/generic/eviction.h"
 
 /* At the node's bound a client is read from while what it has begun is no larger. */
@@ -155,8 +155,8 @@ void session_read(struct replica *replica, struct session *session, const struct
         pending->attached = true;
         return;
     }
-    pending->context = replica->next_context;
-    replica->context_wanted = true;
+    pending->context = replica->reads.next_context;
+    replica->reads.context_wanted = true;
     session->indexed_reads++;
     replica_add_reader(replica, session);
 }

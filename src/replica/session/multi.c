@@ -4,8 +4,8 @@
 #include "base/number.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
+#include "src/replica/session/session_internal.h"
 #include "src/replica/session/tracking.h"
-#include "src/replica/state/replica_internal.h"
 
 /* Literals stand in the log: a group's long ones end where its body has this size. */
 enum { LITERALS_UNTIL_BYTES = 256 << 20 };

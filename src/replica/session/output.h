@@ -6,7 +6,7 @@
  * queued, because queued reads run together, whether or not the client takes their replies. */
 #pragma once
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 
 /* The size that session->output may reach; 0: any. The driver's own sessions have no limit. */
 static inline size_t session_output_limit(const struct replica *replica,

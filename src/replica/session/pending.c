@@ -9,7 +9,7 @@
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 
 /* --- life ------------------------------------------------------------------------------------ */
 
@@ -308,11 +308,11 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     }
     if (may_need_tick && call.deadline_met_ms != 0) {
         uint64_t present =
-            replica->leading ? replica_present_ms(replica) : replica->leader_stamp_ms;
+            replica->leading ? replica_present_ms(replica) : replica->reads.leader_stamp_ms;
         if (call.deadline_met_ms <= (int64_t)present) {
             session->output.size = before;
             replica->tick_wanted = true;
-            replica->read_met_deadline = true;
+            replica->reads.read_met_deadline = true;
             outbox_take_back(storages_outbox(replica->storages), call.letters);
             session_stop_following(replica, session);
             return false;
@@ -394,7 +394,7 @@ static void session_emit_first(struct replica *replica, struct session *session,
 
 static bool read_may_run(const struct replica *replica, const struct pending *pending) {
     if (pending->attached || replica->config.read_mode == REPLICA_READ_LOCAL) return true;
-    return pending->context <= replica->ready_context;
+    return pending->context <= replica->reads.ready_context;
 }
 
 /* Thousands may wait for long: each is asked again when it has waited an eighth longer. */
@@ -478,7 +478,7 @@ void replica_pump_readers(struct replica *replica) {
     for (uint32_t i = 0; i < replica->readers.count; i++) {
         struct session *session = replica->readers.at[i];
         session_pump(replica, session);
-        bool asks = session->memory_barrier > replica->ready_context; /* refusal.c */
+        bool asks = session->memory_barrier > replica->reads.ready_context; /* refusal.c */
         if (session->closed || (session->indexed_reads == 0 && !asks)) {
             if (session->paused) session_mark_dirty(replica, session); /* It may go on. */
             session->reader = false;

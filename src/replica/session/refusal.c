@@ -1,5 +1,5 @@
 /* refusal.c: why a command is not carried out: no leave, no memory, no cluster yet. */
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 
 const char session_not_yet[] = "";
 

@@ -8,7 +8,7 @@
  * logs in, it waits until all that was committed is applied here. */
 #pragma once
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 #include "storages/acl/users.h"
 
 /* Why the command just parsed is refused: NULL, an error or session_not_yet. Asked of sessions that

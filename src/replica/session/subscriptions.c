@@ -2,7 +2,7 @@
  * when their commands are parsed, and answered while this node, alone, reads its log. */
 #include "base/memory.h"
 #include "base/table.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 #include "storages/acl/users.h"
 #include "storages/emitter/emitter.h"
 

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/session/output.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 
 enum {
     FORGOTTEN_BY_TURN = 1000, /* of keys beyond the limit */
@@ -344,7 +344,7 @@ void session_track(struct replica *replica, struct session *session,
         storages_tell_changes(replica->storages, true);
         tracking->unanswered = 0;
         tracking->is_cut_off = is_cut_off(replica); /* It has nothing that it should forget. */
-        replica->clock_told_us = 0;                 /* The leader learns that this node listens. */
+        replica->time.clock_told_us = 0;            /* The leader learns that this node listens. */
     }
     session->tracking =
         (uint8_t)((session->tracking & TRACKING_CHOSEN) | TRACKING_ON | wish->flags);

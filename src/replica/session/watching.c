@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/session/rights.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/session/session_internal.h"
 
 void session_begin_watching(struct replica *replica, struct session *session,
                             const struct request *request) {

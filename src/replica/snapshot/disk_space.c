@@ -8,13 +8,12 @@
  * in no log and has no time-out, and the leader needs no policy to be fair to its followers. So a
  * node that waits for compaction sends the rate that it can take to all members (THROTTLE). */
 #include "raft/journal/segment.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/snapshot/snapshot_internal.h"
 
 enum {
     UPDATE_US = 10 * 1000,
     LIST_US = 1000 * 1000,
     RETRY_US = 200 * 1000, /* time to remove the file of a failed snapshot */
-    BURST_US = 5 * 1000,   /* unused rate is saved up for this long, because timers are coarse */
     FAILURES_MAX = 2,      /* the second attempt runs without concurrent writes */
     /* For how long one node may slow the cluster down for another, in expected snapshot times. */
     PEER_WAIT_SNAPSHOTS = 16,
@@ -80,10 +79,6 @@ void disk_space_listed(struct replica *replica, const struct disk_completion *co
 /* Counts sealed batches too, so that a large one is noticed before it is applied. */
 static uint64_t bytes_written(const struct replica *replica) {
     return replica->snapshots.log_bytes + replica->disk_space.sealed_bytes;
-}
-
-bool disk_space_refuses_batch(const struct replica *replica) {
-    return replica->open != NULL && replica->open->body_size > replica->disk_space.batch_max;
 }
 
 /* A node that is idle and has enough space makes no disk calls. */
@@ -190,13 +185,6 @@ bool disk_space_is_reserved_for_transfer(const struct replica *replica) {
     return replica->receiver.file.size > replica->disk_space.budget.snapshot_after;
 }
 
-bool disk_space_is_expected(const struct replica *replica) {
-    const struct disk_space *space = &replica->disk_space;
-    /* A disk that became full after the last update is judged by the next one. */
-    return space->is_measured && (space->expects_space || !space->was_full ||
-                                  journal_is_releasing_space(replica->journal));
-}
-
 /* --- throttling ------------------------------------------------------------------------------ */
 
 static uint64_t own_rate(const struct replica *replica, uint64_t log_bytes) {
@@ -236,25 +224,6 @@ enum error disk_space_receive_rate(struct replica *replica, uint32_t from, struc
     if (body.size != sizeof(uint64_t)) return ERROR_MALFORMED;
     note_rate(replica, from, load_u64(body.data));
     return ERROR_NONE;
-}
-
-uint64_t disk_space_seal_us(const struct replica *replica) {
-    const struct disk_space *space = &replica->disk_space;
-    if (UNLIKELY(space->is_nearly_full) && journal_is_refilling(replica->journal))
-        return UINT64_MAX;
-    if (LIKELY(space->rate == DISK_UNLIMITED)) return 0;
-    if (space->rate == 0) return UINT64_MAX;
-    return space->batch_us + space->batch_bytes * 1000 * 1000 / space->rate;
-}
-
-void disk_space_sealed(struct replica *replica, uint64_t bytes) {
-    struct disk_space *space = &replica->disk_space;
-    space->sealed_bytes += bytes;
-    if (LIKELY(space->rate == DISK_UNLIMITED)) return;
-    uint64_t now_us = replica->now.now_us, allowed_us = lower(disk_space_seal_us(replica), now_us);
-    space->batch_us = now_us - lower(now_us - allowed_us, BURST_US);
-    space->batch_bytes = bytes;
-    replica->statistics.batches_throttled++;
 }
 
 /* --- updates --------------------------------------------------------------------------------- */

@@ -8,8 +8,8 @@
 #include <stdio.h>
 
 #include "raft/types/members.h"
+#include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/state/mend.h"
-#include "src/replica/state/replica_internal.h"
 
 static bool is_only_voter(const struct replica *replica) {
     const struct members *members = raft_members(replica->raft);

@@ -14,7 +14,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/state/snapshot_packets.h"
 
 enum {

@@ -16,7 +16,7 @@
  * Each hash is of what stands before it in its head or row; a row's is keyed with the file's
  * checksum. The first row that does not fit ends them. */
 #include "base/memory.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/state/snapshot_packets.h"
 
 enum { HEAD_SIZE = 8 + SNAPSHOT_FILE_SIZE + 8 + 8, ROW_SIZE = 24 };

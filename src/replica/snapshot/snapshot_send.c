@@ -16,7 +16,7 @@
  * of it again; so a file that cannot be read, or that somebody begins anew with who had all of it,
  * is replaced by another one. */
 #include "base/hash.h"
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/state/snapshot_packets.h"
 
 /* A node that asked for nothing for so long is not being fed any more: the time in which one that

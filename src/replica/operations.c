@@ -3,7 +3,7 @@
  * The node that was asked keeps the question until a leader has answered it, and asks again when
  * the link was broken or another node leads. An answer says that it was begun, or why not; what
  * comes of it shows in the node's own state: another leader, a digest. */
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/node_internal.h"
 
 enum {
     ASK_AGAIN_US = 200 * 1000,
@@ -12,7 +12,7 @@ enum {
 };
 
 static struct open_operation *find_operation(struct replica *replica, uint64_t number) {
-    struct open_operation *open = &replica->operations[number % OPERATIONS_MAX];
+    struct open_operation *open = &replica->admin.operations[number % OPERATIONS_MAX];
     return number != 0 && open->number == number ? open : NULL;
 }
 
@@ -146,19 +146,19 @@ static void tend_operation(struct replica *replica, struct open_operation *open)
 
 void replica_tend_operations(struct replica *replica) {
     for (uint32_t i = 0; i < OPERATIONS_MAX; i++)
-        tend_operation(replica, &replica->operations[i]);
+        tend_operation(replica, &replica->admin.operations[i]);
 }
 
 uint64_t replica_operate(struct replica *replica, const struct replica_operation *operation) {
-    uint64_t number = ++replica->next_operation;
-    replica->operations[number % OPERATIONS_MAX] =
+    uint64_t number = ++replica->admin.next_operation;
+    replica->admin.operations[number % OPERATIONS_MAX] =
         (struct open_operation){.number = number, .operation = *operation};
     return number;
 }
 
 bool replica_operation_answered(const struct replica *replica, uint64_t number,
                                 struct replica_answer *answer) {
-    const struct open_operation *open = &replica->operations[number % OPERATIONS_MAX];
+    const struct open_operation *open = &replica->admin.operations[number % OPERATIONS_MAX];
     if (open->number != number || !open->answered) return false;
     *answer = open->answer;
     return true;
@@ -182,17 +182,4 @@ enum error replica_receive_answer(struct replica *replica, uint32_t from, struct
     else
         note_answer(open, &answer);
     return ERROR_NONE;
-}
-
-/* --- barriers -----------------------------------------------------------------------------------
- */
-
-uint64_t replica_barrier_begin(struct replica *replica) {
-    replica->context_wanted = true;
-    replica->barrier_context = replica->next_context;
-    return replica->barrier_context;
-}
-
-bool replica_barrier_is_passed(const struct replica *replica, uint64_t barrier) {
-    return replica->ready_context >= barrier;
 }

@@ -12,64 +12,10 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/replica/node_internal.h"
 #include "src/replica/replay.h"
-#include "src/replica/session/rights.h"
-#include "src/replica/state/replica_internal.h"
-#include "storages/keyspace/waiters.h"
-#include "storages/scripts/scripts.h"
 
 enum { RETRY_ELECTIONS = 4, FETCH_BYTES = 1 << 20 };
-
-/* --- unloading and replacing ------------------------------------------------------------------ */
-
-bool replica_is_unloaded(const struct replica *replica) {
-    return replica->is_unloaded;
-}
-
-bool replica_may_unload(const struct replica *replica) {
-    return !replica->leading && !storages_has_view(replica->storages) &&
-           replica->verify_phase != VERIFY_RUNS && replica->reload.phase == RELOAD_IDLE;
-}
-
-void replica_unload(struct replica *replica) {
-    CHECK(replica_may_unload(replica));
-    if (replica->is_unloaded) return;
-    replica->is_unloaded = true;
-    replica->verify_phase = VERIFY_NONE; /* The state that was to be digested is gone. */
-    replica_note_unfit(replica);
-    storages_unload(replica->storages);
-    replica->more_to_free = true;
-    raft_shorten_tail(replica->raft, 0);
-}
-
-void replica_replace_state(struct replica *replica, struct applied_state state) {
-    CHECK(replica->is_unloaded);
-    struct storages *old = replica->storages;
-    replica->is_unloaded = false;
-    replica->reload.retry_us = 0;
-    replica->storages = state.storages;
-    storages_lend_region(replica->storages, replica->config.script_region);
-    replica->present_told_us = 0;
-    *storages_statistics(replica->storages) = *storages_statistics(old);
-    storages_take_followers(replica->storages, old);
-    storages_take_garbage(replica->storages, old);
-    watches_lose(&replica->watches, replica->storages);
-    replica_lose_tracked(replica);
-    replica_note_users(replica);
-    waiters_judge_followers(replica->storages, replica->config.registry);
-    replica->applied_index = state.position.index;
-    replica->applied_term = state.position.term;
-    replica->applied_hash = state.position.hash;
-    origins_clear(&replica->origins);
-    replica->origins = state.origins;
-    replica_follow_stamp(replica, (uint64_t)storages_now_ms(replica->storages), false);
-    (void)replica_check_level(replica);
-    replica_renew_origin(replica);
-    storages_unit_end(replica->storages); /* Serves blocked stream readers from the new state. */
-    replica_deliver(replica);
-}
-
-/* --- reloading -------------------------------------------------------------------------------- */
 
 /* Returns the state that was being built, or NULL. */
 static struct storages *end_attempt(struct reload *reload) {

@@ -1,0 +1,119 @@
+/* clients.c: the driver's calls for client connections: open, receive, send and close. */
+#include "base/memory.h"
+#include "base/table.h"
+#include "src/replica/node_internal.h"
+#include "storages/acl/users.h"
+#include "storages/keyspace/waiters.h"
+
+/* No two nodes' clients have one id, so that CLIENT UNBLOCK finds them all; they fit a double, as
+ * some libraries keep them. */
+static uint64_t first_client_id(const struct replica *replica) {
+    uint32_t node = replica->config.raft.id;
+    return node <= 1 ? 0 : (uint64_t)(node - 1) << SESSION_ID_NODE_SHIFT;
+}
+
+struct session *replica_client_open(struct replica *replica, void *owner,
+                                    struct replica_moment moment) {
+    replica_begin_event(replica, moment);
+    struct session *session = memory_allocate_zeroed(sizeof(*session));
+    session->id = first_client_id(replica) + ++replica->next_session;
+    session->owner = owner;
+    session->names =
+        owner == NULL ? replica->config.registry : command_names(replica->config.registry);
+    session->protocol = 2;
+    session->authenticated = true;
+    session->user =
+        owner == NULL ? RECORD_OF_NOBODY : USER_DEFAULT; /* the driver's own: no rights */
+    session->references = 1;
+    session->read_window = READ_WINDOW_FIRST;
+    session->opened_us = session->last_active_us = replica->now.now_us;
+    (void)table_add(replica->sessions, session);
+    return session;
+}
+
+void replica_client_received(struct replica *replica, struct session *session, size_t size,
+                             struct replica_moment moment) {
+    replica_begin_event(replica, moment);
+    CHECK(size <= session->input.capacity - session->input.size);
+    session->input.size += size;
+    session->input_bytes += size;
+    session->last_active_us = replica->now.now_us;
+    replica->statistics.input_bytes += size;
+    replica->turn_had_input = true;
+    session_take_in(replica, session);
+    if (session_is_over_limit(replica, session)) {
+        session->ending = SESSION_ENDS_NOW;
+        session_mark_dirty(replica, session);
+    }
+}
+
+void replica_client_close(struct replica *replica, struct session *session) {
+    CHECK(!session->closed);
+    session_cancel_unsealed(replica, session);
+    session_note_gone(replica, session);
+    session_stop_following(replica, session);
+    if (session->is_parked)
+        waiters_note_deaf(storages_waiters(replica->storages), replica->origin, session->id);
+    session_clear_pending(replica, session);
+    replica_change_forget(replica, session->wait_change);
+    session_unwatch(replica, session);
+    session_untrack(replica, session);
+    session->closed = true;
+    uint32_t position = table_find(replica->sessions, bytes_of(&session->id, sizeof(session->id)));
+    CHECK(position != TABLE_NONE);
+    (void)table_remove(replica->sessions, position);
+    session_let_go(session);
+}
+
+void replica_set_output_limits(struct replica *replica, struct replica_output_limits limits) {
+    replica->config.output_limits = limits;
+}
+
+void replica_set_query_limit(struct replica *replica, size_t query_buffer_limit) {
+    replica->config.query_buffer_limit = query_buffer_limit;
+}
+
+bool replica_client_may_read(const struct replica *replica, const struct session *session) {
+    return session_may_read(replica, session);
+}
+
+bool replica_has_interrupted(const struct replica *replica) {
+    return replica->turn_was_long;
+}
+
+void replica_go_on(struct replica *replica, struct replica_moment moment) {
+    replica_begin_event(replica, moment);
+    replica_resume_paused(replica);
+}
+
+void replica_client_sent(struct replica *replica, struct session *session,
+                         struct replica_moment moment) {
+    replica_begin_event(replica, moment);
+    if (session->paused) replica_resume_paused(replica);
+}
+
+struct session *replica_next_dirty(struct replica *replica) {
+    for (;;) {
+        struct session *session = replica->dirty_first;
+        if (session == NULL) return NULL;
+        replica->dirty_first = session->dirty_next;
+        if (session->dirty_next == NULL) replica->dirty_last = NULL;
+        session->dirty_next = NULL;
+        session->dirty = false;
+        bool closed = session->closed;
+        session_let_go(session);
+        if (!closed) return session;
+    }
+}
+
+void replica_session_reset(struct replica *replica, struct session *session) {
+    multi_forget(session);
+    session_unwatch(replica, session);
+    session_untrack(replica, session);
+    if (session->subscriptions > 0) session_note_gone(replica, session);
+    session_forget_plans(session);
+    session->protocol = 2;
+    session->db = 0;
+    session->reply_mode = SESSION_REPLY_ON;
+    buffer_clear(&session->name);
+}

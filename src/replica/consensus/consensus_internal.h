@@ -1,0 +1,148 @@
+/* consensus_internal.h: driving the Raft core and proposing entries. */
+#pragma once
+
+#include "src/replica/state/replica_internal.h"
+
+/* --- step.c ----------------------------------------------------------------------------------- */
+/* Carries its output on; returns why the event was refused, if it was. */
+enum raft_refusal replica_raft_step(struct replica *replica, struct raft_event *event);
+/* Heartbeat interval and election time-out as the settings say; the core is told of a change. */
+void replica_note_timing(struct replica *replica);
+/* Before these entries are sent to a peer: the decisions about them go first. */
+void replica_send_skips(struct replica *replica, const struct raft_message *append);
+
+/* --- disk_full.c ------------------------------------------------------------------------------ */
+/* Informs the core if the reasons why this node should not lead have changed. */
+void replica_note_unfit(struct replica *replica);
+/* Leader: tells the others while its disk is full, and finds out whether there is a successor. */
+void replica_tend_full(struct replica *replica);
+enum error replica_receive_full(struct replica *replica, uint32_t from, struct bytes body) MUST_USE;
+
+/* --- forward.c -------------------------------------------------------------------------------- */
+bool replica_is_full(const struct replica *replica);
+/* The error for a write that found no room on the leader's disk. */
+const char *replica_no_room_text(const struct replica *replica);
+/* Of the header of a batch that is sealed now. */
+uint32_t replica_batch_flags(const struct replica *replica);
+struct batch *replica_open_batch(struct replica *replica);
+bool replica_can_seal(const struct replica *replica);
+/* For so long that clients are told. */
+bool replica_is_cut_off(const struct replica *replica);
+/* Why no batch of this node's could come into the log. A full window is no obstacle: it empties. */
+enum replica_obstacle { OBSTACLE_NONE, OBSTACLE_NO_LEADER, OBSTACLE_NO_ROOM };
+enum replica_obstacle replica_obstacle(const struct replica *replica);
+/* The open batch is ready to go now; or when it will be, if nothing else comes: 0 for the next turn
+ * without input, UINT64_MAX if that hangs on something else. */
+bool replica_wants_to_seal(const struct replica *replica);
+uint64_t replica_seal_deadline_us(const struct replica *replica);
+void replica_seal(struct replica *replica);
+/* Seals and sends a batch other than the open one. */
+void replica_seal_batch(struct replica *replica, struct batch *batch);
+/* Sends all batches of the window from this number on to the leader (or proposes them). */
+void replica_resend(struct replica *replica, uint64_t from_number);
+/* The leader says that it wants this batch next. */
+void replica_expect(struct replica *replica, uint64_t number);
+void replica_ask_for_origin(struct replica *replica);
+/* Leader: leadership is about to change hands. What were proposed now, by whomever, would put off
+ * the moment at which the next leader has everything; once that is told to campaign, it would lose
+ * its election for want of it. */
+bool replica_is_handing_over(const struct replica *replica);
+
+/* --- time.c ----------------------------------------------------------------------------------- */
+/* Log time now: the leader's stamps; another node's estimate of them. */
+uint64_t replica_present_ms(struct replica *replica);
+uint64_t replica_peek_present_ms(const struct replica *replica);
+/* An entry that is applied has this stamp; `is_present`: it was made at this node's request. */
+void replica_follow_stamp(struct replica *replica, uint64_t stamp_ms, bool is_present);
+/* After each look at the clocks: a wall clock that jumps ahead of the boot clock may tell that both
+ * stood still, as in a virtual machine that was paused, and the promises that a lease rests on are
+ * over. Nothing tells it before the wall clock is put right. */
+void replica_notice_pause(struct replica *replica);
+/* This node leads from now on; `offset_ms` as the newest CLOCK in its log has it. */
+void replica_begin_clock(struct replica *replica, int64_t offset_ms);
+/* A single voter corrects wall time at once. Called before a batch is proposed, so that absolute
+ * expiry times in the batch are compared with the new time. */
+void replica_follow_own_clock(struct replica *replica);
+/* The others hear this node's clocks; the leader looks whether wall time has to move. */
+void replica_tend_clock(struct replica *replica);
+uint64_t replica_clock_deadline_us(const struct replica *replica);
+void replica_tell_clock(struct replica *replica, uint32_t to);
+enum error replica_receive_clock(struct replica *replica, uint32_t from,
+                                 struct bytes body) MUST_USE;
+void replica_apply_clock(struct replica *replica, struct bytes body);
+/* The offset that an entry CLOCK says; false: it says none. */
+bool replica_read_clock(struct bytes body, int64_t *offset_ms);
+
+/* Every call that brings an event begins with this. */
+static inline void replica_begin_event(struct replica *replica, struct replica_moment moment) {
+    if (moment.now_us > replica->now.now_us) replica->now.now_us = moment.now_us;
+    replica->now.wall_ms = moment.wall_ms;
+    if (!replica->turn_begun) {
+        replica->turn_begun = true;
+        replica->first = replica->now;
+    }
+    replica_notice_pause(replica);
+}
+
+/* --- level.c ---------------------------------------------------------------------------------- */
+/* Leader: raises it when all members speak more. */
+void replica_tend_level(struct replica *replica);
+void replica_apply_level(struct replica *replica, struct bytes body);
+/* Of a snapshot that was loaded: false, and the node takes no part, if it speaks less. */
+bool replica_check_level(struct replica *replica);
+/* A command above the level: whether the client may wait for it, since nobody is known to be in the
+ * way; and else the error that names who is. */
+bool replica_awaits_level(const struct replica *replica, const struct session *session,
+                          const struct request *request);
+const char *replica_refuse_above_level(struct replica *replica, const struct request *request);
+/* The most arguments, the name included, that a command may have below LEVEL_OF_PARITY. */
+enum { ARGS_MAX_BEFORE_PARITY = 1024 * 1024 };
+
+/* The feature level that a request needs. */
+static inline uint32_t request_level(const struct request *request) {
+    uint32_t level = request->command->level;
+    bool is_long = UNLIKELY(request->count > ARGS_MAX_BEFORE_PARITY);
+    return is_long && level < LEVEL_OF_PARITY ? LEVEL_OF_PARITY : level;
+}
+
+/* --- read_index.c ----------------------------------------------------------------------------- */
+/* Asks for a read index beside those that this turn's reads may want; returns its context: passed
+ * as a barrier is (replica_barrier_is_passed). */
+uint64_t replica_ask_for_index(struct replica *replica);
+
+/* --- deferral.c ------------------------------------------------------------------------------- */
+/* For a new open batch: reserves its first record, if this node has a limit. */
+void deferral_open_batch(struct replica *replica, struct batch *batch);
+/* Fills that record in, just before the batch is sealed. */
+void deferral_seal_batch(struct replica *replica, struct batch *batch);
+/* With `is_holding`: whether the open batch may be sealed now. */
+bool deferral_may_retry(const struct replica *replica);
+/* With `is_holding`, at the end of a turn: lets RAFT EVICT overtake the commands that wait. */
+void deferral_pass_eviction(struct replica *replica);
+
+/* --- leader.c --------------------------------------------------------------------------------- */
+/* The leader's side. */
+void replica_begin_leading(struct replica *replica);
+enum error replica_accept_forward(struct replica *replica, uint32_t from, struct bytes packet,
+                                  struct chunk *chunk) MUST_USE;
+enum error replica_accept_origin(struct replica *replica, uint32_t from,
+                                 struct bytes body) MUST_USE;
+/* What kept a leader from taking batches is over: those whose batches it did not take send them
+ * again. */
+void replica_call_back(struct replica *replica);
+void replica_propose_tick(struct replica *replica);
+/* Leader: an entry of the replica's own; returns its index. */
+uint64_t replica_propose(struct replica *replica, enum replica_entry_kind kind, struct bytes body);
+/* Leader: returns the entry's index, that of the one under way if there is one; 0: no room. */
+uint64_t replica_propose_verify(struct replica *replica);
+/* Appends an image to the own log; the chunk reference passes on. */
+void replica_propose_image(struct replica *replica, struct chunk *chunk, char *image);
+
+/* --- throttle.c ------------------------------------------------------------------------------- */
+/* Whether a full disk is about to have space again, so that writes should wait instead of fail. */
+bool disk_space_is_expected(const struct replica *replica);
+/* The open batch is larger than the space that is left. */
+bool disk_space_refuses_batch(const struct replica *replica);
+/* The earliest time at which this node may seal its next batch; UINT64_MAX: not known yet. */
+uint64_t disk_space_seal_us(const struct replica *replica);
+void disk_space_sealed(struct replica *replica, uint64_t bytes);

@@ -1,0 +1,155 @@
+/* step.c: passes an event to the Raft core and carries out its output, in a fixed order.
+ *
+ * Output that concerns a later folder goes through struct replica_callbacks. */
+#include "base/memory.h"
+#include "src/replica/consensus/consensus_internal.h"
+
+void replica_send_skips(struct replica *replica, const struct raft_message *append) {
+    const struct skips *skips = &replica->halt.skips;
+    uint64_t first = entry_index(append->entries[0].image), end = first + append->entry_count;
+    struct replica_packet *packet = NULL;
+    for (uint32_t i = 0; i < skips->count; i++) {
+        const struct skip *skip = &skips->at[i];
+        uint64_t index = skip->position.index;
+        if (!skip_omits_command(skip) || index < first || index >= end) continue;
+        if (packet == NULL) packet = packet_create(append->to, append->bulk, PACKET_SKIPS);
+        skip_write(skip, &packet->head);
+    }
+    if (packet == NULL) return;
+    skips_seal(&packet->head, 1, replica_halt_key(replica));
+    replica_send(replica, packet, 0);
+}
+
+static void send_message(struct replica *replica, const struct raft_message *message) {
+    if (UNLIKELY(replica->halt.skips.count > 0) && message->entry_count > 0)
+        replica_send_skips(replica, message);
+    struct replica_packet *packet = packet_create(message->to, message->bulk, PACKET_RAFT);
+    raft_message_encode(message, &packet->head);
+    if (message->entry_count > 0) {
+        packet->spans = memory_allocate(message->entry_count * sizeof(struct bytes));
+        packet->chunks = memory_allocate(message->entry_count * sizeof(struct chunk *));
+        packet->span_count = message->entry_count;
+    }
+    for (uint32_t i = 0; i < message->entry_count; i++) {
+        const struct entry *entry = &message->entries[i];
+        packet->spans[i] = bytes_of(entry->image, entry_size(entry->image));
+        packet->chunks[i] = chunk_hold(entry->chunk);
+    }
+    replica_send(replica, packet, message->wait_for);
+}
+
+static void note_leadership(struct replica *replica) {
+    uint32_t leader = raft_leader(replica->raft);
+    uint64_t term = raft_term(replica->raft);
+    bool leading = raft_role(replica->raft) == RAFT_LEADER;
+    if (leading && (!replica->leading || replica->leading_term != term)) {
+        replica->leading_term = term;
+        replica->statistics.elections++;
+        replica->leading = true;
+        replica_begin_leading(replica);
+        replica->callbacks->elected(replica);
+    }
+    replica->leading = leading;
+    if (leader == replica->known_leader && term == replica->known_term) return;
+    if (leader != 0 && leader != replica->known_leader) replica->statistics.leader_changes++;
+    replica->known_leader = leader;
+    replica->known_term = term;
+    replica->origin_asked_us = 0;
+    replica->reads.asked_us = 0;
+    replica->tick_asked_us = 0;
+    replica->disk_full.leader_full_until_us = 0;
+    if (leader != 0) replica_resend(replica, 0);
+}
+
+static void note_change(struct replica *replica, const struct raft_change *change) {
+    replica->reports.role_changes[replica->reports.role_changes_next++ % ROLE_CHANGES_MAX] =
+        *change;
+    if (replica->reports.role_changes_next - replica->reports.role_changes_first > ROLE_CHANGES_MAX)
+        replica->reports.role_changes_first++;
+}
+
+static void note_granted(struct replica *replica, const struct raft_read *read) {
+    if (!read->granted) {
+        replica->reads.asked_us = 0; /* ask again soon */
+        return;
+    }
+    if (replica->reads.granted_count == replica->reads.granted_capacity) {
+        replica->reads.granted_capacity =
+            replica->reads.granted_capacity == 0 ? 16 : replica->reads.granted_capacity * 2;
+        replica->reads.granted = memory_resize(
+            replica->reads.granted, replica->reads.granted_capacity * sizeof(struct granted_read));
+    }
+    replica->reads.granted[replica->reads.granted_count++] =
+        (struct granted_read){read->context, read->index, read->stamp_ms};
+}
+
+enum raft_refusal replica_raft_step(struct replica *replica, struct raft_event *event) {
+    event->now_us = replica->now.now_us;
+    event->stamp_ms = replica_present_ms(replica);
+    struct raft_output output;
+    raft_step(replica->raft, event, &output);
+    enum raft_refusal refusal = output.refusal;
+    /* A node that stops is to the others as one whose disk answers no more: what is asked of it now
+     * never becomes durable, and nothing that waits for that leaves. */
+    for (uint32_t i = 0; i < output.persist_count && !replica->stopping; i++) {
+        journal_persist(replica->journal, &output.persists[i]);
+    }
+    if (output.installed) replica->callbacks->snapshot_installed(replica);
+    for (uint32_t i = 0; i < output.message_count; i++) {
+        send_message(replica, &output.messages[i]);
+    }
+    for (uint32_t i = 0; i < output.read_count; i++)
+        note_granted(replica, &output.reads[i]);
+    for (uint32_t i = 0; i < output.fetch_count && !replica->stopping; i++) {
+        journal_fetch(replica->journal, &output.fetches[i]);
+    }
+    if (output.lapse != NULL) {
+        replica->reports.lapses[output.lapse->node] = *output.lapse;
+        replica->statistics.lapses++;
+    }
+    if (output.change != NULL) note_change(replica, output.change);
+    if (output.want_snapshot.node != 0)
+        replica->callbacks->snapshot_wanted(replica, &output.want_snapshot);
+    if (output.state_changed) note_leadership(replica);
+    if (output.members_changed) replica->callbacks->members_changed(replica);
+    if (raft_diverged(replica->raft)) {
+        replica_fail(replica, "this node's log contradicts that of a leader below what is "
+                              "committed: it takes no part any more; keep its directory for "
+                              "inspection");
+    }
+    return refusal;
+}
+
+/* The cluster's timing is a setting in the log; one alone is told from the other, if need be. */
+void replica_note_timing(struct replica *replica) {
+    const struct storages_settings *settings = storages_settings(replica->storages);
+    struct raft_config *raft = &replica->config.raft;
+    uint64_t election_us = (uint64_t)settings->raft_election_timeout * 1000;
+    uint64_t heartbeat_us = (uint64_t)settings->raft_heartbeat_interval * 1000;
+    if (election_us == 0) election_us = replica->own_timing.election_us;
+    if (heartbeat_us == 0) heartbeat_us = replica->own_timing.heartbeat_us;
+    if (heartbeat_us > election_us / 2) heartbeat_us = election_us / 2;
+    if (election_us == raft->election_us && heartbeat_us == raft->heartbeat_us) return;
+    raft->election_us = election_us;
+    raft->heartbeat_us = heartbeat_us;
+    struct raft_event event = {
+        .type = RAFT_EVENT_TIMING, .heartbeat_us = heartbeat_us, .election_us = election_us};
+    replica_raft_step(replica, &event);
+}
+
+bool replica_next_change(struct replica *replica, struct raft_change *change) {
+    if (replica->reports.role_changes_first == replica->reports.role_changes_next) return false;
+    *change =
+        replica->reports.role_changes[replica->reports.role_changes_first++ % ROLE_CHANGES_MAX];
+    return true;
+}
+
+bool replica_next_lapse(struct replica *replica, struct raft_lapse *lapse) {
+    for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
+        if (replica->reports.lapses[node].node == 0) continue;
+        *lapse = replica->reports.lapses[node];
+        replica->reports.lapses[node].node = 0;
+        return true;
+    }
+    return false;
+}

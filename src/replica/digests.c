@@ -1,0 +1,110 @@
+/* digests.c: compares state digests between the nodes (compare.h), and stops a node whose state
+ * differs. */
+#include "src/replica/node_internal.h"
+#include "src/replica/state/mend.h"
+
+/* Whoever leads with a state that may be wrong steps down before anybody reads from it. */
+static void resign(struct replica *replica) {
+    if (!replica->leading) return;
+    struct raft_event event = {.type = RAFT_EVENT_RESIGN};
+    replica_raft_step(replica, &event);
+}
+
+static void judge(struct replica *replica, const struct compare *compare, uint64_t index) {
+    const struct members *members = raft_members(replica->raft);
+    uint32_t voters = members_voters(members) | members_next_voters(members);
+    if (replica->state == REPLICA_DAMAGED) return;
+    switch (compare_judge(compare, replica->config.raft.id, index, voters)) {
+    case COMPARE_AGREES:
+        return;
+    case COMPARE_MINORITY:
+        resign(replica);
+        replica_fail(replica,
+                     "this node's state differs from that of a majority at index %llu: it takes no "
+                     "part any more; keep its directory for inspection: " MEND_REPLACE("%u"),
+                     (unsigned long long)index, replica->config.raft.id);
+        return;
+    case COMPARE_NO_MAJORITY:
+        resign(replica);
+        replica_fail(replica,
+                     "the nodes' states differ at index %llu and no majority agrees: writes stop; "
+                     "keep all directories for inspection",
+                     (unsigned long long)index);
+        return;
+    }
+}
+
+static void tell_digest(struct replica *replica, enum packet_kind kind, uint64_t index,
+                        uint64_t digest) {
+    const struct members *members = raft_members(replica->raft);
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->at[i].id == replica->config.raft.id) continue;
+        struct replica_packet *packet = packet_create(members->at[i].id, true, kind);
+        buffer_append_u64(&packet->head, index);
+        buffer_append_u64(&packet->head, digest);
+        replica_send(replica, packet, 0);
+    }
+}
+
+void replica_compare(struct replica *replica) {
+    if (replica->raft == NULL) return; /* a replay (replay.h) */
+    const struct members *members = raft_members(replica->raft);
+    uint32_t self = replica->config.raft.id;
+    if (members->count == 1 && members->at[0].id == self) return;
+    if (!replica_state_is_settled(replica)) return;
+    uint64_t index = replica->applied_index, digest = replica_digest(replica);
+    compare_note(&replica->digests.compare, self, index, digest);
+    if (replica->state != REPLICA_RUNNING) return; /* still reading its log: nobody listens yet */
+    tell_digest(replica, PACKET_DIGEST, index, digest);
+    judge(replica, &replica->digests.compare, index);
+}
+
+enum error replica_receive_digest(struct replica *replica, uint32_t from, struct bytes body) {
+    if (body.size != 16 || !compare_is_due(load_u64(body.data))) return ERROR_MALFORMED;
+    compare_note(&replica->digests.compare, from, load_u64(body.data), load_u64(body.data + 8));
+    judge(replica, &replica->digests.compare, load_u64(body.data));
+    return ERROR_NONE;
+}
+
+/* While the log is read nobody listens; and one at a time: a node that is slow sits one out. */
+void replica_note_verify(struct replica *replica) {
+    if (replica->state != REPLICA_RUNNING || replica->digests.verify_phase != VERIFY_NONE) return;
+    if (!replica_state_is_settled(replica)) return;
+    replica->digests.verify_phase = VERIFY_DUE;
+    replica->digests.verify_index = replica->applied_index;
+}
+
+bool replica_verify_is_due(const struct replica *replica) {
+    return replica->digests.verify_phase == VERIFY_DUE && replica->state == REPLICA_RUNNING;
+}
+
+void replica_verify_begin(struct replica *replica) {
+    CHECK(replica_verify_is_due(replica) &&
+          replica->applied_index == replica->digests.verify_index);
+    replica->digests.verify_phase = VERIFY_RUNS;
+}
+
+void replica_verify_done(struct replica *replica, enum error error, uint64_t digest,
+                         struct replica_moment moment) {
+    CHECK(replica->digests.verify_phase == VERIFY_RUNS);
+    replica_begin_event(replica, moment);
+    replica->digests.verify_phase = VERIFY_NONE;
+    if (error != ERROR_NONE || replica->state != REPLICA_RUNNING) return;
+    replica->statistics.verifications++;
+    compare_note(&replica->digests.verified, replica->config.raft.id, replica->digests.verify_index,
+                 digest);
+    tell_digest(replica, PACKET_VERIFIED, replica->digests.verify_index, digest);
+    judge(replica, &replica->digests.verified, replica->digests.verify_index);
+}
+
+enum error replica_receive_verified(struct replica *replica, uint32_t from, struct bytes body) {
+    if (body.size != 16 || load_u64(body.data) == 0) return ERROR_MALFORMED;
+    compare_note(&replica->digests.verified, from, load_u64(body.data), load_u64(body.data + 8));
+    judge(replica, &replica->digests.verified, load_u64(body.data));
+    return ERROR_NONE;
+}
+
+bool replica_verified(const struct replica *replica, uint32_t node, uint64_t index,
+                      uint64_t *digest) {
+    return compare_told(&replica->digests.verified, node, index, digest);
+}

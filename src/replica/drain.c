@@ -1,0 +1,126 @@
+/* drain.c: runs after each event until nothing changes. It reports durable entries to the core,
+ * applies committed entries and runs the reads whose index is applied.
+ *
+ * Two things wait for the end of the event-loop iteration: sealing, so that its commands share one
+ * entry, and, on a follower, applying what a packet committed. */
+#include "src/replica/node_internal.h"
+
+enum {
+    APPLY_BYTES_PER_DRAIN = 8 << 20, /* then the loop looks at its sockets again */
+};
+
+static bool drain_persisted(struct replica *replica) {
+    uint64_t persisted = journal_persisted(replica->journal);
+    if (persisted <= replica->persisted_told) return false;
+    replica->persisted_told = persisted;
+    replica_release_held(replica);
+    struct raft_event event = {.type = RAFT_EVENT_PERSISTED, .number = persisted};
+    replica_raft_step(replica, &event);
+    return true;
+}
+
+static bool drain_fetched(struct replica *replica) {
+    struct journal_fetched fetched;
+    if (!journal_fetched(replica->journal, &fetched)) return false;
+    struct raft_event event = {
+        .type = RAFT_EVENT_FETCHED,
+        .node = fetched.node,
+        .index = fetched.from,
+        .error = fetched.error,
+        .entries = fetched.entries,
+        .entry_count = fetched.entry_count,
+        .previous_term = fetched.previous_term,
+        .previous_hash = fetched.previous_hash,
+    };
+    /* What was cut meanwhile is no damage: the peer needs a snapshot. */
+    replica->statistics.fetches_failed +=
+        fetched.error != ERROR_NONE && fetched.error != ERROR_NOT_FOUND;
+    replica_note_fetch(replica, fetched.error, fetched.reached);
+    if (fetched.error != ERROR_NONE) event.unreadable = replica->unreadable_index;
+    if (fetched.node == replica->config.raft.id)
+        replica_reload_fetched(replica, &fetched);
+    else
+        replica_raft_step(replica, &event);
+    return true;
+}
+
+void replica_hold(struct replica *replica, bool is_held) {
+    replica->is_held = is_held;
+}
+
+static bool drain_committed(struct replica *replica, size_t *budget) {
+    uint64_t commit = raft_commit_index(replica->raft);
+    bool has_to_wait = *budget == 0 || replica->digests.verify_phase == VERIFY_DUE ||
+                       replica->is_held || replica->is_unloaded;
+    if (replica->applied_index >= commit || has_to_wait) return false;
+    uint64_t applied_before = replica->applied_index;
+    replica_look_ahead(replica);
+    while (replica->applied_index<commit && * budget> 0 && replica->state == REPLICA_RUNNING &&
+           replica->digests.verify_phase != VERIFY_DUE) {
+        struct entry entry;
+        bool present = raft_entry_at(replica->raft, replica->applied_index + 1, &entry);
+        CHECK(present); /* What is not applied stays in memory. */
+        if (!replica_may_apply(replica, entry.image)) break;
+        size_t size = entry_size(entry.image);
+        replica_apply_entry(replica, entry.image);
+        *budget = size < *budget ? *budget - size : 0;
+    }
+    if (replica->applied_index == applied_before) return false;
+    /* A node that stops persists nothing any more: its log may hold others at these indexes.
+     * The applied index, not the commit index: replica_may_replay() relies on that. */
+    if (!replica->stopping) journal_commit(replica->journal, replica->applied_index);
+    if (replica->leading) replica->notify_nodes |= replica->keen_nodes;
+    struct raft_event event = {.type = RAFT_EVENT_APPLIED, .index = replica->applied_index};
+    replica_raft_step(replica, &event);
+    replica_note_timing(replica);
+    return true;
+}
+
+static void drain_notices(struct replica *replica) {
+    uint32_t nodes = replica->notify_nodes;
+    replica->notify_nodes = 0;
+    if (!replica->leading) return;
+    for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
+        if (!(nodes & 1u << node)) continue;
+        struct raft_event event = {.type = RAFT_EVENT_NOTIFY, .node = node};
+        replica_raft_step(replica, &event);
+    }
+}
+
+/* SAFETY 15: the core learns whether this node should lead; what waited for room goes on. */
+static void note_room(struct replica *replica) {
+    bool is_full = journal_is_full(replica->journal);
+    replica_note_unfit(replica);
+    if (is_full || !replica->disk_full.waits_for_room) return;
+    replica->disk_full.waits_for_room = false;
+    if (replica->leading) replica_resend(replica, 0);
+}
+
+/* Applies `budget` bytes of entries at most. */
+static void drain(struct replica *replica, size_t budget) {
+    if (replica->raft == NULL || replica->state != REPLICA_RUNNING) return;
+    note_room(replica);
+    bool moved = true;
+    while (moved && replica->state == REPLICA_RUNNING) {
+        moved = drain_persisted(replica);
+        moved |= drain_fetched(replica);
+        moved |= replica_reload_tend(replica);
+        moved |= drain_committed(replica, &budget);
+        moved |= replica_drain_reads(replica);
+    }
+    replica_tend_repair(replica);
+    replica_tend_halt(replica);
+    replica_snapshots_tend(replica);
+    if (replica->notify_nodes != 0) drain_notices(replica);
+    if (replica->turned_away != 0) replica_call_back(replica);
+    replica_tend_level(replica);
+    replica_ask_for_origin(replica);
+}
+
+void replica_drain(struct replica *replica) {
+    drain(replica, APPLY_BYTES_PER_DRAIN);
+}
+
+void replica_drain_event(struct replica *replica) {
+    drain(replica, replica->leading ? APPLY_BYTES_PER_DRAIN : 0);
+}

@@ -1,0 +1,90 @@
+/* memory_admission.c: see memory_admission.h. */
+#include "src/replica/session/memory_admission.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "src/replica/session/session_internal.h"
+#include "storages/keyspace/forecast.h"
+
+/* NULL: the record is no command. */
+static const struct command *command_of(const struct replica *replica,
+                                        const struct command_record *record) {
+    return command_by_id(replica->config.registry, record->id);
+}
+
+static enum demand demand_of_record(const struct command_record *record,
+                                    const struct command *command) {
+    bool is_exempt = (record->flags & (RECORD_OWED | RECORD_OUT_OF_MEMORY)) != 0;
+    return command == NULL || is_exempt ? DEMAND_NONE : demand_of(command);
+}
+
+/* False if it is malformed, which the apply reports when it gets there. */
+static bool take_record(struct bytes *rest, struct command_record *record) {
+    if (command_record_read(*rest, record) != ERROR_NONE) return false;
+    *rest = bytes_slice(*rest, record->size, SIZE_MAX);
+    return true;
+}
+
+enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *unit) {
+    const struct command_record *first = unit->first;
+    enum demand demand = demand_of_record(first, command_of(replica, first));
+    struct bytes rest = unit->behind;
+    struct command_record record;
+    uint32_t count = first->id == RECORD_EXEC ? first->count : 0;
+    for (uint32_t i = 0; i < count && take_record(&rest, &record); i++) {
+        const struct command *command = command_of(replica, &record);
+        if (command == NULL) continue;
+        enum demand own = demand_of_record(&record, command);
+        if (own > demand) demand = own;
+        unit->needs_forecast |= forecast_is_needed_for(command);
+        unit->subscribes |= (command->flags & COMMAND_SUBSCRIBES) != 0;
+    }
+    return allowance_admit(replica->storages, demand);
+}
+
+static bool group_fits(struct replica *replica, const struct batch_unit *unit) {
+    struct forecast_command *commands = memory_allocate(unit->first->count * sizeof(*commands));
+    struct bytes rest = unit->behind;
+    struct command_record record;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < unit->first->count && take_record(&rest, &record); i++) {
+        const struct command *command = command_of(replica, &record);
+        if (command == NULL || command->place != COMMAND_LOG ||
+            command_record_validate(&record, replica->config.registry, 1) != ERROR_NONE)
+            continue;
+        struct bytes *args = memory_allocate((record.count + 1) * sizeof(*args));
+        args[0] = bytes_of_text(command->name);
+        command_record_arguments(&record, args + 1);
+        commands[count++] =
+            (struct forecast_command){.command = command,
+                                      .args = args,
+                                      .count = record.count + 1,
+                                      .db = record.db,
+                                      .seed = hash_chain(unit->entry_seed, unit->ordinal + 1 + i)};
+    }
+    bool fits = forecast_admit(replica->storages, commands, count);
+    for (uint32_t i = 0; i < count; i++)
+        memory_release((void *)(uintptr_t)commands[i].args);
+    memory_release(commands);
+    return fits;
+}
+
+bool deferral_confirm(struct replica *replica, const struct batch_unit *unit,
+                      enum unit_admission admission, struct session *session, struct reply *reply) {
+    const char *text = REPLY_NO_MEMORY;
+    if (admission != ADMISSION_REFUSE) {
+        if (LIKELY(!unit->needs_forecast) || group_fits(replica, unit)) return true;
+        text = REPLY_TOO_LARGE;
+    }
+    bool is_group = unit->first->id == RECORD_EXEC;
+    reply_error_format(reply, "%s%s",
+                       is_group ? "EXECABORT Transaction discarded because of: " : "", text);
+    if (session == NULL) return false;
+    const struct replica_observer *observer = replica->config.observer;
+    if (observer != NULL)
+        observer->refused(
+            session, command_by_id(replica->config.registry, is_group ? ID_EXEC : unit->first->id));
+    /* Its subscriptions were planned when it was parsed. */
+    if (unit->subscribes) session_end_subscriber(replica, session);
+    return false;
+}

@@ -1,0 +1,22 @@
+/* memory_admission.h: checks a command or transaction against its batch's memory allowance during
+ * the apply (deferral.h). */
+#pragma once
+
+#include "src/replica/state/batch.h"
+#include "storages/keyspace/allowance.h"
+
+struct replica;
+
+/* A command, or a transaction, in the body of a batch. */
+struct batch_unit {
+    const struct command_record *first;
+    struct bytes behind; /* the body behind the first record */
+    uint64_t entry_seed;
+    uint32_t ordinal;
+    bool needs_forecast, subscribes; /* out, by deferral_admit() */
+};
+enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *unit) MUST_USE;
+/* False after an error reply: nothing of the unit may run. `session` may be NULL. */
+bool deferral_confirm(struct replica *replica, const struct batch_unit *unit,
+                      enum unit_admission admission, struct session *session,
+                      struct reply *reply) MUST_USE;

@@ -1,0 +1,209 @@
+/* outcome.c: replies for batches that are not applied normally: they failed before sealing, were
+ * aborted, or have an unknown outcome (SAFETY 18, 19). */
+#include "base/memory.h"
+#include "base/table.h"
+#include "src/replica/session/session_internal.h"
+
+static void fail_pending_unsealed(struct replica *replica, struct session *session,
+                                  enum pending_kind kind) {
+    bool behind_unsealed = false;
+    for (uint32_t i = 0; i < session->pending_count; i++) {
+        struct pending *pending =
+            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
+        if (pending->kind == PENDING_WRITE && pending->unsealed) {
+            pending->kind = (uint8_t)kind;
+            behind_unsealed = true;
+        } else if (pending->kind == PENDING_READ && pending->attached && behind_unsealed) {
+            pending->kind = (uint8_t)kind;
+        }
+    }
+    session->unsealed_writes = 0;
+    session_pump(replica, session);
+}
+
+/* What tells the cluster that clients went away, or gives back what they were served, must not be
+ * lost with its batch. */
+static void keep_farewells(struct replica *replica, const struct batch *batch) {
+    struct bytes body = bytes_of(batch->image + ENTRY_HEADER_SIZE, batch->body_size);
+    while (body.size > 0) {
+        struct command_record record;
+        enum error error = command_record_read(body, &record);
+        CHECK(error == ERROR_NONE);
+        if (record.flags & RECORD_OWED) {
+            struct bytes *args = memory_allocate((record.count + 1) * sizeof(*args));
+            command_record_arguments(&record, args);
+            batch_append(replica_open_batch(replica), &record, args, NULL);
+            memory_release(args);
+        }
+        body = bytes_slice(body, record.size, SIZE_MAX);
+    }
+}
+
+void replica_fail_unsealed(struct replica *replica) {
+    struct batch *batch = replica->open;
+    if (batch == NULL) return;
+    bool no_room = replica_obstacle(replica) == OBSTACLE_NO_ROOM;
+    replica->open = NULL;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        struct session *session = batch->slots[i].session;
+        if (session == NULL) continue;
+        if (!session->closed) {
+            fail_pending_unsealed(replica, session,
+                                  no_room ? PENDING_NO_ROOM : PENDING_CLUSTERDOWN);
+            session_end_subscriber(replica, session);
+        }
+        session_let_go(session);
+    }
+    keep_farewells(replica, batch);
+    batch_destroy(batch);
+}
+
+static void refuse_slots(struct replica *replica, struct batch *batch) {
+    for (uint32_t i = 0; i < batch->count; i++) {
+        struct session *session = batch->slots[i].session;
+        if (session == NULL) continue;
+        batch->slots[i].session = NULL;
+        /* With nothing pending it was told -UNKNOWN about an earlier write, and ends. */
+        if (!session->closed && session->pending_count > 0)
+            session_refuse_write(replica, session,
+                                 batch->found_no_room ? PENDING_NO_ROOM : PENDING_GIVEN_UP);
+        session_let_go(session);
+    }
+}
+
+void replica_revoked(struct replica *replica, struct batch *batch) {
+    CHECK(batch->instead != NULL);
+    replica->statistics.batches_revoked++;
+    refuse_slots(replica, batch);
+    keep_farewells(replica, batch);
+}
+
+static void give_up(struct replica *replica, struct batch *batch) {
+    batch_give_up(batch);
+    batch->found_no_room = replica_obstacle(replica) == OBSTACLE_NO_ROOM;
+    replica->statistics.batches_given_up++;
+    if (replica->config.planted & REPLICA_PLANTED_REFUSE_EARLY) refuse_slots(replica, batch);
+}
+
+void replica_give_up_sealed(struct replica *replica, uint64_t wait_us) {
+    struct batch *batch = replica->window_first;
+    while (batch != NULL && batch->instead != NULL)
+        batch = batch->next;
+    if (batch == NULL || replica->now.now_us - batch->sealed_us < wait_us) return;
+    for (; batch != NULL; batch = batch->next)
+        give_up(replica, batch);
+    replica_resend(replica, 0);
+}
+
+/* The entry that closes the origin may be old, and with it the state: no read runs here that was to
+ * run beside one of these writes. */
+static void refuse_waiting(struct replica *replica, struct session *session) {
+    for (uint32_t i = 0; i < session->pending_count; i++) {
+        struct pending *pending =
+            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
+        if (pending->unsealed) break;
+        if (pending->kind == PENDING_READ && !pending->attached) session->indexed_reads--;
+        bool waits = pending->kind == PENDING_READ || pending->kind == PENDING_WRITE;
+        if (waits) pending->kind = PENDING_CLUSTERDOWN;
+    }
+    session_end_subscriber(replica, session);
+    session_pump(replica, session);
+}
+
+static void refuse_closed(struct replica *replica, struct batch *batch) {
+    for (uint32_t i = 0; i < batch->count; i++) {
+        struct session *session = batch->slots[i].session;
+        if (session == NULL) continue;
+        batch->slots[i].session = NULL;
+        if (!session->closed) refuse_waiting(replica, session);
+        session_let_go(session);
+    }
+}
+
+/* All batches that are left are behind the last one that was applied. */
+void replica_origin_closed(struct replica *replica, uint64_t last) {
+    replica->origin = 0;
+    replica->origin_asked_us = 0;
+    replica_release_parked(replica, REPLICA_GIVEN_UP, false);
+    while (replica->window_first != NULL) {
+        struct batch *batch = replica->window_first;
+        CHECK(batch->number > last);
+        refuse_closed(replica, batch);
+        replica->window_first = batch->next;
+        replica->window_count--;
+        replica->window_bytes -= batch->body_size;
+        replica->statistics.batches_revoked++;
+        batch_destroy(batch);
+    }
+    replica->window_last = NULL;
+}
+
+#define UNKNOWN_IN_TIME                                                                            \
+    "UNKNOWN the cluster did not answer in time: this write may or may not have been executed"
+
+#define UNKNOWN_SKIPPED                                                                            \
+    "UNKNOWN this node has skipped a part of the log by a snapshot: this write may or may not "    \
+    "have "                                                                                        \
+    "been executed"
+
+static void tell_unknown(struct replica *replica, struct session *session, const char *text) {
+    /* With nothing pending it was told already. One that ends after its output is told as well:
+     * its later writes would be answered in the place of this one. */
+    if (session->closed || session->pending_count == 0) return;
+    session_cancel_unsealed(replica, session);
+    session_clear_pending(replica, session);
+    struct reply reply = {.out = &session->output,
+                          .protocol = session->protocol,
+                          .error_counts = &replica->error_counts};
+    reply_error(&reply, text);
+    session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    replica->statistics.unknown_replies++;
+    session_mark_dirty(replica, session);
+}
+
+/* The outcome cannot be learnt within the bound: "unknown" carries no code that a client retries by
+ * itself, and the connection ends. The batches stay in the window. */
+void replica_fail_sealed(struct replica *replica, uint64_t wait_us) {
+    for (struct batch *batch = replica->window_first; batch != NULL; batch = batch->next) {
+        if (replica->now.now_us - batch->sealed_us < wait_us) return;
+        if (batch->unknown) continue;
+        batch->unknown = true;
+        for (uint32_t i = 0; i < batch->count; i++) {
+            struct session *session = batch->slots[i].session;
+            if (session == NULL) continue;
+            batch->slots[i].session = NULL;
+            tell_unknown(replica, session, UNKNOWN_IN_TIME);
+            session_let_go(session);
+        }
+    }
+}
+
+static void drop_first(struct replica *replica) {
+    struct batch *batch = replica->window_first;
+    if (replica->config.planted & REPLICA_PLANTED_DENY_INSTALLED) refuse_slots(replica, batch);
+    for (uint32_t i = 0; i < batch->count; i++) {
+        struct session *session = batch->slots[i].session;
+        if (session == NULL) continue;
+        tell_unknown(replica, session, UNKNOWN_SKIPPED);
+        session_let_go(session);
+    }
+    replica->window_first = batch->next;
+    replica->window_count--;
+    replica->window_bytes -= batch->body_size;
+    batch_destroy(batch);
+}
+
+/* The cluster knows the subscribers of the origin that ends; they begin anew under the next one. */
+void replica_renew_origin(struct replica *replica) {
+    while (replica->window_first != NULL)
+        drop_first(replica);
+    replica->window_last = NULL;
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++)
+        session_end_subscriber(replica, table_at(replica->sessions, i));
+    replica_release_parked(replica, UNKNOWN_SKIPPED, true);
+    replica->origin = 0;
+    replica->nonce = random_next(&replica->random);
+    replica->next_number = 1;
+    replica->expected_number = 0;
+    replica->origin_asked_us = 0;
+}

@@ -1,0 +1,82 @@
+/* reads.c: reads that wait for a read index: requests, retries and time-outs. */
+#include "src/replica/session/session_internal.h"
+
+enum {
+    READ_AGAIN_US = 1000,
+};
+
+bool replica_drain_reads(struct replica *replica) {
+    uint64_t ready = replica->reads.ready_context;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < replica->reads.granted_count; i++) {
+        struct granted_read *granted = &replica->reads.granted[i];
+        bool too_early = granted->index > replica->applied_index &&
+                         !(replica->config.planted & REPLICA_PLANTED_READ_BEFORE_APPLIED);
+        if (too_early) {
+            replica->reads.granted[kept++] = *granted;
+            continue;
+        }
+        if (granted->context <= ready) continue;
+        ready = granted->context;
+        /* The newest, not the highest: an earlier leader's clock may have been far ahead, and this
+         * one's ticks would not get there for as long. */
+        replica->reads.leader_stamp_ms = granted->stamp_ms;
+    }
+    replica->reads.granted_count = kept;
+    if (ready == replica->reads.ready_context) return false;
+    replica->reads.ready_context = ready;
+    replica_pump_readers(replica);
+    return true;
+}
+
+uint64_t replica_oldest_read_us(const struct replica *replica) {
+    uint64_t oldest = UINT64_MAX;
+    for (uint32_t i = 0; i < replica->readers.count; i++) {
+        const struct session *session = replica->readers.at[i];
+        if (session->closed || session->pending_count == 0) continue;
+        const struct pending *first = &session->pending[session->pending_first];
+        if (first->kind == PENDING_READ && first->since_us < oldest) oldest = first->since_us;
+    }
+    return oldest;
+}
+
+void replica_fail_old_reads(struct replica *replica, uint64_t bound) {
+    for (uint32_t i = 0; i < replica->readers.count; i++) {
+        struct session *session = replica->readers.at[i];
+        for (uint32_t k = 0; k < session->pending_count; k++) {
+            struct pending *pending =
+                &session->pending[(session->pending_first + k) & (session->pending_capacity - 1)];
+            if (pending->kind != PENDING_READ || pending->attached) continue;
+            if (replica->now.now_us - pending->since_us < bound) break;
+            pending->kind = PENDING_CLUSTERDOWN; /* a read may always be tried again */
+            session->indexed_reads--;
+        }
+    }
+    replica_pump_readers(replica);
+}
+
+static void ask_for_reads(struct replica *replica) {
+    replica->reads.context_wanted = replica->reads.read_met_deadline = false;
+    replica->reads.asked_us = replica->now.now_us;
+    replica->reads.asked_context = replica->reads.next_context;
+    (void)replica_ask_for_index(replica);
+}
+
+/* Waiting reads get a request of their own; if it seems lost, another one for all that wait. */
+void replica_tend_reads(struct replica *replica) {
+    bool has_barrier = replica->reads.barrier_context > replica->reads.ready_context;
+    if (replica->readers.count == 0 && !has_barrier) {
+        replica->reads.context_wanted = false;
+        return;
+    }
+    if (replica->config.read_mode == REPLICA_READ_LOCAL) {
+        replica_pump_readers(replica);
+        if (!has_barrier) return;
+    }
+    if (replica->known_leader == 0) return;
+    uint64_t since_us = replica->now.now_us - replica->reads.asked_us;
+    bool lost =
+        replica->reads.asked_context > replica->reads.ready_context && since_us >= READ_RETRY_US;
+    bool again = replica->reads.read_met_deadline && since_us >= READ_AGAIN_US;
+    if (replica->reads.context_wanted || lost || again) ask_for_reads(replica);
+}

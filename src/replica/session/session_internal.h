@@ -1,0 +1,337 @@
+/* session_internal.h: a client's command, from request to reply. */
+#pragma once
+
+#include "src/replica/consensus/consensus_internal.h"
+
+/* --- observe.c -------------------------------------------------------------------------------- */
+
+/* The observer's clock as a command begins; 0 if nobody looks on. */
+static inline uint64_t observe_begin(const struct replica *replica) {
+    const struct replica_observer *observer = replica->config.observer;
+    return observer == NULL ? 0 : observer->clock_ns();
+}
+
+/* As it ends: took_ns is the time since `began_ns`, which becomes the present. */
+void replica_observe(const struct replica *replica, struct session *session,
+                     struct replica_observed *observed, uint64_t *began_ns);
+
+/* For commands of COMMAND_SCRIPTED: tells the observer of those that they call. Lent to the call.
+ */
+struct replica_witness {
+    struct command_witness witness;
+    const struct replica *replica;
+    struct session *session;
+    uint64_t began_ns;
+};
+
+/* `began_ns`: as the program begins, by observe_begin(). */
+void replica_lend_witness(const struct replica *replica, struct session *session,
+                          struct command_call *call, uint64_t name_case, uint64_t began_ns,
+                          struct replica_witness *witness);
+
+static inline void replica_observe_request(const struct replica *replica, struct session *session,
+                                           const struct request *request, uint32_t errors,
+                                           uint64_t *began_ns) {
+    if (replica->config.observer == NULL) return;
+    struct replica_observed observed = {.command = request->command,
+                                        .name_case = request->name_case,
+                                        .args = request->args,
+                                        .count = request->count,
+                                        .db = request->db,
+                                        .errors = errors};
+    replica_observe(replica, session, &observed, began_ns);
+}
+
+/* --- rights.c --------------------------------------------------------------------------------- */
+/* A script's call was not carried out: for this reason, perhaps. */
+void replica_note_refused_call(const struct replica *replica, struct session *session,
+                               const struct command_call *call);
+
+/* --- watching.c ------------------------------------------------------------------------------- */
+void session_run_watch(struct command_call *call);
+/* The WATCH with these arguments has been answered, at this moment of the state. */
+void session_begin_watching(struct replica *replica, struct session *session,
+                            const struct request *request);
+void session_unwatch(struct replica *replica, struct session *session);
+/* The next EXEC has to be guarded; and whether it fails for certain. */
+bool session_watches(const struct session *session);
+bool session_watch_is_lost(struct replica *replica, const struct session *session);
+/* A guarded group's commands that are this node's affair: kept, run in their turn, dropped. */
+void session_keep_own(struct session *session, const struct request *request);
+void session_run_own(struct replica *replica, struct session *session, struct reply *reply);
+void session_drop_own(struct session *session);
+
+/* --- tracking.c ------------------------------------------------------------------------------- */
+/* Whether what the client reads now is noted. */
+bool session_tracks(const struct session *session);
+/* The same of this command, with which CLIENT CACHING may have had its effect. */
+bool session_choose_tracking(struct session *session, const struct command *command);
+/* CHANGED, FLUSHED or READ. */
+void replica_take_news(struct replica *replica, const struct letter *letter);
+/* The state is another one: nobody can tell what has changed. */
+void replica_lose_tracked(struct replica *replica);
+/* Before reads are asked for. */
+void replica_ask_if_current(struct replica *replica);
+/* At a turn's end; true if there is more to do at once. */
+bool replica_tend_tracking(struct replica *replica);
+uint64_t replica_tracking_deadline_us(const struct replica *replica);
+void session_untrack(struct replica *replica, struct session *session);
+void replica_clear_tracking(struct replica *replica);
+
+/* --- pending.c -------------------------------------------------------------------------------- */
+void session_hold(struct session *session);
+void session_let_go(struct session *session);
+void session_list_add(struct session_list *list, struct session *session);
+void session_list_clear(struct session_list *list);
+void session_mark_dirty(struct replica *replica, struct session *session);
+struct pending *session_push(struct replica *replica, struct session *session,
+                             enum pending_kind kind, bool silent);
+/* Of a write that stands in the open batch now. */
+void session_push_write(struct replica *replica, struct session *session,
+                        const struct request *request);
+/* Attaches the name cases of the queued commands to the EXEC that was just pushed. */
+void session_keep_group_cases(struct replica *replica, struct session *session);
+/* Nothing more is parsed until what was pushed last is answered. */
+void session_wait_for_last(struct session *session);
+/* What that reads is noted. */
+void session_track_last(struct session *session);
+bool session_tracks_first(struct session *session);
+/* Writes the command behind the FIFO's bytes and counts it to `pending`. */
+void session_wait_with(struct replica *replica, struct session *session, struct pending *pending,
+                       const struct request *request);
+
+/* A reply that is known now goes to the output, or behind what is pending. */
+struct immediate {
+    struct reply reply;
+    struct buffer *out;
+    size_t before;
+};
+
+struct immediate immediate_begin(struct replica *replica, struct session *session, bool silent);
+void immediate_end(struct replica *replica, struct session *session, struct immediate *immediate);
+/* Runs and writes out what is first in line, as far as it may go. */
+void session_pump(struct replica *replica, struct session *session);
+/* Before the client's next write is applied: the reads before it run now, whatever their index. */
+void session_pump_to_write(struct replica *replica, struct session *session);
+/* Takes the write that was just answered off the FIFO; or the command that had been parked. */
+/* Returns the write's name case. Those of a transaction's commands move to `group_cases`. */
+uint64_t session_pop_write(struct replica *replica, struct session *session);
+void session_pop_parked(struct replica *replica, struct session *session);
+/* The client's next write was certainly not executed: says so in its turn, by `kind`. */
+void session_refuse_write(struct replica *replica, struct session *session, enum pending_kind kind);
+/* What a subscriber is subscribed to is no longer what was planned when its commands were parsed:
+ * it begins anew on a new connection. */
+void session_end_subscriber(struct replica *replica, struct session *session);
+/* Drops everything that waits. */
+void session_clear_pending(struct replica *replica, struct session *session);
+/* Runs a READ or LOCAL command into `reply`; false if it met a deadline that has passed by the
+ * leader's present time: then nothing was written and a tick is wanted (SAFETY 3). */
+bool session_run(struct replica *replica, struct session *session, const struct request *request,
+                 bool may_need_tick, uint64_t waited_us);
+/* Runs a call that has its reply's place, told to the observer. `own`, if not NULL: it publishes or
+ * subscribes while the log is read, and what the client hears by it goes there. */
+void session_run_call(struct replica *replica, struct command_call *call, uint64_t name_case,
+                      struct buffer *own);
+void replica_add_reader(struct replica *replica, struct session *session);
+/* Pumps all sessions with waiting reads: the ready context has risen. */
+void replica_pump_readers(struct replica *replica);
+/* Asks LOCAL commands that had no answer yet once more, the longer they have waited the less often;
+ * `at_once`: all of them. */
+void replica_pump_asking(struct replica *replica, bool at_once);
+
+/* --- client_pause.c --------------------------------------------------------------------------- */
+/* Whether the pause that may be on stops a command with this first argument; or a record. */
+bool replica_stops(const struct replica *replica, uint32_t user, const struct command *command,
+                   struct bytes first);
+bool replica_stops_record(const struct replica *replica, const struct command_record *record);
+/* A batch with these flags was sealed before its node knew of the pause that is on: it is skipped.
+ */
+bool replica_postpones(const struct replica *replica, uint32_t flags);
+/* One of this node's own was: nobody hears of that. */
+void replica_postpone_batch(struct replica *replica, struct batch *batch);
+/* After each entry: a pause may have begun or ended. */
+void replica_tend_pause(struct replica *replica);
+/* What was kept goes into the open batch. */
+void replica_release_postponed(struct replica *replica);
+
+static inline bool replica_pause_is_open(const struct replica *replica) {
+    return UNLIKELY(replica->postponed != NULL) ||
+           UNLIKELY(storages_pause(replica->storages)->count != replica->pause_seen);
+}
+
+#define REPLICA_GIVEN_UP                                                                           \
+    "UNBLOCKED the cluster has not heard of this node for too long: nothing was taken"
+
+/* --- blocked.c -------------------------------------------------------------------------------- */
+/* What was just taken off the FIFO has no answer yet. */
+void session_park(struct replica *replica, struct session *session, bool silent);
+/* The cluster may know that this client waits for keys. */
+bool session_is_waited_with(const struct session *session);
+/* Forgets that it was about to wait, or waits, for something to read. */
+void session_stop_following(struct replica *replica, struct session *session);
+/* Ends what has lasted long enough; when that is due next, by this node's clock. */
+void replica_tend_followers(struct replica *replica);
+void replica_release_followers(struct replica *replica); /* This node learns nothing any more. */
+uint64_t replica_followers_deadline_us(const struct replica *replica);
+void replica_answer_parked(struct replica *replica, const struct letter *letter);
+/* Nobody hears of what was taken: `undo` (waiters.h) goes into the next batch. */
+void replica_give_back(struct replica *replica, uint8_t db, struct bytes undo);
+/* The client of this node that waits for other nodes (WAIT), or for something to read, does so no
+ * more; false: it does not. */
+bool replica_unblock(struct replica *replica, uint64_t client, enum command_unblocking how);
+/* This node's clients wait no more, and hear why: the state knows nothing of them any more. Those
+ * who only follow go on. */
+void replica_release_parked(struct replica *replica, const char *error, bool ends);
+/* The same where the state still has them: the log is told as soon as there is one, and what they
+ * are served until then is given back. Their connections end. */
+void replica_abandon_parked(struct replica *replica, const char *error);
+
+/* --- intake.c --------------------------------------------------------------------------------- */
+/* Parses and routes what stands in the session's query buffer. */
+void session_take_in(struct replica *replica, struct session *session);
+/* The client is gone: cancels what was not sealed. */
+void session_cancel_unsealed(struct replica *replica, struct session *session);
+void session_note_gone(struct replica *replica, struct session *session);
+/* Puts a command into the open batch. */
+void session_write(struct replica *replica, struct session *session, const struct request *request);
+/* Runs a READ now, or when it may. */
+void session_read(struct replica *replica, struct session *session, const struct request *request);
+/* A read may run now, on what is applied. */
+bool replica_may_read_at_once(struct replica *replica);
+
+/* --- multi.c ---------------------------------------------------------------------------------- */
+
+/* UNWATCH is queued like others. */
+static inline bool is_multi_command(const struct session *session, uint16_t id) {
+    return id >= ID_MULTI && id <= (session->in_multi ? ID_WATCH : ID_UNWATCH);
+}
+
+void multi_take(struct replica *replica, struct session *session, const struct request *request);
+void multi_queue(struct replica *replica, struct session *session, const struct request *request);
+/* The session is in no MULTI any more. */
+void multi_forget(struct session *session);
+/* Why EXEC may not be carried out now: NULL, an error or session_not_yet. */
+const char *multi_refusal(struct replica *replica, struct session *session);
+/* Whether CLIENT PAUSE stops one of the commands that were queued. */
+bool multi_is_stopped(const struct replica *replica, const struct session *session);
+/* Answers a command that is not carried out. */
+void multi_refuse(struct replica *replica, struct session *session, const struct command *command,
+                  const char *text, struct reply *reply);
+
+/* --- refusal.c -------------------------------------------------------------------------------- */
+/* Why the command may not be carried out: NULL if it may, or the error. Or session_not_yet: that is
+ * to be asked again when more has been done; the session waits meanwhile. */
+const char *session_refusal(struct replica *replica, struct session *session,
+                            const struct command *command);
+/* The two parts of it: the driver's leave, and what this node is fit for. */
+const char *session_judge(struct replica *replica, struct session *session,
+                          const struct command *command, const char *text);
+
+static inline const char *session_admission(struct replica *replica, struct session *session,
+                                            const struct command *command) {
+    if (replica->config.admit == NULL) return NULL;
+    const char *text = replica->config.admit(session, command);
+    return LIKELY(text == NULL) ? NULL : session_judge(replica, session, command, text);
+}
+
+/* All that this client sent before is done, and all that anybody was told of on any node is applied
+ * here: or that is asked for, and waited for. */
+bool session_is_outdated(struct replica *replica, struct session *session);
+/* If not: whether that is known, or there was nobody to ask. */
+bool session_is_current(struct replica *replica, const struct session *session);
+/* Notes whether commands that take memory are refused: scripts are not, but what they call. Not yet
+ * known: session_not_yet; else NULL. */
+const char *session_look_at_memory(struct replica *replica, struct session *session);
+
+/* What its record says of that. */
+static inline uint8_t session_memory_flag(const struct session *session,
+                                          const struct command *command) {
+    bool matters = UNLIKELY(session->is_out_of_memory) && (command->flags & COMMAND_SCRIPTED) != 0;
+    return matters ? RECORD_OUT_OF_MEMORY : 0;
+}
+
+const char *replica_why_closed(const struct replica *replica, const struct command *command);
+
+static inline const char *replica_closed_to(const struct replica *replica,
+                                            const struct command *command) {
+    if (LIKELY(replica->state == REPLICA_RUNNING && !replica->is_removed && !replica->is_unloaded &&
+               replica->halt.kind == HALT_NONE))
+        return NULL;
+    return replica_why_closed(replica, command);
+}
+
+/* --- subscriptions.c -------------------------------------------------------------------------- */
+/* Notes what the client will be subscribed to when this command is done. */
+void session_plan_topics(struct replica *replica, struct session *session,
+                         const struct request *request);
+
+static inline void session_plan(struct replica *replica, struct session *session,
+                                const struct request *request) {
+    if (UNLIKELY((request->command->flags & COMMAND_SUBSCRIBES) != 0))
+        session_plan_topics(replica, session, request);
+}
+
+void session_forget_plans(struct session *session);
+/* All that the client listens to, or will soon. */
+struct user;
+bool session_may_hear_all(const struct session *session, const struct user *user);
+
+/* A subscriber that speaks RESP2 may send few commands. */
+static inline bool session_is_out_of_context(const struct session *session,
+                                             const struct command *command) {
+    return UNLIKELY(session->subscriptions > 0) && session->protocol == 2 &&
+           !(command->flags & (COMMAND_SUBSCRIBES | COMMAND_FOR_SUBSCRIBERS));
+}
+
+/* Publishing and subscribing go on among this node's own clients: it is alone, and reads its log.
+ */
+bool subscriptions_are_early(const struct replica *replica);
+/* Runs such a command. What the caller hears by it is put into `own`. */
+void subscriptions_run_early(struct replica *replica, struct command_call *call,
+                             struct buffer *own);
+void subscriptions_forget_early(struct replica *replica, const struct session *session);
+/* The log can be had: it learns who has subscribed. Or it never will. */
+void subscriptions_end_early(struct replica *replica);
+
+/* --- backpressure.c --------------------------------------------------------------------------- */
+/* Whatever the directives say: one entry has to hold what a client sends as one. */
+enum { QUERY_BYTES_MAX = 1 << 30 };
+/* Whether the client's next command has to wait. `full`: replica_is_full(). */
+bool session_is_held(struct replica *replica, const struct session *session, bool full);
+/* Puts it on the list of those that replica_resume_paused() looks at. */
+void session_pause(struct replica *replica, struct session *session);
+void replica_resume_paused(struct replica *replica);
+bool session_may_read(const struct replica *replica, const struct session *session);
+/* It has sent more than client-query-buffer-limit lets a client have waiting: it has to go. */
+bool session_is_over_limit(const struct replica *replica, const struct session *session);
+
+/* --- outcome.c -------------------------------------------------------------------------------- */
+/* Certainly not executed: the open batch was never sent. */
+void replica_fail_unsealed(struct replica *replica);
+/* From now on an empty batch is sent in place of each that was sealed `wait_us` ago, and of those
+ * behind it (SAFETY 18). */
+void replica_give_up_sealed(struct replica *replica, uint64_t wait_us);
+/* The empty batch was applied: the commands of this one are certainly not executed. */
+void replica_revoked(struct replica *replica, struct batch *batch);
+/* The origin is closed: what it had sealed behind `last` is certainly not executed. */
+void replica_origin_closed(struct replica *replica, uint64_t last);
+/* "Unknown" for what was sealed at least `wait_us` ago. */
+void replica_fail_sealed(struct replica *replica, uint64_t wait_us);
+/* What became of the window's batches can't be learnt any more: "unknown" for all of it, and
+ * another origin is opened (SAFETY 19). */
+void replica_renew_origin(struct replica *replica);
+
+/* --- deliveries.c ----------------------------------------------------------------------------- */
+/* An atomic unit has ended: its letters go to this node's clients. */
+void replica_deliver(struct replica *replica);
+
+/* --- reads.c ---------------------------------------------------------------------------------- */
+enum { READ_RETRY_US = 100 * 1000 };
+/* Runs the reads whose index is applied. Returns true if there were any. */
+bool replica_drain_reads(struct replica *replica);
+/* The oldest read in line waits since: UINT64_MAX if none does. */
+uint64_t replica_oldest_read_us(const struct replica *replica);
+/* Those that have waited for so long; 0: all. */
+void replica_fail_old_reads(struct replica *replica, uint64_t bound);
+/* Requests a read index for waiting reads, again if the last request seems lost. */
+void replica_tend_reads(struct replica *replica);

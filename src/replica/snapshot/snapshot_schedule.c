@@ -1,0 +1,117 @@
+/* snapshot_schedule.c: decides when the next snapshot is due. */
+#include "src/replica/snapshot/snapshot_internal.h"
+#include "storages/keyspace/storages.h"
+
+void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t work) {
+    struct snapshots *snapshots = &replica->snapshots;
+    snapshots->log_bytes += entry_size(image);
+    snapshots->log_work += work;
+    if (entry_index(image) > snapshots->position.index) return;
+    snapshots->snapshot_bytes = snapshots->log_bytes;
+    snapshots->snapshot_work = snapshots->log_work;
+}
+
+/* The nodes' logs grow together. So that their snapshots don't come together, too, the first one
+ * comes earlier on some, by their rank among the members; each later one follows after a whole
+ * limit, which keeps them apart. After one that was asked for, or received, it is as at first. */
+static double part_of_limit(const struct replica *replica) {
+    const struct members *members = raft_members(replica->raft);
+    if (!replica->snapshots.is_out_of_step || members->count == 0) return 1;
+    uint32_t rank = 1;
+    for (uint32_t i = 0; i < members->count; i++)
+        rank += members->at[i].id < replica->config.raft.id;
+    return rank < members->count ? (double)rank / members->count : 1;
+}
+
+/* Whether the log behind the last snapshot is longer than this share of what it may be. */
+static bool log_exceeds(const struct replica *replica, double share) {
+    const struct snapshots *snapshots = &replica->snapshots;
+    const struct replica_snapshot_limits *limits = &replica->config.snapshot;
+    uint64_t grown = snapshots->log_bytes - snapshots->snapshot_bytes;
+    uint64_t limit = snapshots->size / 100 * limits->log_ratio;
+    if (limit < limits->log_min) limit = limits->log_min;
+    uint64_t affordable = replica->disk_space.budget.snapshot_after;
+    if (limit > affordable) limit = affordable;
+    return (double)grown > (double)limit * share;
+}
+
+/* Whether replaying the log would take more than this share of the time limit. Scripts and searches
+ * take time that their bytes do not show. Both times are estimates, because the replica has no
+ * clock within an entry. */
+static bool replay_exceeds(const struct replica *replica, double share) {
+    static const double work_unit_ns = 2.5, load_byte_ns = 3;
+    const struct snapshots *snapshots = &replica->snapshots;
+    if (replica->config.snapshot.replay_ms == 0) return false;
+    double replay_ns = (double)(snapshots->log_work - snapshots->snapshot_work) * work_unit_ns;
+    double limit_ns = (double)replica->config.snapshot.replay_ms * 1e6;
+    double load_ns = (double)snapshots->size * load_byte_ns;
+    if (limit_ns < 2 * load_ns) limit_ns = 2 * load_ns;
+    return replay_ns > limit_ns * share;
+}
+
+static bool log_has_grown(const struct replica *replica) {
+    const struct disk_space *space = &replica->disk_space;
+    /* The snapshot may need the space that is about to be released. */
+    if (space->needs_compaction && journal_is_releasing_space(replica->journal)) return false;
+    if (space->wants_snapshot) return true;
+    /* A transfer that had to begin anew with each new snapshot might never end. */
+    if (replica_sender_is_busy(replica) && !journal_is_full(replica->journal)) return false;
+    double share = part_of_limit(replica);
+    return log_exceeds(replica, share) || replay_exceeds(replica, share);
+}
+
+bool replica_snapshot_is_late(const struct replica *replica) {
+    return log_exceeds(replica, 1.5) || replay_exceeds(replica, 1.5) ||
+           replica->disk_space.needs_compaction;
+}
+
+void replica_set_snapshot_limits(struct replica *replica, struct replica_snapshot_limits limits) {
+    replica->config.snapshot = limits;
+    replica_snapshots_look(replica); /* On a full disk the log does not grow any more. */
+}
+
+bool replica_snapshot_may_begin(const struct replica *replica) {
+    bool receives = replica->receiver.phase > REPLICA_RECEIVE_FETCHING || replica->is_unloaded;
+    /* One that was received may be ahead of the state, if this node leads all the same. */
+    bool has_come_as_far =
+        replica->applied_index > 0 && replica->applied_index >= replica->snapshots.position.index;
+    return replica->state == REPLICA_RUNNING && !replica->stopping && has_come_as_far &&
+           !storages_has_view(replica->storages) &&
+           replica->snapshots.phase == REPLICA_SNAPSHOT_IDLE && !receives &&
+           !snapshots_must_keep_corrupt(replica) && replica_halt_allows_snapshot(replica);
+}
+
+static bool may_become_due(const struct replica *replica) {
+    return replica_snapshot_may_begin(replica) && !disk_space_is_reserved_for_transfer(replica);
+}
+
+bool replica_snapshot_is_due(const struct replica *replica) {
+    const struct snapshots *snapshots = &replica->snapshots;
+    if (!may_become_due(replica)) return false;
+    if (snapshots->asked_for)
+        return snapshots->asked_barrier > 0 &&
+               (replica_barrier_is_passed(replica, snapshots->asked_barrier) ||
+                replica->now.now_us >= snapshots->asked_until_us);
+    bool is_wanted = log_has_grown(replica) || snapshots->is_unsure || snapshots->is_wanted;
+    return is_wanted && replica->now.now_us >= snapshots->retry_us;
+}
+
+void replica_snapshot_ask(struct replica *replica) {
+    replica->snapshots.asked_for = true;
+    replica->snapshots.asked_barrier = 0;
+}
+
+void replica_snapshots_turn_end(struct replica *replica) {
+    struct snapshots *snapshots = &replica->snapshots;
+    if (!snapshots->asked_for || snapshots->asked_barrier > 0) return;
+    snapshots->asked_barrier = replica_ask_for_index(replica);
+    snapshots->asked_until_us = replica->now.now_us + replica->config.raft.election_us;
+}
+
+uint64_t replica_snapshots_deadline_us(const struct replica *replica) {
+    const struct snapshots *snapshots = &replica->snapshots;
+    uint64_t receiver_us = replica_receiver_deadline_us(replica);
+    bool waits = snapshots->asked_for && snapshots->asked_barrier > 0 && may_become_due(replica);
+    return waits && snapshots->asked_until_us < receiver_us ? snapshots->asked_until_us
+                                                            : receiver_us;
+}

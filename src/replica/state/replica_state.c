@@ -1,0 +1,131 @@
+/* replica_state.c: accessors of struct replica, and the failure that stops a node. */
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "src/replica/state/replica_internal.h"
+
+enum {
+    ARGS_KEPT = 4096, /* room for arguments from one turn to the next */
+};
+
+void replica_fail(struct replica *replica, const char *format, ...) {
+    if (replica->state == REPLICA_DAMAGED) return;
+    replica->state = REPLICA_DAMAGED;
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(replica->trouble, sizeof(replica->trouble), format, arguments);
+    va_end(arguments);
+}
+
+struct bytes *replica_args(struct replica *replica, uint32_t count) {
+    if (count + 1 > replica->args_capacity) {
+        replica->args_capacity = (count + 1) * 2;
+        replica->args = memory_resize(replica->args, replica->args_capacity * sizeof(struct bytes));
+    }
+    return replica->args;
+}
+
+/* One command may have had a million. */
+void replica_trim_args(struct replica *replica) {
+    if (replica->args_capacity <= ARGS_KEPT) return;
+    memory_release(replica->args);
+    replica->args = NULL;
+    replica->args_capacity = 0;
+}
+
+uint64_t replica_full_digest(const struct replica *replica) {
+    return origins_digest(&replica->origins, storages_digest(replica->storages));
+}
+
+enum replica_state replica_state(const struct replica *replica) {
+    return replica->state;
+}
+
+const char *replica_trouble(const struct replica *replica) {
+    return replica->trouble[0] == 0 ? NULL : replica->trouble;
+}
+
+struct raft *replica_raft(struct replica *replica) {
+    return replica->raft;
+}
+
+struct journal *replica_journal(struct replica *replica) {
+    return replica->journal;
+}
+
+struct storages *replica_storages(struct replica *replica) {
+    return replica->storages;
+}
+
+uint64_t replica_applied_index(const struct replica *replica) {
+    return replica->applied_index;
+}
+
+uint64_t replica_origin(const struct replica *replica) {
+    return replica->origin;
+}
+
+uint32_t replica_origin_count(const struct replica *replica) {
+    return replica->origins.count;
+}
+
+bool replica_serves(const struct replica *replica) {
+    return replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
+           replica->origin != 0 && !replica->is_removed && !replica->is_unloaded &&
+           !replica_is_halted(replica);
+}
+
+bool replica_disk_is_full(const struct replica *replica) {
+    return replica->state != REPLICA_DAMAGED && journal_is_full(replica->journal);
+}
+
+uint64_t replica_digest(const struct replica *replica) {
+    return origins_digest(&replica->origins, storages_rolling_digest(replica->storages));
+}
+
+struct replica_statistics *replica_statistics(struct replica *replica) {
+    return &replica->statistics;
+}
+
+struct reply_error_counts *replica_error_counts(struct replica *replica) {
+    return &replica->error_counts;
+}
+
+struct replica_timing replica_timing(const struct replica *replica) {
+    return (struct replica_timing){.heartbeat_us = replica->config.raft.heartbeat_us,
+                                   .election_us = replica->config.raft.election_us};
+}
+
+size_t replica_inflight_bytes(const struct replica *replica) {
+    return replica->window_bytes + replica->waiting_bytes +
+           (replica->open == NULL ? 0 : replica->open->body_size);
+}
+
+uint32_t replica_inflight_batches(const struct replica *replica) {
+    return replica->window_count;
+}
+
+const char replica_removed_text[] =
+    "CLUSTERDOWN this node was removed from its cluster: not executed; ask another one";
+
+const struct members *replica_members(const struct replica *replica) {
+    return replica->raft == NULL ? NULL : raft_members(replica->raft);
+}
+
+void replica_release_origin(void *context, uint64_t id) {
+    struct replica *replica = context;
+    storages_remove_origin(replica->storages, id);
+}
+
+uint64_t replica_halt_key(const struct replica *replica) {
+    return hash_bytes(bytes_of(replica->config.cluster, sizeof(replica->config.cluster)), 0);
+}
+
+bool replica_is_halted(const struct replica *replica) {
+    return replica->halt.kind != HALT_NONE && replica->state == REPLICA_RUNNING;
+}
+
+bool replica_halt_needs_snapshot(const struct replica *replica) {
+    return replica->halt.source != 0 || replica->halt.kind == HALT_DIVERGED;
+}

@@ -1,0 +1,189 @@
+/* timers.c: ticks, the end of an event-loop iteration, and the time of the next tick. */
+#include "src/replica/node_internal.h"
+#include "storages/keyspace/waiters.h"
+
+enum {
+    TICK_RETRY_US = 50 * 1000,
+    RESEND_AFTER_US = 1000 * 1000,
+    GIVE_UP_FULL_US = 1000 * 1000, /* what was sealed, where no disk has room */
+    RESEND_BYTES_PER_US = 10,      /* more time for a large window: a slow way is not a lost one */
+    FREED_BY_TURN = 4096, /* elements of what UNLINK and FLUSHALL left, also without entries */
+};
+
+/* When the leader has to move log time, if nothing else does. */
+static int64_t next_tick_ms(const struct replica *replica) {
+    if (UNLIKELY(replica->expires_lazily))
+        return waiters_next_deadline_ms(storages_waiters(replica->storages));
+    return storages_next_deadline_ms(replica->storages);
+}
+
+static void tend_ticks(struct replica *replica) {
+    if (replica->leading) {
+        if (UNLIKELY(replica_is_handing_over(replica))) return; /* It may go on leading. */
+        int64_t present = (int64_t)replica_present_ms(replica);
+        if (replica->tick_wanted || next_tick_ms(replica) <= present) {
+            replica_propose_tick(replica);
+        }
+        replica->tick_wanted = false;
+    } else if (replica->tick_wanted && replica->known_leader != 0 &&
+               replica->now.now_us - replica->tick_asked_us >= TICK_RETRY_US) {
+        replica->tick_asked_us = replica->now.now_us;
+        replica->tick_wanted = false;
+        replica_send(replica, packet_create(replica->known_leader, true, PACKET_TICK), 0);
+    }
+}
+
+/* This node takes no part any more and will learn nothing: nobody is left waiting for it. */
+static void fail_all(struct replica *replica) {
+    subscriptions_end_early(replica);
+    replica_fail_sealed(replica, 0);
+    replica_release_postponed(replica);
+    replica_fail_unsealed(replica);
+    replica_fail_old_reads(replica, 0);
+    replica_release_followers(replica);
+    replica_pump_asking(replica, true);
+}
+
+static void tend_window(struct replica *replica) {
+    uint64_t now = replica->now.now_us;
+    struct batch *first = replica->window_first;
+    enum replica_obstacle obstacle = replica_obstacle(replica);
+    bool is_refused = replica_write_refusal(replica) != NULL;
+    if (obstacle == OBSTACLE_NONE)
+        replica->obstacle_us = 0;
+    else if (replica->obstacle_us == 0)
+        replica->obstacle_us = now;
+    if (UNLIKELY(replica->postponed != NULL) && replica_is_cut_off(replica))
+        replica_release_postponed(replica);
+    if (first != NULL) {
+        uint64_t give_up_us = replica->config.give_up_wait_us;
+        if (is_refused && give_up_us > GIVE_UP_FULL_US) give_up_us = GIVE_UP_FULL_US;
+        replica_fail_sealed(replica, replica->config.sealed_wait_us);
+        replica_give_up_sealed(replica, give_up_us);
+        first = replica->window_first;
+    }
+    uint64_t resend_us = RESEND_AFTER_US + replica->window_bytes / RESEND_BYTES_PER_US;
+    bool is_wanted = first != NULL && (obstacle != OBSTACLE_NO_ROOM || first->instead != NULL);
+    if (is_wanted && now - first->sent_us >= resend_us && !replica->leading) {
+        replica_resend(replica, 0);
+    }
+    if (replica->open == NULL || replica->open->count == 0) return;
+    bool waits_in_vain = obstacle != OBSTACLE_NONE &&
+                         now - replica->open->opened_us >= replica->config.unsealed_wait_us;
+    if (waits_in_vain || is_refused) replica_fail_unsealed(replica);
+}
+
+void replica_tick(struct replica *replica, struct replica_moment moment) {
+    replica_begin_event(replica, moment);
+    replica->ticked_us = replica->now.now_us;
+    if (replica->state == REPLICA_FOUNDING) return;
+    if (storages_level(replica->storages) >= LEVEL_OF_CELLS) journal_use_cells(replica->journal);
+    journal_tick(replica->journal, replica->now.now_us);
+    if (replica->snapshots.is_awaited) replica_receiver_await(replica);
+    if (replica->state == REPLICA_RECOVERING) {
+        replica_continue_recovery(replica);
+        return;
+    }
+    if (replica->state != REPLICA_RUNNING) return;
+    if (raft_deadline_us(replica->raft) <= replica->now.now_us) {
+        struct raft_event event = {.type = RAFT_EVENT_TICK};
+        replica_raft_step(replica, &event);
+    }
+    replica_drain(replica);
+    replica_tend_full(replica);
+    tend_window(replica);
+    replica_tend_changes(replica);
+    replica_pump_asking(replica, false);
+    replica_tend_followers(replica);
+    if (replica_oldest_read_us(replica) != UINT64_MAX &&
+        replica->now.now_us - replica_oldest_read_us(replica) >= replica->config.unsealed_wait_us) {
+        replica_fail_old_reads(replica, replica->config.unsealed_wait_us);
+    }
+}
+
+void replica_turn_end(struct replica *replica, struct replica_moment moment) {
+    replica_begin_event(replica, moment);
+    if (replica->state == REPLICA_RUNNING) {
+        replica_follow_own_clock(replica);
+        if (replica->paused.count > 0) replica_resume_paused(replica);
+        if (UNLIKELY(replica->deferral.is_holding)) deferral_pass_eviction(replica);
+        if (replica_wants_to_seal(replica)) replica_seal(replica);
+        replica->turn_had_input = false;
+        replica->more_to_free = storages_free_some(replica->storages, FREED_BY_TURN);
+        replica_tend_operations(replica);
+        replica_snapshots_turn_end(replica);
+        replica_ask_if_current(replica);
+        replica_tend_reads(replica);
+        replica_tend_clock(replica);
+        replica_tend_liveness(replica);
+        tend_ticks(replica);
+        replica_drain(replica);
+        if (replica->is_removed || replica_is_halted(replica)) fail_all(replica);
+        if (replica->stopping) journal_close(replica->journal);
+    } else {
+        if (replica->paused.count > 0) replica_resume_paused(replica);
+        if (replica->state == REPLICA_DAMAGED) fail_all(replica);
+    }
+    replica->more_to_free |= replica_tend_tracking(replica);
+    replica_trim_args(replica);
+    replica->turn_begun = false;
+}
+
+static uint64_t snapshots_or_reload_us(const struct replica *replica) {
+    uint64_t snapshots_us = replica_snapshots_deadline_us(replica);
+    uint64_t reload_us = replica_reload_deadline_us(replica);
+    return reload_us < snapshots_us ? reload_us : snapshots_us;
+}
+
+/* What only a tick does is counted from the last one, not from now: whatever comes in between, a
+ * leader's heartbeats or the process's own beat, must not put it off for ever. */
+uint64_t replica_deadline_us(const struct replica *replica) {
+    if (replica->snapshots.is_awaited) {
+        uint64_t next_us = replica->receiver.retry_us;
+        uint64_t late_us = snapshots_or_reload_us(replica);
+        if (next_us <= replica->now.now_us) next_us = replica->ticked_us + READ_RETRY_US;
+        return late_us < next_us ? late_us : next_us;
+    }
+    if (replica->state == REPLICA_RECOVERING) {
+        return replica->more_recovered ? 0 : journal_deadline_us(replica->journal);
+    }
+    if (replica->state != REPLICA_RUNNING) return UINT64_MAX;
+    bool can_apply = !replica->is_held && !replica->is_unloaded && !replica->halt.is_blocked;
+    if (can_apply && replica->applied_index < raft_commit_index(replica->raft)) return 0;
+    uint64_t seal = replica_seal_deadline_us(replica);
+    if (seal == 0 || replica->more_to_free || replica->turn_was_long) return 0;
+    uint64_t deadline = raft_deadline_us(replica->raft);
+    if (seal < deadline) deadline = seal;
+    uint64_t journal = journal_deadline_us(replica->journal);
+    if (journal < deadline) deadline = journal;
+    uint64_t changes = replica_changes_deadline_us(replica);
+    if (changes < deadline) deadline = changes;
+    uint64_t snapshots = snapshots_or_reload_us(replica);
+    if (snapshots < deadline) deadline = snapshots;
+    uint64_t space = disk_space_deadline_us(replica);
+    if (space < deadline) deadline = space;
+    uint64_t tracking = replica_tracking_deadline_us(replica);
+    if (tracking < deadline) deadline = tracking;
+    uint64_t followers = replica_followers_deadline_us(replica);
+    if (followers < deadline) deadline = followers;
+    bool is_asked = replica->readers.count > 0 || replica->asking.count > 0;
+    uint64_t soon = replica->ticked_us + (is_asked ? 2000 : READ_RETRY_US);
+    if (replica->deferral.is_holding) soon = replica->ticked_us + 1000; /* for the next report */
+    bool busy = replica->window_first != NULL || replica->open != NULL || is_asked ||
+                replica->origin == 0 || replica->paused.count > 0 || replica->halt.is_blocked;
+    if (busy && soon < deadline) deadline = soon;
+    uint64_t clock = replica_clock_deadline_us(replica);
+    if (clock < deadline) deadline = clock;
+    if (replica->leading && !replica->halt.is_blocked) {
+        int64_t next = next_tick_ms(replica);
+        int64_t present = (int64_t)replica_peek_present_ms(replica);
+        if (next != INT64_MAX) {
+            uint64_t wait_us = next <= present ? 1000 : (uint64_t)(next - present) * 1000;
+            if (wait_us < 1000ull * 3600 * 1000 * 1000 &&
+                replica->now.now_us + wait_us < deadline) {
+                deadline = replica->now.now_us + wait_us;
+            }
+        }
+    }
+    return deadline;
+}

@@ -1,5 +1,4 @@
-/* replica.c: the life of a node: creation, stopping, destruction; the invariants between its parts.
- */
+/* replica.c: creates, stops and destroys a node, and checks the invariants between its parts. */
 #include "src/replica/state/replica.h"
 
 #include "base/memory.h"

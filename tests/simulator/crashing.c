@@ -53,7 +53,7 @@ static void run_crash(struct command_call *call) {
     struct node *node = node_of(world, call->storages);
     reply_ok(call->reply);
     if (node == NULL || node->has_crashed)
-        return; /* NULL: a reload (src/replica/snapshot/reload.c) */
+        return; /* NULL: a reload (src/replica/reload.c) */
     int64_t number;
     CHECK(number_parse_i64(call->args[1], &number));
     struct poison *poison = &world->crashing->poisons[number];

@@ -3,7 +3,7 @@
  * storages/generic/settings_commands.c.)
  *
  * All of them work on every node: what only the leader can do is brought to it
- * (src/replica/consensus/operations.c), and the client waits here. */
+ * (src/replica/operations.c), and the client waits here. */
 #include <stdio.h>
 
 #include "base/number.h"

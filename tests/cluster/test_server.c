@@ -916,7 +916,7 @@ Test(server, closes_after_a_protocol_error_and_changes_nothing, .fini = end) {
         const char *wire, *error;
     } cases[] = {
         {"*x\r\n", "-ERR Protocol error: invalid multibulk length\r\n"},
-        {"*2000000\r\n", "-ERR Protocol error: invalid multibulk length\r\n"},
+        {"*2147483648\r\n", "-ERR Protocol error: invalid multibulk length\r\n"},
         {"*1\r\n+PING\r\n", "-ERR Protocol error: expected '$', got '+'\r\n"},
         {"*1\r\n$x\r\n", "-ERR Protocol error: invalid bulk length\r\n"},
         {"*1\r\n$-5\r\n", "-ERR Protocol error: invalid bulk length\r\n"},

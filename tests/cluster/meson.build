@@ -119,9 +119,9 @@ test('script_values', find_program('test-script-values'), suite: 'cluster', time
 # These measure or limit memory, which a sanitizer would distort.
 test('script_cache', find_program('test-script-cache'), suite: ['cluster', 'once'], timeout: 120,
   args: [hamok_server], is_parallel: false)
-test('large_scripts', find_program('test-large-scripts'), suite: ['cluster', 'once'], timeout: 300,
+test('large_scripts', find_program('test-large-scripts'), suite: ['cluster', 'once', 'full'], timeout: 300,
   args: [hamok_server], is_parallel: false)
-test('script_limits', find_program('test-script-limits'), suite: ['cluster', 'once'], timeout: 300,
+test('script_limits', find_program('test-script-limits'), suite: ['cluster', 'once', 'full'], timeout: 300,
   args: [hamok_server], is_parallel: false)
 test('replies', find_program('test-replies'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server],
   is_parallel: false)

@@ -52,8 +52,7 @@ static void run_crash(struct command_call *call) {
     struct world *world = current_world;
     struct node *node = node_of(world, call->storages);
     reply_ok(call->reply);
-    if (node == NULL || node->has_crashed)
-        return; /* NULL: a reload (src/replica/reload.c) */
+    if (node == NULL || node->has_crashed) return; /* NULL: a reload (src/replica/reload.c) */
     int64_t number;
     CHECK(number_parse_i64(call->args[1], &number));
     struct poison *poison = &world->crashing->poisons[number];

@@ -1,6 +1,6 @@
 /* info_fields.h: INFO's sections and fields as tables, one row per field.
  *
- * To read them, call info_info_gather() once and pass the result to the functions of the rows.
+ * To read them, call info_gather() once and pass the result to the functions of the rows.
  * info.c renders them as INFO's text; other formats can use the same tables. */
 #pragma once
 

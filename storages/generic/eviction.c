@@ -140,6 +140,7 @@ static uint64_t all_candidates(const struct storages *storages) {
 /* Draws as many keys for each that is wanted as the setting says. */
 static void draw_for(struct eviction *eviction, struct storages *storages, uint32_t wanted) {
     uint64_t all = all_candidates(storages);
+    if (all == 0) return;
     uint64_t draws = (uint64_t)wanted * (uint64_t)storages->settings.maxmemory_samples;
     if (draws > 5 * EVICTION_VICTIMS_MAX) draws = 5 * EVICTION_VICTIMS_MAX;
     if (eviction->capacity < eviction->count + draws + STORAGES_DATABASES_MAX) {

@@ -51,7 +51,7 @@ void complain_of_accepted(struct link *link, const char *problem) {
 void complain_of_handshake(struct link *link, const char *failure) {
     const char *host = link->accepted ? NULL : link->peers->peer[link->position].status.host;
     struct buffer text = {0};
-    if (host != NULL && strcmp(host, link->address) != 0)
+    if (!link->accepted && strcmp(host, link->address) != 0)
         buffer_append_format(&text, "at %s ", link->address);
     buffer_append_format(&text, "failed the TLS handshake: %s; ", failure);
     tls_describe_names(link->stream.tls, host, &text);

@@ -10,7 +10,6 @@
 #include "src/replica/session/rights.h"
 #include "src/replica/session/tracking.h"
 #include "storages/keyspace/waiters.h"
-#include "storages/keyspace/work.h"
 
 /* Keys that one entry may expire: the rest waits for the next entry. */
 enum { EXPIRED_BY_BATCH = 64, EXPIRED_BY_TICK = 4096, FREED_BY_ENTRY = 4096 };
@@ -650,8 +649,10 @@ static void apply_entry(struct replica *replica, const char *image) {
 void replica_apply_entry(struct replica *replica, const char *image) {
     struct apply_marker *marker = replica->halt.marker;
     uint64_t changing_before = replica->statistics.commands_changing;
-    uint64_t work_before = work_done(replica->storages);
+    uint64_t (*clock_us)(void) = replica->config.apply_clock_us;
+    uint64_t began_us = clock_us == NULL ? 0 : clock_us();
     apply_entry(replica, image);
+    uint64_t elapsed_us = clock_us == NULL ? 0 : clock_us() - began_us;
     if (replica->applied_index > marker->completed_index) {
         marker->completed_index = replica->applied_index;
         if (replica->statistics.commands_changing != changing_before)
@@ -659,7 +660,7 @@ void replica_apply_entry(struct replica *replica, const char *image) {
     }
     if (UNLIKELY(storages_outbox(replica->storages)->count > 0)) replica_deliver(replica);
     if (replica_pause_is_open(replica)) replica_tend_pause(replica);
-    replica_snapshots_note_entry(replica, image, work_done(replica->storages) - work_before);
+    replica_snapshots_note_entry(replica, image, elapsed_us);
     if (replica->watches.count > 0) watches_catch_up(&replica->watches, replica->storages);
     if (compare_is_due(replica->applied_index)) replica_compare(replica);
 }

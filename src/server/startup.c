@@ -120,6 +120,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.admit = commands_admit;
     wanted.look_at_memory = commands_look_at_memory;
     wanted.turn_is_long = commands_turn_is_long;
+    wanted.apply_clock_us = clock_us;
     wanted.write_line = commands_write_line;
     wanted.observer = observer_hooks();
     wanted.forbidden = acl_log_forbidden;

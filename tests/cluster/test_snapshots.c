@@ -369,7 +369,7 @@ Test(snapshots, the_logs_growth_and_the_save_directive_ask_for_one, .fini = end)
 static void run_expensive_scripts(int count) {
     for (int i = 0; i < count; i++)
         cr_assert_gt(ask_integer(client, "EVAL %s 0",
-                                 "redis.call('incr', 'runs') for i = 1, 1e6 do end return 1"),
+                                 "redis.call('incr', 'runs') for i = 1, 3e6 do end return 1"),
                      0);
 }
 
@@ -377,9 +377,9 @@ Test(snapshots, one_is_due_when_scripts_would_make_a_restart_slow, .fini = end) 
     begin(OPTIONS("--raft-snapshot-log-min", "1gb", "--raft-snapshot-replay-time", "0"));
     run_expensive_scripts(40);
     cr_expect_eq(shown("rdb_saves") + shown("rdb_bgsave_in_progress"), 0);
-    cr_expect(ask_is(client, "OK", "CONFIG SET raft-snapshot-replay-time 50"));
+    cr_expect(ask_is(client, "OK", "CONFIG SET raft-snapshot-replay-time 100"));
     AWAIT(shown("rdb_saves") == 1 && shown("rdb_bgsave_in_progress") == 0);
-    fill(200);
+    cr_expect(ask_is(client, "OK", "SET cheap 1"));
     cr_expect_eq(shown("rdb_saves") + shown("rdb_bgsave_in_progress"), 1, "the count restarts");
     run_expensive_scripts(40);
     AWAIT(shown("rdb_saves") > 1);

@@ -75,7 +75,7 @@ uint64_t replica_snapshots_deadline_us(const struct replica *replica);
 /* At a turn's end: the commands that ask for one may run amid an entry. */
 void replica_snapshots_turn_end(struct replica *replica);
 /* An entry was recovered or applied. */
-void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t work);
+void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t apply_us);
 
 /* --- compaction.c ----------------------------------------------------------------------------- */
 /* For snapshots.looked_bytes: check at the next opportunity whether the log can be compacted. */

@@ -2,13 +2,13 @@
 #include "src/replica/snapshot/snapshot_internal.h"
 #include "storages/keyspace/storages.h"
 
-void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t work) {
+void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t apply_us) {
     struct snapshots *snapshots = &replica->snapshots;
     snapshots->log_bytes += entry_size(image);
-    snapshots->log_work += work;
+    snapshots->log_us += apply_us;
     if (entry_index(image) > snapshots->position.index) return;
     snapshots->snapshot_bytes = snapshots->log_bytes;
-    snapshots->snapshot_work = snapshots->log_work;
+    snapshots->snapshot_us = snapshots->log_us;
 }
 
 /* The nodes' logs grow together. So that their snapshots don't come together, too, the first one
@@ -36,13 +36,12 @@ static bool log_exceeds(const struct replica *replica, double share) {
 }
 
 /* Whether replaying the log would take more than this share of the time limit. Scripts and searches
- * take time that their bytes do not show. Both times are estimates, because the replica has no
- * clock within an entry. */
+ * take time that their bytes do not show. The load time is estimated from the snapshot's size. */
 static bool replay_exceeds(const struct replica *replica, double share) {
-    static const double work_unit_ns = 2.5, load_byte_ns = 3;
+    static const double load_byte_ns = 3;
     const struct snapshots *snapshots = &replica->snapshots;
     if (replica->config.snapshot.replay_ms == 0) return false;
-    double replay_ns = (double)(snapshots->log_work - snapshots->snapshot_work) * work_unit_ns;
+    double replay_ns = (double)(snapshots->log_us - snapshots->snapshot_us) * 1e3;
     double limit_ns = (double)replica->config.snapshot.replay_ms * 1e6;
     double load_ns = (double)snapshots->size * load_byte_ns;
     if (limit_ns < 2 * load_ns) limit_ns = 2 * load_ns;

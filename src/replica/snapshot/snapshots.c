@@ -116,7 +116,7 @@ struct snapshot_writer *replica_snapshot_begin(struct replica *replica,
     snapshots->next = (struct raft_position){replica->applied_index, replica->applied_term,
                                              replica->applied_hash};
     snapshots->next_bytes = snapshots->log_bytes;
-    snapshots->next_work = snapshots->log_work;
+    snapshots->next_us = snapshots->log_us;
     snapshot_temporary_name(snapshots->next_name, replica->config.node_uuid, snapshots->next.index);
     replica_snapshots_reclaim(replica, snapshots->next_name);
     memcpy(name, snapshots->next_name, DISK_NAME_SIZE);
@@ -244,7 +244,7 @@ static void take_over(struct replica *replica) {
     snapshots->position = snapshots->next;
     snapshots->size = snapshots->next_size;
     snapshots->snapshot_bytes = snapshots->next_bytes;
-    snapshots->snapshot_work = snapshots->next_work;
+    snapshots->snapshot_us = snapshots->next_us;
     snapshots->phase = REPLICA_SNAPSHOT_IDLE;
     snapshots->is_known = snapshots->is_wanted = false;
     if (snapshots->next_is_received) {
@@ -322,7 +322,7 @@ void replica_snapshots_adopt(struct replica *replica) {
     snapshots->next_is_received = snapshots->is_out_of_step = true;
     snapshots->next_size = receiver->file.size;
     snapshots->next_bytes = snapshots->log_bytes;
-    snapshots->next_work = snapshots->log_work;
+    snapshots->next_us = snapshots->log_us;
     memcpy(snapshots->next_name, receiver->name, DISK_NAME_SIZE);
     rename_next(replica);
 }

@@ -174,6 +174,9 @@ struct replica_config {
      * sent is to wait for the next one, since the peers have to hear something (SAFETY 16). It only
      * decides when commands run. NULL: never. */
     bool (*turn_is_long)(const struct session *session);
+    /* A monotonic clock that times each entry. It only decides when a snapshot is due
+     * (replica_snapshot_limits.replay_ms). NULL: entries take no time. */
+    uint64_t (*apply_clock_us)(void);
     /* redis.log() of a client's script; the level as Redis has it. NULL: nobody reads it. */
     void (*write_line)(const struct session *session, int level, struct bytes text);
     const struct replica_observer *observer; /* NULL: nobody */

@@ -118,11 +118,11 @@ struct snapshots {
     bool is_out_of_step; /* the newest one: the next comes at this node's part of the limit */
     uint64_t next_size, next_bytes; /* of the file; log_bytes when it was begun */
     char next_name[DISK_NAME_SIZE];
-    uint64_t log_bytes;      /* of the entries applied so far */
-    uint64_t snapshot_bytes; /* of log_bytes the snapshot covers */
-    uint64_t log_work; /* of the entries applied so far, in the units of storages/keyspace/work.h */
-    uint64_t snapshot_work, next_work; /* log_work when the present and the next snapshot began */
-    bool asked_for;                    /* by an operator: at once, but */
+    uint64_t log_bytes;            /* of the entries applied so far */
+    uint64_t snapshot_bytes;       /* of log_bytes the snapshot covers */
+    uint64_t log_us;               /* the time that applying the entries has taken so far */
+    uint64_t snapshot_us, next_us; /* log_us when the present and the next snapshot began */
+    bool asked_for;                /* by an operator: at once, but */
     uint64_t asked_barrier;  /* with all that was committed then: behind this one (0: not begun), */
     uint64_t asked_until_us; /* or without it from then on, where no leader answers */
     bool is_wanted;          /* for what was found out, until there is one; see retry_us */

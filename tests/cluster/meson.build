@@ -1,8 +1,8 @@
 machine = declare_dependency(sources: files('machine.c')) # of another kind than this one
 
 # Real processes: each test starts its own servers on free ports, in a directory of its own. A row:
-# the test's name, what it links besides. They compete for the machine, so they run one at a time; its tests
-# mostly wait, so three of them run at once.
+# the test's name, what it links besides. They mostly wait, so scripts/test runs two programs at a
+# time, and each program three of its tests.
 cluster_tests = {
   'server': [],
   'backups': [],
@@ -44,7 +44,7 @@ foreach name, libraries : cluster_tests
   program = executable('test_cluster_' + name, 'test_' + name + '.c', dependencies: libraries + [harness],
     override_options: quickly)
   test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 120,
-    suite: ['cluster'] + (name in threaded ? ['threaded'] : []), is_parallel: false, depends: hamok_server)
+    suite: ['cluster'] + (name in threaded ? ['threaded'] : []), depends: hamok_server)
 endforeach
 
 # With a library in front of libc, which notes the moments of system calls or lets them fail; a
@@ -55,9 +55,9 @@ if get_option('b_sanitize') == 'none'
     program = executable('test_cluster_' + name, 'test_' + name + '.c', dependencies: harness,
       c_args: '-DHAMOK_@0@="@1@"'.format(library_name.to_upper(), library.full_path()), override_options: quickly)
     test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 120,
-      suite: ['cluster'] + (name in threaded ? ['threaded'] : []), is_parallel: false, depends: [hamok_server, library])
+      suite: ['cluster'] + (name in threaded ? ['threaded'] : []), depends: [hamok_server, library])
   endforeach
-  test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200, is_parallel: false,
+  test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200,
     args: [hamok_server, shared_library('other_strtod', 'other_strtod.c')])
 endif
 
@@ -65,8 +65,7 @@ endif
 if get_option('b_sanitize') == 'none'
   program = executable('test_cluster_machine', 'test_machine.c', dependencies: harness,
     c_args: '-DHAMOK_CONFINED="@0@"'.format(meson.current_source_dir() / 'confined'), override_options: quickly)
-  test('cluster_machine', run_criterion, args: [program, '--jobs', '3'], suite: 'cluster', timeout: 120,
-    is_parallel: false, depends: hamok_server)
+  test('cluster_machine', run_criterion, args: [program, '--jobs', '3'], suite: 'cluster', timeout: 120, depends: hamok_server)
 endif
 
 # On small volumes. They write gigabytes, so only the release build runs them.
@@ -86,48 +85,41 @@ libraries_too = ['cluster', 'libraries', 'full']
 foreach library : ['python', 'redis', 'ioredis']
   test('clients_' + library, find_program('test-clients'), timeout: 300,
     suite: library == 'python' ? ['cluster', 'libraries'] : libraries_too,
-    args: [hamok_server, library, meson.project_build_root() / 'npm'], is_parallel: false)
+    args: [hamok_server, library, meson.project_build_root() / 'npm'])
 endforeach
 test('bullmq', find_program('test-bullmq'), suite: libraries_too, timeout: 300,
-  args: [hamok_server, meson.project_build_root() / 'npm'], is_parallel: false)
+  args: [hamok_server, meson.project_build_root() / 'npm'])
 test('locks', find_program('test-bullmq'), suite: libraries_too, timeout: 300,
-  args: [hamok_server, meson.project_build_root() / 'npm', 'locks.mjs'], is_parallel: false)
-test('jobs', find_program('test-jobs'), suite: libraries_too, timeout: 200, args: [hamok_server], is_parallel: false)
+  args: [hamok_server, meson.project_build_root() / 'npm', 'locks.mjs'])
+test('jobs', find_program('test-jobs'), suite: libraries_too, timeout: 200, args: [hamok_server])
 
-test('users', find_program('test-users'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
-test('renamed', find_program('test-renamed'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
-test('doors', find_program('test-doors'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
-test('secrets', find_program('test-secrets'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
-test('logins', find_program('test-logins'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
-test('user_files', find_program('test-user-files'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
+test('users', find_program('test-users'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
+test('renamed', find_program('test-renamed'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
+test('doors', find_program('test-doors'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
+test('secrets', find_program('test-secrets'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
+test('logins', find_program('test-logins'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
+test('user_files', find_program('test-user-files'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 foreach name : ['databases', 'typed-names', 'stream-pipelines']
-  test(name.underscorify(), find_program('test-' + name), suite: 'cluster', timeout: 200, args: [hamok_server],
-    is_parallel: false)
+  test(name.underscorify(), find_program('test-' + name), suite: 'cluster', timeout: 200, args: [hamok_server])
 endforeach
-test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server], is_parallel: false)
-test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
-test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server],
-  is_parallel: false)
-test('certificates', find_program('test-certificates'), suite: 'cluster', timeout: 200, args: [hamok_server],
-  is_parallel: false)
-test('user_text', find_program('test-user-text'), suite: 'cluster', timeout: 200, args: [hamok_server],
-  is_parallel: false)
-test('workers', find_program('test-workers'), suite: libraries_too, timeout: 200, args: [hamok_server], is_parallel: false)
-test('crashes', find_program('test-crashes'), suite: 'cluster', timeout: 200, args: [hamok_server], is_parallel: false)
-test('script_values', find_program('test-script-values'), suite: 'cluster', timeout: 120, args: [hamok_server],
-  is_parallel: false)
+test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
+test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
+test('certificates', find_program('test-certificates'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('user_text', find_program('test-user-text'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('workers', find_program('test-workers'), suite: libraries_too, timeout: 200, args: [hamok_server])
+test('crashes', find_program('test-crashes'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('script_values', find_program('test-script-values'), suite: 'cluster', timeout: 120, args: [hamok_server])
 # These measure or limit memory, which a sanitizer would distort.
 test('script_cache', find_program('test-script-cache'), suite: ['cluster', 'once'], timeout: 120,
-  args: [hamok_server], is_parallel: false)
+  args: [hamok_server])
 test('large_scripts', find_program('test-large-scripts'), suite: ['cluster', 'once', 'full'], timeout: 300,
-  args: [hamok_server], is_parallel: false)
+  args: [hamok_server])
 test('script_limits', find_program('test-script-limits'), suite: ['cluster', 'once', 'full'], timeout: 300,
-  args: [hamok_server], is_parallel: false)
-test('replies', find_program('test-replies'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server],
-  is_parallel: false)
-test('skips', find_program('test-skips'), suite: 'cluster', timeout: 300, args: [hamok_server], is_parallel: false)
-test('migrate', find_program('test-migrate'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server],
-  is_parallel: false)
+  args: [hamok_server])
+test('replies', find_program('test-replies'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
+test('skips', find_program('test-skips'), suite: 'cluster', timeout: 300, args: [hamok_server])
+test('migrate', find_program('test-migrate'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 
 # What Redis answers (tests/corpus), asked of one node and of a follower of three: one command after
 # another, so the disk is memory where the system has such a directory. Most of the time they listen whether
@@ -138,8 +130,7 @@ foreach kind : ['one', 'follower']
 endforeach
 
 # Random commands, the same in each run, put to Debian's redis-server and to ours.
-test('compare', find_program('../../scripts/compare'), args: ['--server', hamok_server], suite: 'corpus', timeout: 300,
-  is_parallel: false)
+test('compare', find_program('../../scripts/compare'), args: ['--server', hamok_server], suite: 'corpus', timeout: 300)
 
 # Append-only files of Debian's redis-server: the corpus and random commands, errors, permissions.
 test('aof_import', find_program('test-aof-import'), suite: ['corpus', 'once'], timeout: 300,

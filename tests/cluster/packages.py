@@ -1,5 +1,6 @@
 """npm's packages for the tests, installed once for a build folder; and how a test says that it can't
 be run."""
+import fcntl
 import os
 import shutil
 import subprocess
@@ -22,8 +23,15 @@ def install(directory):
     if shutil.which("node") is None or shutil.which("npm") is None:
         skip("there is no node or no npm")
     os.makedirs(directory, exist_ok=True)
+    with open(os.path.join(directory, "lock"), "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # Two tests may share the directory.
+        install_locked(directory)
+
+
+def install_locked(directory):
     for name in ("package.json", "client.mjs", "sessions.mjs", "bullmq.mjs", "locks.mjs"):
-        shutil.copy(os.path.join(HERE, "clients", name), directory)
+        shutil.copy(os.path.join(HERE, "clients", name), os.path.join(directory, "new"))
+        os.replace(os.path.join(directory, "new"), os.path.join(directory, name))
     if all(os.path.isdir(os.path.join(directory, "node_modules", name)) for name in NAMES):
         return
     try:

@@ -3,23 +3,23 @@ stored_digest = executable('stored_digest', ['digest.c', '../simulator/disk.c'],
   include_directories: root, dependencies: [replica, founding])
 
 test('versions_stored', find_program('test-stored'), suite: ['cluster', 'versions'], timeout: 300,
-  args: [hamok_server, stored_digest], is_parallel: false)
+  args: [hamok_server, stored_digest])
 test('versions_interface', find_program('test-interface'), suite: ['cluster', 'versions'], timeout: 300,
-  args: [hamok_server], is_parallel: false)
+  args: [hamok_server])
 # From the newest release of each level. The first run in a build folder compiles the released server. Under
 # sanitizers the longest way is enough.
 foreach release, suites : {'28c461f': [], '93116a8': ['once', 'long'], 'ce756e5': ['once', 'long'],
   'a82b1c9': ['once'], '1dfb75a': ['once']}
   test('versions_upgrade_' + release, find_program('test-upgrade'),
     suite: ['cluster', 'versions', 'full'] + suites, timeout: 900,
-    args: [hamok_server, meson.project_build_root() / 'released', release], is_parallel: false)
+    args: [hamok_server, meson.project_build_root() / 'released', release])
 endforeach
 # The first release's nodes went by a password each, as the next one's do.
 test('versions_passwords', find_program('test-passwords'), suite: ['cluster', 'versions', 'full'], timeout: 300,
-  args: [hamok_server, meson.project_build_root() / 'released', '28c461f'], is_parallel: false)
+  args: [hamok_server, meson.project_build_root() / 'released', '28c461f'])
 # By the last release's server, which an upgrade has compiled.
 test('versions_scripts', find_program('test-scripts'), suite: ['cluster', 'versions', 'full'], timeout: 900,
-  args: [hamok_server, meson.project_build_root() / 'released'], is_parallel: false)
+  args: [hamok_server, meson.project_build_root() / 'released'])
 test('versions_crashed_logs', find_program('test-crashed-logs'), suite: ['cluster', 'versions', 'once', 'full'],
   timeout: 900,
-  args: [hamok_server, meson.project_build_root() / 'released'], is_parallel: false)
+  args: [hamok_server, meson.project_build_root() / 'released'])

@@ -15,7 +15,6 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/map.h"
-#include "storages/map/map_costs.h"
 #include "storages/queue/queue_commands.h"
 #include "storages/queue/queue_costs.h"
 #include "storages/record/record.h"

@@ -64,7 +64,7 @@ static inline uint64_t cost_of_table_lookup(uint64_t size) {
 uint64_t cost_of_keys(const struct command_call *call);
 
 /* The size of a value, from which the costs below are computed. Each type has its own costs in its
- * folder: map_costs.h and so on. */
+ * folder: map_costs.c and so on. */
 struct extent {
     uint64_t bytes;
     uint64_t packed;  /* elements that a copy moves together with their neighbours */

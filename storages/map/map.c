@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/packed.h"
 #include "base/table.h"
-#include "storages/map/map_costs.h"
+#include "storages/keyspace/costs.h"
 #include "storages/structures/field_names.h"
 
 struct map {
@@ -484,6 +484,20 @@ void map_check(const struct map *map) {
 
 static void class_check(const void *value) {
     map_check(value);
+}
+
+/* The size of a packed map depends on the field names that its node shares, so it is not used. */
+static struct extent map_extent(const void *value) {
+    const struct map *map = value;
+    uint64_t size = map_size(map);
+    struct extent extent = {.packed = 2 * size, .inserts = 2 * size * COST_VISIT};
+    if (!map_is_packed(map))
+        extent = (struct extent){.inserts = size * (COST_INSERT + cost_of_table_lookup(size)) +
+                                            map_span(map)};
+    struct map_walk walk = map_walk(map);
+    for (struct map_pair pair; map_walk_next(&walk, &pair);)
+        extent.bytes += pair.field.size + pair.value.size;
+    return extent;
 }
 
 const struct item_class map_class = {

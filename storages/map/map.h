@@ -12,6 +12,7 @@
 #pragma once
 
 #include "base/packed.h"
+#include "storages/keyspace/costs.h"
 #include "storages/keyspace/keyspace.h"
 
 struct field_names;
@@ -84,3 +85,8 @@ extern const struct item_class map_class;
 extern const struct rdb_codec map_codec; /* rdb_codec.h */
 
 extern const struct command_family map_family;
+
+/* --- map_costs.c: what operations cost (storages/keyspace/costs.h) --- */
+
+/* Finding one element by its name. The value may be NULL. */
+uint64_t cost_of_map_lookup(const struct map *map);

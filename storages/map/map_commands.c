@@ -8,7 +8,6 @@
 #include "storages/keyspace/settings.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/map.h"
-#include "storages/map/map_costs.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
 

@@ -6,7 +6,7 @@
 #include "base/integers.h"
 #include "base/memory.h"
 #include "base/table.h"
-#include "storages/set/set_costs.h"
+#include "storages/keyspace/costs.h"
 
 struct set {
     struct integers *integers; /* NULL once it is a table */
@@ -268,6 +268,18 @@ void set_check(const struct set *set) {
 
 static void class_check(const void *value) {
     set_check(value);
+}
+
+static struct extent set_extent(const void *value) {
+    const struct set *set = value;
+    uint64_t size = set_size(set);
+    if (set_is_integers(set)) return (struct extent){.bytes = 4 * size, .packed = size};
+    struct extent extent = {.inserts = size * cost_of_set_change(set) + set_span(set)};
+    struct bytes member;
+    char scratch[NUMBER_TEXT_MAX];
+    for (uint32_t i = 0; i < set_span(set); i++)
+        if (set_at(set, i, &member, scratch)) extent.bytes += member.size;
+    return extent;
 }
 
 const struct item_class set_class = {

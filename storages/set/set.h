@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/number.h"
+#include "storages/keyspace/costs.h"
 #include "storages/keyspace/keyspace.h"
 
 struct set; /* Opaque: its fields live in set.c. */
@@ -54,3 +55,10 @@ extern const struct item_class set_class;
 extern const struct rdb_codec set_codec; /* rdb_codec.h */
 
 extern const struct command_family set_family, set_algebra_family;
+
+/* --- set_costs.c: what operations cost (storages/keyspace/costs.h) --- */
+
+/* Finding one element by its name. The value may be NULL. */
+uint64_t cost_of_set_lookup(const struct set *set);
+/* Adding, moving or removing one member. */
+uint64_t cost_of_set_change(const struct set *set);

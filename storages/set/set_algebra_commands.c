@@ -6,7 +6,6 @@
 #include "storages/keyspace/settings.h"
 #include "storages/keyspace/work.h"
 #include "storages/set/set.h"
-#include "storages/set/set_costs.h"
 
 /* --- operands and outcomes ----------------------------------------------------------------- */
 

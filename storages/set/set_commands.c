@@ -7,7 +7,6 @@
 #include "storages/keyspace/settings.h"
 #include "storages/keyspace/work.h"
 #include "storages/set/set.h"
-#include "storages/set/set_costs.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
 

@@ -1,5 +1,5 @@
-/* set_costs.c: see set_costs.h. */
-#include "storages/set/set_costs.h"
+/* set_costs.c: what operations on sets cost; see set.h. */
+#include "storages/set/set.h"
 
 uint64_t cost_of_set_lookup(const struct set *set) {
     if (set == NULL) return 1;
@@ -10,16 +10,4 @@ uint64_t cost_of_set_lookup(const struct set *set) {
 uint64_t cost_of_set_change(const struct set *set) {
     uint64_t moved = set_is_integers(set) ? cost_of_bytes(set_size(set)) : 0;
     return COST_INSERT + cost_of_set_lookup(set) + moved;
-}
-
-struct extent set_extent(const void *value) {
-    const struct set *set = value;
-    uint64_t size = set_size(set);
-    if (set_is_integers(set)) return (struct extent){.bytes = 4 * size, .packed = size};
-    struct extent extent = {.inserts = size * cost_of_set_change(set) + set_span(set)};
-    struct bytes member;
-    char scratch[NUMBER_TEXT_MAX];
-    for (uint32_t i = 0; i < set_span(set); i++)
-        if (set_at(set, i, &member, scratch)) extent.bytes += member.size;
-    return extent;
 }

@@ -8,8 +8,8 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/sorted_set/geo_arguments.h"
+#include "storages/sorted_set/sorted_set.h"
 #include "storages/sorted_set/sorted_set_commands.h"
-#include "storages/sorted_set/sorted_set_costs.h"
 
 /* --- arguments that several commands have ---------------------------------------------------- */
 

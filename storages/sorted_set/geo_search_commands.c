@@ -11,8 +11,8 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/sorted_set/geo_arguments.h"
+#include "storages/sorted_set/sorted_set.h"
 #include "storages/sorted_set/sorted_set_commands.h"
-#include "storages/sorted_set/sorted_set_costs.h"
 
 enum form { BY_PLACE, BY_MEMBER, BY_OPTIONS, STORES }; /* GEORADIUS, …BYMEMBER, GEOSEARCH, …STORE */
 enum order { AS_FOUND, ASCENDING, DESCENDING };

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/packed.h"
 #include "base/table.h"
-#include "storages/sorted_set/sorted_set_costs.h"
+#include "storages/keyspace/costs.h"
 
 struct sorted_set {
     struct packed *packed;   /* NULL once it is large */
@@ -495,6 +495,19 @@ void sorted_set_check(const struct sorted_set *set) {
 static void class_check(const void *value) {
     sorted_set_check(value);
     CHECK(sorted_set_size(value) > 0);
+}
+
+static struct extent sorted_set_extent(const void *value) {
+    const struct sorted_set *set = value;
+    uint64_t size = sorted_set_size(set);
+    if (sorted_set_is_packed(set))
+        return (struct extent){.bytes = packed_size(sorted_set_packed(set)), .packed = 2 * size};
+    struct extent extent = {.inserts = size * cost_of_sorted_set_change(set)};
+    extent.inserts += sorted_set_span(set);
+    struct sorted_set_entry entry;
+    for (uint32_t i = 0; i < sorted_set_span(set); i++)
+        if (sorted_set_at(set, i, &entry)) extent.bytes += entry.member.size;
+    return extent;
 }
 
 const struct item_class sorted_set_class = {

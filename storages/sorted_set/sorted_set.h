@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/number.h"
+#include "storages/keyspace/costs.h"
 #include "storages/keyspace/keyspace.h"
 #include "storages/sorted_set/score_tree.h"
 
@@ -111,3 +112,12 @@ extern const struct item_class sorted_set_class;
 extern const struct rdb_codec sorted_set_codec; /* rdb_codec.h */
 
 extern const struct command_family sorted_set_family;
+
+/* --- sorted_set_costs.c: what operations cost (storages/keyspace/costs.h) --- */
+
+/* Finding one element by its name. The value may be NULL. */
+uint64_t cost_of_sorted_set_lookup(const struct sorted_set *set);
+/* Finding a rank, or the place of a score. */
+uint64_t cost_of_sorted_set_seek(const struct sorted_set *set);
+/* Adding, moving or removing one member. */
+uint64_t cost_of_sorted_set_change(const struct sorted_set *set);

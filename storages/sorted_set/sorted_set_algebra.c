@@ -12,8 +12,7 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
 #include "storages/set/set.h"
-#include "storages/set/set_costs.h"
-#include "storages/sorted_set/sorted_set_costs.h"
+#include "storages/sorted_set/sorted_set.h"
 
 enum operation { UNION, INTERSECTION, DIFFERENCE };
 enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX };

@@ -12,7 +12,7 @@
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
-#include "storages/sorted_set/sorted_set_costs.h"
+#include "storages/sorted_set/sorted_set.h"
 
 /* --- shared with the other files ----------------------------------------------------------- */
 

@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
-#include "storages/sorted_set/sorted_set_costs.h"
+#include "storages/sorted_set/sorted_set.h"
 
 enum range_by { BY_RANK, BY_SCORE, BY_MEMBER };
 

@@ -3,7 +3,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "storages/stream/stream_costs.h"
+#include "storages/keyspace/costs.h"
 #include "storages/stream/stream_groups.h"
 #include "storages/structures/block_view.h"
 
@@ -362,6 +362,25 @@ static void class_view_blocks(void *value, struct block_view *view) {
 
 static struct block_view *class_viewed_blocks(const void *value) {
     return ((const struct stream *)value)->view;
+}
+
+static struct extent stream_extent(const void *value) {
+    const struct stream *stream = value;
+    struct extent extent = {.inserts = stream->blocks.size * 2 * COST_INSERT};
+    for (struct id_cursor at = id_tree_first(&stream->blocks); id_cursor_record(at) != NULL;
+         id_cursor_next(&at)) {
+        const struct block_record *record = id_cursor_record(at);
+        extent.bytes += stream_block_listpack_size(record->block);
+        extent.packed += stream_block_values(record->block);
+    }
+    for (uint32_t i = 0; i < stream_groups_count(stream->groups); i++) {
+        const struct stream_group *group = stream->groups->at[i];
+        extent.bytes += group->name_size;
+        extent.inserts += 2 * COST_PENDING * (1 + group->pending.size + group->consumer_count);
+        for (uint32_t k = 0; k < group->consumer_count; k++)
+            extent.bytes += group->consumers[k]->name_size;
+    }
+    return extent;
 }
 
 const struct item_class stream_class = {

@@ -7,6 +7,7 @@
  * entry handed out is valid until the stream next changes. */
 #pragma once
 
+#include "storages/keyspace/costs.h"
 #include "storages/keyspace/keyspace.h"
 #include "storages/stream/stream_block.h"
 
@@ -92,3 +93,8 @@ void stream_check(const struct stream *stream);
 
 extern const struct item_class stream_class;
 extern const struct rdb_codec stream_codec;
+
+/* --- stream_costs.c: what operations cost (storages/keyspace/costs.h) --- */
+
+/* Finding an entry by its ID. The stream may be NULL. */
+uint64_t cost_of_stream_seek(const struct stream *stream, struct stream_id id);

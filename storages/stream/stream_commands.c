@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
-#include "storages/stream/stream_costs.h"
+#include "storages/stream/stream.h"
 
 static const struct stream_id_form plain_id = {0};
 

@@ -4,8 +4,8 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
+#include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"
-#include "storages/stream/stream_costs.h"
 
 static const struct stream_id_form plain_id = {0};
 

@@ -1,8 +1,8 @@
 /* stream_info.c: XINFO. */
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
+#include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"
-#include "storages/stream/stream_costs.h"
 
 static void reply_named(struct reply *reply, const char *name, int64_t value) {
     reply_bulk_text(reply, name);

@@ -9,8 +9,8 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
+#include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"
-#include "storages/stream/stream_costs.h"
 
 struct reading {
     bool by_group, has_group, no_ack;

@@ -1,7 +1,7 @@
 machine = declare_dependency(sources: files('machine.c')) # of another kind than this one
 
 # Real processes: each test starts its own servers on free ports, in a directory of its own. A row:
-# the test's name, what it links besides. They mostly wait, so scripts/test runs two programs at a
+# the test's name, what it links besides. They mostly wait, so the default tier runs two programs at a
 # time, and each program three of its tests.
 cluster_tests = {
   'server': [],

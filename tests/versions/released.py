@@ -18,6 +18,7 @@ RELEASES = (
     ("8a6a9d2e739bb6f59591ecf263fda6b0fb119210", 6),
     ("a82b1c90d991b1c71990f7d47a21065197127a9b", 6),
     ("1dfb75a6c59650b0626ff9e26e630a2133cd7200", 7),
+    ("0403d6799f364795fb494bd2b646414d9c21cec1", 8),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

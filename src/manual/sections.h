@@ -130,6 +130,8 @@
     SECTION("The data")                                                                            \
     DIRECTIVE(DATABASES,                                                                           \
         "The number of databases. A value above 16 also raises that of an existing cluster.")      \
+    DIRECTIVE(REDIS_COMPATIBILITY,                                                                 \
+        "Which Redis to answer like where versions give different replies: 7.0 or 8.")             \
     DIRECTIVE(MAXMEMORY,                                                                           \
         "How much memory the data may take before keys are evicted, or writes refused. 0: any.")   \
     DIRECTIVE(MAXMEMORY_POLICY,                                                                    \

@@ -181,6 +181,10 @@ struct storages_settings *storages_settings(struct storages *storages) {
     return &storages->settings;
 }
 
+bool storages_replies_as_redis_8(const struct storages *storages) {
+    return storages->settings.redis_compatibility == COMPATIBILITY_REDIS_8;
+}
+
 struct storages_statistics *storages_statistics(struct storages *storages) {
     return &storages->statistics;
 }

@@ -14,6 +14,9 @@ enum { STORAGES_DATABASES_DEFAULT = 16, STORAGES_DATABASES_MAX = UINT8_MAX + 1 }
 /* What some settings are until the log says something: files of older versions don't have them. */
 enum { STREAM_NODE_MAX_BYTES = 4096, STREAM_NODE_MAX_ENTRIES = 100, HLL_SPARSE_MAX_BYTES = 3000 };
 
+/* Which Redis to answer like, where versions give different replies to the same request. */
+enum redis_compatibility { COMPATIBILITY_REDIS_7_0, COMPATIBILITY_REDIS_8 };
+
 /* Encoding thresholds and the like: cluster-wide, changed by log entries only. Sizes in bytes. */
 struct storages_settings {
     int64_t hash_max_listpack_entries, hash_max_listpack_value;
@@ -36,6 +39,7 @@ struct storages_settings {
     /* In the units of work.h: for a script from its first write on (0: LUA_WRITE_BUDGET_FACTOR
      * times lua_budget), and for a command outside of scripts. */
     int64_t lua_write_budget, command_budget;
+    int64_t redis_compatibility; /* enum redis_compatibility */
 };
 
 static const int64_t STANDARD_LUA_BUDGET = 2000000000, STANDARD_LUA_MEMORY = 64 << 20;
@@ -50,6 +54,9 @@ struct storages_statistics { /* node-local, outside digest: INFO */
 /* Lent; changed by log entries only. */
 struct storages_settings *storages_settings(struct storages *storages);
 struct storages_statistics *storages_statistics(struct storages *storages);
+
+/* Whether `redis-compatibility` is 8. That implies LEVEL_OF_REDIS_8, except during an import. */
+bool storages_replies_as_redis_8(const struct storages *storages);
 
 /* How many databases digests, snapshots and FLUSHALL cover: the `databases` setting, but at least
  * the default, as in the releases that had no more. All higher databases are empty. */

@@ -42,6 +42,8 @@ static const struct setting settings[] = {
     LATER_SETTING("lua-write-budget", lua_write_budget, 0, INT64_MAX, LEVEL_OF_LIMITS, 0),
     LATER_SETTING("command-budget", command_budget, 1000000, INT64_MAX, LEVEL_OF_LIMITS,
                   STANDARD_COMMAND_BUDGET),
+    LATER_SETTING("redis-compatibility", redis_compatibility, COMPATIBILITY_REDIS_7_0,
+                  COMPATIBILITY_REDIS_8, LEVEL_OF_REDIS_8, COMPATIBILITY_REDIS_7_0),
 #undef SETTING
 #undef LATER_SETTING
 };

@@ -30,6 +30,7 @@ CONFIG_CHOICES(syslog_facility) = {{"user", LOG_USER},     {"local0", LOG_LOCAL0
 CONFIG_CHOICES(oom_score) = {{"no", 0}, {"yes", 1}, {"relative", 1}, {"absolute", 2}, {NULL, 0}};
 CONFIG_CHOICES(acl_pubsub) = {{"allchannels", 0}, {"resetchannels", 1}, {NULL, 0}};
 CONFIG_CHOICES(protection) = {{"no", 0}, {"yes", 1}, {"local", 2}, {NULL, 0}};
+CONFIG_CHOICES(compatibility) = {{"7.0", 0}, {"8", 1}, {NULL, 0}};
 CONFIG_CHOICES(eviction) = {{"volatile-lru", 0},   {"volatile-lfu", 1}, {"volatile-random", 2},
                             {"volatile-ttl", 3},   {"allkeys-lru", 4},  {"allkeys-lfu", 5},
                             {"allkeys-random", 6}, {"noeviction", 7},   {NULL, 0}};

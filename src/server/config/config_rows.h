@@ -135,6 +135,8 @@
     /* keyspace */                                                                                 \
     X(DATABASES, "databases", NULL, "16",                                                          \
       CONFIG_CLUSTER | CONFIG_CUT, NULL, CONFIG_INTEGER_OF(1, 256))                                \
+    X(REDIS_COMPATIBILITY, "redis-compatibility", NULL, "7.0",                                     \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(compatibility))                      \
     X(MAXMEMORY, "maxmemory", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))     \
     X(MAXMEMORY_POLICY, "maxmemory-policy", NULL, "noeviction",                                    \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(eviction))             \
@@ -409,7 +411,7 @@
     X(RAFT_ELECTION_TIMEOUT, "raft-election-timeout", NULL, "400",                                 \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(10, 600000))                        \
     X(RAFT_PRIORITY, "raft-priority", NULL, "1", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1))    \
-    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "8", 0, NULL, CONFIG_INTEGER_OF(2, 8))       \
+    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "9", 0, NULL, CONFIG_INTEGER_OF(2, 9))       \
     X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     X(RAFT_READ_MODE, "raft-read-mode", NULL, "lease", 0, NULL, CONFIG_CHOICE_OF(read_mode))       \
     X(RAFT_FSYNC, "raft-fsync", NULL, "yes", 0, NULL, CONFIG_YES_NO)                               \

@@ -12,7 +12,7 @@ const char cluster_settings_older[] =
     "ERR a member runs an older version that does not know this, or has not been heard of since "
     "this node's start: bring all nodes to one version first";
 
-enum { SETTINGS_ARGUMENTS_MAX = 48 };
+enum { SETTINGS_ARGUMENTS_MAX = 64 };
 
 struct cluster_settings {
     bool founding_begun;   /* a part of the bootstrap node's settings is in the log */

@@ -291,6 +291,7 @@ static void run_command(struct caller *caller, const struct command *command,
         .only_reads = outer->only_reads,
         .in_group = true, /* the atomic unit is the program's */
         .in_script = true,
+        .is_imported = outer->is_imported,
         .registry = outer->registry,
     };
     run_counted(caller, &call);

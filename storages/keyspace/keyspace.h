@@ -13,6 +13,7 @@
 #pragma once
 
 #include "storages/command/command.h"
+#include "storages/command/levels.h"
 
 /* Values of up to this many elements are freed at once, larger ones in pieces. */
 enum { KEYSPACE_FREE_AT_ONCE = 64 };
@@ -141,3 +142,7 @@ void keyspace_changed_within(struct command_call *call, struct bytes key, const 
                              uint64_t detail);
 /* Destroys an aggregate value that stands under no key: a large one in pieces. */
 void keyspace_release_value(struct storages *storages, enum item_type type, void *value);
+
+/* Whether the call may use the features of this level. A new option of an existing command checks
+ * this where it is parsed, and otherwise returns the error that older nodes return. */
+bool command_has_level(const struct command_call *call, enum storages_level level);

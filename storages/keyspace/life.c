@@ -195,6 +195,10 @@ uint32_t storages_level(const struct storages *storages) {
     return storages->level;
 }
 
+bool command_has_level(const struct command_call *call, enum storages_level level) {
+    return call->is_imported || call->storages->level >= (uint32_t)level;
+}
+
 void storages_raise_level(struct storages *storages, uint32_t level) {
     CHECK(level > storages->level);
     storages->level = level;

@@ -1,7 +1,7 @@
 machine = declare_dependency(sources: files('machine.c')) # of another kind than this one
 
 # Real processes: each test starts its own servers on free ports, in a directory of its own. A row:
-# the test's name, what it links besides. They mostly wait, so the default tier runs two programs at a
+# the test's name, what it links besides. They mostly wait, so scripts/test runs three programs at a
 # time, and each program three of its tests.
 cluster_tests = {
   'server': [],
@@ -29,6 +29,8 @@ cluster_tests = {
 
 # These exercise the server's threads, so scripts/test --full runs them under TSan.
 threaded = ['backups', 'busy', 'disk', 'names', 'snapshots', 'transfer']
+# These move much data. Sanitizers run them only in scripts/test --long.
+heavy = ['pipelines', 'shown', 'three', 'transfer']
 
 server_built = '-DHAMOK_SERVER_BUILT="@0@"'.format(hamok_server.full_path())
 harness_uses = [base, criterion, hiredis, dependency('threads')]
@@ -44,7 +46,8 @@ foreach name, libraries : cluster_tests
   program = executable('test_cluster_' + name, 'test_' + name + '.c', dependencies: libraries + [harness],
     override_options: quickly)
   test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 120,
-    suite: ['cluster'] + (name in threaded ? ['threaded'] : []), depends: hamok_server)
+    suite: ['cluster'] + (name in threaded ? ['threaded'] : []) + (name in heavy ? ['heavy'] : []),
+    depends: hamok_server)
 endforeach
 
 # With a library in front of libc, which notes the moments of system calls or lets them fail; a
@@ -124,17 +127,17 @@ test('migrate', find_program('test-migrate'), suite: ['cluster', 'threaded'], ti
 # What Redis answers (tests/corpus), asked of one node and of a follower of three: one command after
 # another, so the disk is memory where the system has such a directory. Most of the time they listen whether
 # more comes than should, so both run at once.
-foreach kind : ['one', 'follower']
-  test('corpus_' + kind, find_program('test-corpus'), args: [hamok_server, kind], suite: 'corpus',
-    timeout: 900)
+foreach kind, suites : {'one': [], 'follower': ['full', 'heavy']}
+  test('corpus_' + kind, find_program('test-corpus'), args: [hamok_server, kind], suite: ['corpus'] + suites,
+    timeout: 900, priority: 1)
 endforeach
 
 # Random commands, the same in each run, put to Debian's redis-server and to ours.
 test('compare', find_program('../../scripts/compare'), args: ['--server', hamok_server], suite: 'corpus', timeout: 300)
 
 # Append-only files of Debian's redis-server: the corpus and random commands, errors, permissions.
-test('aof_import', find_program('test-aof-import'), suite: ['corpus', 'once'], timeout: 300,
-  args: [hamok_server])
+test('aof_import', find_program('test-aof-import'), suite: ['corpus', 'once', 'full'], timeout: 300,
+  args: [hamok_server], priority: 1)
 
 # Our RDB files and Debian's redis-server's, each loaded by the other.
 rdb_tool = executable('rdb_tool', 'rdb_tool.c', include_directories: root, dependencies: [storages,

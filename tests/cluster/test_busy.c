@@ -226,12 +226,13 @@ Test(busy, a_long_replicated_command_elects_nobody, .init = begin, .fini = end) 
 Test(busy, a_stopped_leader_is_replaced, .init = begin, .fini = end) {
     int leader = cluster_leader(cluster), other = (leader + 1) % NODES,
         third = (leader + 2) % NODES;
-    long long heard = node_info(cluster, other, "raft_busy_heard");
     long long said = node_info(cluster, third, "raft_busy_said");
     struct writer writers[NODES];
     writers_start(writers);
     await_writes(writers, -1, 20);
     (void)node_signal(cluster, leader, SIGSTOP);
+    /* Read only now: on a loaded machine the leader may have been busy before it was stopped. */
+    long long heard = node_info(cluster, other, "raft_busy_heard");
     await_writes(writers, leader, 20);
     cr_expect_gt(node_info(cluster, other, "raft_current_term"), term);
     /* Nothing of the stopped one's; the third may really be busy, on a busy machine. */

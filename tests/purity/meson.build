@@ -25,7 +25,9 @@ test('format', find_program('../../scripts/format'), args: ['--check'], suite: '
 test('shown', find_program('test_shown.py'), suite: 'source')
 test('compatibility', find_program('compatibility.py'), args: [write_manual], suite: 'source')
 lint = find_program('../../scripts/lint')
-test('lint', lint, args: ['--in', meson.project_build_root(), '--unreleased'], suite: 'source', timeout: 900)
+test('lint', lint, args: ['--in', meson.project_build_root(), '--uncommitted'], suite: 'source', timeout: 900)
+test('lint_unreleased', lint, args: ['--in', meson.project_build_root(), '--unreleased'], suite: ['source', 'full'],
+  timeout: 900)
 test('lint_all', lint, args: ['--in', meson.project_build_root()], suite: ['source', 'long'], timeout: 900)
 test('lint_finds', find_program('test_lint.py'), suite: 'source')
 test('tally', find_program('test_tally.py'), suite: 'source', timeout: 300)

@@ -2,8 +2,8 @@
 stored_digest = executable('stored_digest', ['digest.c', '../simulator/disk.c'],
   include_directories: root, dependencies: [replica, founding])
 
-test('versions_stored', find_program('test-stored'), suite: ['cluster', 'versions'], timeout: 300,
-  args: [hamok_server, stored_digest])
+test('versions_stored', find_program('test-stored'), suite: ['cluster', 'versions', 'full', 'heavy'], timeout: 300,
+  args: [hamok_server, stored_digest], priority: 1)
 test('versions_interface', find_program('test-interface'), suite: ['cluster', 'versions'], timeout: 300,
   args: [hamok_server])
 # From the newest release of each level. The first run in a build folder compiles the released server. Under

@@ -2,7 +2,7 @@
  *
  * The script may store the text, so it is computed from the replicated state alone. Any change to
  * it needs a new feature level. That is why it shares no code and no version number with the
- * server's INFO, which may change in every release. docs/compatibility.md lists the fields. */
+ * server's INFO, which may change in every release. See docs/reference/scripts.md. */
 #pragma once
 
 #include "storages/command/command.h"

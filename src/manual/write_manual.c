@@ -5,6 +5,7 @@
  *
  * usage: write_manual server HELP   HELP: a file with the server's answer to --help
  *        write_manual conf
+ *        write_manual rows          the directives as a table, for tests/purity/directives.py
  *        write_manual check         which directives lack a summary; status 1 if any */
 #include <ctype.h>
 #include <stdio.h>
@@ -256,7 +257,7 @@ static void put_reasons(bool refused) {
 }
 
 /* Directives that are no rows: the reader of files knows why it refuses them. */
-static void put_unknown(void) {
+static void put_unknown(void (*put_one)(const char *name, const char *reason)) {
     static const char *const names[] = {"loadmodule", "sentinel"};
     struct config config;
     config_init(&config);
@@ -266,7 +267,7 @@ static void put_unknown(void) {
         if (config_read_line(&config, bytes_of_text(names[i]), &words, &error) ==
             CONFIG_LINE_WRONG) {
             buffer_append_byte(&error, '\0');
-            put_item(names[i], error.data);
+            put_one(names[i], error.data);
         }
         config_words_clear(&words);
         buffer_clear(&error);
@@ -296,9 +297,31 @@ static void write_conf_page(void) {
     put_section("Refused");
     put("Any other value than the default ends the start, since ignoring it would mislead.\n");
     put_reasons(true);
-    put_unknown();
+    put_unknown(put_item);
     put_section("See also");
     puts(".BR hamok\\-server (1)");
+}
+
+/* --- The table for docs/reference/directives.md ---------------------------------------------- */
+
+/* The list of that page in which a directive belongs. */
+static const char *list_of(enum config_id id) {
+    uint32_t flags = config_rows[id].flags;
+    if (!works(id)) return is_refused(id) ? "REJECTED" : "WITHOUT EFFECT";
+    if ((flags & CONFIG_CLUSTER) != 0) return "CLUSTER";
+    return (flags & CONFIG_MUTABLE) != 0 && (flags & CONFIG_AT_START) == 0 ? "NODE" : "START-UP";
+}
+
+static void put_rejected_row(const char *name, const char *reason) {
+    printf("REJECTED\t%s\t%s\n", name, reason);
+}
+
+/* One line per directive: list, name and reason, separated by tabs. */
+static void write_rows(void) {
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
+        printf("%s\t%s\t%s\n", list_of(id), config_rows[id].name,
+               works(id) ? "" : config_rows[id].note);
+    put_unknown(put_rejected_row);
 }
 
 static int check(void) {
@@ -319,7 +342,11 @@ int main(int count, char **arguments) {
         write_conf_page();
         return 0;
     }
+    if (count == 2 && strcmp(page, "rows") == 0) {
+        write_rows();
+        return 0;
+    }
     if (count == 3 && strcmp(page, "server") == 0) return write_server_page(arguments[2]) ? 0 : 1;
-    fprintf(stderr, "usage: write_manual server HELP | conf | check\n");
+    fprintf(stderr, "usage: write_manual server HELP | conf | rows | check\n");
     return 2;
 }

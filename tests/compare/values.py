@@ -72,7 +72,7 @@ def take_dumps(redis):
         BY_NAME["serialized-value"].append(redis.value("DUMP k")[1])
 
 
-# Of these some are taken in another way (docs/compatibility.md): far cursors, and RESTORE's endless deadlines.
+# Some are handled differently (docs/reference/compatibility.md): far cursors, and RESTORE's endless deadlines.
 NEVER_STRANGE = {"cursor", "ttl"}
 # In an ID or a bound Redis takes blanks in front, and reads up to a zero byte; here both are refused.
 STRANGE_NUMBERS = re.compile(rb"\s|.?\x00")

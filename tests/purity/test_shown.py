@@ -3,7 +3,7 @@
 test; a field whose value never changes says why in its row (src/server/monitor/info_fields.c),
 which the compiler sees to. This looks for names only; whether the test moves the field is for its
 reader to judge.
-What Redis's INFO shows and ours does not is named in docs/compatibility.md.
+What Redis's INFO shows and ours does not is named in docs/reference/info.md.
 
 usage: test_shown.py
 """
@@ -56,7 +56,7 @@ def is_left_out(name, document):
 def unexplained_fields(info):
     rows = re.findall(r'\b(?:NUMBER|TEXT|CONSTANT|SLOW_NUMBER)\("([a-z0-9_]+)"', join_literals(info))
     shown = set(rows + info_fields(info))
-    document = read("docs", "compatibility.md")
+    document = read("docs", "reference", "info.md").split("### Omitted fields")[1]
     return [name for name in redis_fields(read("tests", "corpus", "server.corpus"))
             if name not in shown and not is_left_out(name, document)]
 
@@ -87,7 +87,7 @@ def main():
         print(f"no test names {what}")
     unexplained = unexplained_fields(info)
     for name in unexplained:
-        print(f"Redis's INFO has {name}; it is neither shown nor named in docs/compatibility.md")
+        print(f"Redis's INFO has {name}; it is neither shown nor named in docs/reference/info.md")
     wanted += redis_fields(read("tests", "corpus", "server.corpus"))
     missing += unexplained
     print(f"{len(wanted) - len(missing)} passed, {len(missing)} failed")

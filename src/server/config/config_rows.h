@@ -14,7 +14,7 @@
 #define CONFIG_NOTE_THREADS "one thread runs commands and one writes the log"
 #define CONFIG_NOTE_MODULES "there are no modules"
 #define CONFIG_NOTE_SCRIPTS "every node runs each script itself, and ends it by lua-budget"
-#define CONFIG_NOTE_TYPES "there is no such type or encoding"
+#define CONFIG_NOTE_COMPRESSION "lists are not compressed in memory"
 #define CONFIG_NOTE_TITLE "the process keeps the title it was started with"
 #define CONFIG_NOTE_EXPIRY "the leader expires keys through the log as they fall due"
 #define CONFIG_NOTE_SYSTEM "the system's own setting is left alone"
@@ -165,7 +165,7 @@
     X(ZSET_MAX_LISTPACK_VALUE, "zset-max-listpack-value", "zset-max-ziplist-value", "64",          \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                       \
     X(LIST_COMPRESS_DEPTH, "list-compress-depth", NULL, "0",                                       \
-      CONFIG_FIXED, CONFIG_NOTE_TYPES, CONFIG_INTEGER_OF(0, INT32_MAX))                            \
+      CONFIG_FIXED, CONFIG_NOTE_COMPRESSION, CONFIG_INTEGER_OF(0, INT32_MAX))                      \
     X(HLL_SPARSE_MAX_BYTES, "hll-sparse-max-bytes", NULL, "3000",                                  \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                           \
     X(STREAM_NODE_MAX_BYTES, "stream-node-max-bytes", NULL, "4096",                                \

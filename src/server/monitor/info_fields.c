@@ -1,6 +1,6 @@
 /* info_fields.c: see info_fields.h. A row is a field; a field whose value is a constant says in its
  * row why that is the truth. Names are Redis's (and RedisRaft's in "Raft"), so that tools find what
- * they look for; what cannot be true is left out (docs/compatibility.md). */
+ * they look for; what cannot be true is left out (docs/reference/info.md). */
 #include "src/server/monitor/info_fields.h"
 
 #include <sys/resource.h>

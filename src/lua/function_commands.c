@@ -239,7 +239,7 @@ static void run_restore(struct command_call *call) {
                                  "APPEND or REPLACE.");
         return;
     }
-    if (!dump_open(&dump)) {
+    if (!dump_open(&dump, &(struct rdb_source){.level = command_level(call)})) {
         reply_error(call->reply, "ERR DUMP payload version or checksum are wrong");
         return;
     }

@@ -92,13 +92,14 @@ static void run_restore(struct command_call *call) {
         return;
     }
     if (!parse_deadline(call, restoring.is_date, &deadline)) return;
-    if (!dump_open(&dump)) {
+    struct rdb_source source = {.level = command_level(call)};
+    if (!dump_open(&dump, &source)) {
         reply_error(call->reply, "ERR DUMP payload version or checksum are wrong");
         return;
     }
     bool is_too_large;
-    struct item *item =
-        rdb_read_value_within(call->storages, key, dump, allowance_room(call), &is_too_large);
+    struct item *item = rdb_read_value_within(call->storages, source, key, dump,
+                                              allowance_room(call), &is_too_large);
     if (is_too_large) {
         allowance_refuse(call);
         return;

@@ -143,6 +143,8 @@ void keyspace_changed_within(struct command_call *call, struct bytes key, const 
 /* Destroys an aggregate value that stands under no key: a large one in pieces. */
 void keyspace_release_value(struct storages *storages, enum item_type type, void *value);
 
+/* The highest feature level that the call may use. */
+uint32_t command_level(const struct command_call *call);
 /* Whether the call may use the features of this level. A new option of an existing command checks
  * this where it is parsed, and otherwise returns the error that older nodes return. */
 bool command_has_level(const struct command_call *call, enum storages_level level);

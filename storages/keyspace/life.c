@@ -195,8 +195,12 @@ uint32_t storages_level(const struct storages *storages) {
     return storages->level;
 }
 
+uint32_t command_level(const struct command_call *call) {
+    return call->is_imported ? LEVEL_NEWEST : call->storages->level;
+}
+
 bool command_has_level(const struct command_call *call, enum storages_level level) {
-    return call->is_imported || call->storages->level >= (uint32_t)level;
+    return command_level(call) >= (uint32_t)level;
 }
 
 void storages_raise_level(struct storages *storages, uint32_t level) {

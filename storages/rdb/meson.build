@@ -7,4 +7,5 @@ storages_sources += files(
   'rdb_packed.c',
   'rdb_text.c',
   'rdb_validate.c',
+  'rdb_version.c',
 )

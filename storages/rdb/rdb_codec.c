@@ -12,18 +12,34 @@ const struct rdb_codec *rdb_codec_of(const struct storages *storages, enum item_
     return catalog->types[type].codec;
 }
 
-const struct rdb_codec *rdb_codec_reading(const struct storages *storages, uint8_t type,
-                                          const struct rdb_form **form) {
+static bool form_matches(const struct rdb_form *form, struct rdb_source source, uint8_t type) {
+    if (form->type != type || form->level > source.level) return false;
+    return type < RDB_FIRST_DIVERGING_TYPE || form->is_valkey == rdb_source_is_valkey(source);
+}
+
+const struct rdb_codec *rdb_codec_reading(const struct storages *storages, struct rdb_source source,
+                                          uint8_t type, const struct rdb_form **form) {
     const struct storages_catalog *catalog = storages->catalog;
     for (size_t i = ITEM_RECORD; i < catalog->type_count; i++) {
         const struct rdb_codec *codec = catalog->types[i].codec;
         for (uint32_t k = 0; k < codec->form_count; k++) {
             *form = &codec->forms[k];
-            if ((*form)->type == type) return codec;
+            if (form_matches(*form, source, type)) return codec;
         }
     }
     *form = NULL;
     return NULL;
+}
+
+unsigned rdb_file_version(const struct storages *storages) {
+    const struct storages_catalog *catalog = storages->catalog;
+    unsigned version = RDB_VERSION;
+    for (size_t i = ITEM_RECORD; i < catalog->type_count; i++) {
+        const struct rdb_codec *codec = catalog->types[i].codec;
+        unsigned needed = codec->file_version == NULL ? RDB_VERSION : codec->file_version(storages);
+        if (needed > version) version = needed;
+    }
+    return version;
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -105,6 +121,7 @@ void rdb_write_value(const struct storages *storages, const struct item *item, s
     struct rdb_output *output = rdb_output_create(true);
     struct rdb_walk walk = {0};
     output->out = out;
+    output->is_payload = true;
     output->offset_ms = storages_offset_ms(storages);
     rdb_put_byte(output, codec->form_of(value));
     for (bool is_last = false; !is_last;) {
@@ -124,15 +141,17 @@ static uint64_t step_expansion(const struct rdb_codec *codec, const struct rdb_f
     return is_table && form->element == NULL ? 16 : 2;
 }
 
-struct item *rdb_read_value_within(struct storages *storages, struct bytes key, struct bytes bytes,
-                                   uint64_t room, bool *is_too_large) {
+struct item *rdb_read_value_within(struct storages *storages, struct rdb_source source,
+                                   struct bytes key, struct bytes bytes, uint64_t room,
+                                   bool *is_too_large) {
     *is_too_large = false;
     if (bytes.size == 0) return NULL;
     const struct rdb_form *form;
-    const struct rdb_codec *codec = rdb_codec_reading(storages, (uint8_t)bytes.data[0], &form);
+    const struct rdb_codec *codec =
+        rdb_codec_reading(storages, source, (uint8_t)bytes.data[0], &form);
     if (codec == NULL) return NULL;
     struct rdb_input input = {.at = bytes.data + 1, .end = bytes.data + bytes.size};
-    struct rdb_loader loader = {.input = &input, .storages = storages};
+    struct rdb_loader loader = {.input = &input, .storages = storages, .source = source};
     rdb_loader_begin(&loader, codec, form);
     input.is_limited = true;
     enum rdb_progress progress = RDB_GO_ON;
@@ -154,5 +173,6 @@ struct item *rdb_read_value_within(struct storages *storages, struct bytes key, 
 
 struct item *rdb_read_value(struct storages *storages, struct bytes key, struct bytes bytes) {
     bool is_too_large;
-    return rdb_read_value_within(storages, key, bytes, UINT64_MAX, &is_too_large);
+    struct rdb_source source = {.version = RDB_VERSION_NEWEST, .level = LEVEL_NEWEST};
+    return rdb_read_value_within(storages, source, key, bytes, UINT64_MAX, &is_too_large);
 }

@@ -8,6 +8,7 @@
 #include "storages/keyspace/item.h"
 #include "storages/rdb/rdb_input.h"
 #include "storages/rdb/rdb_output.h"
+#include "storages/rdb/rdb_version.h"
 
 struct storages;
 struct storages_settings;
@@ -32,6 +33,7 @@ struct rdb_loader {
     struct rdb_input *input;
     struct storages *storages; /* settings and hash seed */
     bool literal;              /* in the file's form; else in the one that settings ask for */
+    struct rdb_source source;  /* format version and feature level */
     const struct rdb_codec *codec;
     const struct rdb_form *form;
     enum rdb_progress (*step)(struct rdb_loader *loader); /* what comes next */
@@ -56,6 +58,8 @@ struct rdb_form {
      * codec->create(), then `element`. */
     rdb_step *begin, *element;
     uint8_t packed; /* enum rdb_packed_kind, where it has such lists */
+    bool is_valkey; /* Valkey's meaning of a number from RDB_FIRST_DIVERGING_TYPE on */
+    uint32_t level; /* the feature level that RESTORE needs for it; 0: any */
 };
 
 /* --- the row ---------------------------------------------------------------------------------- */
@@ -80,6 +84,14 @@ struct rdb_codec {
      * NULL: it does not. */
     void *(*recut)(const void *value, const struct storages_settings *settings);
 
+    /* The lowest RDB version that holds all values of this type. It must not walk the keyspace.
+     * NULL: RDB_VERSION. A DUMP payload gets its version from its type (rdb_version.h). */
+    unsigned (*file_version)(const struct storages *storages);
+
+    /* Applies one field that write() put with rdb_put_extra() to loader->value, which is complete
+     * otherwise. Imports call it too. False if the field is corrupt. NULL: the type has none. */
+    bool (*read_extra)(struct rdb_loader *loader, struct bytes extra);
+
     const struct rdb_form *forms;
     uint32_t form_count;
     /* An empty value for so many elements. */
@@ -89,8 +101,10 @@ struct rdb_codec {
 
 const struct rdb_codec *rdb_codec_of(const struct storages *storages, enum item_type type);
 /* By enum rdb_type; NULL: nothing that we have. */
-const struct rdb_codec *rdb_codec_reading(const struct storages *storages, uint8_t type,
-                                          const struct rdb_form **form);
+const struct rdb_codec *rdb_codec_reading(const struct storages *storages, struct rdb_source source,
+                                          uint8_t type, const struct rdb_form **form);
+/* The lowest RDB version that holds all values of the storages. */
+unsigned rdb_file_version(const struct storages *storages);
 
 static inline const void *rdb_value_of(const struct item *item) {
     return item_type_of(item) == ITEM_RECORD ? (const void *)item
@@ -121,8 +135,9 @@ enum rdb_progress rdb_read_element(struct rdb_loader *loader, struct bytes *stri
  * that helps, whatever the node's settings are. */
 void rdb_write_value(const struct storages *storages, const struct item *item, struct buffer *out);
 /* An item with this key and no deadline, which is the caller's. NULL if the bytes are anything else
- * than one value that is not empty. */
+ * than one value that is not empty. They are read as RDB_VERSION_NEWEST at LEVEL_NEWEST. */
 struct item *rdb_read_value(struct storages *storages, struct bytes key, struct bytes bytes);
 /* The same; also NULL, with *is_too_large set, if reading would take more than `room` bytes. */
-struct item *rdb_read_value_within(struct storages *storages, struct bytes key, struct bytes bytes,
-                                   uint64_t room, bool *is_too_large);
+struct item *rdb_read_value_within(struct storages *storages, struct rdb_source source,
+                                   struct bytes key, struct bytes bytes, uint64_t room,
+                                   bool *is_too_large);

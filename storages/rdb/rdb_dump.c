@@ -4,7 +4,7 @@
 #include "storages/rdb/rdb_format.h"
 #include "storages/rdb/rdb_output.h"
 
-enum { VERSION_SIZE = 2, SUM_SIZE = 8, VERSION_MAX = 12 };
+enum { VERSION_SIZE = 2, SUM_SIZE = 8 };
 
 static uint64_t sum_of(struct bytes bytes) {
     struct crc64 crc;
@@ -15,16 +15,18 @@ static uint64_t sum_of(struct bytes bytes) {
 
 void dump_seal(struct buffer *dump) {
     char version[VERSION_SIZE];
-    store_u16(version, RDB_VERSION);
+    unsigned number = dump->size == 0 ? RDB_VERSION : rdb_version_of_type((uint8_t)dump->data[0]);
+    store_u16(version, (uint16_t)number);
     buffer_append(dump, version, sizeof(version));
     buffer_append_u64(dump, sum_of(buffer_bytes(dump)));
 }
 
-bool dump_open(struct bytes *dump) {
+bool dump_open(struct bytes *dump, struct rdb_source *source) {
     if (dump->size < VERSION_SIZE + SUM_SIZE) return false;
     size_t size = dump->size - VERSION_SIZE - SUM_SIZE;
     const char *end = dump->data + size;
-    bool good = load_u16(end) <= VERSION_MAX &&
+    source->version = load_u16(end);
+    bool good = rdb_source_is_supported(*source) &&
                 load_u64(end + VERSION_SIZE) == sum_of(bytes_of(dump->data, size + VERSION_SIZE));
     *dump = bytes_of(dump->data, size);
     return good;

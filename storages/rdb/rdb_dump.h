@@ -3,12 +3,14 @@
 #pragma once
 
 #include "storages/rdb/rdb_input.h"
+#include "storages/rdb/rdb_version.h"
 #include "storages/scripts/libraries.h"
 
-/* Puts version and checksum behind what is there. */
+/* Puts version and checksum behind what is there. The version is the lowest that has its type. */
 void dump_seal(struct buffer *dump);
-/* Takes them off; false if they are wrong. */
-bool dump_open(struct bytes *dump) MUST_USE;
+/* Takes them off and sets source->version. False if the checksum is wrong, or the version is not
+ * supported at source->level. */
+bool dump_open(struct bytes *dump, struct rdb_source *source) MUST_USE;
 
 /* All libraries; to be sealed. */
 void dump_write_libraries(const struct libraries *libraries, struct buffer *dump);

@@ -1,9 +1,8 @@
 /* rdb_format.h: the numbers of the RDB format.
  *
- * A file is "REDIS" and four digits of version (Redis 7.0: 10; Redis 7.2 and Valkey 8: 11; Redis
- * 7.4 to 8.4: 12; Valkey 9 has a magic and types of its own), then opcodes and keys, each
- * introduced by a byte, then RDB_EOF and a CRC64 of all bytes before it. Numbers are little-endian,
- * lengths big-endian.
+ * A file is "REDIS" and four digits of version, or "VALKEY" and three (rdb_version.h), then opcodes
+ * and keys, each introduced by a byte, then RDB_EOF and a CRC64 of all bytes before it. Numbers are
+ * little-endian, lengths big-endian.
  *
  * A length is 1, 2, 5 or 9 bytes: the upper two bits of the first say which: 00 the other six are
  * the length; 01 they and the next byte; 10 with 0x80 or 0x81 as the first byte: four or eight
@@ -20,7 +19,8 @@
 #pragma once
 
 enum rdb_opcode {
-    RDB_SLOT = 244, /* number, keys, keys with a deadline: of a Redis Cluster's slot, 7.4 */
+    RDB_KEY_METADATA = 243, /* Redis 8.6: module data attached to the next key */
+    RDB_SLOT = 244,         /* number, keys, keys with a deadline: of a Redis Cluster's slot, 7.4 */
     RDB_FUNCTION_LIBRARY = 245,
     RDB_FUNCTION_OLD = 246, /* of a release candidate of 7.0 */
     RDB_MODULE_AUX = 247,
@@ -63,7 +63,14 @@ enum rdb_type {
     RDB_HASH_LISTPACK_DEADLINES_OLD = 23,
     RDB_HASH_DEADLINES = 24, /* these two begin with the first deadline, in 8 bytes */
     RDB_HASH_LISTPACK_DEADLINES = 25,
-    RDB_TYPE_COUNT = 26,
+    RDB_STREAM_4 = 26, /* 8.6: RDB_STREAM_3, then the IDMP records */
+    RDB_STREAM_5 = 27, /* 8.8: each group also lists its NACKed IDs */
+    RDB_ARRAY = 28,    /* 8.8 */
+
+    /* From this number on, Valkey's types differ from Redis's. */
+    RDB_FIRST_DIVERGING_TYPE = 22,
+    /* A count, then for each field its name, its value and 8 bytes of expiry (-1: none). */
+    RDB_VALKEY_HASH_DEADLINES = 22,
 };
 
 enum rdb_length {
@@ -85,8 +92,12 @@ enum rdb_string {
 enum rdb_node { RDB_NODE_PLAIN = 1, RDB_NODE_PACKED = 2 };
 
 enum {
-    RDB_VERSION = 10,      /* of what we write */
-    RDB_VERSION_READ = 12, /* up to this */
+    RDB_VERSION = 10,              /* Redis 7.0; what we write unless the data needs more */
+    RDB_VERSION_FIELD_EXPIRY = 12, /* Redis 7.4 to 8.4 */
+    RDB_VERSION_IDMP = 13,         /* Redis 8.6 */
+    RDB_VERSION_NACK = 14,         /* Redis 8.8 */
+    RDB_VERSION_NEWEST = RDB_VERSION_NACK,
+    RDB_VERSION_VALKEY = 80, /* Valkey 9 */
     RDB_VERSION_WITH_CRC = 5,
     RDB_HEADER_SIZE = 9,
     RDB_CRC_SIZE = 8,
@@ -113,5 +124,6 @@ enum {
 #define RDB_AUX_EVAL_SCRIPT "hamok-eval-script"
 #define RDB_AUX_SCRIPT_TIME "hamok-script-time-us"
 #define RDB_AUX_FORMS "hamok-forms"
+#define RDB_AUX_EXTRA "hamok-extra"
 #define RDB_AUX_DIGEST "hamok-digest"
 #define RDB_OUR_FORMAT "1"

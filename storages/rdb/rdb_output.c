@@ -298,6 +298,10 @@ void rdb_put_aux(struct rdb_output *output, struct bytes name, struct bytes valu
     rdb_put_string(output, value);
 }
 
+void rdb_put_extra(struct rdb_output *output, struct bytes extra) {
+    if (!output->is_payload) rdb_put_aux(output, BYTES(RDB_AUX_EXTRA), extra);
+}
+
 void rdb_put_aux_number(struct rdb_output *output, const char *name, int64_t value) {
     rdb_put_byte(output, RDB_AUX);
     rdb_put_string(output, bytes_of_text(name));

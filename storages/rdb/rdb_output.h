@@ -26,6 +26,7 @@ enum { RDB_COMPRESS_MAX = 16 << 20 };
 struct rdb_output {
     struct buffer *out;
     bool records;
+    bool is_payload;   /* a single value for DUMP, not a file */
     bool compress;     /* strings of more than 20 bytes, where it helps */
     int64_t offset_ms; /* wall time less log time */
 
@@ -91,6 +92,10 @@ void rdb_put_blob(struct rdb_output *output, struct bytes bytes);   /* never as 
 void rdb_put_number(struct rdb_output *output, int64_t value);
 
 void rdb_put_aux(struct rdb_output *output, struct bytes name, struct bytes value);
+/* State of a value that its RDB type cannot hold, as an AUX field behind the value, which other
+ * servers skip. A value may have several, so keep each below RDB_PIECE where possible. The codec's
+ * read_extra() gets them in order. A DUMP payload has no AUX fields, so it omits them. */
+void rdb_put_extra(struct rdb_output *output, struct bytes extra);
 void rdb_put_aux_number(struct rdb_output *output, const char *name, int64_t value);
 void rdb_put_aux_digest(struct rdb_output *output, const char *name, uint64_t digest);
 

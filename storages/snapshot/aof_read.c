@@ -279,11 +279,13 @@ static bool run_input(struct aof_reader *reader) {
     return true;
 }
 
+static bool fail_rdb(struct aof_reader *reader) {
+    snprintf(reader->error, sizeof(reader->error), "%s", rdb_reader_error(reader->rdb));
+    return false;
+}
+
 static bool feed_rdb(struct aof_reader *reader, struct bytes bytes) {
-    if (rdb_reader_feed(reader->rdb, bytes) != ERROR_NONE) {
-        snprintf(reader->error, sizeof(reader->error), "%s", rdb_reader_error(reader->rdb));
-        return false;
-    }
+    if (rdb_reader_feed(reader->rdb, bytes) != ERROR_NONE) return fail_rdb(reader);
     if (!rdb_reader_is_complete(reader->rdb)) return true;
     reader->offset = rdb_reader_statistics(reader->rdb).bytes;
     buffer_append_bytes(&reader->input, rdb_reader_rest(reader->rdb));
@@ -293,18 +295,15 @@ static bool feed_rdb(struct aof_reader *reader, struct bytes bytes) {
 }
 
 bool aof_reader_feed(struct aof_reader *reader, struct bytes bytes) {
-    static const char magic[] = "REDIS";
-    enum { MAGIC_SIZE = sizeof(magic) - 1 };
     if (reader->rdb != NULL) return feed_rdb(reader, bytes);
     buffer_append_bytes(&reader->input, bytes);
     if (reader->has_begun) return run_input(reader);
-    if (reader->input.size < MAGIC_SIZE && reader->input.size > 0 && reader->input.data[0] == 'R')
-        return true;
+    if (reader->input.size == 0) return true;
     reader->has_begun = true;
     /* MOVE, COPY, SWAPDB and scripts may name any database that Redis had. */
     storages_include_database(reader->storages, STORAGES_DATABASES_MAX - 1);
-    if (reader->input.size < MAGIC_SIZE || memcmp(reader->input.data, magic, MAGIC_SIZE) != 0)
-        return run_input(reader);
+    /* An RDB part begins with REDIS or VALKEY; commands begin with * or #. */
+    if (reader->input.data[0] != 'R' && reader->input.data[0] != 'V') return run_input(reader);
     reader->rdb = rdb_reader_create(&(struct rdb_read_options){
         .storages = reader->storages, .mode = RDB_IMPORT, .goes_on = true});
     struct buffer begun = reader->input;
@@ -323,7 +322,7 @@ static void drop_unused_databases(struct storages *storages) {
 
 bool aof_reader_end_file(struct aof_reader *reader, uint64_t *torn) {
     *torn = reader->input.size;
-    if (reader->rdb != NULL) return fail(reader, "the RDB part ends too early", (struct bytes){0});
+    if (reader->rdb != NULL && rdb_reader_end(reader->rdb) != ERROR_NONE) return fail_rdb(reader);
     if (reader->in_group) *torn = reader->offset + reader->input.size - reader->group_begin;
     reader->input.size = reader->group.size = 0;
     reader->in_group = reader->has_begun = false;

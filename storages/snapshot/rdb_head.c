@@ -8,6 +8,7 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_file.h"
 
@@ -72,7 +73,7 @@ static bool put_head(struct rdb_head *head, struct rdb_output *output) {
     }
     const struct storages *storages = head->storages;
     char magic[RDB_HEADER_SIZE + 1];
-    snprintf(magic, sizeof(magic), "REDIS%04d", RDB_VERSION);
+    snprintf(magic, sizeof(magic), "REDIS%04u", rdb_file_version(storages));
     rdb_put_raw(output, magic, RDB_HEADER_SIZE);
     rdb_put_aux(output, BYTES("redis-ver"), options->redis_version);
     rdb_put_aux_number(output, "redis-bits", 64);

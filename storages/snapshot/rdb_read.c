@@ -50,7 +50,6 @@ struct rdb_reader {
     uint64_t window_offset; /* of the window in the file */
     struct buffer carry;    /* what was left over of the piece before */
 
-    unsigned version;
     bool is_ours, head_is_read, data_has_begun, complete;
     uint8_t db;
     unsigned databases_digested; /* RDB_LITERAL: below this */
@@ -297,12 +296,41 @@ static enum rdb_progress put_value(struct rdb_reader *reader) {
     return put_item(reader, rdb_loader_item(loader, buffer_bytes(&reader->key), flags, kind));
 }
 
+static state_function state_behind_value;
+
+static enum rdb_progress state_extra(struct rdb_reader *reader) {
+    struct bytes extra;
+    enum rdb_progress progress = rdb_read_string(&reader->input, &extra);
+    if (progress != RDB_GO_ON) return progress;
+    if (!reader->codec->read_extra(&reader->loader, extra))
+        return malformed(reader, "its field " RDB_AUX_EXTRA " is corrupt");
+    reader->state = state_behind_value;
+    return RDB_GO_ON;
+}
+
+/* The value is complete unless a field of rdb_put_extra() follows. */
+static enum rdb_progress state_behind_value(struct rdb_reader *reader) {
+    struct bytes name = BYTES(RDB_AUX_EXTRA);
+    struct rdb_look look = rdb_look_ahead(&reader->input);
+    bool is_extra = rdb_look_fixed(&look, 1) == RDB_AUX && rdb_look_fixed(&look, 1) == name.size;
+    for (size_t i = 0; is_extra && i < name.size; i++)
+        is_extra = rdb_look_fixed(&look, 1) == (uint8_t)name.data[i];
+    if (look.short_of) return RDB_NEED_MORE;
+    if (!is_extra) return put_value(reader);
+    rdb_take(&reader->input, &look);
+    reader->state = state_extra;
+    return RDB_GO_ON;
+}
+
 static enum rdb_progress state_value(struct rdb_reader *reader) {
     enum rdb_progress progress;
     do
         progress = reader->loader.step(&reader->loader);
     while (progress == RDB_GO_ON);
-    return progress == RDB_DONE ? put_value(reader) : progress;
+    if (progress != RDB_DONE) return progress;
+    if (reader->codec->read_extra == NULL) return put_value(reader);
+    reader->state = state_behind_value;
+    return RDB_GO_ON;
 }
 
 /* --- keys ------------------------------------------------------------------------------------- */
@@ -344,7 +372,7 @@ static enum rdb_progress state_key(struct rdb_reader *reader) {
 
 static enum rdb_progress begin_key(struct rdb_reader *reader, uint8_t type) {
     bool literal = reader->options.mode == RDB_LITERAL;
-    reader->codec = rdb_codec_reading(reader->storages, type, &reader->form);
+    reader->codec = rdb_codec_reading(reader->storages, reader->loader.source, type, &reader->form);
     bool is_known = reader->codec != NULL || is_of_module(type);
     if (!is_known) return fail(reader, ERROR_MALFORMED, "a key of unknown type %u", type);
     if (literal && (reader->codec == NULL || !reader->form->is_ours || !reader->has_size))
@@ -608,7 +636,8 @@ static enum rdb_progress state_behind(struct rdb_reader *reader) {
 
 static enum rdb_progress state_sum(struct rdb_reader *reader) {
     struct rdb_look look = rdb_look_ahead(&reader->input);
-    uint64_t sum = reader->version < RDB_VERSION_WITH_CRC ? 0 : rdb_look_fixed(&look, 8);
+    uint64_t sum =
+        reader->loader.source.version < RDB_VERSION_WITH_CRC ? 0 : rdb_look_fixed(&look, 8);
     if (look.short_of) return RDB_NEED_MORE;
     add_to_sum(reader);
     rdb_take(&reader->input, &look);
@@ -724,29 +753,24 @@ static enum rdb_progress state_opcode(struct rdb_reader *reader) {
     return run_opcode(reader, opcode, numbers);
 }
 
-/* Whose files RDB_VERSION_READ covers. */
-#define READABLE "Redis up to 8.4 and Valkey up to 8"
-
 static enum rdb_progress state_header(struct rdb_reader *reader) {
+    struct rdb_source *source = &reader->loader.source;
     if (reader->input.end - reader->input.at < RDB_HEADER_SIZE) return RDB_NEED_MORE;
     bool is_valkey = memcmp(reader->input.at, "VALKEY", 6) == 0;
     if (!is_valkey && memcmp(reader->input.at, "REDIS", 5) != 0)
-        return fail(reader, ERROR_MALFORMED, "no RDB file: it does not begin with REDIS");
+        return malformed(reader, "no RDB file: it does not begin with REDIS or VALKEY");
     for (unsigned i = is_valkey ? 6 : 5; i < RDB_HEADER_SIZE; i++) {
         char c = reader->input.at[i];
         if (c < '0' || c > '9') return malformed(reader, "no RDB file: its version is no number");
-        reader->version = reader->version * 10 + (unsigned)(c - '0');
+        source->version = source->version * 10 + (unsigned)(c - '0');
     }
-    if (is_valkey)
+    if (source->version == 0 || !rdb_source_is_supported(*source) ||
+        is_valkey != rdb_source_is_valkey(*source))
         return fail(reader, ERROR_VERSION,
-                    "it is a dump of Valkey 9 or later, whose format (VALKEY%03u) is its own: "
-                    "those of " READABLE " can be read",
-                    reader->version);
-    bool literal = reader->options.mode == RDB_LITERAL;
-    unsigned version_max = literal ? RDB_VERSION : RDB_VERSION_READ;
-    if (reader->version < 1 || reader->version > version_max)
-        return fail(reader, ERROR_VERSION, "RDB version %u: versions 1 to %u are supported%s",
-                    reader->version, version_max, literal ? "" : ", those of " READABLE);
+                    "RDB version %u of %s is not supported: this version reads the files of Redis "
+                    "up to 8.8 (RDB 1 to %u) and of Valkey up to 9 (RDB %u)",
+                    source->version, is_valkey ? "Valkey" : "Redis", RDB_VERSION_NEWEST,
+                    RDB_VERSION_VALKEY);
     reader->input.at += RDB_HEADER_SIZE;
     reader->state = state_opcode;
     return RDB_GO_ON;
@@ -760,6 +784,7 @@ struct rdb_reader *rdb_reader_create(const struct rdb_read_options *options) {
     reader->storages = options->storages;
     reader->loader = (struct rdb_loader){.input = &reader->input,
                                          .storages = options->storages,
+                                         .source.level = LEVEL_NEWEST,
                                          .literal = options->mode == RDB_LITERAL};
     reader->state = state_header;
     reader->forms_at = RDB_FORMS_KEYS;

@@ -4,7 +4,7 @@
  *   RDB_LITERAL  a file of rdb_write.h: everything as it was, array order, encodings, expired keys
  *                and log time included. A file that does not reproduce its full digest is damaged;
  *                one without a digest is refused.
- *   RDB_IMPORT   any dump.rdb of Redis up to 8.4 and of Valkey up to 8 (RDB 1 to 12), and ours:
+ *   RDB_IMPORT   any dump.rdb of Redis up to 8.8 and of Valkey up to 9 (rdb_version.h), and ours:
  * keys in the order of the file, encodings by the storages' own settings, hamok's AUX fields
  * ignored. As a Redis master does, keys that have expired and empty collections are left out. Equal
  * files and options give equal storages on every node.

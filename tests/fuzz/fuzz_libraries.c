@@ -1,5 +1,6 @@
 /* fuzz_libraries: what FUNCTION RESTORE is given, without version and checksum. The libraries that
  * are taken stand in our own dump, which gives them back. */
+#include "storages/command/levels.h"
 #include "storages/rdb/rdb_dump.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -23,7 +24,7 @@ static void check_dump(const struct libraries *libraries) {
     dump_write_libraries(libraries, &sealed);
     dump_seal(&sealed);
     struct bytes dump = buffer_bytes(&sealed);
-    CHECK(dump_open(&dump));
+    CHECK(dump_open(&dump, &(struct rdb_source){.level = LEVEL_NEWEST}));
     struct dump_reader reader = reader_of(dump);
     for (uint32_t i = 0; i < libraries_count(libraries); i++) {
         CHECK(dump_next_library(&reader, &text));
@@ -46,6 +47,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     (void)libraries_remove(&libraries, bytes_of_text(name));
     check_dump(&libraries);
     libraries_clear(&libraries);
-    CHECK(!dump_open(&dump) || dump.size < size);
+    CHECK(!dump_open(&dump, &(struct rdb_source){.level = LEVEL_NEWEST}) || dump.size < size);
     return 0;
 }

@@ -150,7 +150,7 @@ static const struct {
 /* It has this text and no other. */
 static void check_dump(struct bytes dump, struct bytes wanted) {
     struct bytes text;
-    cr_assert(dump_open(&dump));
+    cr_assert(dump_open(&dump, &(struct rdb_source){.level = LEVEL_NEWEST}));
     struct dump_reader reader = {.input = {.at = dump.data, .end = dump.data + dump.size}};
     cr_assert(dump_next_library(&reader, &text));
     cr_expect(bytes_equal(text, wanted), "%.*s", (int)text.size, text.data);
@@ -194,5 +194,5 @@ Test(libraries, damaged_dumps) {
         dump_reader_clear(&reader);
     }
     struct bytes dump = bytes_slice(dumps[0].dump, 0, dumps[0].dump.size - 1);
-    cr_expect_not(dump_open(&dump));
+    cr_expect_not(dump_open(&dump, &(struct rdb_source){.level = LEVEL_NEWEST}));
 }

@@ -130,6 +130,8 @@ test('migrate', find_program('test-migrate'), suite: ['cluster', 'threaded'], ti
 foreach kind, suites : {'one': [], 'follower': ['full', 'heavy']}
   test('corpus_' + kind, find_program('test-corpus'), args: [hamok_server, kind], suite: ['corpus'] + suites,
     timeout: 900, priority: 1)
+  test('corpus_redis_8_' + kind, find_program('test-corpus'), args: [hamok_server, kind, '--redis-8'],
+    suite: ['corpus', 'once'] + suites, timeout: 900, priority: 1)
 endforeach
 
 # Random commands, the same in each run, put to Debian's redis-server and to ours.

@@ -101,18 +101,18 @@ class Connection:
 
 
 class RedisServer:
-    """Debian's, with these lines of redis.conf."""
+    """Debian's, or the given program, with these lines of redis.conf."""
 
-    def __init__(self, *lines):
-        if shutil.which("redis-server") is None:
-            sys.exit("redis-server is missing: scripts/install build test")
+    def __init__(self, *lines, program="redis-server"):
+        if shutil.which(program) is None:
+            sys.exit(f"{program} is missing: scripts/install build test")
         self.address = ("127.0.0.1", nodes.free_port([]))
         self.directory = tempfile.mkdtemp(prefix="hamok-test-")
         path = os.path.join(self.directory, "redis.conf")
         with open(path, "w", encoding="utf-8") as file:
             file.write("\n".join(["bind 127.0.0.1", f"port {self.address[1]}", 'save ""',
                                   f"dir {self.directory}", *lines, ""]))
-        self.process = subprocess.Popen(["redis-server", path], stdout=subprocess.DEVNULL,
+        self.process = subprocess.Popen([program, path], stdout=subprocess.DEVNULL,
                                         preexec_fn=nodes.die_with_parent)
 
     def __enter__(self):

@@ -1,7 +1,5 @@
 """Sequences put to both servers, and the shortest that still shows a difference."""
 import corpus
-from judge import Judge
-from sequences import Sequences
 
 SHOWN_MAX = 300
 
@@ -11,10 +9,10 @@ def flatten(steps):
 
 
 class Comparison:
-    def __init__(self, redis, ours, commands, seed):
+    def __init__(self, redis, ours, sequences, judge):
         self.redis, self.ours = redis, ours
-        self.judge = Judge()
-        self.sequences = Sequences(commands, seed)
+        self.judge = judge
+        self.sequences = sequences
         self.asked = 0
 
     def difference(self, steps, protocol):

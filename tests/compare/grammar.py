@@ -65,13 +65,14 @@ class Call:
         words = []
         number_at = None
         for argument in arguments:
-            if argument["name"] == "numkeys":
+            if argument["name"] in ("numkeys", "numfields", "numids"):
+                words += [argument["token"].encode()] if "token" in argument else []
                 number_at = len(words)
                 words.append(b"")
                 continue
             found = self.argument(argument, length)
             if number_at is not None:
-                words[number_at] = b"%d" % len(found)
+                words[number_at] = b"%d" % (length if argument["type"] == "block" else len(found))
                 number_at = None
             words += found
         return words

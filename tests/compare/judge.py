@@ -60,9 +60,17 @@ class Named:
         return True
 
 
-def read_named():
+def read_named(reference):
+    """The lines that apply to this reference server."""
     with open(PATH, encoding="ascii") as file:
-        return [Named(line.rstrip("\n")) for line in file if line.strip() and not line.startswith("#")]
+        lines = [line.rstrip("\n") for line in file if line.strip() and not line.startswith("#")]
+    named, applies = [], True
+    for line in lines:
+        if line.startswith("["):
+            applies = reference.name in line.strip("[]").split()
+        elif applies:
+            named.append(Named(line))
+    return named
 
 
 def elements(reply):
@@ -83,8 +91,12 @@ class Difference:
 
 
 class Judge:
-    def __init__(self):
-        self.named = read_named()
+    def __init__(self, reference, focus=()):
+        self.named = read_named(reference)
+        self.focus = focus  # shell patterns: a difference in another command ends a sequence without a report
+
+    def reports(self, asked):
+        return not self.focus or any(fnmatch.fnmatchcase(asked.name, pattern) for pattern in self.focus)
 
     def is_same(self, asked, wanted, got, story):
         return wanted == got or any(named.explains(asked, wanted, got, story) for named in self.named)
@@ -100,7 +112,7 @@ class Judge:
                     pairs = list(zip(queued, *inner))
             for one in pairs:
                 if not self.is_same(*one, story):
-                    return Difference(at, *one)
+                    return Difference(at, *one) if self.reports(one[0]) else None
                 if story.has_parted:
                     return None
                 story.add(*one[:2])

@@ -1,4 +1,5 @@
 """Random sequences of calls, from a seed: first some that create, then anything, in the end the whole state."""
+import fnmatch
 import random
 
 import values
@@ -10,6 +11,7 @@ MORE = {"echo", "ping", "select", "dbsize", "swapdb", "flushdb"}
 LEFT_OUT = {
     "migrate": "it speaks to other servers",
     "wait": "it tells of other nodes",
+    "waitaof": "as above",
     "pfselftest": "it takes long",
     "object|help": "containers' HELP names the subcommands that are there",
     "xinfo|help": "as above", "xgroup|help": "as above",
@@ -44,21 +46,26 @@ def creates(command):
 
 
 class Sequences:
-    def __init__(self, commands, seed):
+    def __init__(self, commands, seed, focus=()):
         self.seed = seed
         self.commands = [command for name, command in sorted(commands.items())
                          if name not in LEFT_OUT and (command.group in OTHERS or command.group in FAMILIES
                                                       or name in MORE)]
+        self.favored = [command for command in self.commands
+                        if any(fnmatch.fnmatchcase(command.name, pattern) for pattern in focus)]
 
     def make(self, number):
         """Steps of one or more commands each, that stay together."""
         chance = random.Random(f"{self.seed}:{number}")
         groups = chance.sample(FAMILIES, chance.choice((1, 1, 2, 3)))
+        if self.favored and (group := chance.choice(self.favored).group) in FAMILIES:
+            groups[0] = group
         keys = values.Keys(groups)
         keys.have_one_score = "sorted-set" in groups and "geo" not in groups and chance.random() < 0.4
         common = [command for command in self.commands
                   if command.group in groups and (keys.have_one_score or "lex" not in command.name)]
         creating = [command for command in common if creates(command)]
+        common += self.favored * (len(common) // max(len(self.favored), 1))
         others = [command for command in self.commands if command.group not in FAMILIES]
         steps = [self.step(chance, chance.choice(creating), keys) for _ in range(CREATING)]
         steps += [self.step(chance, chance.choice(common if chance.random() < 0.75 else others), keys)

@@ -7,7 +7,10 @@ all combinations of a small domain; hand-written ones tell a story.
 
 Kept out, because no two runs answer alike: what depends on the clock or on chance beyond the marks
 above, and on the server's build."""
+import glob
 import itertools
+import os
+import runpy
 
 import blocking_questions
 import data_questions
@@ -2407,6 +2410,17 @@ section("command-docs", "COMMAND DOCS in RESP2", [
 section("command-docs", "COMMAND DOCS of several commands", [
     f"COMMAND DOCS get nosuch strlen ## {HASH_PAIRS}", f"COMMAND DOCS GET get ## {DOCS}"])
 
+REDIS_7_FAMILIES = dict(FAMILIES)
+
 
 def families():
-    return FAMILIES
+    """The families of the Redis 7.0 corpus."""
+    return REDIS_7_FAMILIES
+
+
+def families_in(directory):
+    """The families that the questions files of a newer corpus define by calling section()."""
+    FAMILIES.clear()
+    for path in sorted(glob.glob(os.path.join(directory, "*_questions.py"))):
+        runpy.run_path(path)
+    return dict(FAMILIES)

@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """The corpus's own test: what is recorded is large enough, reads and writes back unchanged, and the
 comparisons let pass what they should and no more."""
+import glob
 import os
 import sys
 import tempfile
 import unittest
 
 import corpus
+import references
 
 DIRECTORY = os.path.dirname(os.path.abspath(__file__))
-FILES = sorted(name for name in os.listdir(DIRECTORY) if name.endswith(".corpus"))
+FILES = sorted(glob.glob("**/*.corpus", root_dir=DIRECTORY, recursive=True))
 COMMANDS_MIN = 2000
 
 # How, Redis's reply, ours, whether that is equal.
@@ -85,12 +87,21 @@ class Contents(unittest.TestCase):
                             self.assertTrue(corpus.equal(line.comparison, reply, reply))
 
     def test_expected_differences_have_reasons(self):
-        with open(os.path.join(DIRECTORY, "expected-differences"), encoding="ascii") as file:
-            for line in file:
-                if line.strip() and not line.startswith("#"):
-                    fields = line.rstrip("\n").split("\t")
-                    self.assertEqual(len(fields), 4, line)
-                    self.assertTrue(all(fields), line)
+        for reference in references.ALL:
+            with open(os.path.join(reference.directory, "expected-differences"), encoding="ascii") as file:
+                for line in file:
+                    if line.strip() and not line.startswith("#"):
+                        fields = line.rstrip("\n").split("\t")
+                        self.assertEqual(len(fields), 4, line)
+                        self.assertTrue(all(fields), line)
+
+    def test_the_changes_of_redis_8_fit_the_questions_and_hold_no_documentation(self):
+        for family in references.REDIS_7.families():
+            old = corpus.read(references.REDIS_7.path(family))
+            for old_section, section in zip(old, references.read_as_redis_8(family)):
+                for old_line, line in zip(old_section.lines, section.lines):
+                    if references.is_documentation(line):
+                        self.assertEqual(line.replies, old_line.replies, line.text)
 
 
 class Comparing(unittest.TestCase):

@@ -1,6 +1,6 @@
 /* memory.h: allocation that cannot fail.
  *
- * Out of memory ends the process (inputs are bounded instead: docs/design.md, "Memory"); so no
+ * Out of memory ends the process (inputs are bounded instead: docs/internals/memory.md); so no
  * caller checks. Every block is released with memory_release. A size of 0 is allowed and gives a
  * pointer that may be released. */
 #pragma once

@@ -15,7 +15,7 @@
  * whose chunks the core holds at least that long. A driver that needs an entry longer (a write or a
  * send in progress) holds its chunk itself.
  *
- * Names of rules ("SAFETY 7") are those of docs/design.md. */
+ * Names of rules ("SAFETY 7") are those of docs/internals/safety-rules.md. */
 #pragma once
 
 #include "raft/core/message.h"

@@ -3,7 +3,7 @@
 
 /* What entries, commands and effects may be, as a number in the log: the version of the peer
  * protocol that all members speak. It rises, never falls. A new one: its name here, what it brings
- * in docs/design.md. */
+ * in docs/internals/versioning.md. */
 enum storages_level {
     LEVEL_RELEASED = 3,    /* of the first release, and of each log that says none */
     LEVEL_OF_DATES = 4,    /* log time is elapsed time; dates follow wall time */

@@ -2,7 +2,7 @@
  *
  * Part of the replicated state: SUBSCRIBE, PUBLISH and their kin are log entries, so every node
  * knows all subscribers, and a PUBLISH that begins after a SUBSCRIBE was confirmed reaches it,
- * wherever both are connected (docs/design.md, "Publish and subscribe"). A subscriber is (origin,
+ * wherever both are connected (docs/internals/blocking-and-pubsub.md). A subscriber is (origin,
  * client). What it is told goes through the outbox (outbox.h). */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* allowance.h: limits how much the keyspace grows while one log entry is applied, equally on all
- * nodes (docs/design.md, "maxmemory in the apply").
+ * nodes (docs/internals/memory.md).
  *
  * The state has a counter, its *growth*: the net change in logical size (keyspace.h) of all writes
  * that ran under an allowance. An allowance names the growth at which maxmemory is reached. No

@@ -14,7 +14,7 @@
 struct storages *storages_create(uint64_t hash_seed); /* settings: Redis 7.0's defaults */
 void storages_destroy(struct storages *storages);
 
-/* --- the level (docs/design.md) ------------------------------------------------------------ */
+/* --- the level (docs/internals/versioning.md) ---------------------------------------------- */
 
 uint32_t storages_level(const struct storages *storages);
 /* Requires a level above the present one. */

@@ -1,5 +1,5 @@
 /* view.h: the replicated state as it is now, recorded in the order of the file while it changes:
- * for snapshots and full digests without a copy of the process (docs/design.md, "Snapshots").
+ * for snapshots and full digests without a copy of the process (docs/internals/snapshots.md).
  *
  * The loop takes a piece after the other, between two log entries. What is about to change and was
  * not taken yet is recorded early. rdb_encoder.h makes the very file of it that rdb_write.h would

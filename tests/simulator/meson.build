@@ -32,6 +32,6 @@ simulate = executable('simulate',
 test('simulate', simulate, suite: 'simulator', timeout: 300,
   args: ['--seeds', '80', '--regressions', files('regressions.txt')])
 
-# The planted mistakes that few seeds find; the others: docs/testing.md.
+# The planted mistakes that few seeds find; the others: docs/internals/simulator.md.
 test('simulate-planted', simulate, suite: ['simulator', 'planted', 'full'], timeout: 600,
   args: ['--find-planted', '--cheap'])

@@ -9,8 +9,8 @@ struct planted_bug {
     const char *name;
     const char *rule;       /* that it breaks: of the papers, of SAFETY, or what others shipped */
     uint32_t raft, replica; /* bits of enum raft_planted, of enum replica_planted */
-    /* How many seeds may pass until one fails, from any start: about four times the median of
-     * docs/testing.md. Those below PLANTED_CHEAP are looked for in every build. */
+    /* How many seeds may pass until one fails, from any start: about four times the measured
+     * median. Those below PLANTED_CHEAP are looked for in every build. */
     uint32_t seeds_max;
 };
 enum { PLANTED_CHEAP = 100 };

@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import sys
 
-# Oldest first: the commit, and the level that it speaks (docs/design.md).
+# Oldest first: the commit, and the level that it speaks (docs/internals/versioning.md).
 RELEASES = (
     ("28c461fb5f96e031dc487a3870e09a0180b72770", 3),
     ("93116a80f0399f7b92d78db8b177a6f9fa48972e", 4),

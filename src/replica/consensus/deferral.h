@@ -1,4 +1,4 @@
-/* deferral.h: how maxmemory reaches the apply (docs/design.md, "maxmemory in the apply").
+/* deferral.h: how maxmemory reaches the apply (docs/internals/memory.md).
  *
  * A node with a maxmemory begins each batch with an allowance (storages/keyspace/allowance.h). If a
  * command finds it used up, every node stops the batch in front of that command, and skips the

@@ -3,7 +3,7 @@
  * The driver owns the memory: the server maps a file, the simulator keeps it beside the node. The
  * replica updates it with plain stores, so a process that is killed without warning leaves it
  * current. It is never synced: the driver resets it whenever it may have lost stores, for example
- * after a reboot. See "Commands that crash the apply" in docs/design.md. */
+ * after a reboot. See docs/internals/crash-handling.md. */
 #pragma once
 
 #include "base/bytes.h"

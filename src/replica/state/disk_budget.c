@@ -1,4 +1,4 @@
-/* disk_budget.c: see disk_budget.h. docs/design.md ("Disk space") explains the fractions. */
+/* disk_budget.c: see disk_budget.h. docs/internals/log.md explains the fractions. */
 #include "src/replica/state/disk_budget.h"
 
 enum {

@@ -3,7 +3,7 @@
  *
  * A halted node takes part in Raft and refuses data commands. It goes on when the log decides to
  * skip or retry the command, or with the snapshot of a node that got past it. The design and its
- * reasons are in docs/design.md, "Commands that crash the apply".
+ * reasons are in docs/internals/crash-handling.md.
  *
  *   halt.c            when the apply stops and resumes; the file `skips`
  *   halt_decision.c   what halted nodes report to their peers, and what the leader decides

@@ -34,8 +34,8 @@ struct replica_moment {
 
 enum replica_read_mode { REPLICA_READ_LEASE, REPLICA_READ_INDEX, REPLICA_READ_LOCAL };
 
-/* Planted bugs for the simulator's proof that it finds them (docs/testing.md); 0 in every build
- * that serves. Those of the core have a field of their own, raft_config.planted. */
+/* Planted bugs for the simulator's proof that it finds them (docs/internals/simulator.md); 0 in
+ * every build that serves. Those of the core have a field of their own, raft_config.planted. */
 enum replica_planted {
     REPLICA_PLANTED_SERVE_IN_UNIT = 1 << 0, /* who waits is served between a group's commands */
     REPLICA_PLANTED_OWN_TIME_OUT = 1 << 1,  /* who waits gives up by each node's own clock */
@@ -289,8 +289,8 @@ struct replica_packet {
 struct replica_packet *replica_next_packet(struct replica *replica);
 void replica_packet_destroy(struct replica_packet *packet);
 
-/* The peer protocol's version (docs/design.md, 7) that this packet came with: a node that speaks an
- * older one is not to be sent it. */
+/* The peer protocol's version (docs/internals/versioning.md) that this packet came with: a node
+ * that speaks an older one is not to be sent it. */
 uint32_t replica_packet_protocol(const struct replica_packet *packet);
 
 /* What a watchdog says while the driver is inside one long turn (SAFETY 16). A running node has a

@@ -83,7 +83,7 @@ static int64_t value_in_force(struct server *server, enum config_id id) {
     return is_told(server, id) ? *field_of(server, id) : server->config.values[id].number;
 }
 
-/* A member that does not know it would go on with another state (docs/design.md, 7). */
+/* A member that does not know it would go on with another state (docs/internals/versioning.md). */
 bool cluster_settings_are_held_back(const struct server *server) {
     enum { PROTOCOL_OF_RECENT = 3 };
     return replica_older_members(server->replica, PROTOCOL_OF_RECENT) != 0;

@@ -1,5 +1,5 @@
 /* probe_check.h: keeps a build whose Lua computes differently from replaying another build's
- * scripts, which would silently give other data. See "Scripts" in docs/design.md. */
+ * scripts, which would silently give other data. See docs/internals/scripts.md. */
 #pragma once
 
 #include "src/server/state/server_state.h"

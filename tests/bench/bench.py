@@ -18,12 +18,14 @@ import encrypted
 import families
 import growth
 import limited
+import manual
 import memory
 import operations
 import scripting
 import servers
 import streaming
 import waiting
+from chart import Bar
 from figures import FAILURES, Summary, Void, expect, expect_distinct, fields
 
 CLIENTS = 50
@@ -171,6 +173,8 @@ def measure_cell(options, report, nodes, command, pipeline):
     cpu = Summary([b.cpu / max(a.cpu, 1e-9) for a, b in pairs])
     if options.beside is None:
         report.judge_cell(nodes, command, pipeline, rate.median, cpu.median)
+        report.bars.append(Bar(nodes, command, pipeline, Summary([run.rate for run in ours]).median,
+                               rate.median))
     return [
         str(nodes), command, str(pipeline),
         Summary([run.rate for run in theirs]).thousands(),
@@ -240,6 +244,7 @@ class Report:
 
     def __init__(self):
         self.parts, self.voids, self.goals = [], [], []
+        self.bars, self.last_rows = [], []  # for --update-manual
 
     def judge(self, what, goal, seen, reached):
         self.goals.append([what, goal, seen, "yes" if reached else "no"])
@@ -264,6 +269,7 @@ class Report:
         self.voids.append(text)
 
     def table(self, title, head, rows):
+        self.last_rows = rows
         lines = [f"### {title}", "", "| " + " | ".join(head) + " |", "|---" * len(head) + "|"]
         lines += ["| " + " | ".join(row) + " |" for row in rows]
         self.parts.append("\n".join(lines) + "\n")
@@ -280,9 +286,9 @@ def machine():
         model = next((line.split(":")[1].strip() for line in file if "model name" in line), "?")
     version = subprocess.run(["redis-server", "--version"], capture_output=True, text=True).stdout
     redis = next((word[2:] for word in version.split() if word.startswith("v=")), "?")
-    disk = subprocess.run(["stat", "-f", "-c", "%T", servers.DISK], capture_output=True, text=True)
+    disk = subprocess.run(["df", "--output=fstype", servers.DISK], capture_output=True, text=True)
     return (f"{os.cpu_count()} cores of {model}, Linux {platform.release()}, "
-            f"{servers.DISK} on {disk.stdout.strip()}, redis-server {redis}, "
+            f"{disk.stdout.split()[-1]}, redis-server {redis}, "
             f"{time.strftime('%Y-%m-%d')}")
 
 
@@ -322,12 +328,16 @@ def parse_options(arguments):
     parser.add_argument("--directive", action="append", default=[],
                         help="an argument more for each Hamok node, e.g. --directive=--raft-fsync=no")
     parser.add_argument("--markdown", metavar="FILE", help="write the tables there")
+    parser.add_argument("--update-manual", action="store_true",
+                        help="write the tables and the throughput chart into docs/reference")
     parser.epilog = "The data is kept in the system's directory for temporary files, or in " \
                     "$BENCH_DIRECTORY: it should be on a real disk."
     parser.add_argument("--server", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--mix", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--storages", required=True, help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)
+    if options.update_manual and (options.beside or options.directive or options.at != "leader"):
+        parser.error("--update-manual cannot be combined with --beside, --directive or --at")
     if options.quick:
         options.only, options.pipelines = ["SET", "GET"], [1, 16]
         options.pairs, options.failovers = 2, 3
@@ -342,13 +352,19 @@ def main(arguments):
             sys.exit(f"bench: {program} is missing")
     report, started_s = Report(), time.monotonic()
     print(machine(), flush=True)
+    rows_by_part = {}
     for part in options.parts:
         PARTS[part](options, report)
+        rows_by_part[part] = report.last_rows
     report.judge_all()
     print(f"took {(time.monotonic() - started_s) / 60:.0f} minutes", flush=True)
     if options.markdown:
         with open(options.markdown, "w", encoding="utf-8") as file:
             file.write(report.markdown(" ".join(["scripts/bench", *shown])))
+    if options.update_manual and report.voids:
+        print("the manual was not updated, because a run was void")
+    elif options.update_manual:
+        manual.update(rows_by_part, report.bars, machine())
     return 1 if report.voids else 0
 
 

@@ -43,12 +43,12 @@ def one_stream():
 
 # What, how many, the commands that make them, what DBSIZE is then, the goal as a share of Redis's bytes.
 SHAPES = [
-    ("strings: keys of 16 bytes, values of 32", 1_000_000, strings, 1_000_000, 0.70),
-    ("hashes of 10 fields, values of 8", 200_000, hashes, 200_000, 0.75),
-    ("lists of 20 items of 8", 100_000, lists, 100_000, 0.75),
-    ("members of a set, of 16", 1_000_000, one_set, 1, 0.75),
-    ("members of a sorted set, of 16", 1_000_000, one_sorted_set, 1, 0.75),
-    ("entries of a stream, values of 10", 1_000_000, one_stream, 1, 0.90),
+    ("strings, 16-byte keys and 32-byte values", 1_000_000, strings, 1_000_000, 0.70),
+    ("hashes of 10 fields, 8-byte values", 200_000, hashes, 200_000, 0.75),
+    ("lists of 20 elements, 8 bytes each", 100_000, lists, 100_000, 0.75),
+    ("set members, 16 bytes each", 1_000_000, one_set, 1, 0.75),
+    ("sorted set members, 16 bytes each", 1_000_000, one_sorted_set, 1, 0.75),
+    ("stream entries, 10-byte values", 1_000_000, one_stream, 1, 0.90),
 ]
 
 

@@ -103,10 +103,12 @@ def measure_transfer(options, report):
     cluster = servers.start_hamok(options.server, 3)
     asks = (("RAFT TRANSFER", lambda leader: expect("RAFT TRANSFER",
                                                     leader.ask("RAFT", "TRANSFER"), "OK")),
-            ("SIGTERM, and start", lambda leader: stop_and_start(cluster, leader)))
+            ("Restart of the leader with SIGTERM", lambda leader: stop_and_start(cluster, leader)))
+    rows = []
     try:
         for name, ask in asks:
             times = [1000 * longest_pause_s(cluster, ask) for _ in range(options.failovers)]
+            rows.append([name, f"{statistics.median(times):.0f}", f"{max(times):.0f}"])
             report.judge(f"{name}: pause, ms", f"median below {GOAL_TRANSFER_MS}",
                          f"{statistics.median(times):.0f}, longest {max(times):.0f}",
                          statistics.median(times) < GOAL_TRANSFER_MS)
@@ -114,6 +116,7 @@ def measure_transfer(options, report):
         report.void(f"transfer: {error!r}")
     finally:
         cluster.stop()
+    report.table("Pause during a planned leader change", ["cause", "median ms", "longest ms"], rows)
 
 
 def load(node):

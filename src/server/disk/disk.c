@@ -37,7 +37,7 @@ enum {
     RING_SIZE = DISK_OPEN_MAX,
     LANES = 3,
     SPANS_AT_ONCE = 1024,
-    ZERO_SLICE = 256 << 10, /* an append may wait for one: docs/performance.md */
+    ZERO_SLICE = 256 << 10, /* an append may wait for one: docs/internals/performance.md */
     PATH_SIZE = 64,
     FILES_NICE = 10,
     ROOM_PAUSE_MS = 100,

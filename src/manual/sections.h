@@ -46,6 +46,7 @@
         "The TCP port for clients; 0: none. The nodes of a cluster talk on this port + 10000.")    \
     DIRECTIVE(UNIXSOCKET, "The path of a Unix socket for clients.")                                \
     DIRECTIVE(UNIXSOCKETPERM, "The access mode of that socket; 0: as the umask leaves it.")        \
+    DIRECTIVE(UNIXSOCKETGROUP, "The group that owns the Unix socket; empty: that of the process.") \
     DIRECTIVE(TCP_BACKLOG, "How many connections may wait to be accepted.")                        \
     DIRECTIVE(TCP_KEEPALIVE, "Seconds between two probes of an idle connection; 0: none.")         \
     DIRECTIVE(TIMEOUT, "Seconds after which an idle client is disconnected; 0: never.")            \
@@ -231,6 +232,8 @@
     DIRECTIVE(SLOWLOG_LOG_SLOWER_THAN,                                                             \
         "Microseconds from which on a command enters SLOWLOG; -1: none does.")                     \
     DIRECTIVE(SLOWLOG_MAX_LEN, "How many commands SLOWLOG keeps.")                                 \
+    DIRECTIVE(SLOWLOG_ENTRY_MAX_ARGC, "How many arguments of a command SLOWLOG keeps.")            \
+    DIRECTIVE(SLOWLOG_ENTRY_MAX_STRING_LEN, "How many bytes of an argument SLOWLOG keeps.")        \
     DIRECTIVE(LATENCY_MONITOR_THRESHOLD,                                                           \
         "Milliseconds from which on an event enters LATENCY; 0: none does.")                       \
     DIRECTIVE(LATENCY_TRACKING, "Keep a histogram of each command's times.")                       \

@@ -3,68 +3,10 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "storages/acl/foreign_commands.h"
 #include "storages/command/levels.h"
 
-/* --- commands of Redis 7.0 that are not here ----------------------------------------------------
- */
-
-#define FOR_ADMINS "admin dangerous slow"
-
-/* Names that rules may have: they allow or forbid nothing. One that comes to be here after level 5
- * stays in this list, too: below its level it is foreign still. */
-static const struct {
-    const char *name, *categories;
-} foreign_commands[] = {
-    {"acl|load", FOR_ADMINS},
-    {"acl|save", FOR_ADMINS},
-    {"bgrewriteaof", FOR_ADMINS},
-    {"cluster|addslots", FOR_ADMINS},
-    {"cluster|addslotsrange", FOR_ADMINS},
-    {"cluster|bumpepoch", FOR_ADMINS},
-    {"cluster|count-failure-reports", FOR_ADMINS},
-    {"cluster|countkeysinslot", "slow"},
-    {"cluster|delslots", FOR_ADMINS},
-    {"cluster|delslotsrange", FOR_ADMINS},
-    {"cluster|failover", FOR_ADMINS},
-    {"cluster|flushslots", FOR_ADMINS},
-    {"cluster|forget", FOR_ADMINS},
-    {"cluster|getkeysinslot", "slow"},
-    {"cluster|help", "slow"},
-    {"cluster|info", "slow"},
-    {"cluster|keyslot", "slow"},
-    {"cluster|links", "slow"},
-    {"cluster|meet", FOR_ADMINS},
-    {"cluster|myid", "slow"},
-    {"cluster|nodes", "slow"},
-    {"cluster|replicas", FOR_ADMINS},
-    {"cluster|replicate", FOR_ADMINS},
-    {"cluster|reset", FOR_ADMINS},
-    {"cluster|saveconfig", FOR_ADMINS},
-    {"cluster|set-config-epoch", FOR_ADMINS},
-    {"cluster|setslot", FOR_ADMINS},
-    {"cluster|shards", "slow"},
-    {"cluster|slaves", FOR_ADMINS},
-    {"cluster|slots", "slow"},
-    {"latency|doctor", FOR_ADMINS},
-    {"latency|graph", FOR_ADMINS},
-    {"memory|doctor", "slow"},
-    {"memory|malloc-stats", "slow"},
-    {"memory|purge", "slow"},
-    {"memory|stats", "slow"},
-    {"module", "slow"},
-    {"module|help", "slow"},
-    {"module|list", FOR_ADMINS},
-    {"module|load", FOR_ADMINS},
-    {"module|loadex", FOR_ADMINS},
-    {"module|unload", FOR_ADMINS},
-    {"psync", FOR_ADMINS},
-    {"replconf", FOR_ADMINS},
-    {"replicaof", FOR_ADMINS},
-    {"script|debug", "slow scripting"},
-    {"slaveof", FOR_ADMINS},
-    {"sync", FOR_ADMINS},
-};
-_Static_assert(COMMAND_IDS + COUNT_OF(foreign_commands) <= RIGHTS_NUMBERS, "they fit");
+_Static_assert(COMMAND_IDS + FOREIGN_COMMANDS_MAX <= RIGHTS_NUMBERS, "they fit");
 
 /* --- what texts of rows say --------------------------------------------------------------------
  */
@@ -75,6 +17,11 @@ uint32_t rights_category(struct bytes name) {
     for (uint32_t i = 0; i < count; i++)
         if (bytes_equal_ignoring_case(name, bytes_of_text(names[i]))) return UINT32_C(1) << i;
     return 0;
+}
+
+uint32_t rights_find_category(const struct rights *rights, struct bytes name) {
+    uint32_t category = rights_category(name);
+    return category != 0 ? category : foreign_category(name, rights->level);
 }
 
 static bool take_word(struct bytes *text, char separator, struct bytes *word) {
@@ -88,10 +35,10 @@ static bool take_word(struct bytes *text, char separator, struct bytes *word) {
     return true;
 }
 
-static uint32_t read_categories(struct bytes text) {
+static uint32_t read_categories(const struct rights *rights, struct bytes text) {
     uint32_t categories = 0;
     for (struct bytes word; take_word(&text, ' ', &word);)
-        categories |= rights_category(word);
+        categories |= rights_find_category(rights, word);
     return categories;
 }
 
@@ -204,12 +151,12 @@ struct rights *rights_create(const struct command_registry *registry, uint32_t l
         bool is_new = command->script_level > LEVEL_OF_USERS && command->script_level > level;
         if (command->level <= level && !is_new) note_row(rights, command);
     }
-    for (size_t i = 0; i < COUNT_OF(foreign_commands); i++) {
-        struct bytes name = bytes_of_text(foreign_commands[i].name);
-        if (rights_find(rights, name) != 0) continue;
+    for (uint32_t i = 0; i < foreign_command_count(level); i++) {
+        const struct foreign_command *foreign = foreign_command_at(i);
+        if (rights_find(rights, bytes_of_text(foreign->name)) != 0) continue;
         rights->of[COMMAND_IDS + i] = (struct command_rights){
-            .name = foreign_commands[i].name,
-            .categories = read_categories(bytes_of_text(foreign_commands[i].categories)),
+            .name = foreign->name,
+            .categories = read_categories(rights, bytes_of_text(foreign->categories)),
         };
     }
     note_containers(rights);

@@ -12,7 +12,7 @@
 #include "storages/command/command.h"
 
 enum {
-    RIGHTS_NUMBERS = 1088, /* a command's id; above COMMAND_IDS those that Hamok does not have */
+    RIGHTS_NUMBERS = 1152, /* a command's id; above COMMAND_IDS those that Hamok does not have */
     RIGHTS_WORDS = RIGHTS_NUMBERS / 64,
 };
 _Static_assert(RIGHTS_NUMBERS % 64 == 0 && RIGHTS_NUMBERS > (int)COMMAND_IDS, "whole words");
@@ -71,3 +71,5 @@ uint16_t rights_number(const struct rights *rights, const struct command *comman
 uint8_t rights_access(struct bytes flags);
 /* The bit of a category's name, without its "@"; 0: there is none. */
 uint32_t rights_category(struct bytes name);
+/* The same for a rule, which may also name a category that Hamok does not have. */
+uint32_t rights_find_category(const struct rights *rights, struct bytes name);

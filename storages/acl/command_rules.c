@@ -54,7 +54,7 @@ static enum rule_error read_rule(const struct rights *rights, struct bytes text,
     if (name.size > 0 && name.data[0] == '@') {
         name = bytes_slice(name, 1, SIZE_MAX);
         rule->is_for_all = bytes_equal_ignoring_case(name, BYTES("all"));
-        rule->categories = rights_category(name);
+        rule->categories = rights_find_category(rights, name);
         return rule->is_for_all || rule->categories != 0 ? RULE_IS_GOOD : RULE_NAMES_NOTHING;
     }
     if (rule->allows && name.size > 0 && memchr(name.data, '|', name.size) != NULL)

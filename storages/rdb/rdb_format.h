@@ -19,7 +19,7 @@
 #pragma once
 
 enum rdb_opcode {
-    RDB_KEY_METADATA = 243, /* Redis 8.6: module data attached to the next key */
+    RDB_KEY_METADATA = 243, /* Redis: module data for the next key. Valkey: a slot import */
     RDB_SLOT = 244,         /* number, keys, keys with a deadline: of a Redis Cluster's slot, 7.4 */
     RDB_FUNCTION_LIBRARY = 245,
     RDB_FUNCTION_OLD = 246, /* of a release candidate of 7.0 */

@@ -288,6 +288,7 @@ static bool feed_rdb(struct aof_reader *reader, struct bytes bytes) {
     if (rdb_reader_feed(reader->rdb, bytes) != ERROR_NONE) return fail_rdb(reader);
     if (!rdb_reader_is_complete(reader->rdb)) return true;
     reader->offset = rdb_reader_statistics(reader->rdb).bytes;
+    reader->statistics.has_newer_base = rdb_reader_is_of_redis_8(reader->rdb);
     buffer_append_bytes(&reader->input, rdb_reader_rest(reader->rdb));
     rdb_reader_destroy(reader->rdb);
     reader->rdb = NULL;

@@ -37,6 +37,7 @@ const char *aof_reader_error(const struct aof_reader *reader);
 struct aof_statistics {
     uint64_t commands;       /* run */
     uint64_t failed_scripts; /* of these, the scripts that returned an error */
+    bool has_newer_base;     /* rdb_reader_is_of_redis_8() */
 };
 struct aof_statistics aof_reader_statistics(const struct aof_reader *reader);
 

@@ -355,12 +355,17 @@ static enum rdb_progress state_module(struct rdb_reader *reader) {
                 reader->has_key ? "a value" : "data", name);
 }
 
+static bool is_array(const struct rdb_reader *reader, uint8_t type) {
+    return type == RDB_ARRAY && !rdb_source_is_valkey(reader->loader.source);
+}
+
 static enum rdb_progress state_key(struct rdb_reader *reader) {
     struct bytes key;
     enum rdb_progress progress = rdb_read_string(&reader->input, &key);
     if (progress != RDB_GO_ON) return progress;
     keep(&reader->key, key);
     reader->has_key = true;
+    if (is_array(reader, reader->type)) return rdb_not_supported(&reader->input, "an array");
     if (is_of_module(reader->type)) {
         reader->state = state_module;
         return RDB_GO_ON;
@@ -373,7 +378,7 @@ static enum rdb_progress state_key(struct rdb_reader *reader) {
 static enum rdb_progress begin_key(struct rdb_reader *reader, uint8_t type) {
     bool literal = reader->options.mode == RDB_LITERAL;
     reader->codec = rdb_codec_reading(reader->storages, reader->loader.source, type, &reader->form);
-    bool is_known = reader->codec != NULL || is_of_module(type);
+    bool is_known = reader->codec != NULL || is_of_module(type) || is_array(reader, type);
     if (!is_known) return fail(reader, ERROR_MALFORMED, "a key of unknown type %u", type);
     if (literal && (reader->codec == NULL || !reader->form->is_ours || !reader->has_size))
         return malformed(reader, "no file of ours has such a key");
@@ -711,6 +716,10 @@ static enum rdb_progress run_opcode(struct rdb_reader *reader, unsigned opcode,
         return RDB_GO_ON;
     case RDB_FUNCTION_OLD:
         return rdb_not_supported(&reader->input, "functions of a release candidate of Redis 7.0");
+    case RDB_KEY_METADATA:
+        return rdb_not_supported(&reader->input, rdb_source_is_valkey(reader->loader.source)
+                                                     ? "an unfinished slot import of a cluster"
+                                                     : "module data attached to the next key");
     case RDB_IDLE:
     case RDB_FREQUENCY:
         reader->use_opcode = opcode;
@@ -859,6 +868,12 @@ enum error rdb_reader_end(struct rdb_reader *reader) {
     if (reader->error == ERROR_NONE && !reader->complete)
         fail(reader, ERROR_TRUNCATED, "the file ends too early");
     return reader->error;
+}
+
+bool rdb_reader_is_of_redis_8(const struct rdb_reader *reader) {
+    CHECK(reader->complete);
+    struct rdb_source before = {.version = reader->loader.source.version, .level = LEVEL_OF_PARITY};
+    return !rdb_source_is_supported(before) || rdb_file_version(reader->storages) > RDB_VERSION;
 }
 
 struct bytes rdb_reader_rest(const struct rdb_reader *reader) {

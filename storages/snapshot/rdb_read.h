@@ -10,8 +10,8 @@
  * files and options give equal storages on every node.
  *
  * Nothing in the file is trusted: each length, count, back-link and order is checked, a key or
- * member that comes twice is an error, and so is what this version has no type for (fields with
- * deadlines, whatever is a module's). Memory is bounded by what has
+ * member that comes twice is an error, and so is what this version has no type for (arrays,
+ * whatever is a module's). Memory is bounded by what has
  * been fed, whatever a length in the file claims: a reader holds one string or packed list at a
  * time beside the storages.
  *
@@ -52,6 +52,9 @@ enum error rdb_reader_feed(struct rdb_reader *reader, struct bytes bytes) MUST_U
 enum error rdb_reader_end(struct rdb_reader *reader) MUST_USE;
 /* Whether the file has been read to its end and everything in it was found right. */
 bool rdb_reader_is_complete(const struct rdb_reader *reader);
+/* For a complete file: whether it needs LEVEL_OF_REDIS_8, because of its version or because it has
+ * field expiry. The releases before that level refuse exactly these files. */
+bool rdb_reader_is_of_redis_8(const struct rdb_reader *reader);
 /* With goes_on, when the file is complete: what was fed beyond its end. Lent until the next call.
  */
 struct bytes rdb_reader_rest(const struct rdb_reader *reader);

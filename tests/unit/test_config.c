@@ -278,7 +278,7 @@ Test(config, refuses_wrong_lines_and_says_how_to_mend_them, .init = begin, .fini
         {"maxmemory 1xb", "argument must be a memory value"},
         {"maxmemory-clients 200%", "percentage argument must be less or equal to 100"},
         {"loglevel foo",
-         "argument(s) must be one of the following: debug, verbose, notice, warning"},
+         "argument(s) must be one of the following: debug, verbose, notice, warning, nothing"},
         {"save 1", "Invalid save parameters"},
         {"client-output-buffer-limit normal 0 0",
          "Wrong number of arguments in buffer limit configuration."},

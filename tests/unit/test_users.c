@@ -284,6 +284,26 @@ Test(users, mean_the_same_for_ever) {
     rights_destroy(released);
 }
 
+Test(users, name_what_only_newer_servers_have_from_level_9_on) {
+    static const char *const cases[] = {
+        "+arget",       "+@all -@array",        "+@json",
+        "+@all -vadd",  "+@all -hotkeys|get",   "+cluster|slot-stats",
+        "+clusterscan", "+client|import-source"};
+    struct rights *of_parity = rights_create(registry, LEVEL_OF_PARITY);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        for (uint32_t level = LEVEL_OF_PARITY; level <= LEVEL_OF_REDIS_8; level++) {
+            struct buffer complaint = {0};
+            struct user user;
+            by.rights = level == LEVEL_OF_PARITY ? of_parity : rights;
+            cr_expect_eq(make(&user, cases[i], &complaint), level == LEVEL_OF_REDIS_8,
+                         "%s at level %u", cases[i], level);
+            user_clear(&user);
+            buffer_clear(&complaint);
+        }
+    }
+    rights_destroy(of_parity);
+}
+
 /* --- against Redis ------------------------------------------------------------------------------
  */
 
@@ -304,8 +324,12 @@ static bool next_line(FILE *file, char **line, size_t *room) {
     return true;
 }
 
+/* To Redis 7.0, whose commands are those of LEVEL_OF_PARITY. */
 static bool is_known_to_redis(const char *name) {
-    return strncmp(name, "raft", 4) != 0 && strcmp(name, "client|setinfo") != 0;
+    struct rights *of_parity = rights_create(registry, LEVEL_OF_PARITY);
+    bool is_known = rights_find(of_parity, bytes_of_text(name)) != 0;
+    rights_destroy(of_parity);
+    return is_known && strncmp(name, "raft", 4) != 0 && strcmp(name, "client|setinfo") != 0;
 }
 
 /* Redis finds its own words for the commands of a user: they have to mean the same. */

@@ -146,6 +146,7 @@ static bool open_unix(struct server *server, const struct config *config, struct
     struct unix_socket wanted = {
         .path = CONFIG_STRING(config, UNIXSOCKET),
         .mode = (mode_t)CONFIG_NUMBER(config, UNIXSOCKETPERM),
+        .group = CONFIG_STRING(config, UNIXSOCKETGROUP),
         .backlog = (int)CONFIG_NUMBER(config, TCP_BACKLOG),
     };
     if (wanted.path[0] == '\0') return true;

@@ -52,11 +52,13 @@ static void refresh(struct server *server) {
 
 static void run_get(struct command_call *call) {
     refresh(call_server(call));
+    uint32_t hidden = CONFIG_HIDDEN;
+    if (!CONFIG_IS_ON(&call_server(call)->config, REDIS_COMPATIBILITY)) hidden |= CONFIG_NEWER;
     uint64_t count = 0;
     size_t mark = reply_deferred_open(call->reply);
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const char *const names[] = {config_rows[id].name, config_rows[id].alias};
-        bool is_hidden = (config_rows[id].flags & CONFIG_HIDDEN) != 0;
+        bool is_hidden = (config_rows[id].flags & hidden) != 0;
         if ((config_rows[id].flags & CONFIG_FILE_ONLY) != 0) continue;
         for (size_t i = 0; i < COUNT_OF(names); i++) {
             struct bytes shown;

@@ -17,11 +17,9 @@
 #define CONFIG_CHOICES(list) static const struct config_choice config_choices_##list[]
 
 CONFIG_CHOICES(supervised) = {{"upstart", 0}, {"systemd", 1}, {"auto", 2}, {"no", 3}, {NULL, 0}};
-CONFIG_CHOICES(log_level) = {{"debug", LOG_LEVEL_DEBUG},
-                             {"verbose", LOG_LEVEL_VERBOSE},
-                             {"notice", LOG_LEVEL_NOTICE},
-                             {"warning", LOG_LEVEL_WARNING},
-                             {NULL, 0}};
+CONFIG_CHOICES(log_level) = {{"debug", LOG_LEVEL_DEBUG},     {"verbose", LOG_LEVEL_VERBOSE},
+                             {"notice", LOG_LEVEL_NOTICE},   {"warning", LOG_LEVEL_WARNING},
+                             {"nothing", LOG_LEVEL_NOTHING}, {NULL, 0}};
 CONFIG_CHOICES(syslog_facility) = {{"user", LOG_USER},     {"local0", LOG_LOCAL0},
                                    {"local1", LOG_LOCAL1}, {"local2", LOG_LOCAL2},
                                    {"local3", LOG_LOCAL3}, {"local4", LOG_LOCAL4},
@@ -40,10 +38,15 @@ CONFIG_CHOICES(append_sync) = {{"everysec", CONFIG_SYNC_EACH_SECOND},
                                {"no", CONFIG_SYNC_NEVER},
                                {NULL, 0}};
 CONFIG_CHOICES(sanitize) = {{"no", 0}, {"yes", 1}, {"clients", 2}, {NULL, 0}};
-CONFIG_CHOICES(diskless_load) = {{"disabled", 0}, {"on-empty-db", 1}, {"swapdb", 2}, {NULL, 0}};
+CONFIG_CHOICES(diskless_load) = {{"disabled", 0}, {"on-empty-db", 1},       {"swapdb", 2},
+                                 {"flushdb", 3},  {"flush-before-load", 3}, {NULL, 0}};
 CONFIG_CHOICES(endpoint) = {{"ip", 0}, {"hostname", 1}, {"unknown-endpoint", 2}, {NULL, 0}};
 CONFIG_CHOICES(tls_clients) = {{"no", 0}, {"yes", 1}, {"optional", 2}, {NULL, 0}};
 CONFIG_CHOICES(certified_user) = {{"off", 0}, {"CN", 1}, {NULL, 0}};
+CONFIG_CHOICES(log_format) = {{"legacy", 0}, {"logfmt", 1}, {"json", 2}, {NULL, 0}};
+CONFIG_CHOICES(timestamp_format) = {{"legacy", 0}, {"iso8601", 1}, {"milliseconds", 2}, {NULL, 0}};
+CONFIG_CHOICES(version_check) = {{"strict", 0}, {"relaxed", 1}, {NULL, 0}};
+CONFIG_CHOICES(cluster_save) = {{"sync", 0}, {"best-effort", 1}, {NULL, 0}};
 CONFIG_CHOICES(read_mode) = {{"lease", CONFIG_READ_LEASE},
                              {"index", CONFIG_READ_INDEX},
                              {"local", CONFIG_READ_LOCAL},
@@ -138,6 +141,22 @@ static const char *config_list_shutdown(const struct bytes *arguments, uint32_t 
     }
     if (known == count) return NULL;
     return "argument(s) must be one of the following: default, save, nosave, now, force";
+}
+
+static const char *config_list_slot_statistics(const struct bytes *arguments, uint32_t count,
+                                               struct bytes before, struct buffer *text) {
+    (void)before;
+    static const char *const words[] = {"no", "yes", "cpu", "net", "mem"};
+    for (uint32_t i = 0; i < count; i++) {
+        size_t w = 0;
+        while (w < COUNT_OF(words) &&
+               !bytes_equal_ignoring_case(arguments[i], bytes_of_text(words[w])))
+            w++;
+        if (w == COUNT_OF(words))
+            return "argument(s) must be one of the following: no, yes, cpu, net, mem";
+        append_word(text, bytes_of_text(words[w]));
+    }
+    return NULL;
 }
 
 /* In quotes only where it must be: "#…" is no comment behind the first word. */

@@ -2,6 +2,8 @@
  * Included by config.h only. The order is that of CONFIG GET *. */
 #pragma once
 
+#include "src/server/config/config_newer_rows.h"
+
 #define CONFIG_NOTE_REPLICATION                                                                    \
     "nodes replicate through the Raft log; there is no link of Redis's kind to tune"
 #define CONFIG_NOTE_LOG "the Raft log is always on and takes the place of the append-only file"
@@ -107,11 +109,14 @@
       CONFIG_MUTABLE, NULL, CONFIG_LIST_OF(shutdown))                                              \
     X(SHUTDOWN_ON_SIGINT, "shutdown-on-sigint", NULL, "default",                                   \
       CONFIG_MUTABLE, NULL, CONFIG_LIST_OF(shutdown))                                              \
-    X(SERVER_CPULIST, "server_cpulist", NULL, "", 0, CONFIG_NOTE_SYSTEM, CONFIG_ANY_TEXT)          \
-    X(BIO_CPULIST, "bio_cpulist", NULL, "", 0, CONFIG_NOTE_SYSTEM, CONFIG_ANY_TEXT)                \
-    X(AOF_REWRITE_CPULIST, "aof_rewrite_cpulist", NULL, "",                                        \
+    X(SERVER_CPULIST, "server_cpulist", "server-cpulist", "",                                      \
       0, CONFIG_NOTE_SYSTEM, CONFIG_ANY_TEXT)                                                      \
-    X(BGSAVE_CPULIST, "bgsave_cpulist", NULL, "", 0, CONFIG_NOTE_SYSTEM, CONFIG_ANY_TEXT)          \
+    X(BIO_CPULIST, "bio_cpulist", "bio-cpulist", "",                                               \
+      0, CONFIG_NOTE_SYSTEM, CONFIG_ANY_TEXT)                                                      \
+    X(AOF_REWRITE_CPULIST, "aof_rewrite_cpulist", "aof-rewrite-cpulist", "",                       \
+      0, CONFIG_NOTE_SYSTEM, CONFIG_ANY_TEXT)                                                      \
+    X(BGSAVE_CPULIST, "bgsave_cpulist", "bgsave-cpulist", "",                                      \
+      0, CONFIG_NOTE_SYSTEM, CONFIG_ANY_TEXT)                                                      \
     X(IGNORE_WARNINGS, "ignore-warnings", NULL, "",                                                \
       CONFIG_MUTABLE, CONFIG_NOTE_SYSTEM, CONFIG_ANY_TEXT)                                         \
     X(IO_THREADS, "io-threads", NULL, "1",                                                         \
@@ -280,9 +285,9 @@
     X(REPLICAOF, "replicaof", "slaveof", "",                                                       \
       CONFIG_REFUSED, "nodes replicate through Raft: remove it, "                                  \
       "and give every node the same --cluster list", CONFIG_LIST_OF(replicaof))                    \
-    X(MASTERUSER, "masteruser", NULL, "",                                                          \
+    X(MASTERUSER, "masteruser", "primaryuser", "",                                                 \
       CONFIG_MUTABLE | CONFIG_SECRET, CONFIG_NOTE_REPLICATION, CONFIG_ANY_TEXT)                    \
-    X(MASTERAUTH, "masterauth", NULL, "",                                                          \
+    X(MASTERAUTH, "masterauth", "primaryauth", "",                                                 \
       CONFIG_MUTABLE | CONFIG_SECRET, CONFIG_NOTE_REPLICATION, CONFIG_ANY_TEXT)                    \
     X(REPLICA_READ_ONLY, "replica-read-only", "slave-read-only", "no",                             \
       CONFIG_FIXED, "every node takes writes", CONFIG_YES_NO)                                      \
@@ -400,6 +405,7 @@
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     X(TLS_SESSION_CACHE_TIMEOUT, "tls-session-cache-timeout", NULL, "300",                         \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
+    CONFIG_NEWER_ROWS(X)                                                                           \
     /* Hamok's own */                                                                              \
     X(CLUSTER, "cluster", NULL, "", 0, NULL, CONFIG_LIST_OF(cluster))                              \
     X(JOIN, "join", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                            \

@@ -20,7 +20,7 @@ static void adopt_setting(struct server *server, enum config_id id) {
     buffer_append_format(&text, "%s is \"", config_rows[id].name);
     config_print_number(id, setting->value, &text);
     buffer_append_format(&text, "\", from the %s of node %u, instead of this node's \"",
-                         setting->source == SETTING_FROM_FILE ? "configuration" : "backup",
+                         setting->source == SETTING_FROM_FILE ? "configuration" : "dump",
                          setting->node);
     config_print_number(id, own, &text);
     log_line(&server->log, LOG_LEVEL_WARNING, "Bootstrap: %.*s\"", (int)text.size, text.data);

@@ -9,9 +9,6 @@
 #include "src/server/client/client.h"
 #include "src/server/config/config_text.h"
 
-/* As in Redis: so much of a slow command's arguments is kept. */
-enum { SLOW_ARGS_MAX = 32, SLOW_ARG_BYTES = 128 };
-
 struct observer {
     struct command_figures figures[COMMAND_IDS];
     struct slow_command *slow; /* newest first */
@@ -146,20 +143,21 @@ static void keep_slow(struct observer *observer, uint64_t count) {
 
 static void copy_arguments(struct server *server, struct slow_command *slow,
                            const struct replica_observed *observed) {
-    bool cut = observed->count > SLOW_ARGS_MAX;
-    slow->count = cut ? SLOW_ARGS_MAX : observed->count;
+    uint32_t args_max = (uint32_t)CONFIG_NUMBER(&server->config, SLOWLOG_ENTRY_MAX_ARGC);
+    size_t size_max = (size_t)CONFIG_NUMBER(&server->config, SLOWLOG_ENTRY_MAX_STRING_LEN);
+    bool cut = observed->count > args_max;
+    slow->count = cut ? args_max : observed->count;
     slow->args = memory_allocate_zeroed(slow->count * sizeof(*slow->args));
     for (uint32_t i = 0; i < slow->count; i++) {
         struct buffer *out = &slow->args[i];
-        if (cut && i == SLOW_ARGS_MAX - 1) {
-            buffer_append_format(out, "... (%u more arguments)",
-                                 observed->count - SLOW_ARGS_MAX + 1);
+        if (cut && i == args_max - 1) {
+            buffer_append_format(out, "... (%u more arguments)", observed->count - args_max + 1);
             continue;
         }
         struct bytes arg = shown_argument(server, observed, i);
-        buffer_append_bytes(out, bytes_slice(arg, 0, SLOW_ARG_BYTES));
-        if (arg.size > SLOW_ARG_BYTES)
-            buffer_append_format(out, "... (%zu more bytes)", arg.size - SLOW_ARG_BYTES);
+        buffer_append_bytes(out, bytes_slice(arg, 0, size_max));
+        if (arg.size > size_max)
+            buffer_append_format(out, "... (%zu more bytes)", arg.size - size_max);
     }
 }
 

@@ -2,6 +2,7 @@
 #include "src/server/net/sockets.h"
 
 #include <errno.h>
+#include <grp.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -145,11 +146,26 @@ static const char *why_taken(const struct sockaddr_un *address) {
     return is_alive ? "a server that runs uses it" : strerror(reason);
 }
 
-static int listen_at_path(const struct sockaddr_un *address, const struct unix_socket *wanted) {
+/* Leaves *group unchanged if no name is given. */
+static bool find_group(const char *name, gid_t *group) {
+    enum { ENTRY_SIZE_MAX = 1 << 20 }; /* it lists all members */
+    if (name == NULL || name[0] == '\0') return true;
+    struct buffer scratch = {0};
+    struct group entry, *found = NULL;
+    (void)getgrnam_r(name, &entry, buffer_reserve(&scratch, ENTRY_SIZE_MAX), ENTRY_SIZE_MAX,
+                     &found);
+    if (found != NULL) *group = found->gr_gid;
+    buffer_clear(&scratch);
+    return found != NULL;
+}
+
+static int listen_at_path(const struct sockaddr_un *address, const struct unix_socket *wanted,
+                          gid_t group) {
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return -1;
     bool is_bound = bind(fd, (const struct sockaddr *)address, sizeof(*address)) == 0;
-    if (is_bound && (wanted->mode == 0 || chmod(wanted->path, wanted->mode) == 0) &&
+    bool has_group = is_bound && (group == (gid_t)-1 || chown(wanted->path, (uid_t)-1, group) == 0);
+    if (has_group && (wanted->mode == 0 || chmod(wanted->path, wanted->mode) == 0) &&
         listen(fd, wanted->backlog) == 0)
         return fd;
     int reason = errno;
@@ -168,12 +184,17 @@ static bool make_address(const char *path, struct sockaddr_un *address) {
 }
 
 int sockets_open_unix(const struct unix_socket *wanted, struct buffer *error) {
+    gid_t group = (gid_t)-1;
+    if (!find_group(wanted->group, &group)) {
+        buffer_append_format(error, "unixsocketgroup: there is no group '%s'", wanted->group);
+        return -1;
+    }
     struct sockaddr_un address;
     const char *reason = "the path is too long";
     if (make_address(wanted->path, &address)) reason = why_taken(&address);
     if (reason == NULL) {
         unlink(wanted->path);
-        int fd = listen_at_path(&address, wanted);
+        int fd = listen_at_path(&address, wanted, group);
         if (fd >= 0) return fd;
         reason = strerror(errno);
     }

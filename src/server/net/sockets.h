@@ -35,7 +35,8 @@ bool sockets_set_source(int fd, int family, const char *source);
 
 struct unix_socket {
     const char *path;
-    mode_t mode; /* 0: as the umask has it */
+    mode_t mode;       /* 0: as the umask has it */
+    const char *group; /* that owns the file; NULL or empty: the process's */
     int backlog;
 };
 /* A file that a dead server has left gives way; what a living one uses does not. -1 with one line

@@ -90,6 +90,15 @@ bool bootstrap_take_backup(struct server *server, const struct rdb_reader *reade
     return !own->restores_users || storages_restore_users(storages, users);
 }
 
+void bootstrap_prefer_redis_8(struct server *server) {
+    struct planned_setting *setting =
+        &server->bootstrap->own.settings[CONFIG_REDIS_COMPATIBILITY_ROW];
+    bool has_level = CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_REDIS_8;
+    if (has_level && setting->source == SETTING_DEFAULT)
+        *setting =
+            (struct planned_setting){.source = SETTING_FROM_BACKUP, .value = COMPATIBILITY_REDIS_8};
+}
+
 /* --- the file --------------------------------------------------------------------------------- */
 
 bool bootstrap_remove_file(void) {

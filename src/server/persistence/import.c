@@ -19,6 +19,8 @@
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/restore.h"
 #include "storages/keyspace/storages.h"
+#include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_format.h"
 #include "storages/snapshot/aof_read.h"
 #include "storages/snapshot/rdb_read.h"
 
@@ -133,11 +135,28 @@ static void take_digest(struct import *import) {
     storages_mix_digest(import->storages, import->digest);
 }
 
+/* The first snapshot would be unreadable for a node that was set back to an older release. */
+static bool needs_higher_level(const struct import *import) {
+    return CONFIG_NUMBER(&import->server->config, RAFT_PEER_PROTOCOL) < LEVEL_OF_REDIS_8 &&
+           rdb_file_version(import->storages) > RDB_VERSION;
+}
+
+static bool fail_for_level(struct import *import) {
+    import->failed = true;
+    buffer_append_format(import->error,
+                         "%s/%s has hash fields with an expiry, which need feature level %d: "
+                         "remove raft-peer-protocol",
+                         import->server->directory, import->name, LEVEL_OF_REDIS_8);
+    return true;
+}
+
 static bool finish_reading(struct import *import) {
     enum error error = rdb_reader_end(import->reader);
     if (error != ERROR_NONE) return fail(import, rdb_reader_error(import->reader));
     if (!bootstrap_take_backup(import->server, import->reader, import->storages))
         return fail(import, "its users are corrupt");
+    if (needs_higher_level(import)) return fail_for_level(import);
+    if (rdb_reader_is_of_redis_8(import->reader)) bootstrap_prefer_redis_8(import->server);
     take_digest(import);
     struct rdb_read_statistics statistics = rdb_reader_statistics(import->reader);
     log_line(&import->server->log, LOG_LEVEL_NOTICE, "%s was read: %llu keys, %llu MiB",
@@ -171,6 +190,8 @@ static bool read_piece(struct import *import) {
 
 static bool finish_log(struct import *import) {
     struct aof_statistics statistics = aof_reader_statistics(import->log_reader);
+    if (needs_higher_level(import)) return fail_for_level(import);
+    if (statistics.has_newer_base) bootstrap_prefer_redis_8(import->server);
     take_digest(import);
     log_line(&import->server->log, LOG_LEVEL_NOTICE,
              "%s was read: %llu commands ran behind its base, %llu MiB", import->name,
@@ -196,6 +217,14 @@ static bool fail_in_part(struct import *import, const char *what) {
     return true;
 }
 
+static bool fail_torn(struct import *import, uint64_t torn) {
+    char what[96];
+    uint64_t size = (uint64_t)lseek(import->fd, 0, SEEK_CUR);
+    snprintf(what, sizeof(what), "byte %llu: it ends in the middle of a command",
+             (unsigned long long)(size - torn));
+    return fail_in_part(import, what);
+}
+
 /* A crash may have torn the last file; any other is whole, or damaged. */
 static bool end_part(struct import *import) {
     uint64_t torn;
@@ -204,7 +233,7 @@ static bool end_part(struct import *import) {
     if (torn == 0) return false;
     bool is_last = import->part == import->parts.size;
     if (!is_last || !CONFIG_IS_ON(&import->server->config, AOF_LOAD_TRUNCATED))
-        return fail_in_part(import, "it ends in the middle of a command");
+        return fail_torn(import, torn);
     log_line(&import->server->log, LOG_LEVEL_WARNING,
              "%s ends in the middle of a command: its last %llu bytes were left out",
              part_name(import), (unsigned long long)torn);

@@ -1,0 +1,138 @@
+/* foreign_commands.c: see foreign_commands.h. */
+#include "storages/acl/foreign_commands.h"
+
+#include "storages/command/command.h"
+#include "storages/command/levels.h"
+
+#define FOR_ADMINS "admin dangerous slow"
+
+/* A command that Hamok gains stays in its list, because it is still foreign below its level. */
+static const struct foreign_command of_redis_7_0[] = {
+    {"acl|load", FOR_ADMINS},
+    {"acl|save", FOR_ADMINS},
+    {"bgrewriteaof", FOR_ADMINS},
+    {"cluster|addslots", FOR_ADMINS},
+    {"cluster|addslotsrange", FOR_ADMINS},
+    {"cluster|bumpepoch", FOR_ADMINS},
+    {"cluster|count-failure-reports", FOR_ADMINS},
+    {"cluster|countkeysinslot", "slow"},
+    {"cluster|delslots", FOR_ADMINS},
+    {"cluster|delslotsrange", FOR_ADMINS},
+    {"cluster|failover", FOR_ADMINS},
+    {"cluster|flushslots", FOR_ADMINS},
+    {"cluster|forget", FOR_ADMINS},
+    {"cluster|getkeysinslot", "slow"},
+    {"cluster|help", "slow"},
+    {"cluster|info", "slow"},
+    {"cluster|keyslot", "slow"},
+    {"cluster|links", "slow"},
+    {"cluster|meet", FOR_ADMINS},
+    {"cluster|myid", "slow"},
+    {"cluster|nodes", "slow"},
+    {"cluster|replicas", FOR_ADMINS},
+    {"cluster|replicate", FOR_ADMINS},
+    {"cluster|reset", FOR_ADMINS},
+    {"cluster|saveconfig", FOR_ADMINS},
+    {"cluster|set-config-epoch", FOR_ADMINS},
+    {"cluster|setslot", FOR_ADMINS},
+    {"cluster|shards", "slow"},
+    {"cluster|slaves", FOR_ADMINS},
+    {"cluster|slots", "slow"},
+    {"latency|doctor", FOR_ADMINS},
+    {"latency|graph", FOR_ADMINS},
+    {"memory|doctor", "slow"},
+    {"memory|malloc-stats", "slow"},
+    {"memory|purge", "slow"},
+    {"memory|stats", "slow"},
+    {"module", "slow"},
+    {"module|help", "slow"},
+    {"module|list", FOR_ADMINS},
+    {"module|load", FOR_ADMINS},
+    {"module|loadex", FOR_ADMINS},
+    {"module|unload", FOR_ADMINS},
+    {"psync", FOR_ADMINS},
+    {"replconf", FOR_ADMINS},
+    {"replicaof", FOR_ADMINS},
+    {"script|debug", "slow scripting"},
+    {"slaveof", FOR_ADMINS},
+    {"sync", FOR_ADMINS},
+};
+
+/* Redis 7.2 to 8.8 and Valkey 9, from LEVEL_OF_REDIS_8 on. */
+static const struct foreign_command of_redis_8[] = {
+    {"arcount", "read array fast"},
+    {"ardel", "write array fast"},
+    {"ardelrange", "write array slow"},
+    {"arget", "read array fast"},
+    {"argetrange", "read array slow"},
+    {"argrep", "read array slow"},
+    {"arinfo", "read array slow"},
+    {"arinsert", "write array fast"},
+    {"arlastitems", "read array slow"},
+    {"arlen", "read array fast"},
+    {"armget", "read array fast"},
+    {"armset", "write array fast"},
+    {"arnext", "read array fast"},
+    {"arop", "read array slow"},
+    {"arring", "write array slow"},
+    {"arscan", "read array slow"},
+    {"arseek", "write array fast"},
+    {"arset", "write array fast"},
+    {"client|import-source", "slow connection"},
+    {"clusterscan", "keyspace read slow"},
+    {"cluster|cancelslotmigrations", FOR_ADMINS},
+    {"cluster|flushslot", "keyspace write admin slow dangerous"},
+    {"cluster|getslotmigrations", FOR_ADMINS},
+    {"cluster|migrateslots", FOR_ADMINS},
+    {"cluster|migration", FOR_ADMINS},
+    {"cluster|myshardid", "slow"},
+    {"cluster|slot-stats", "slow"},
+    {"cluster|syncslots", FOR_ADMINS},
+    {"hotkeys", "slow"},
+    {"hotkeys|get", FOR_ADMINS},
+    {"hotkeys|help", "slow"},
+    {"hotkeys|reset", FOR_ADMINS},
+    {"hotkeys|start", FOR_ADMINS},
+    {"hotkeys|stop", FOR_ADMINS},
+    {"trimslots", "keyspace write slow dangerous"},
+    {"vadd", ""},
+    {"vcard", ""},
+    {"vdim", ""},
+    {"vemb", ""},
+    {"vgetattr", ""},
+    {"vinfo", ""},
+    {"vismember", ""},
+    {"vlinks", ""},
+    {"vrandmember", ""},
+    {"vrange", ""},
+    {"vrem", ""},
+    {"vsetattr", ""},
+    {"vsim", ""},
+};
+_Static_assert(COUNT_OF(of_redis_7_0) + COUNT_OF(of_redis_8) <= FOREIGN_COMMANDS_MAX, "they fit");
+
+/* Arrays, and the modules that come with Redis 8. */
+static const char *const categories[] = {"array",  "bloom",   "cms",        "cuckoo", "json",
+                                         "search", "tdigest", "timeseries", "topk"};
+
+uint32_t foreign_command_count(uint32_t level) {
+    return COUNT_OF(of_redis_7_0) + (level >= LEVEL_OF_REDIS_8 ? COUNT_OF(of_redis_8) : 0);
+}
+
+const struct foreign_command *foreign_command_at(uint32_t index) {
+    CHECK(index < foreign_command_count(LEVEL_NEWEST));
+    if (index < COUNT_OF(of_redis_7_0)) return &of_redis_7_0[index];
+    return &of_redis_8[index - COUNT_OF(of_redis_7_0)];
+}
+
+/* Their bits follow those of our own categories. */
+uint32_t foreign_category(struct bytes name, uint32_t level) {
+    const char *own_names[COMMAND_CATEGORIES_MAX];
+    uint32_t own_count = command_category_names(own_names);
+    CHECK(own_count + COUNT_OF(categories) <= COMMAND_CATEGORIES_MAX);
+    if (level < LEVEL_OF_REDIS_8) return 0;
+    for (uint32_t i = 0; i < COUNT_OF(categories); i++)
+        if (bytes_equal_ignoring_case(name, bytes_of_text(categories[i])))
+            return UINT32_C(1) << (own_count + i);
+    return 0;
+}

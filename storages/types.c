@@ -13,7 +13,9 @@
 #include "storages/queue/queue.h"
 #include "storages/queue/queue_commands.h"
 #include "storages/record/bitmap_commands.h"
+#include "storages/record/conditional_commands.h"
 #include "storages/record/hyperloglog_commands.h"
+#include "storages/record/increx.h"
 #include "storages/record/record.h"
 #include "storages/set/set.h"
 #include "storages/sorted_set/geo_commands.h"
@@ -36,11 +38,13 @@ static const struct storages_type types[] = {
 static const struct command_family *const families[] = {
     &bitmap_family,
     &command_family,
+    &conditional_family,
     &dump_family,
     &emitter_family,
     &geo_family,
     &geo_search_family,
     &hyperloglog_family,
+    &increx_family,
     &key_family,
     &map_family,
     &queue_family,

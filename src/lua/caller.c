@@ -216,7 +216,9 @@ static const char *why_refused(const struct caller *caller, const struct command
                                const struct bytes *args, uint32_t count) {
     const struct command_call *outer = caller->outer;
     if (!is_known(caller, command)) return "ERR Unknown Redis command called from script";
-    if (!command_arity_fits(command, count))
+    bool is_too_new =
+        command_arity_is_newer(command, count) && !command_has_level(outer, LEVEL_OF_REDIS_8);
+    if (is_too_new || !command_arity_fits(command, count))
         return "ERR Wrong number of args calling Redis command from script";
     if (!is_open(caller, command) && find_own(caller, command) == NULL) return not_allowed;
     enum acl_verdict verdict = judge(caller, command, args, count);

@@ -20,12 +20,21 @@ static bool allows_command(const struct selector *selector, const struct rights 
 /* --- keys ---------------------------------------------------------------------------------------
  */
 
+/* A comparison lets a client test guesses of the value, so it needs read permission, although the
+ * key flags, which follow Redis, lack ACCESS. */
+static uint8_t varying_access(const struct command_rights *row, const struct acl_request *judged) {
+    const struct command *command = judged->command;
+    uint8_t access = rights_access(command_varying_flags(command, judged->args, judged->count));
+    if (row->comparison_reads && command_compares_value(command, judged->args, judged->count))
+        access |= KEY_READ;
+    return access;
+}
+
 /* What is done to the key at this position. */
 static uint8_t access_at(const struct command_rights *row, const struct acl_request *judged,
                          uint32_t position) {
     const struct command_keys *keys = &judged->command->keys;
-    if (UNLIKELY(row->key_varies))
-        return rights_access(command_varying_flags(judged->command, judged->args, judged->count));
+    if (UNLIKELY(row->key_varies)) return varying_access(row, judged);
     if (position == (uint32_t)keys->first) return row->first_key;
     bool is_searched = keys->behind != NULL && (int64_t)position > keys->last;
     return is_searched ? row->searched_keys : row->other_keys;

@@ -95,6 +95,7 @@ static void note_row(struct rights *rights, const struct command *command) {
     row->is_open = (command->flags & COMMAND_NO_AUTH) != 0;
     row->channels = (uint8_t)channels_of(command->name);
     note_keys(row, command);
+    row->comparison_reads = row->key_varies && rights->level >= LEVEL_OF_REDIS_8;
 }
 
 static void note_containers(struct rights *rights) {

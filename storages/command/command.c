@@ -248,8 +248,9 @@ const char *command_rename(struct command_registry *registry, struct bytes old, 
 /* --- arity and unknown commands ------------------------------------------------------------- */
 
 bool command_arity_fits(const struct command *command, uint32_t count) {
-    if (command->arity >= 0) return count == (uint32_t)command->arity;
-    return count >= (uint32_t)-command->arity;
+    if (command->arity < 0) return count >= (uint32_t)-command->arity;
+    uint32_t least = (uint32_t)command->arity;
+    return count >= least && count <= least + command->newer_arguments;
 }
 
 static bool is_listed(const char *words, struct bytes wanted) {
@@ -413,9 +414,10 @@ bool command_key_positions(const struct command *command, const struct bytes *ar
     int64_t key_count, first = keys.numkeys_at + 1;
     if ((uint32_t)keys.numkeys_at >= count) return false;
     if (!number_parse_i64(args[keys.numkeys_at], &key_count)) return false;
-    if (key_count < 1 || key_count > (int64_t)count - first) return false;
+    int64_t step = keys.step > 0 ? keys.step : 1;
+    if (key_count < 1 || key_count > ((int64_t)count - first) / step) return false;
     for (int64_t i = 0; i < key_count; i++)
-        buffer_append_u32(positions, (uint32_t)(first + i));
+        buffer_append_u32(positions, (uint32_t)(first + i * step));
     return true;
 }
 

@@ -72,7 +72,7 @@ enum command_growth {
 };
 
 /* Key positions as in Redis's legacy triple: first 0 means no keys; last -1 the last argument.
- * numkeys_at: the position of a key count (ZUNION style), 0 if none.
+ * numkeys_at: the position of a key count (ZUNION style), 0 if none; `step` applies to its keys.
  * behind: words, looked for from `list_from` on, each of which may have one more key behind it
  * ("STORE"), or NULL.
  * list_behind: the word, looked for from `list_from` on, behind which the first half are keys.
@@ -136,6 +136,7 @@ struct command_call {
      * no answer yet and wants to be called again (WAIT). */
     uint64_t waited_us;
     bool later;
+    bool replies_as_redis_8; /* LOCAL only: the setting, for COMMAND, which cannot read it */
     /* A command of the LOG runs as a READ (command_place_of): it must change nothing. Out: it found
      * something to be stored, and is to run in the log too, where nobody waits for its reply. */
     bool only_reads, to_be_logged;
@@ -166,6 +167,8 @@ struct command {
     const char *name;      /* lower case; subcommands "client|list" */
     command_function *run; /* NULL: a container, which only the rows of its subcommands run */
     int arity;             /* as in Redis: the name counts; negative means at least */
+    /* With a positive arity: how many more arguments it accepts from LEVEL_OF_REDIS_8 on. */
+    uint8_t newer_arguments;
     enum command_place place;
     /* LOG only: the words, one of which among its arguments makes it write; "" if it reads, and at
      * most finds something to be stored (command_call.to_be_logged); NULL if it always may write.
@@ -240,6 +243,10 @@ const struct command *command_resolve(const struct command_registry *registry,
                                       const struct bytes *args, uint32_t count,
                                       struct reply *reply);
 bool command_arity_fits(const struct command *command, uint32_t count);
+/* Whether the count fits only from LEVEL_OF_REDIS_8 on: see `newer_arguments`. */
+static inline bool command_arity_is_newer(const struct command *command, uint32_t count) {
+    return UNLIKELY(command->newer_arguments > 0) && count > (uint32_t)command->arity;
+}
 /* Whether a command with COMMAND_BLOCKING may block with these arguments: see `waits_with`. */
 bool command_may_block(const struct command *command, const struct bytes *args, uint32_t count);
 /* Where the command runs with these arguments: a row's place, but see `writes_with`. */

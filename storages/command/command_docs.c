@@ -9,11 +9,16 @@
  * type: s string, i integer, d double, k key, p pattern, u unix-time, t pure-token, o oneof,
  * b block. "?" is optional, "*" multiple, "+" multiple_token; "_" in a token is a space, and '""'
  * the empty token. So SET's value is "s:value" and its condition
- * "o:condition@2.6.12?(t:nx=NX t:xx=XX)". */
+ * "o:condition@2.6.12?(t:nx=NX t:xx=XX)".
+ *
+ * For a command of Redis 7.0, arguments of later versions are shown only under
+ * `redis-compatibility 8`. */
 #include "storages/command/command_docs.h"
 
 #include "base/glob.h"
 #include "base/number.h"
+#include "storages/command/comparison.h"
+#include "storages/command/levels.h"
 
 /* --- names ------------------------------------------------------------------------------------ */
 
@@ -204,6 +209,7 @@ static bool take_key_spec(const struct command *command, const char **flags, uin
     if (keys.numkeys_at != 0 && is_last) {
         spec->counted = true;
         spec->begin = keys.numkeys_at;
+        if (keys.step > 0) spec->step = keys.step;
     } else if (keys.list_behind != NULL) {
         spec->last = -1;
         spec->limit = 2;
@@ -277,7 +283,7 @@ static void reply_found(struct reply *reply, const struct key_spec *spec) {
         reply_typed_spec(reply, "find_keys", "keynum", 3);
         reply_named_integer(reply, "keynumidx", 0);
         reply_named_integer(reply, "firstkey", 1);
-        reply_named_integer(reply, "keystep", 1);
+        reply_named_integer(reply, "keystep", spec->step);
     } else {
         reply_typed_spec(reply, "find_keys", "range", 3);
         reply_named_integer(reply, "lastkey", spec->last);
@@ -314,8 +320,7 @@ static void reply_key_specs(struct reply *reply, const struct command *command) 
     }
 }
 
-typedef void reply_row_function(struct reply *reply, const struct command_registry *registry,
-                                const struct command *command);
+typedef void reply_row_function(struct command_call *call, const struct command *command);
 
 static bool is_part_of(const struct command *command, const struct command *container) {
     size_t size = strlen(container->name);
@@ -331,21 +336,24 @@ static uint32_t count_subcommands(const struct command_registry *registry,
     return count;
 }
 
-static void reply_subcommands(struct reply *reply, const struct command_registry *registry,
-                              const struct command *container, reply_row_function *reply_row) {
+static void reply_subcommands(struct command_call *call, const struct command *container,
+                              reply_row_function *reply_row) {
+    const struct command_registry *registry = call->registry;
     for (uint32_t i = 0; i < command_registry_count(registry); i++) {
         const struct command *command = command_registry_at(registry, i);
-        if (is_part_of(command, container)) reply_row(reply, registry, command);
+        if (is_part_of(command, container)) reply_row(call, command);
     }
 }
 
-static void reply_info(struct reply *reply, const struct command_registry *registry,
-                       const struct command *command) {
+static void reply_info(struct command_call *call, const struct command *command) {
+    struct reply *reply = call->reply;
+    const struct command_registry *registry = call->registry;
     struct command_keys keys = command->keys;
     bool has_range = keys.first > 0;
     reply_array(reply, 10);
     reply_bulk_text(reply, command->name);
-    reply_integer(reply, command->arity);
+    bool is_open_ended = command->newer_arguments > 0 && call->replies_as_redis_8;
+    reply_integer(reply, is_open_ended ? -command->arity : command->arity);
     reply_flags(reply, command);
     reply_integer(reply, keys.first);
     reply_integer(reply, has_range ? keys.last : 0);
@@ -359,7 +367,7 @@ static void reply_info(struct reply *reply, const struct command_registry *regis
         return;
     }
     reply_array(reply, subcommands);
-    reply_subcommands(reply, registry, command, reply_info);
+    reply_subcommands(call, command, reply_info);
 }
 
 /* A command that clients find. */
@@ -377,7 +385,7 @@ static uint32_t count_top_level(const struct command_registry *registry) {
 static void reply_all(struct command_call *call, reply_row_function *reply_row) {
     for (uint32_t i = 0; i < command_registry_count(call->registry); i++) {
         const struct command *command = command_registry_at(call->registry, i);
-        if (is_top_level(call->registry, command)) reply_row(call->reply, call->registry, command);
+        if (is_top_level(call->registry, command)) reply_row(call, command);
     }
 }
 
@@ -397,7 +405,7 @@ static void run_info(struct command_call *call) {
         if (command == NULL)
             reply_null(call->reply);
         else
-            reply_info(call->reply, call->registry, command);
+            reply_info(call, command);
     }
 }
 
@@ -460,10 +468,16 @@ static void reply_argument_flags(struct reply *reply, struct bytes marks) {
     }
 }
 
-static void reply_arguments(struct reply *reply, const char **text);
+static void reply_arguments(struct reply *reply, const char **text, bool shows_newer);
+
+/* Whether the argument that `text` begins with has such a version after its "@". */
+static bool is_newer_than_7_0(const char *text) {
+    const char *since = text + strcspn(text, "@() ");
+    return since[0] == '@' && strncmp(since + 1, "7.0.", 4) > 0;
+}
 
 /* One argument; *text is moved behind it. */
-static void reply_argument(struct reply *reply, const char **text) {
+static void reply_argument(struct reply *reply, const char **text, bool shows_newer) {
     const char *type = argument_type(**text);
     struct bytes part;
     size_t mark = reply_deferred_open(reply);
@@ -505,7 +519,7 @@ static void reply_argument(struct reply *reply, const char **text) {
     if (**text == '(') {
         *text += 1;
         reply_bulk_text(reply, "arguments");
-        reply_arguments(reply, text);
+        reply_arguments(reply, text, shows_newer);
         CHECK(**text == ')');
         *text += 1;
         pairs++;
@@ -513,11 +527,14 @@ static void reply_argument(struct reply *reply, const char **text) {
     reply_deferred_map(reply, mark, pairs);
 }
 
-static void reply_arguments(struct reply *reply, const char **text) {
+static void reply_arguments(struct reply *reply, const char **text, bool shows_newer) {
     size_t mark = reply_deferred_open(reply);
     uint64_t count = 0;
-    for (; **text != 0 && **text != ')'; count++) {
-        reply_argument(reply, text);
+    while (**text != 0 && **text != ')') {
+        struct reply nowhere = {.protocol = reply->protocol};
+        bool is_shown = shows_newer || !is_newer_than_7_0(*text);
+        reply_argument(is_shown ? reply : &nowhere, text, shows_newer);
+        count += is_shown;
         if (**text == ' ') *text += 1;
     }
     reply_deferred_array(reply, mark, count);
@@ -529,8 +546,9 @@ static uint64_t reply_text_if_any(struct reply *reply, const char *name, const c
     return 1;
 }
 
-static void reply_docs(struct reply *reply, const struct command_registry *registry,
-                       const struct command *command) {
+static void reply_docs(struct command_call *call, const struct command *command) {
+    struct reply *reply = call->reply;
+    const struct command_registry *registry = call->registry;
     reply_bulk_text(reply, command->name);
     size_t mark = reply_deferred_open(reply);
     uint64_t pairs = reply_text_if_any(reply, "summary", command->summary);
@@ -548,7 +566,8 @@ static void reply_docs(struct reply *reply, const struct command_registry *regis
     if (command->arguments != NULL) {
         const char *text = command->arguments;
         reply_bulk_text(reply, "arguments");
-        reply_arguments(reply, &text);
+        reply_arguments(reply, &text,
+                        command->level >= LEVEL_OF_REDIS_8 || call->replies_as_redis_8);
         CHECK(*text == 0);
         pairs++;
     }
@@ -556,7 +575,7 @@ static void reply_docs(struct reply *reply, const struct command_registry *regis
     if (subcommands > 0) {
         reply_bulk_text(reply, "subcommands");
         reply_map(reply, subcommands);
-        reply_subcommands(reply, registry, command, reply_docs);
+        reply_subcommands(call, command, reply_docs);
         pairs++;
     }
     reply_deferred_map(reply, mark, pairs);
@@ -573,7 +592,7 @@ static void run_docs(struct command_call *call) {
     for (uint32_t i = 2; i < call->count; i++) {
         const struct command *command = command_find(command_names(call->registry), call->args[i]);
         if (command == NULL) continue;
-        reply_docs(call->reply, call->registry, command);
+        reply_docs(call, command);
         found++;
     }
     reply_deferred_map(call->reply, mark, found);
@@ -641,15 +660,28 @@ static bool only_gets_bits(const struct bytes *args, uint32_t count) {
     return true;
 }
 
+static bool is_delex(const struct command *command) {
+    return strcmp(command->name, "delex") == 0;
+}
+
+bool command_compares_value(const struct command *command, const struct bytes *args,
+                            uint32_t count) {
+    for (uint32_t i = is_delex(command) ? 2 : 3; i < count; i++)
+        if (comparison_of_word(args[i]) != COMPARISON_NONE) return true;
+    return false;
+}
+
 struct bytes command_varying_flags(const struct command *command, const struct bytes *args,
                                    uint32_t count) {
     if (command->writes_with != NULL) {
         return only_gets_bits(args, count) ? BYTES("RO ACCESS") : BYTES("RW ACCESS UPDATE");
     }
+    bool compares = command_compares_value(command, args, count);
+    if (is_delex(command)) return compares ? BYTES("RW DELETE") : BYTES("RM DELETE");
     for (uint32_t i = 3; i < count; i++) {
         if (bytes_equal_ignoring_case(args[i], BYTES("get"))) return BYTES("RW ACCESS UPDATE");
     }
-    return BYTES("OW UPDATE");
+    return compares ? BYTES("RW UPDATE") : BYTES("OW UPDATE");
 }
 
 /* The flags of the key at this position. */

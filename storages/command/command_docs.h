@@ -9,3 +9,6 @@ extern const struct command_family command_family;
  * may have GET among its arguments, and BITFIELD may only read. */
 struct bytes command_varying_flags(const struct command *command, const struct bytes *args,
                                    uint32_t count);
+/* Whether such a command has IFEQ or a related option (comparison.h) among its arguments. */
+bool command_compares_value(const struct command *command, const struct bytes *args,
+                            uint32_t count);

@@ -4,6 +4,7 @@
 
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/events.h"
 #include "storages/keyspace/expiry.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
@@ -114,8 +115,11 @@ static void run_restore(struct command_call *call) {
         keyspace_release(call->storages, item);
         delete_instead(call);
     } else {
+        enum item_type before = events_type_before(call->storages, call->db, key);
+        enum item_type after = item_type(item);
         keyspace_restore(call, item, deadline);
         keyspace_changed(call, key, "restore", 0);
+        events_tell_overwritten(call->storages, call->db, key, before, after);
         note_use(call, key, &restoring);
     }
     reply_ok(call->reply);

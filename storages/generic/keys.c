@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/events.h"
 #include "storages/keyspace/expiry.h"
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/state.h"
@@ -139,9 +140,12 @@ static struct item *find_source(struct command_call *call) {
 }
 
 static void rename_key(struct command_call *call, struct item *item) {
+    enum item_type before = events_type_before(call->storages, call->db, call->args[2]);
+    enum item_type after = item_type(item);
     keyspace_move(call, item, call->db, call->args[2]);
     keyspace_changed(call, call->args[1], "rename_from", 0);
     keyspace_changed(call, call->args[2], "rename_to", 0);
+    events_tell_overwritten(call->storages, call->db, call->args[2], before, after);
 }
 
 static void run_rename(struct command_call *call) {
@@ -208,8 +212,10 @@ static void run_copy(struct command_call *call) {
     bool copies = item != NULL && (replace || keyspace_find(&there, call->args[2]) == NULL);
     if (copies) {
         if (!allowance_require(call, keyspace_logical_size(call->storages, item))) return;
+        enum item_type before = events_type_before(call->storages, db, call->args[2]);
         keyspace_copy(call, item, db, call->args[2]);
         keyspace_changed(&there, call->args[2], "copy_to", 0);
+        events_tell_overwritten(call->storages, db, call->args[2], before, item_type(item));
     }
     reply_integer(call->reply, copies);
 }

@@ -14,6 +14,10 @@ static bool is_databases(const struct setting *setting) {
     return setting->offset == offsetof(struct storages_settings, databases);
 }
 
+static bool is_event_classes(const struct setting *setting) {
+    return setting->offset == offsetof(struct storages_settings, notify_keyspace_events);
+}
+
 /* Databases that hold keys can't be taken away. */
 static bool hides_keys(const struct storages *storages, const struct setting *setting,
                        int64_t value) {
@@ -47,6 +51,14 @@ static bool read_pair(struct command_call *call, uint32_t at, const struct setti
             call->reply,
             "ERR more than %d databases require feature level %d: upgrade all nodes first",
             STORAGES_DATABASES_DEFAULT, LEVEL_OF_PARITY);
+        return false;
+    }
+    if (is_event_classes(*setting) &&
+        event_classes_level(*value) > storages_level(call->storages)) {
+        reply_error_format(
+            call->reply,
+            "ERR the event classes 'aocSTIV' require feature level %d: upgrade all nodes first",
+            LEVEL_OF_REDIS_8);
         return false;
     }
     if (hides_keys(call->storages, *setting, *value)) {

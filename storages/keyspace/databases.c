@@ -303,7 +303,10 @@ static void put_item(struct storages *storages, uint8_t db, struct item *item, b
         is_new = true;
     }
     note_loss(storages, db, old);
-    if (is_new) note_new(storages, db, key);
+    if (is_new)
+        note_new(storages, db, key);
+    else
+        events_tell_overwritten(storages, db, key, item_type_of(old), item_type_of(item));
     drop_from_deadlines(database, old);
     table_replace(database->table, position, item);
     keyspace_release(storages, old);
@@ -398,6 +401,8 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
     if (UNLIKELY(expired)) {
         note_expired(storages, call->db, item);
         keyspace_signal(storages, call->db, key, "new");
+    } else if (UNLIKELY(storages->listening)) {
+        events_tell_overwritten(storages, call->db, key, item_type_of(item), ITEM_RECORD);
     }
     mix_change(storages, CHANGE_REPLACE, call->db, position);
     key_usage_note(&storages->access, item);

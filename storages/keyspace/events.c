@@ -38,6 +38,7 @@ static const struct event {
     {"move_from", EVENT_GENERIC},
     {"move_to", EVENT_GENERIC},
     {"new", EVENT_NEW},
+    {"overwritten", EVENT_OVERWRITTEN},
     {"persist", EVENT_GENERIC},
     {"pfadd", EVENT_STRING},
     {"rename_from", EVENT_GENERIC},
@@ -55,6 +56,7 @@ static const struct event {
     {"spop", EVENT_SET},
     {"srem", EVENT_SET},
     {"sunionstore", EVENT_SET},
+    {"type_changed", EVENT_TYPE_CHANGED},
     {"xadd", EVENT_STREAM},
     {"xdel", EVENT_STREAM},
     {"xgroup-create", EVENT_STREAM},
@@ -102,17 +104,41 @@ static void publish(struct storages *storages, struct buffer *channel, const cha
     (void)emitter_publish(storages, buffer_bytes(channel), text);
 }
 
+void events_publish(struct storages *storages, const char *kind, uint8_t db, struct bytes name,
+                    struct bytes text) {
+    struct buffer channel = {0};
+    publish(storages, &channel, kind, db, name, text);
+    buffer_clear(&channel);
+}
+
+bool events_are_wanted(const struct storages *storages, const char *event) {
+    if ((storages->settings.notify_keyspace_events & class_of(event)) == 0 || event[0] == 0)
+        return false;
+    return emitter_topics(storages->emitter, TOPIC_CHANNEL) > 0 ||
+           emitter_topics(storages->emitter, TOPIC_PATTERN) > 0;
+}
+
 void events_tell(struct storages *storages, uint8_t db, struct bytes key, const char *event) {
+    if (!events_are_wanted(storages, event)) return;
     int64_t wanted = storages->settings.notify_keyspace_events;
-    if ((wanted & class_of(event)) == 0 || event[0] == 0) return;
-    if (emitter_topics(storages->emitter, TOPIC_CHANNEL) == 0 &&
-        emitter_topics(storages->emitter, TOPIC_PATTERN) == 0)
-        return;
     struct buffer channel = {0};
     struct bytes name = bytes_of_text(event);
     if (wanted & EVENTS_BY_KEY) publish(storages, &channel, "keyspace", db, key, name);
     if (wanted & EVENTS_BY_NAME) publish(storages, &channel, "keyevent", db, name, key);
     buffer_clear(&channel);
+}
+
+enum item_type events_type_before(const struct storages *storages, uint8_t db, struct bytes key) {
+    if (LIKELY(!storages->listening)) return 0;
+    const struct item *item = keyspace_physical(storages, db, key);
+    return item == NULL || keyspace_has_expired(storages, item) ? 0 : item_type_of(item);
+}
+
+void events_tell_overwritten(struct storages *storages, uint8_t db, struct bytes key,
+                             enum item_type before, enum item_type after) {
+    if (before == 0) return;
+    keyspace_signal(storages, db, key, "overwritten");
+    if (before != after) keyspace_signal(storages, db, key, "type_changed");
 }
 
 void events_follow_setting(struct storages *storages) {

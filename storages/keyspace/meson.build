@@ -22,6 +22,7 @@ storages_sources += files(
   'settings_table.c',
   'size_estimate.c',
   'waiters.c',
+  'subkey_events.c',
   'watched.c',
   'work.c',
 )

@@ -29,21 +29,29 @@ bool scan_parse_cursor(struct command_call *call, uint32_t at, struct scan_reque
     return false;
 }
 
+static bool is_names_only(const struct scan_request *request, uint32_t at) {
+    return request->names_only_option != NULL &&
+           command_option(request->call, at, request->names_only_option) &&
+           command_has_level(request->call, LEVEL_OF_REDIS_8);
+}
+
 bool scan_parse_options(struct command_call *call, uint32_t at, bool type_allowed,
                         struct scan_request *request) {
-    for (; at < call->count; at += 2) {
+    for (; at < call->count; at++) {
         bool has_value = at + 1 < call->count;
-        if (has_value && command_option(call, at, "count")) {
-            if (!command_integer(call, at + 1, &request->count)) return false;
+        if (is_names_only(request, at)) {
+            request->names_only = true;
+        } else if (has_value && command_option(call, at, "count")) {
+            if (!command_integer(call, ++at, &request->count)) return false;
             if (request->count < 1) {
                 reply_error(call->reply, REPLY_SYNTAX_ERROR);
                 return false;
             }
         } else if (has_value && command_option(call, at, "match")) {
-            request->pattern = call->args[at + 1];
+            request->pattern = call->args[++at];
             request->has_pattern = !bytes_equal(request->pattern, BYTES("*"));
         } else if (has_value && type_allowed && command_option(call, at, "type")) {
-            request->type = call->args[at + 1];
+            request->type = call->args[++at];
             request->has_type = true;
         } else {
             reply_error(call->reply, REPLY_SYNTAX_ERROR);

@@ -13,6 +13,10 @@ struct scan_request {
     int64_t count; /* at least 1 */
     bool has_pattern, has_type;
     struct bytes pattern, type; /* lent by the call's arguments */
+    /* The option that omits the values from the reply, or NULL; the caller sets it before
+     * scan_parse_options(). `names_only`: it was given. */
+    const char *names_only_option;
+    bool names_only;
 };
 
 /* Reads argument `at` as the cursor and sets the other fields to their defaults; false after an

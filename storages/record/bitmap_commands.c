@@ -153,6 +153,11 @@ static uint64_t count_in_range(struct bytes text, struct bit_range range) {
     return count - count_in_word(before) - count_in_word(behind);
 }
 
+/* Valkey's BITCOUNT key start. Anything else in that position is a syntax error, as in Redis. */
+static bool is_lone_start(const struct command_call *call, int64_t *start) {
+    return command_has_level(call, LEVEL_OF_REDIS_8) && number_parse_i64(call->args[2], start);
+}
+
 static void run_bitcount(struct command_call *call) {
     char scratch[RECORD_SCRATCH_SIZE];
     struct bytes text;
@@ -166,7 +171,8 @@ static void run_bitcount(struct command_call *call) {
     text = record_bytes(item, scratch);
     int64_t start = 0, end = -1;
     bool in_bits = false;
-    if (call->count == 3 || call->count > 5) {
+    bool lacks_end = call->count == 3;
+    if (call->count > 5 || (lacks_end && !is_lone_start(call, &start))) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
         return;
     }
@@ -237,16 +243,39 @@ static void run_bitpos(struct command_call *call) {
 
 /* --- BITOP ---------------------------------------------------------------------------------- */
 
-enum bit_operation { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT };
+/* With the sources X, Y1, Y2 and so on, the newer operations set the bits that are
+ *     DIFF    in X and in no Y       DIFF1   in some Y and not in X
+ *     ANDOR   in X and in some Y     ONE     in exactly one source */
+enum bit_operation { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT, BIT_DIFF, BIT_DIFF1, BIT_ANDOR, BIT_ONE };
 
-static bool parse_operation(struct command_call *call, enum bit_operation *operation) {
-    static const char *const names[] = {"AND", "OR", "XOR", "NOT"};
-    for (unsigned i = 0; i < COUNT_OF(names); i++) {
-        if (!command_option(call, 1, names[i])) continue;
-        *operation = (enum bit_operation)i;
-        if (*operation != BIT_NOT || call->count == 4) return true;
+enum { FIRST_SOURCE = 3 };
+
+static bool compares_first_source(enum bit_operation operation) {
+    return operation == BIT_DIFF || operation == BIT_DIFF1 || operation == BIT_ANDOR;
+}
+
+static bool check_source_count(struct command_call *call, enum bit_operation operation,
+                               const char *name) {
+    bool has_one = call->count == FIRST_SOURCE + 1;
+    if (operation == BIT_NOT && !has_one) {
         reply_error(call->reply, "ERR BITOP NOT must be called with a single source key.");
         return false;
+    }
+    if (compares_first_source(operation) && has_one) {
+        reply_error_format(call->reply,
+                           "ERR BITOP %s must be called with at least two source keys.", name);
+        return false;
+    }
+    return true;
+}
+
+static bool parse_operation(struct command_call *call, enum bit_operation *operation) {
+    static const char *const names[] = {"AND", "OR", "XOR", "NOT", "DIFF", "DIFF1", "ANDOR", "ONE"};
+    unsigned known = command_has_level(call, LEVEL_OF_REDIS_8) ? COUNT_OF(names) : BIT_DIFF;
+    for (unsigned i = 0; i < known; i++) {
+        if (!command_option(call, 1, names[i])) continue;
+        *operation = (enum bit_operation)i;
+        return check_source_count(call, *operation, names[i]);
     }
     reply_error(call->reply, REPLY_SYNTAX_ERROR);
     return false;
@@ -256,6 +285,7 @@ static bool parse_operation(struct command_call *call, enum bit_operation *opera
 static void combine(char *result, size_t size, enum bit_operation operation, struct bytes text) {
     switch (operation) {
     case BIT_AND:
+    case BIT_ANDOR:
         for (size_t i = 0; i < text.size; i++)
             result[i] &= text.data[i];
         memset(result + text.size, 0, size - text.size);
@@ -272,7 +302,58 @@ static void combine(char *result, size_t size, enum bit_operation operation, str
         for (size_t i = 0; i < text.size; i++)
             result[i] = (char)~text.data[i];
         break;
+    case BIT_DIFF: /* For this case and the next, `text` is X and `result` the union of all Y. */
+        for (size_t i = 0; i < text.size; i++)
+            result[i] = (char)(text.data[i] & ~result[i]);
+        memset(result + text.size, 0, size - text.size);
+        break;
+    case BIT_DIFF1:
+        for (size_t i = 0; i < text.size; i++)
+            result[i] &= (char)~text.data[i];
+        break;
+    case BIT_ONE:
+        CHECK(false && "find_single_bits() computes it");
     }
+}
+
+/* Requires a source whose type has been checked. */
+static struct bytes source_text(struct command_call *call, uint32_t at,
+                                char scratch[RECORD_SCRATCH_SIZE]) {
+    struct bytes text;
+    bool found = read_text(call, call->args[at], scratch, &text);
+    CHECK(found);
+    return text;
+}
+
+/* These three write into `size` zeroed bytes. */
+static void fold_sources(struct command_call *call, enum bit_operation operation, char *result,
+                         size_t size) {
+    char scratch[RECORD_SCRATCH_SIZE];
+    for (uint32_t i = FIRST_SOURCE; i < call->count; i++) {
+        bool is_first = i == FIRST_SOURCE && operation != BIT_NOT;
+        combine(result, size, is_first ? BIT_OR : operation, source_text(call, i, scratch));
+    }
+}
+
+static void compare_first_source(struct command_call *call, enum bit_operation operation,
+                                 char *result, size_t size) {
+    char scratch[RECORD_SCRATCH_SIZE];
+    for (uint32_t i = FIRST_SOURCE + 1; i < call->count; i++)
+        combine(result, size, BIT_OR, source_text(call, i, scratch));
+    combine(result, size, operation, source_text(call, FIRST_SOURCE, scratch));
+}
+
+static void find_single_bits(struct command_call *call, char *result, size_t size) {
+    char scratch[RECORD_SCRATCH_SIZE];
+    char *repeated = memory_allocate_zeroed(size);
+    for (uint32_t at = FIRST_SOURCE; at < call->count; at++) {
+        struct bytes text = source_text(call, at, scratch);
+        for (size_t i = 0; i < text.size; i++) {
+            repeated[i] |= (char)(result[i] & text.data[i]);
+            result[i] = (char)((result[i] | text.data[i]) & ~repeated[i]);
+        }
+    }
+    memory_release(repeated);
 }
 
 static void store_result(struct command_call *call, struct bytes result) {
@@ -288,7 +369,6 @@ static void store_result(struct command_call *call, struct bytes result) {
 }
 
 static void run_bitop(struct command_call *call) {
-    enum { FIRST_SOURCE = 3 };
     enum bit_operation operation;
     char scratch[RECORD_SCRATCH_SIZE];
     struct bytes text;
@@ -303,14 +383,15 @@ static void run_bitop(struct command_call *call) {
     }
     if (!allowance_require(call, size)) return;
     if (operation == BIT_AND) combined = (uint64_t)size * (call->count - FIRST_SOURCE);
+    if (operation == BIT_ONE) combined *= 2; /* It updates two strings for each source. */
     if (!work_try(call, 2 * COST_KEY + combined / 16 + size / 8)) return;
     char *result = memory_allocate_zeroed(size);
-    for (uint32_t i = FIRST_SOURCE; i < call->count; i++) {
-        bool found = read_text(call, call->args[i], scratch, &text);
-        CHECK(found);
-        bool is_first = i == FIRST_SOURCE && operation != BIT_NOT;
-        combine(result, size, is_first ? BIT_OR : operation, text);
-    }
+    if (operation == BIT_ONE)
+        find_single_bits(call, result, size);
+    else if (compares_first_source(operation))
+        compare_first_source(call, operation, result, size);
+    else
+        fold_sources(call, operation, result, size);
     store_result(call, bytes_of(result, size));
     memory_release(result);
 }

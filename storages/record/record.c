@@ -14,13 +14,9 @@
 #include "storages/keyspace/expiry.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
+#include "storages/record/set_options.h"
 
 static const char too_large[] = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
-
-struct bytes record_bytes(const struct item *item, char scratch[RECORD_SCRATCH_SIZE]) {
-    if (!(item->flags & ITEM_INTEGER)) return item_text(item);
-    return bytes_of(scratch, number_print_i64(scratch, (int64_t)item_word(item)));
-}
 
 size_t storages_string_size(const struct storages *storages, uint8_t db, struct bytes key) {
     const struct item *item = keyspace_physical(storages, db, key);
@@ -43,17 +39,11 @@ static struct item *find_record(struct command_call *call, bool *wrong_type) {
     return keyspace_find_typed(call, call->args[1], ITEM_RECORD, wrong_type);
 }
 
-/* What the rolling digest notes of new bytes that came with the command: the hash of the whole
- * entry's body is in the chain already, so size and both ends are enough (SAFETY 23). */
-static uint64_t value_detail(struct bytes value) {
-    if (value.size < 8) return hash_bytes(value, 0);
-    return hash_chain(load_u64(value.data) ^ value.size, load_u64(value.data + value.size - 8));
-}
-
-static void put_record(struct command_call *call, struct bytes key, struct bytes value,
-                       bool keep_deadline) {
-    keyspace_put_record(call, key, value, keep_deadline);
-    keyspace_changed(call, key, "set", value_detail(value));
+static struct item *put_record(struct command_call *call, struct bytes key, struct bytes value,
+                               bool keep_deadline) {
+    struct item *item = keyspace_put_record(call, key, value, keep_deadline);
+    keyspace_changed(call, key, "set", record_value_detail(value));
+    return item;
 }
 
 /* False after an error reply. */
@@ -64,92 +54,7 @@ static bool size_is_allowed(struct command_call *call, uint64_t size) {
     return false;
 }
 
-/* --- options of SET and GETEX --------------------------------------------------------------- */
-
-enum set_option {
-    SET_NX = 1 << 0,
-    SET_XX = 1 << 1,
-    SET_GET = 1 << 2,
-    SET_KEEPTTL = 1 << 3,
-    SET_EX = 1 << 4,
-    SET_PX = 1 << 5,
-    SET_EXAT = 1 << 6,
-    SET_PXAT = 1 << 7,
-    GETEX_PERSIST = 1 << 8,
-};
-enum {
-    SET_DEADLINE = SET_EX | SET_PX | SET_EXAT | SET_PXAT,
-    SET_LIFETIME = SET_DEADLINE | SET_KEEPTTL | GETEX_PERSIST,
-};
-
-/* Which options a command takes, what excludes each, and whether a value follows. An option may be
- * repeated; the last value counts. */
-static const struct option_row {
-    const char *word;
-    unsigned option, excluded_by;
-    bool has_value;
-} set_options[] = {
-    {"nx", SET_NX, SET_XX, false},
-    {"xx", SET_XX, SET_NX, false},
-    {"get", SET_GET, 0, false},
-    {"keepttl", SET_KEEPTTL, SET_LIFETIME & ~SET_KEEPTTL, false},
-    {"persist", GETEX_PERSIST, SET_LIFETIME & ~GETEX_PERSIST, false},
-    {"ex", SET_EX, SET_LIFETIME & ~SET_EX, true},
-    {"px", SET_PX, SET_LIFETIME & ~SET_PX, true},
-    {"exat", SET_EXAT, SET_LIFETIME & ~SET_EXAT, true},
-    {"pxat", SET_PXAT, SET_LIFETIME & ~SET_PXAT, true},
-};
-
-struct set_request {
-    unsigned options;
-    uint32_t deadline_at; /* argument with the deadline or time to live; 0: none */
-};
-
-static const struct option_row *find_option(const struct command_call *call, uint32_t at,
-                                            unsigned allowed) {
-    for (size_t i = 0; i < COUNT_OF(set_options); i++) {
-        const struct option_row *row = &set_options[i];
-        if (row->option & allowed && command_option(call, at, row->word)) return row;
-    }
-    return NULL;
-}
-
-static bool parse_options(struct command_call *call, uint32_t at, unsigned allowed,
-                          struct set_request *request) {
-    *request = (struct set_request){0};
-    for (; at < call->count; at++) {
-        const struct option_row *row = find_option(call, at, allowed);
-        bool fits = row != NULL && !(row->excluded_by & request->options) &&
-                    (!row->has_value || at + 1 < call->count);
-        if (!fits) {
-            reply_error(call->reply, REPLY_SYNTAX_ERROR);
-            return false;
-        }
-        request->options |= row->option;
-        if (row->has_value) request->deadline_at = ++at;
-    }
-    return true;
-}
-
-/* The deadline that argument `at` and these options mean; false after an error reply. */
-static bool parse_deadline(struct command_call *call, uint32_t at, unsigned options,
-                           struct deadline *deadline) {
-    struct expiry_unit unit = {.is_seconds = (options & (SET_EX | SET_EXAT)) != 0,
-                               .is_date = (options & (SET_EXAT | SET_PXAT)) != 0};
-    int64_t value;
-    if (!command_integer(call, at, &value)) return false;
-    if (value > 0 && expiry_deadline(call, value, unit, deadline)) return true;
-    expiry_reply_invalid(call);
-    return false;
-}
-
 /* --- SET and its short forms ---------------------------------------------------------------- */
-
-static void set_deadline(struct command_call *call, struct deadline deadline) {
-    struct item *item = keyspace_physical(call->storages, call->db, call->args[1]);
-    keyspace_set_deadline(call, item, deadline);
-    keyspace_changed(call, call->args[1], "expire", (uint64_t)deadline.at_ms);
-}
 
 static void run_get(struct command_call *call) {
     bool wrong_type;
@@ -161,14 +66,25 @@ static void run_get(struct command_call *call) {
         reply_record(call->reply, item);
 }
 
+/* Evaluates NX, XX and the comparison. False after an error reply. */
+static bool check_conditions(struct command_call *call, const struct set_request *request,
+                             const struct item *item, bool *refused) {
+    *refused = request->options & (item != NULL ? SET_NX : SET_XX);
+    if (!(request->options & SET_COMPARISON)) return true;
+    enum condition_result result =
+        string_condition_evaluate(call->storages, request->condition, item);
+    if (result == CONDITION_FALSE) *refused = true;
+    if (result == CONDITION_TRUE || result == CONDITION_FALSE) return true;
+    reply_error(call->reply, result == CONDITION_WRONG_TYPE ? REPLY_WRONG_TYPE : REPLY_BAD_DIGEST);
+    return false;
+}
+
 static void run_set_with_options(struct command_call *call) {
     struct set_request request;
-    enum { ALLOWED = SET_NX | SET_XX | SET_GET | SET_KEEPTTL | SET_DEADLINE };
-    if (!parse_options(call, 3, ALLOWED, &request)) return;
-    struct deadline deadline = no_deadline;
-    if (request.deadline_at != 0 &&
-        !parse_deadline(call, request.deadline_at, request.options, &deadline))
-        return;
+    struct deadline deadline;
+    enum { ALLOWED = SET_NX | SET_XX | SET_GET | SET_KEEPTTL | SET_DEADLINE | SET_COMPARISON };
+    if (!set_options_parse(call, 3, ALLOWED, &request)) return;
+    if (!set_options_deadline(call, &request, &deadline)) return;
 
     struct bytes key = call->args[1];
     bool get = (request.options & SET_GET) != 0;
@@ -178,7 +94,8 @@ static void run_set_with_options(struct command_call *call) {
         reply_error(call->reply, REPLY_WRONG_TYPE);
         return;
     }
-    bool refused = request.options & (item != NULL ? SET_NX : SET_XX);
+    bool refused;
+    if (!check_conditions(call, &request, item, &refused)) return;
     if (get && item != NULL)
         reply_record(call->reply, item);
     else if (get || refused)
@@ -186,8 +103,8 @@ static void run_set_with_options(struct command_call *call) {
     if (refused) return;
 
     bool keep_deadline = request.options & SET_KEEPTTL || deadline.at_ms >= 0; /* changed below */
-    put_record(call, key, call->args[2], keep_deadline);
-    if (deadline.at_ms >= 0) set_deadline(call, deadline);
+    item = put_record(call, key, call->args[2], keep_deadline);
+    if (deadline.at_ms >= 0) record_set_deadline(call, key, item, deadline);
     if (!get) reply_ok(call->reply);
 }
 
@@ -208,9 +125,10 @@ static void run_setnx(struct command_call *call) {
 
 static void set_with_time_to_live(struct command_call *call, unsigned unit) {
     struct deadline deadline;
-    if (!parse_deadline(call, 2, unit, &deadline)) return;
-    put_record(call, call->args[1], call->args[3], true);
-    set_deadline(call, deadline);
+    struct set_request request = {.options = unit, .deadline_at = 2};
+    if (!set_options_deadline(call, &request, &deadline)) return;
+    struct item *item = put_record(call, call->args[1], call->args[3], true);
+    record_set_deadline(call, call->args[1], item, deadline);
     reply_ok(call->reply);
 }
 
@@ -250,7 +168,7 @@ static void run_getdel(struct command_call *call) {
 
 static void run_getex(struct command_call *call) {
     struct set_request request;
-    if (!parse_options(call, 2, SET_DEADLINE | GETEX_PERSIST, &request)) return;
+    if (!set_options_parse(call, 2, SET_DEADLINE | SET_PERSIST, &request)) return;
     keyspace_note_source(call, call->args[1]);
     bool wrong_type;
     struct item *item = find_record(call, &wrong_type);
@@ -259,19 +177,16 @@ static void run_getex(struct command_call *call) {
         reply_null(call->reply);
         return;
     }
-    struct deadline deadline = no_deadline;
-    if (request.deadline_at != 0 &&
-        !parse_deadline(call, request.deadline_at, request.options, &deadline))
-        return;
+    struct deadline deadline;
+    if (!set_options_deadline(call, &request, &deadline)) return;
     reply_record(call->reply, item);
     if (request.options & (SET_EXAT | SET_PXAT) && expiry_has_passed(call, deadline)) {
         keyspace_delete_item(call, item);
         keyspace_changed(call, call->args[1], "del", 0);
     } else if (deadline.at_ms >= 0) {
-        set_deadline(call, deadline);
-    } else if (request.options & GETEX_PERSIST && item_deadline(item).at_ms >= 0) {
-        keyspace_set_deadline(call, item, no_deadline);
-        keyspace_changed(call, call->args[1], "persist", 0);
+        record_set_deadline(call, call->args[1], item, deadline);
+    } else if (request.options & SET_PERSIST) {
+        record_persist(call, item);
     }
 }
 
@@ -319,21 +234,7 @@ static void run_msetnx(struct command_call *call) {
 
 /* --- counters ------------------------------------------------------------------------------- */
 
-/* The record as an integer, 0 if absent; false after an error reply. */
-static bool record_integer(struct command_call *call, const struct item *item, int64_t *value) {
-    *value = 0;
-    if (item == NULL) return true;
-    if (item->flags & ITEM_INTEGER) {
-        *value = (int64_t)item_word(item);
-        return true;
-    }
-    if (number_parse_i64(item_text(item), value)) return true;
-    reply_error(call->reply, REPLY_NOT_INTEGER);
-    return false;
-}
-
 static void increase(struct command_call *call, int64_t by) {
-    struct bytes key = call->args[1];
     bool wrong_type;
     int64_t value;
     struct item *item = find_record(call, &wrong_type);
@@ -342,13 +243,7 @@ static void increase(struct command_call *call, int64_t by) {
         reply_error(call->reply, "ERR increment or decrement would overflow");
         return;
     }
-    if (item != NULL) {
-        keyspace_set_integer(call, item, value);
-    } else {
-        char text[NUMBER_TEXT_MAX];
-        keyspace_put_record(call, key, bytes_of(text, number_print_i64(text, value)), false);
-    }
-    keyspace_changed(call, key, "incrby", (uint64_t)value);
+    record_store_integer(call, item, value);
     reply_integer(call->reply, value);
 }
 
@@ -375,7 +270,6 @@ static void run_decrby(struct command_call *call) {
 }
 
 static void run_incrbyfloat(struct command_call *call) {
-    struct bytes key = call->args[1];
     bool wrong_type;
     long double value = 0, by;
     struct item *item = find_record(call, &wrong_type);
@@ -395,9 +289,7 @@ static void run_incrbyfloat(struct command_call *call) {
     char text[NUMBER_LONG_DOUBLE_TEXT_MAX];
     struct bytes printed = bytes_of(text, number_print_long_double(text, value));
     work_add(call->storages, printed.size * COST_VISIT);
-    if (item == NULL) item = keyspace_put_record(call, key, printed, false);
-    keyspace_set_text(call, item, printed, ITEM_TEXT_PLAIN);
-    keyspace_changed(call, key, "incrbyfloat", hash_bytes(printed, 0));
+    record_store_float(call, item, printed);
     reply_bulk(call->reply, printed);
 }
 
@@ -417,7 +309,7 @@ static void run_append(struct command_call *call) {
         keyspace_edit_text(call, item, size, (struct text_range){old_size, 0}, &text);
         if (tail.size > 0) memcpy(text + old_size, tail.data, tail.size);
     }
-    keyspace_changed(call, key, "append", hash_chain(size, value_detail(tail)));
+    keyspace_changed(call, key, "append", hash_chain(size, record_value_detail(tail)));
     reply_integer(call->reply, (int64_t)size);
 }
 
@@ -472,7 +364,8 @@ static void run_setrange(struct command_call *call) {
     char *text;
     keyspace_edit_text(call, item, size, (struct text_range){(size_t)offset, part.size}, &text);
     memcpy(text + offset, part.data, part.size);
-    keyspace_changed(call, key, "setrange", hash_chain((uint64_t)offset, value_detail(part)));
+    keyspace_changed(call, key, "setrange",
+                     hash_chain((uint64_t)offset, record_value_detail(part)));
     reply_integer(call->reply, (int64_t)size);
 }
 
@@ -673,7 +566,8 @@ static const struct command commands[] = {
      .since = "1.0.0",
      .complexity = "O(1)",
      .summary = "Set the string value of a key",
-     .arguments = "k:key#0 s:value o:condition@2.6.12?(t:nx=NX t:xx=XX) t:get=GET@6.2.0? "
+     .arguments = "k:key#0 s:value o:condition@2.6.12?(t:nx=NX t:xx=XX " COMPARISON_ARGUMENTS
+                  ") t:get=GET@6.2.0? "
                   "o:expiration?(i:seconds=EX@2.6.12 i:milliseconds=PX@2.6.12 "
                   "u:unix-time-seconds=EXAT@6.2.0 u:unix-time-milliseconds=PXAT@6.2.0 "
                   "t:keepttl=KEEPTTL@6.0.0)"},

@@ -8,7 +8,7 @@
 enum { STEPS = 26 }; /* halvings of each range */
 
 static const double earth_radius = 6372797.560856;
-static const double radians_per_degree = 3.14159265358979323846 / 180;
+static const double radians_per_degree = GEO_RADIANS_PER_DEGREE;
 
 /* --- cells ----------------------------------------------------------------------------------- */
 
@@ -148,25 +148,20 @@ bool geo_is_beyond(struct place centre, struct place reach, struct place place) 
 
 /* --- cells that cover a shape ---------------------------------------------------------------- */
 
-/* How far the shape reaches. */
-struct bounds {
-    struct place low, high;
-};
-
 static double longitude_span(double width, double latitude) {
     return width / earth_radius / trigonometry_cos(latitude * radians_per_degree) /
            radians_per_degree;
 }
 
-static struct bounds find_bounds(const struct geo_shape *shape) {
+static struct geo_bounds find_bounds(const struct geo_shape *shape) {
     struct place centre = shape->centre;
     double height = shape->is_box ? shape->height / 2 : shape->radius;
     double width = shape->is_box ? shape->width / 2 : shape->radius;
     double up = height / earth_radius / radians_per_degree;
     double towards_pole = centre.latitude < 0 ? centre.latitude - up : centre.latitude + up;
     double across = longitude_span(width, towards_pole);
-    return (struct bounds){{centre.longitude - across, centre.latitude - up},
-                           {centre.longitude + across, centre.latitude + up}};
+    return (struct geo_bounds){{centre.longitude - across, centre.latitude - up},
+                               {centre.longitude + across, centre.latitude + up}};
 }
 
 /* Cells of which three in a row are wider than the shape, mostly. */
@@ -195,7 +190,7 @@ static struct cell neighbour(struct cell cell, int columns, int rows) {
     return cell;
 }
 
-static bool neighbours_reach(struct cell cell, const struct bounds *bounds) {
+static bool neighbours_reach(struct cell cell, const struct geo_bounds *bounds) {
     return corner(neighbour(cell, 0, 1), 1, 1).latitude >= bounds->high.latitude &&
            corner(neighbour(cell, 0, -1), 0, 0).latitude <= bounds->low.latitude &&
            corner(neighbour(cell, 1, 0), 1, 1).longitude >= bounds->high.longitude &&
@@ -203,7 +198,7 @@ static bool neighbours_reach(struct cell cell, const struct bounds *bounds) {
 }
 
 /* Whether the shape ends before the cell's neighbours in this direction. */
-static bool ends_before(struct cell cell, const struct bounds *bounds, int columns, int rows) {
+static bool ends_before(struct cell cell, const struct geo_bounds *bounds, int columns, int rows) {
     struct place low = corner(cell, 0, 0), high = corner(cell, 1, 1);
     return (columns < 0 && low.longitude < bounds->low.longitude) ||
            (columns > 0 && high.longitude > bounds->high.longitude) ||
@@ -222,7 +217,7 @@ uint32_t geo_cover(const struct geo_shape *shape, struct geo_range ranges[static
         int columns, rows;
     } around[] = {{0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}};
     struct cell middle = find_cell(shape->centre, GEO_LATITUDE_MAX, choose_steps(shape));
-    struct bounds bounds = {0}; /* The coarsest grid is looked through as a whole. */
+    struct geo_bounds bounds = {0}; /* The coarsest grid is looked through as a whole. */
     if (middle.steps > 1) bounds = find_bounds(shape);
     if (middle.steps > 1 && !neighbours_reach(middle, &bounds))
         middle = find_cell(shape->centre, GEO_LATITUDE_MAX, middle.steps - 1);
@@ -236,5 +231,22 @@ uint32_t geo_cover(const struct geo_shape *shape, struct geo_range ranges[static
         if (count > 1 && range.first == ranges[count - 1].first) continue;
         ranges[count++] = range;
     }
+    return count;
+}
+
+/* Uses the finest grid in which the bounds touch at most three columns and three rows. */
+uint32_t geo_cover_bounds(const struct geo_bounds *bounds,
+                          struct geo_range ranges[static GEO_RANGES_MAX]) {
+    struct cell low, high;
+    unsigned steps = STEPS;
+    do {
+        low = find_cell(bounds->low, GEO_LATITUDE_MAX, steps);
+        high = find_cell(bounds->high, GEO_LATITUDE_MAX, steps);
+        steps--;
+    } while (high.x - low.x > 2 || high.y - low.y > 2);
+    uint32_t count = 0;
+    for (uint32_t x = low.x; x <= high.x; x++)
+        for (uint32_t y = low.y; y <= high.y; y++)
+            ranges[count++] = range_of((struct cell){x, y, low.steps});
     return count;
 }

@@ -16,6 +16,12 @@ struct place {
 
 #define GEO_LONGITUDE_MAX 180.0
 #define GEO_LATITUDE_MAX 85.05112878
+#define GEO_RADIANS_PER_DEGREE (3.14159265358979323846 / 180)
+
+/* The south-western and the north-eastern corner of an area. */
+struct geo_bounds {
+    struct place low, high;
+};
 
 uint64_t geo_score(struct place place);
 /* The middle of the smallest cell; any score gives a place. */
@@ -48,3 +54,6 @@ struct geo_range {
 enum { GEO_RANGES_MAX = 9 };
 /* The cells that cover the shape, each once; returns how many. */
 uint32_t geo_cover(const struct geo_shape *shape, struct geo_range ranges[static GEO_RANGES_MAX]);
+/* The same for bounds whose corners are valid places. */
+uint32_t geo_cover_bounds(const struct geo_bounds *bounds,
+                          struct geo_range ranges[static GEO_RANGES_MAX]);

@@ -1,5 +1,5 @@
-/* geo_search_commands.c: GEOSEARCH, GEORADIUS and their forms: the members within a circle or a
- * box.
+/* geo_search_commands.c: GEOSEARCH, GEORADIUS and their forms: the members within a circle, a
+ * box or a polygon.
  *
  * What is found stands in the order of the cells that were looked through (geo_cover), and in each
  * by score: as Redis tells it where nobody asks for an order. */
@@ -11,6 +11,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/sorted_set/geo_arguments.h"
+#include "storages/sorted_set/geo_polygon.h"
 #include "storages/sorted_set/sorted_set.h"
 #include "storages/sorted_set/sorted_set_commands.h"
 
@@ -32,8 +33,10 @@ struct search {
     struct opened_sorted_set source;
 
     struct geo_shape shape;
-    struct place reach; /* the shape's */
-    double unit;        /* metres */
+    struct place reach;         /* the shape's */
+    struct geo_polygon polygon; /* with vertices, it replaces the shape except for the centre */
+    struct geo_bounds bounds;   /* the polygon's */
+    double unit;                /* metres */
     bool has_centre_of_member, has_centre_of_place, has_radius, has_box;
     bool with_distance, with_score, with_place;
     enum order order;
@@ -81,6 +84,34 @@ static bool read_box(struct search *search, uint32_t at) {
     search->shape.width = width * search->unit;
     search->shape.height = height * search->unit;
     return true;
+}
+
+static bool has_polygon(const struct search *search) {
+    return search->polygon.count > 0;
+}
+
+/* COUNT LONGITUDE LATITUDE ... */
+static bool read_polygon(struct search *search, uint32_t at) {
+    struct command_call *call = search->call;
+    struct geo_polygon *polygon = &search->polygon;
+    int64_t count;
+    if (!number_parse_i64(call->args[at], &count) || count < INT32_MIN || count > INT32_MAX)
+        return refuse(search, "ERR invalid number of vertices");
+    if (count < 3 || count > (call->count - at - 1) / 2)
+        return refuse(search, "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+    polygon->count = (uint32_t)count;
+    polygon->vertices = memory_resize(polygon->vertices, polygon->count * sizeof(struct place));
+    for (uint32_t i = 0; i < polygon->count; i++)
+        if (!geo_read_place(call, at + 1 + 2 * i, &polygon->vertices[i])) return false;
+    return true;
+}
+
+static bool begins_polygon(const struct search *search, uint32_t at) {
+    const struct command_call *call = search->call;
+    bool has_other_area = search->has_centre_of_member || search->has_centre_of_place ||
+                          search->has_radius || search->has_box;
+    return search->form >= BY_OPTIONS && !has_other_area && at + 2 < call->count &&
+           command_option(call, at, "BYPOLYGON") && command_has_level(call, LEVEL_OF_REDIS_8);
 }
 
 /* Without a sorted set there is nothing to look for, but the other arguments count. */
@@ -133,7 +164,12 @@ static bool take_flag(struct search *search, uint32_t at) {
 
 /* Words with arguments behind them. */
 static bool read_option(struct search *search, uint32_t *at) {
-    bool is_free = search->form >= BY_OPTIONS;
+    if (begins_polygon(search, *at)) {
+        if (!read_polygon(search, *at + 1)) return false;
+        *at += 1 + 2 * search->polygon.count;
+        return true;
+    }
+    bool is_free = search->form >= BY_OPTIONS && !has_polygon(search);
     const struct {
         const char *word;
         uint32_t arguments;
@@ -182,7 +218,7 @@ static bool read_head(struct search *search, uint32_t *options_at) {
 static bool check_options(const struct search *search) {
     struct reply *reply = search->call->reply;
     struct bytes name = search->call->args[0];
-    bool is_free = search->form >= BY_OPTIONS;
+    bool is_free = search->form >= BY_OPTIONS && !has_polygon(search);
     bool shows = search->with_distance || search->with_score || search->with_place;
     if (search->store_at > 0 && shows) {
         reply_error_format(reply,
@@ -212,13 +248,33 @@ static struct bytes member_of(const struct found *found) {
     return bytes_of(found->printed, found->member.size);
 }
 
+/* These two also compute the distance of a place that is within the area. */
+static bool is_in_shape(struct search *search, struct place place, double *distance) {
+    if (geo_is_beyond(search->shape.centre, search->reach, place)) return false;
+    work_add(search->call->storages, COST_GEO_DISTANCE);
+    return geo_is_within(&search->shape, place, distance);
+}
+
+/* Members times vertices can far exceed the size of data and request, so the budget applies. */
+static bool is_in_polygon(struct search *search, struct place place, double *distance) {
+    struct place low = search->bounds.low, high = search->bounds.high;
+    if (place.longitude < low.longitude || place.longitude > high.longitude ||
+        place.latitude < low.latitude || place.latitude > high.latitude)
+        return false;
+    if (!work_try(search->call, (uint64_t)search->polygon.count * COST_STEP)) return false;
+    if (!geo_polygon_contains(&search->polygon, place)) return false;
+    work_add(search->call->storages, COST_GEO_DISTANCE);
+    *distance = geo_distance(search->shape.centre, place);
+    return true;
+}
+
 static void take(struct search *search, const struct sorted_set_entry *entry) {
     struct place place = geo_place(entry->score);
     double distance;
     work_add(search->call->storages, COST_GEO_PLACE);
-    if (geo_is_beyond(search->shape.centre, search->reach, place)) return;
-    work_add(search->call->storages, COST_GEO_DISTANCE);
-    if (!geo_is_within(&search->shape, place, &distance)) return;
+    bool is_within = has_polygon(search) ? is_in_polygon(search, place, &distance)
+                                         : is_in_shape(search, place, &distance);
+    if (!is_within) return;
     struct found found = {.place = place,
                           .distance = distance,
                           .score = entry->score,
@@ -259,12 +315,23 @@ static int compare_distances_down(const void *one, const void *other) {
     return a->position < b->position ? -1 : a->position > b->position;
 }
 
+/* Prepares the tests of take(), and returns the number of cells to look through. */
+static uint32_t cover(struct search *search, struct geo_range ranges[static GEO_RANGES_MAX]) {
+    work_add(search->call->storages, COST_GEO_COVER);
+    if (!has_polygon(search)) {
+        search->reach = geo_reach(&search->shape);
+        return geo_cover(&search->shape, ranges);
+    }
+    if (!work_try(search->call, (uint64_t)search->polygon.count * COST_GEO_DISTANCE)) return 0;
+    search->shape.centre = geo_polygon_centre(&search->polygon);
+    search->bounds = geo_polygon_bounds(&search->polygon);
+    return geo_cover_bounds(&search->bounds, ranges);
+}
+
 /* Finds and orders them; `count` is what the limit leaves then. */
 static void look(struct search *search) {
     struct geo_range ranges[GEO_RANGES_MAX];
-    work_add(search->call->storages, COST_GEO_COVER);
-    search->reach = geo_reach(&search->shape);
-    uint32_t cells = geo_cover(&search->shape, ranges);
+    uint32_t cells = cover(search, ranges);
     for (uint32_t i = 0; i < cells; i++)
         look_through(search, ranges[i]);
     /* Of some that are wanted the nearest count. */
@@ -306,21 +373,27 @@ static void store_found(const struct search *search) {
                      search->form == STORES ? "geosearchstore" : "georadiusstore");
 }
 
+static bool read_arguments(struct search *search) {
+    uint32_t at;
+    if (!read_head(search, &at)) return false;
+    for (; at < search->call->count; at++)
+        if (!take_flag(search, at) && !read_option(search, &at)) return false;
+    return check_options(search);
+}
+
 static void search(struct command_call *call, enum form form, bool may_store) {
     struct search search = {.call = call, .form = form, .may_store = may_store, .unit = 1};
     struct bytes source = call->args[form == STORES ? 2 : 1];
-    uint32_t at;
     keyspace_note_source(call, source);
     if (!sorted_set_open(call, source, &search.source)) return;
-    if (!read_head(&search, &at)) return;
-    for (; at < call->count; at++)
-        if (!take_flag(&search, at) && !read_option(&search, &at)) return;
-    if (!check_options(&search)) return;
-    if (search.source.set != NULL) look(&search);
-    if (search.store_at > 0)
-        store_found(&search);
-    else
-        reply_found(&search);
+    if (read_arguments(&search)) {
+        if (search.source.set != NULL) look(&search);
+        if (search.store_at > 0)
+            store_found(&search);
+        else
+            reply_found(&search);
+    }
+    memory_release(search.polygon.vertices);
     memory_release(search.found);
 }
 
@@ -355,7 +428,8 @@ static void run_geosearchstore(struct command_call *call) {
 #define SHAPE                                                                                      \
     "o:from(s:member=FROMMEMBER b:longitude_latitude=FROMLONLAT(d:longitude d:latitude)) "         \
     "o:by(b:circle(d:radius=BYRADIUS " GEO_UNIT_ARGUMENT GEO_UNITS ") "                            \
-    "b:box(d:width=BYBOX d:height " GEO_UNIT_ARGUMENT GEO_UNITS ")) " ORDER                        \
+    "b:box(d:width=BYBOX d:height " GEO_UNIT_ARGUMENT GEO_UNITS ") "                               \
+    "b:polygon=BYPOLYGON@9.0.0(i:num-vertices b:vertex*(d:longitude d:latitude))) " ORDER          \
     "b:count?(i:count=COUNT t:any=ANY?) "
 #define SHOWN "t:withcoord=WITHCOORD? t:withdist=WITHDIST? t:withhash=WITHHASH? "
 #define TARGETS "k:key#1=STORE? k:key#2=STOREDIST?"

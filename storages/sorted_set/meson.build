@@ -1,6 +1,7 @@
 storages_sources += files(
   'geo.c',
   'geo_commands.c',
+  'geo_polygon.c',
   'geo_search_commands.c',
   'rdb_sorted_set.c',
   'score_tree.c',

@@ -15,7 +15,7 @@
 #include "storages/sorted_set/sorted_set.h"
 
 enum operation { UNION, INTERSECTION, DIFFERENCE };
-enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX };
+enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_COUNT };
 
 /* A key that takes part: one of the two, or none when it is absent. */
 struct source {
@@ -122,10 +122,13 @@ static bool parse_weights(struct command_call *call, uint32_t at, struct algebra
 }
 
 static bool parse_aggregate(struct command_call *call, uint32_t at, enum aggregate *aggregate) {
-    static const char *const names[] = {
-        [AGGREGATE_SUM] = "sum", [AGGREGATE_MIN] = "min", [AGGREGATE_MAX] = "max"};
+    static const char *const names[] = {[AGGREGATE_SUM] = "sum",
+                                        [AGGREGATE_MIN] = "min",
+                                        [AGGREGATE_MAX] = "max",
+                                        [AGGREGATE_COUNT] = "count"};
     for (unsigned i = 0; i < COUNT_OF(names); i++) {
         if (!command_option(call, at, names[i])) continue;
+        if (i == AGGREGATE_COUNT && !command_has_level(call, LEVEL_OF_REDIS_8)) break;
         *aggregate = (enum aggregate)i;
         return true;
     }
@@ -184,8 +187,14 @@ static double zero_if_not_a_number(double score) {
     return score != score ? 0 : score;
 }
 
+/* AGGREGATE COUNT treats every score as 1, so it adds up the weights. */
+static double weigh(const struct algebra *algebra, const struct source *source, double score) {
+    return algebra->aggregate == AGGREGATE_COUNT ? source->weight : source->weight * score;
+}
+
 static double aggregate_scores(enum aggregate aggregate, double a, double b) {
-    if (aggregate == AGGREGATE_SUM) return zero_if_not_a_number(a + b);
+    if (aggregate == AGGREGATE_SUM || aggregate == AGGREGATE_COUNT)
+        return zero_if_not_a_number(a + b);
     if (aggregate == AGGREGATE_MIN) return b < a ? b : a;
     return b > a ? b : a;
 }
@@ -201,7 +210,7 @@ static void unite(const struct algebra *algebra, struct sorted_set *result,
         struct source_walk walk = source_walk(source);
         struct sorted_set_entry entry;
         while (!is_too_large(algebra, result) && source_walk_next(algebra->call, &walk, &entry)) {
-            double score = zero_if_not_a_number(source->weight * entry.score), present;
+            double score = zero_if_not_a_number(weigh(algebra, source, entry.score)), present;
             if (i > 0 && sorted_set_find(result, entry.member, &present)) {
                 score = aggregate_scores(algebra->aggregate, present, score);
                 /* Putting a 0 where a -0 is changes nothing, but here the sum counts. */
@@ -218,7 +227,7 @@ static bool is_in_all(const struct algebra *algebra, struct bytes member, double
         const struct source *source = &algebra->sources[i];
         double value;
         if (!source_find(algebra->call, source, member, &value)) return false;
-        *score = aggregate_scores(algebra->aggregate, *score, value * source->weight);
+        *score = aggregate_scores(algebra->aggregate, *score, weigh(algebra, source, value));
     }
     return true;
 }
@@ -231,7 +240,7 @@ static int64_t intersect(const struct algebra *algebra, struct sorted_set *resul
     struct sorted_set_entry entry;
     int64_t count = 0;
     while (!is_too_large(algebra, result) && source_walk_next(algebra->call, &walk, &entry)) {
-        double score = zero_if_not_a_number(first->weight * entry.score);
+        double score = zero_if_not_a_number(weigh(algebra, first, entry.score));
         if (!is_in_all(algebra, entry.member, &score)) continue;
         count += 1;
         if (result != NULL) sorted_set_build(algebra->call, result, entry.member, score, limits);
@@ -345,7 +354,7 @@ static const struct command sorted_set_algebra_commands[] = {
                    "and M being the number of elements in the resulting sorted set.",
      .summary = "Add multiple sorted sets",
      .arguments = "i:numkeys k:key#0* i:weight=WEIGHTS?* o:aggregate=AGGREGATE?(t:sum=SUM "
-                  "t:min=MIN t:max=MAX) t:withscores=WITHSCORES?"},
+                  "t:min=MIN t:max=MAX t:count=COUNT@8.8.0) t:withscores=WITHSCORES?"},
     {.id = 525,
      .name = "zinter",
      .run = run_zinter,
@@ -362,7 +371,7 @@ static const struct command sorted_set_algebra_commands[] = {
                    "the resulting sorted set.",
      .summary = "Intersect multiple sorted sets",
      .arguments = "i:numkeys k:key#0* i:weight=WEIGHTS?* o:aggregate=AGGREGATE?(t:sum=SUM "
-                  "t:min=MIN t:max=MAX) t:withscores=WITHSCORES?"},
+                  "t:min=MIN t:max=MAX t:count=COUNT@8.8.0) t:withscores=WITHSCORES?"},
     {.id = 526,
      .name = "zdiff",
      .run = run_zdiff,
@@ -394,7 +403,7 @@ static const struct command sorted_set_algebra_commands[] = {
                    "and M being the number of elements in the resulting sorted set.",
      .summary = "Add multiple sorted sets and store the resulting sorted set in a new key",
      .arguments = "k:destination#0 i:numkeys k:key#1* i:weight=WEIGHTS?* "
-                  "o:aggregate=AGGREGATE?(t:sum=SUM t:min=MIN t:max=MAX)"},
+                  "o:aggregate=AGGREGATE?(t:sum=SUM t:min=MIN t:max=MAX t:count=COUNT@8.8.0)"},
     {.id = 528,
      .name = "zinterstore",
      .run = run_zinterstore,
@@ -412,7 +421,7 @@ static const struct command sorted_set_algebra_commands[] = {
                    "the resulting sorted set.",
      .summary = "Intersect multiple sorted sets and store the resulting sorted set in a new key",
      .arguments = "k:destination#0 i:numkeys k:key#1* i:weight=WEIGHTS?* "
-                  "o:aggregate=AGGREGATE?(t:sum=SUM t:min=MIN t:max=MAX)"},
+                  "o:aggregate=AGGREGATE?(t:sum=SUM t:min=MIN t:max=MAX t:count=COUNT@8.8.0)"},
     {.id = 529,
      .name = "zdiffstore",
      .run = run_zdiffstore,

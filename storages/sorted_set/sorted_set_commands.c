@@ -272,17 +272,51 @@ static void run_zmscore(struct command_call *call) {
         reply_score(call, &opened, call->args[i]);
 }
 
+/* False after an error reply. Redis 7.0 reports any other fourth argument as one too many. */
+static bool parse_with_score(struct command_call *call, bool *with_score) {
+    *with_score = call->count > 3;
+    if (!*with_score) return true;
+    if (command_has_level(call, LEVEL_OF_REDIS_8) && command_option(call, 3, "withscore"))
+        return true;
+    if (storages_replies_as_redis_8(call->storages))
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+    else
+        reply_error_format(call->reply, "ERR wrong number of arguments for '%s' command",
+                           call->command->name);
+    return false;
+}
+
+static void reply_rank_with_score(struct command_call *call, const struct sorted_set *set,
+                                  uint32_t rank) {
+    double score;
+    work_add(call->storages, cost_of_sorted_set_lookup(set));
+    bool found = sorted_set_find(set, call->args[2], &score);
+    CHECK(found);
+    reply_array(call->reply, 2);
+    reply_integer(call->reply, rank);
+    sorted_set_reply_score(call, score);
+}
+
 static void reply_rank(struct command_call *call, bool reverse) {
     struct opened_sorted_set opened;
+    bool with_score;
+    if (!parse_with_score(call, &with_score)) return;
     if (!sorted_set_open(call, call->args[1], &opened)) return;
     work_add(call->storages,
              cost_of_sorted_set_lookup(opened.set) + cost_of_sorted_set_seek(opened.set));
     uint32_t rank;
     if (opened.item == NULL || !sorted_set_rank(opened.set, call->args[2], &rank)) {
-        reply_null(call->reply);
+        if (with_score)
+            reply_null_array(call->reply);
+        else
+            reply_null(call->reply);
         return;
     }
-    reply_integer(call->reply, reverse ? sorted_set_size(opened.set) - 1 - rank : rank);
+    if (reverse) rank = sorted_set_size(opened.set) - 1 - rank;
+    if (with_score)
+        reply_rank_with_score(call, opened.set, rank);
+    else
+        reply_integer(call->reply, rank);
 }
 
 static void run_zrank(struct command_call *call) {
@@ -371,15 +405,12 @@ static void run_zrandmember(struct command_call *call) {
  * them here as such: 1000000000000000000 where ZSCORE says 1e+18. */
 static const double packed_integer_bound = 4611686018427387904.0; /* 2^62 */
 
-static void reply_scanned(struct command_call *call, const struct sorted_set_entry *entry,
-                          bool is_packed) {
+static void reply_scanned_score(struct command_call *call, double score, bool is_packed) {
     char text[NUMBER_DOUBLE_TEXT_MAX];
-    double score = entry->score;
     bool whole = is_packed && score >= -packed_integer_bound && score <= packed_integer_bound &&
                  (double)(int64_t)score == score;
     size_t size = whole ? number_print_i64(text, (int64_t)score) : number_print_double(text, score);
     work_add(call->storages, cost_of_printing(score));
-    reply_bulk(call->reply, entry->member);
     reply_bulk(call->reply, bytes_of(text, size));
 }
 
@@ -392,6 +423,7 @@ static void run_zscan(struct command_call *call) {
         scan_reply_empty(call);
         return;
     }
+    request.names_only_option = "noscores";
     if (!scan_parse_options(call, 3, false, &request)) return;
 
     bool is_packed = sorted_set_is_packed(opened.set);
@@ -407,8 +439,9 @@ static void run_zscan(struct command_call *call) {
         if (!sorted_set_at(opened.set, position, &entry)) continue;
         if (is_packed) work_add(call->storages, cost_of_sorted_set_seek(opened.set) / 2);
         if (!scan_matches(&request, entry.member)) continue;
-        reply_scanned(call, &entry, is_packed);
-        replied += 2;
+        reply_bulk(call->reply, entry.member);
+        if (!request.names_only) reply_scanned_score(call, entry.score, is_packed);
+        replied += request.names_only ? 1 : 2;
     }
     reply_deferred_array(call->reply, mark, replied);
 }
@@ -511,6 +544,7 @@ static const struct command sorted_set_commands[] = {
      .name = "zrank",
      .run = run_zrank,
      .arity = 3,
+     .newer_arguments = 1,
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -520,11 +554,12 @@ static const struct command sorted_set_commands[] = {
      .since = "2.0.0",
      .complexity = "O(log(N))",
      .summary = "Determine the index of a member in a sorted set",
-     .arguments = "k:key#0 s:member"},
+     .arguments = "k:key#0 s:member t:withscore=WITHSCORE@7.2.0?"},
     {.id = 509,
      .name = "zrevrank",
      .run = run_zrevrank,
      .arity = 3,
+     .newer_arguments = 1,
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -535,7 +570,7 @@ static const struct command sorted_set_commands[] = {
      .complexity = "O(log(N))",
      .summary =
          "Determine the index of a member in a sorted set, with scores ordered from high to low",
-     .arguments = "k:key#0 s:member"},
+     .arguments = "k:key#0 s:member t:withscore=WITHSCORE@7.2.0?"},
     {.id = 518,
      .name = "zrandmember",
      .run = run_zrandmember,
@@ -567,7 +602,7 @@ static const struct command sorted_set_commands[] = {
          "the cursor to return back to 0. N is the number of elements inside the collection..",
      .summary = "Incrementally iterate sorted sets elements and associated scores",
      .tips = "nondeterministic_output",
-     .arguments = "k:key#0 i:cursor p:pattern=MATCH? i:count=COUNT?"},
+     .arguments = "k:key#0 i:cursor p:pattern=MATCH? i:count=COUNT? t:noscores=NOSCORES@8.0.0?"},
 };
 const struct command_family sorted_set_family = {sorted_set_commands,
                                                  COUNT_OF(sorted_set_commands)};

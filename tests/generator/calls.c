@@ -21,6 +21,17 @@ static const struct {
     {"raft|users", "o:which(t:all=all t:first=first) " CHANNELS "s:user-line*"},
 };
 
+/* Valid forms that a row's tree does not produce. Every third call of the command has this form. */
+#define TRIANGLE "t:polygon=BYPOLYGON t:count=3 " VERTEX VERTEX VERTEX "i:count=COUNT? "
+#define VERTEX "d:longitude d:latitude "
+static const struct {
+    const char *name, *arguments;
+} other_forms[] = {
+    {"bitcount", "k:key i:start"},
+    {"geosearch", "k:key " TRIANGLE "t:withdist=WITHDIST?"},
+    {"geosearchstore", "k:destination k:source " TRIANGLE "t:storedist=STOREDIST?"},
+};
+
 struct argument {
     char type;
     struct bytes name, token;
@@ -38,7 +49,10 @@ struct walk {
     uint32_t sample_at; /* the position of the key that becomes the sample */
 };
 
-static const char *arguments_of(const struct command *command) {
+static const char *arguments_of(struct generator *generator, const struct command *command) {
+    for (size_t i = 0; i < COUNT_OF(other_forms); i++)
+        if (strcmp(command->name, other_forms[i].name) == 0 && generator_one_in(generator, 3))
+            return other_forms[i].arguments;
     for (size_t i = 0; command->arguments == NULL && i < COUNT_OF(undocumented); i++)
         if (strcmp(command->name, undocumented[i].name) == 0) return undocumented[i].arguments;
     return command->arguments;
@@ -108,8 +122,9 @@ static uint32_t choose_count(struct walk *walk) {
 
 static uint32_t count_repetitions(struct walk *walk, const struct argument *argument) {
     if (!argument->is_multiple) return 1;
+    bool follows_keys = is_named(argument, "id") || is_named(argument, "data");
     bool is_per_key = argument->type == 'k' || is_named(argument, "weight") ||
-                      (is_named(argument, "id") && walk->key_count > 0);
+                      (follows_keys && walk->key_count > 0);
     if (!is_per_key) return choose_count(walk);
     if (walk->key_count == 0) walk->key_count = choose_count(walk);
     return walk->key_count;
@@ -211,7 +226,7 @@ bool call_generate(struct generator *generator, const struct command *command,
     if (bar != NULL) words_add_text(words, bar + 1);
     uint32_t fixed = words_count(words);
     struct walk walk = {generator, command, words, .is_extreme = style == CALL_EXTREME};
-    const char *arguments = arguments_of(command);
+    const char *arguments = arguments_of(generator, command);
     if (arguments != NULL)
         add_all(&walk, arguments);
     else

@@ -34,13 +34,16 @@ static const struct values {
     const char *names; /* of arguments, each between spaces */
     const char *usual, *extreme;
 } by_name[] = {
-    {"bitop", " operation ", "and|or|xor|not", EXTREME_STRINGS},
+    {"bitop", " operation ", "and|or|xor|not|diff|diff1|andor|one", EXTREME_STRINGS},
     {"bitmap", " encoding ", "u8|i8|u1|i5|u63|i64", "u64|i65|u0|i0|i|x8|i-1|u{max}"},
     {"setbit", " value ", "0|1", EXTREME_INTEGERS},
     {"bitmap", " bit ", "0|1", EXTREME_INTEGERS},
     {"bitmap", " offset ", "{d}|{n}|{n}{d}|#{d}", EXTREME_INTEGERS "|#{d}|#{max}|#131071|8388544"},
     {"bitfield", " value increment ", INTEGERS "|200|-200|{max}|-{max}", EXTREME_INTEGERS},
     {"setrange", " offset ", "{d}|{n}|409{d}", EXTREME_INTEGERS "|1048575"},
+    {"increx", " lowerbound upperbound ", INTEGERS, EXTREME_INTEGERS "|inf|-inf|1e4932|-1e4932"},
+    /* The first digest is that of "1". */
+    {"string", " ifdeq-digest ifdne-digest ", "65cd25028f98f158|0123456789ABCDEF", EXTREME_STRINGS},
     {"pfdebug", " subcommand ", "getreg|decode|encoding|todense", EXTREME_STRINGS},
     {"geo", " longitude ", "13.{n}", EXTREME_DOUBLES "|180|-180|179.999999|180.1"},
     {"geo", " latitude ", "38.{n}", EXTREME_DOUBLES "|85.05112878|-85.05112878|90"},

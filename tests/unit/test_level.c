@@ -90,6 +90,17 @@ Test(level, a_newer_command_is_refused_until_all_nodes_know_it, .init = begin, .
                "$1\r\nx\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\ny\r\n");
 }
 
+/* An older node would take a transaction with this command for a corrupt entry. */
+Test(level, a_newer_argument_is_refused_until_all_nodes_know_it, .init = begin, .fini = end) {
+    const char *request = "MULTI\r\nZRANK z a WITHSCORE\r\nEXEC\r\n";
+    expect(1, request,
+           "+OK\r\n-ERR wrong number of arguments for 'zrank' command\r\n"
+           "-EXECABORT Transaction discarded because of previous errors.\r\n");
+    upgrade_last();
+    cr_assert(replica_box_settle(&box));
+    expect(1, request, "+OK\r\n+QUEUED\r\n*1\r\n*-1\r\n");
+}
+
 Test(level, over_a_million_arguments_wait_for_all_nodes, .init = begin, .fini = end) {
     enum { KEYS = 1024 * 1024 };
     struct buffer request = {0};

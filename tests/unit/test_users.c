@@ -550,3 +550,34 @@ Test(users, may_do_the_same_when_they_come_from_a_text) {
     free(line);
     fclose(file);
 }
+
+static enum acl_verdict verdict_at_level(uint32_t level, const char *rules, const char *command) {
+    struct rights *of_level = rights_create(registry, level);
+    struct bytes args[WORDS_MAX];
+    struct buffer complaint = {0};
+    struct user user;
+    cr_assert(make(&user, rules, &complaint));
+    uint32_t count = split(command, ' ', args);
+    struct acl_request judged = {command_lookup(registry, args, count), args, count};
+    enum acl_verdict verdict = acl_check(&user, of_level, &judged, NULL);
+    user_clear(&user);
+    rights_destroy(of_level);
+    return verdict;
+}
+
+Test(users, a_comparison_needs_read_permission) {
+    static const char *const comparing[] = {"set k v ifeq a", "set k v ex 1 IFDNE a",
+                                            "delex k ifne a", "delifeq k a"};
+    static const char *const writing[] = {"set k ifeq", "delex k", "msetex 2 k value k other"};
+    for (size_t i = 0; i < COUNT_OF(comparing); i++) {
+        cr_expect_eq(verdict_at_level(LEVEL_NEWEST, "+@all %W~k", comparing[i]), VERDICT_NO_KEY);
+        cr_expect_eq(verdict_at_level(LEVEL_NEWEST, "+@all %R~k", comparing[i]), VERDICT_NO_KEY);
+        cr_expect_eq(verdict_at_level(LEVEL_NEWEST, "+@all ~k", comparing[i]), VERDICT_ALLOWED);
+    }
+    for (size_t i = 0; i < COUNT_OF(writing); i++)
+        cr_expect_eq(verdict_at_level(LEVEL_NEWEST, "+@all %W~k", writing[i]), VERDICT_ALLOWED);
+    cr_expect_eq(verdict_at_level(LEVEL_NEWEST, "+@all ~k", "msetex 2 k v other v"),
+                 VERDICT_NO_KEY);
+    /* Older nodes allow the command, which then fails with a syntax error. */
+    cr_expect_eq(verdict_at_level(LEVEL_OF_PARITY, "+@all %W~k", comparing[0]), VERDICT_ALLOWED);
+}

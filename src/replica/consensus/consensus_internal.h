@@ -101,6 +101,7 @@ enum { ARGS_MAX_BEFORE_PARITY = 1024 * 1024 };
 /* The feature level that a request needs. */
 static inline uint32_t request_level(const struct request *request) {
     uint32_t level = request->command->level;
+    if (command_arity_is_newer(request->command, request->count)) return LEVEL_OF_REDIS_8;
     bool is_long = UNLIKELY(request->count > ARGS_MAX_BEFORE_PARITY);
     return is_long && level < LEVEL_OF_PARITY ? LEVEL_OF_PARITY : level;
 }

@@ -90,7 +90,16 @@ bool replica_awaits_level(const struct replica *replica, const struct session *s
            find_obstacle(replica, level, true) == NULL;
 }
 
+/* The error of the nodes that do not know the command's newer arguments. */
+static const char *refuse_arity(struct replica *replica, const struct command *command) {
+    snprintf(replica->level_text, sizeof(replica->level_text),
+             "ERR wrong number of arguments for '%s' command", command->name);
+    return replica->level_text;
+}
+
 const char *replica_refuse_above_level(struct replica *replica, const struct request *request) {
+    if (command_arity_is_newer(request->command, request->count))
+        return refuse_arity(replica, request->command);
     const struct member *older = find_obstacle(replica, request_level(request), true);
     const struct member *silent = find_obstacle(replica, request_level(request), false);
     const char *form = request->count > ARGS_MAX_BEFORE_PARITY ? " with so many arguments" : "";

@@ -290,6 +290,8 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     call.origin = replica->origin;
     call.session = session;
     call.waited_us = waited_us;
+    call.replies_as_redis_8 =
+        command->place == COMMAND_LOCAL && storages_replies_as_redis_8(replica->storages);
     call.only_reads = command->place == COMMAND_LOG;
     call.notes_reads = request->is_tracked;
     call.is_trial = request->is_trial;

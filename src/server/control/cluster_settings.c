@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/generic/settings_commands.h"
+#include "storages/keyspace/event_classes.h"
 #include "storages/keyspace/storages.h"
 
 static const uint64_t PROPOSE_AGAIN_US = 1000 * 1000, GIVEN_TO_FOUND_US = 3000 * 1000;
@@ -165,6 +166,9 @@ static bool is_wanted(struct server *server, enum config_id id) {
                                                              server->cluster_settings->of_file[id]))
         return false;
     const struct storages_settings *settings = storages_settings(replica_storages(server->replica));
+    if (field == &settings->notify_keyspace_events &&
+        event_classes_level(server->cluster_settings->of_file[id]) > level_of(server))
+        return false;
     bool is_open = protocol_of(id) == 0
                        ? !has_begun(server)
                        : !settings_is_told(settings, bytes_of_text(config_rows[id].name));

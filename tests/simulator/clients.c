@@ -387,12 +387,23 @@ void clients_disconnect_one(struct world *world) {
 
 /* --- asking --------------------------------------------------------------------------------- */
 
+/* Once any node has applied a level, every later command runs at that level or above. */
+static bool has_reached_level(const struct world *world, uint32_t level) {
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        struct replica *replica = world->nodes[id].replica;
+        if (replica != NULL && storages_level(replica_storages(replica)) >= level) return true;
+    }
+    return false;
+}
+
 static struct history_command choose_command(struct world *world, uint32_t object, bool reads) {
     struct clients *clients = world->clients;
     struct object_use *use = &clients->objects[object];
     reads |= use->pushes >= PUSHES_PER_OBJECT;
+    uint32_t flavours = use->flavours;
+    if (!has_reached_level(world, LEVEL_OF_REDIS_8)) flavours = flavours_of_redis_7(flavours);
     struct history_command command =
-        flavours_command(&world->random, use->flavours, reads, &clients->next_token);
+        flavours_command(&world->random, flavours, reads, &clients->next_token);
     use->pushes += flavours_call_pushes(command.call);
     return command;
 }

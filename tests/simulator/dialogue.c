@@ -37,7 +37,14 @@ static void write_word(struct buffer *out, struct bytes word, uint32_t object,
             size += (size_t)snprintf(at, room, "%u", object);
             break;
         case '@':
+        case '&':
             size += history_token(command->argument, at).size;
+            break;
+        case '=':
+            size += history_token(command->expected, at).size;
+            break;
+        case '%':
+            size += history_digest(command->expected, at).size;
             break;
         case '+':
             size += (size_t)snprintf(at, room, "%lld", (long long)command->argument);
@@ -99,11 +106,17 @@ bool dialogue_is_status(const struct reply_value *value, const char *text) {
     return value->type == REPLY_SIMPLE && bytes_equal(value->text, bytes_of_text(text));
 }
 
+/* "ERR 'delex' may not be known to all nodes", from a node that has not applied the level yet. */
+static bool is_above_level(const struct reply_value *value) {
+    const struct bytes words = BYTES("known to all nodes");
+    return dialogue_is_error(value, "ERR '") &&
+           memmem(value->text.data, value->text.size, words.data, words.size) != NULL;
+}
+
 bool dialogue_certainly_not(const struct reply_value *value) {
-    /* Before all nodes have been heard of, some might not know scripts and functions. */
     return dialogue_is_error(value, "CLUSTERDOWN") || dialogue_is_error(value, "LOADING") ||
-           dialogue_is_error(value, "ERR 'eval") || dialogue_is_error(value, "ERR 'f") ||
-           dialogue_is_error(value, "MISCONF") || dialogue_is_error(value, "EXECABORT");
+           is_above_level(value) || dialogue_is_error(value, "MISCONF") ||
+           dialogue_is_error(value, "EXECABORT");
 }
 
 bool dialogue_is_null(const struct reply_value *value) {
@@ -171,6 +184,16 @@ static bool read_texts(const struct reply_value *value, uint64_t *chain) {
     return true;
 }
 
+static bool read_numbers(const struct reply_value *value, uint64_t *chain) {
+    *chain = HISTORY_EMPTY;
+    if (value->type != REPLY_ARRAY) return false;
+    for (size_t i = 0; i < value->count; i++) {
+        if (value->elements[i].type != REPLY_INTEGER) return false;
+        *chain = history_chain(*chain, value->elements[i].integer);
+    }
+    return true;
+}
+
 static bool read_tokens(const struct reply_value *value, uint64_t *chain) {
     *chain = HISTORY_EMPTY;
     if (value->type != REPLY_ARRAY) return false;
@@ -207,6 +230,8 @@ bool dialogue_read_result(const struct reply_value *value, struct history_comman
         fits = read_member(value, &member);
         result->value = member;
         return fits;
+    case HISTORY_NUMBERS:
+        return read_numbers(value, &result->value);
     case HISTORY_TEXTS:
         return read_texts(value, &result->value);
     case HISTORY_TOKENS:

@@ -1,7 +1,7 @@
 /* flavours.c: see flavours.h. */
 #include "tests/simulator/flavours.h"
 
-enum { CALLS_MAX = 12 };
+enum { CALLS_MAX = 12, COMPARED_TOKENS = 3 };
 
 /* Ends of lists are HISTORY_CALL_COUNT; a call that stands twice is twice as frequent. */
 #define END HISTORY_CALL_COUNT
@@ -44,6 +44,15 @@ static const struct {
                         HISTORY_PERSIST, HISTORY_PDEL, END},
                        {HISTORY_PGET, HISTORY_PGET, HISTORY_DEADLINE, END},
                        {HISTORY_PGET, END}},
+    [FLAVOUR_compare] = {{HISTORY_SET_IFEQ, HISTORY_SET_IFEQ, HISTORY_SET_IFEQ_GET,
+                          HISTORY_SET_IFNE, HISTORY_SET_IFDEQ, HISTORY_SET_IFDNE,
+                          HISTORY_DELEX_IFEQ, HISTORY_DELEX_IFDNE, HISTORY_DELIFEQ, HISTORY_MSETEX,
+                          HISTORY_MSETEX_XX, END},
+                         {HISTORY_GET, HISTORY_MGET, HISTORY_DIGEST, END},
+                         {HISTORY_MGET, END}},
+    [FLAVOUR_bounded] = {{HISTORY_INCREX, HISTORY_INCREX, HISTORY_DECRBY, END},
+                         {HISTORY_COUNT, END},
+                         {HISTORY_COUNT, END}},
 };
 _Static_assert(COUNT_OF(flavours) == FLAVOUR_COUNT, "a row for each");
 
@@ -63,6 +72,12 @@ uint32_t flavours_choose(struct random *random, uint32_t from) {
     return chosen;
 }
 
+uint32_t flavours_of_redis_7(uint32_t mask) {
+    if (mask >> FLAVOUR_compare & 1) mask |= 1u << FLAVOUR_pair;
+    if (mask >> FLAVOUR_bounded & 1) mask |= 1u << FLAVOUR_counter;
+    return mask & ~(1u << FLAVOUR_compare | 1u << FLAVOUR_bounded);
+}
+
 static enum history_call draw(struct random *random, const enum history_call *calls) {
     uint32_t count = 0;
     while (calls[count] != END)
@@ -78,6 +93,10 @@ struct history_command flavours_command(struct random *random, uint32_t mask, bo
     const char *request = history_call_request(command.call);
     if (strchr(request, '@') != NULL) command.argument = (*next_token)++;
     if (strchr(request, '+') != NULL) command.argument = (int64_t)random_below(random, 3) + 1;
+    if (strchr(request, '&') != NULL)
+        command.argument = (int64_t)random_below(random, COMPARED_TOKENS) + 1;
+    if (strpbrk(request, "=%") != NULL)
+        command.expected = (int64_t)random_below(random, COMPARED_TOKENS) + 1;
     if (strchr(request, '?') != NULL)
         command.member = (uint32_t)random_below(random, HISTORY_MEMBER_COUNT);
     if (strchr(request, '~') != NULL)

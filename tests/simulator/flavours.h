@@ -5,13 +5,17 @@
 #include "base/random.h"
 #include "tests/simulator/history.h"
 
-#define FLAVOURS(X) X(record) X(pair) X(counter) X(list) X(queue) X(set) X(map) X(scores) X(timed)
+#define FLAVOURS(X)                                                                                \
+    X(record)                                                                                      \
+    X(pair) X(counter) X(list) X(queue) X(set) X(map) X(scores) X(timed) X(compare) X(bounded)
 #define FLAVOUR_ENUMERATOR(name) FLAVOUR_##name,
 enum flavour { FLAVOURS(FLAVOUR_ENUMERATOR) FLAVOUR_COUNT };
 #undef FLAVOUR_ENUMERATOR
 
 /* Few of those in the mask `from`, now and then all, as bits. */
 uint32_t flavours_choose(struct random *random, uint32_t from);
+/* For a cluster below LEVEL_OF_REDIS_8: replaces the newer flavours by older ones on their keys. */
+uint32_t flavours_of_redis_7(uint32_t flavours);
 /* The next command for an object of these flavours; uses up tokens. */
 struct history_command flavours_command(struct random *random, uint32_t flavours, bool reads,
                                         int64_t *next_token);

@@ -45,6 +45,11 @@ struct bytes history_token(int64_t token, char text[HISTORY_TOKEN_SIZE]) {
     return bytes_of(text, (size_t)size);
 }
 
+struct bytes history_digest(int64_t token, char text[HISTORY_TOKEN_SIZE]) {
+    unsigned long long hash = hash_bytes(history_token(token, text), 0);
+    return bytes_of(text, (size_t)snprintf(text, HISTORY_TOKEN_SIZE, "%016llx", hash));
+}
+
 int64_t history_token_of(struct bytes text) {
     if (text.size < 3 || text.data[0] != 'v' || text.data[text.size - 1] != '.') return -1;
     int64_t token = 0;

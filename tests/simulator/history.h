@@ -21,6 +21,7 @@ enum history_result_kind {
     HISTORY_STATUS,  /* 1: OK; or null */
     HISTORY_INTEGER, /* an integer */
     HISTORY_NUMBER,  /* a bulk string that is an integer; or null */
+    HISTORY_NUMBERS, /* an array of integers, chained */
     HISTORY_TEXT,    /* a bulk string, as history_text(); or null */
     HISTORY_TEXTS,   /* an array of them, chained; null is 0 */
     HISTORY_TOKEN,   /* a bulk string that is one token; or null */
@@ -34,7 +35,9 @@ enum history_result_kind {
 
 /* Each call: its name in reports, whether it writes, the request, what answers it. In a request #
  * is the object's number, @ the argument as a token, + the argument as an integer, ? the member, ~
- * the span. The types of keys stand in this order in the model, too.
+ * the span. For compare-and-set, & is the argument as a token, = the expected token and % its
+ * digest; both come from a few tokens, so that conditions often hold. The types of keys stand in
+ * this order in the model, too.
  *
  * The keys of an object: r and q records, c a counter, l and m lists, s and t sets, h a map, z a
  * sorted set, x a record that expires. */
@@ -52,8 +55,20 @@ enum history_result_kind {
     X(MSETNX, true, "MSETNX r# @ q# @", INTEGER)                                                   \
     X(MGET, false, "MGET r# q#", TEXTS)                                                            \
     X(DEL_BOTH, true, "DEL r# q#", INTEGER)                                                        \
+    X(SET_IFEQ, true, "SET r# & IFEQ =", STATUS)                                                   \
+    X(SET_IFEQ_GET, true, "SET r# & IFEQ = GET", TEXT)                                             \
+    X(SET_IFNE, true, "SET r# & IFNE =", STATUS)                                                   \
+    X(SET_IFDEQ, true, "SET r# & IFDEQ %", STATUS)                                                 \
+    X(SET_IFDNE, true, "SET r# & IFDNE %", STATUS)                                                 \
+    X(DELEX_IFEQ, true, "DELEX r# IFEQ =", INTEGER)                                                \
+    X(DELEX_IFDNE, true, "DELEX r# IFDNE %", INTEGER)                                              \
+    X(DELIFEQ, true, "DELIFEQ r# =", INTEGER)                                                      \
+    X(MSETEX, true, "MSETEX 2 r# & q# &", INTEGER)                                                 \
+    X(MSETEX_XX, true, "MSETEX 2 r# & q# & XX", INTEGER)                                           \
+    X(DIGEST, false, "DIGEST q#", TEXT)                                                            \
     X(INCRBY, true, "INCRBY c# +", INTEGER)                                                        \
     X(DECRBY, true, "DECRBY c# +", INTEGER)                                                        \
+    X(INCREX, true, "INCREX c# BYINT + UBOUND 5", NUMBERS)                                         \
     X(COUNT, false, "GET c#", NUMBER)                                                              \
     X(LPUSH, true, "LPUSH l# @", INTEGER)                                                          \
     X(RPUSH, true, "RPUSH l# @", INTEGER)                                                          \
@@ -117,6 +132,7 @@ struct history_command {
     struct history_result result;
     uint32_t member; /* below HISTORY_MEMBER_COUNT */
     uint32_t span_ms;
+    int64_t expected; /* the token of a comparison */
 };
 
 enum {
@@ -124,6 +140,7 @@ enum {
     HISTORY_OPERATIONS_MAX = 256,
     HISTORY_LIST_MAX = 192,
     HISTORY_MEMBER_COUNT = 5,
+    HISTORY_INCREX_BOUND = 5, /* as in its request */
 };
 #define HISTORY_UNKNOWN UINT64_MAX
 
@@ -141,6 +158,8 @@ struct history_operation {
 /* A token's text, all different and none the start of another. */
 enum { HISTORY_TOKEN_SIZE = 24 };
 struct bytes history_token(int64_t token, char text[HISTORY_TOKEN_SIZE]);
+/* What DIGEST returns for a token. */
+struct bytes history_digest(int64_t token, char text[HISTORY_TOKEN_SIZE]);
 /* The token of a text; -1: it is none. */
 int64_t history_token_of(struct bytes text);
 /* A text as a number: goes on from `start`, that of the text before it (HISTORY_EMPTY: none). */

@@ -40,6 +40,7 @@ static void append(struct model_record *record, int64_t token) {
     if (!record->present) *record = (struct model_record){.present = true, .text = HISTORY_EMPTY};
     record->text = history_text(record->text, bytes);
     record->size += bytes.size;
+    record->last_token = token;
 }
 
 static void set(struct model_record *record, int64_t token) {
@@ -104,10 +105,68 @@ static struct history_result run_record(struct model *model,
     }
 }
 
+static bool holds_token(const struct model_record *record, int64_t token) {
+    struct model_record expected = {0};
+    set(&expected, token);
+    return record->present && record->text == expected.text;
+}
+
+static struct history_result set_if(struct model_record *record, bool condition, int64_t token) {
+    if (!condition) return nothing();
+    set(record, token);
+    return integer(1);
+}
+
+/* Requires a record that is never appended to. */
+static struct history_result digest_of(const struct model_record *record) {
+    char text[HISTORY_TOKEN_SIZE];
+    if (!record->present) return nothing();
+    return integer((int64_t)history_text(HISTORY_EMPTY, history_digest(record->last_token, text)));
+}
+
+static struct history_result run_comparison(struct model *model,
+                                            const struct history_command *command) {
+    struct model_record *r = &model->r, *q = &model->q;
+    struct history_result before = text_of(r);
+    bool is_equal = holds_token(r, command->expected);
+    switch (command->call) {
+    case HISTORY_SET_IFEQ:
+    case HISTORY_SET_IFDEQ:
+        return set_if(r, is_equal, command->argument);
+    case HISTORY_SET_IFEQ_GET:
+        (void)set_if(r, is_equal, command->argument);
+        return before;
+    case HISTORY_SET_IFNE:
+    case HISTORY_SET_IFDNE:
+        return set_if(r, !is_equal, command->argument);
+    case HISTORY_DELEX_IFEQ:
+    case HISTORY_DELIFEQ:
+        return is_equal ? remove_record(r) : integer(0);
+    case HISTORY_DELEX_IFDNE:
+        return is_equal ? integer(0) : remove_record(r);
+    case HISTORY_MSETEX:
+    case HISTORY_MSETEX_XX:
+        if (command->call == HISTORY_MSETEX_XX && !(r->present && q->present)) return integer(0);
+        set(r, command->argument);
+        set(q, command->argument);
+        return integer(1);
+    default:
+        return digest_of(q);
+    }
+}
+
+static struct history_result increment_within_bound(struct model *model, int64_t by) {
+    int64_t applied = model->counter + by <= HISTORY_INCREX_BOUND ? by : 0;
+    model->has_counter |= applied != 0;
+    model->counter += applied;
+    return integer((int64_t)history_chain(history_chain(HISTORY_EMPTY, model->counter), applied));
+}
+
 static struct history_result run_counter(struct model *model,
                                          const struct history_command *command) {
     if (command->call == HISTORY_COUNT)
         return model->has_counter ? integer(model->counter) : nothing();
+    if (command->call == HISTORY_INCREX) return increment_within_bound(model, command->argument);
     model->has_counter = true;
     model->counter += command->call == HISTORY_INCRBY ? command->argument : -command->argument;
     return integer(model->counter);
@@ -475,6 +534,7 @@ static struct history_result run_command(struct run *run, const struct history_c
     if (command->call >= HISTORY_SADD) return run_set(run, command);
     if (command->call >= HISTORY_LPUSH) return run_list(run->model, command);
     if (command->call >= HISTORY_INCRBY) return run_counter(run->model, command);
+    if (command->call >= HISTORY_SET_IFEQ) return run_comparison(run->model, command);
     return run_record(run->model, command);
 }
 

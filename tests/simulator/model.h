@@ -13,6 +13,7 @@
 struct model_record {
     bool present;
     uint64_t text, size;
+    int64_t last_token;
 };
 
 struct model_list {

@@ -107,6 +107,7 @@ foreach name : ['databases', 'typed-names', 'stream-pipelines']
 endforeach
 test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('examples', find_program('test-examples'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 test('certificates', find_program('test-certificates'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('user_text', find_program('test-user-text'), suite: 'cluster', timeout: 200, args: [hamok_server])

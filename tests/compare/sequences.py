@@ -77,6 +77,8 @@ class Sequences:
         words = [b"REV" if word.upper() == b"BYLEX" and not keys.have_one_score else word for word in call.words]
         if command.name in REPEATING:
             words = [b"-7" if is_large(word) else word for word in words]
+        if command.name == "set" and has_bad_digest(words):  # with GET, Redis 8.8 would send two replies
+            words = [b"KEEPTTL" if word.upper() == b"GET" else word for word in words]
         asked = Asked(words, command.name, True)
         if "blocking" in command.flags:  # nobody waits within a transaction
             return [Asked([b"MULTI"]), asked, Asked([b"EXEC"])]
@@ -93,6 +95,10 @@ class Sequences:
         if command.name in CHOOSING or (command.name == "xadd" and b"*" in words):
             after = [Asked([b"DEL", *call.keys])]
         return before + [asked] + after
+
+
+def has_bad_digest(words):
+    return any(option.upper() in (b"IFDEQ", b"IFDNE") and len(digest) != 16 for option, digest in zip(words, words[1:]))
 
 
 def is_large(word):

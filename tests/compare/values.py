@@ -28,11 +28,14 @@ ENTRY_IDS = [b"0", b"0-0", b"0-1", b"1", b"1-1", b"2", b"2-0", b"3-7", b"4", b"5
 PATTERNS = [b"*", b"a*", b"[ab]*", b"?", b"s*", b"*1", b"\\*", b"[^a]", b"[", b"w*", b"h1->*", b"h*->a", b"#",
             b"nosort"]
 TYPES = [b"string", b"list", b"set", b"zset", b"hash", b"stream", b"STRING", b"none"]
+DIGESTS = [b"8c40219a46b9f81b", b"2D06800538D394C2", b"0123456789abcdef"]  # of "c", of "" and of no element
 
 BY_NAME = {
     "bit": [b"0", b"1"],
     "encoding": [b"u8", b"i8", b"u1", b"i1", b"i5", b"u63", b"i64", b"u64", b"u16", b"i0"],
     "operation": [b"AND", b"OR", b"XOR", b"NOT", b"not"],
+    "ifdeq-digest": DIGESTS, "ifdne-digest": DIGESTS,
+    "lowerbound": AMOUNTS + FLOATS, "upperbound": AMOUNTS + FLOATS,
     "type": TYPES,
     "group": [b"g1", b"g2"], "groupname": [b"g1", b"g2"],
     "consumer": [b"c1", b"c2"], "consumername": [b"c1", b"c2"],

@@ -1013,8 +1013,9 @@ static void print_operation(const struct history_operation *operation) {
            (unsigned long long)operation->log_ms_low, (unsigned long long)operation->log_ms_high);
     for (uint32_t i = 0; i < operation->count; i++) {
         const struct history_command *command = &operation->commands[i];
-        printf(" %s(%lld m%u ~%u)", history_call_name(command->call), (long long)command->argument,
-               command->member, command->span_ms);
+        printf(" %s(%lld =%lld m%u ~%u)", history_call_name(command->call),
+               (long long)command->argument, (long long)command->expected, command->member,
+               command->span_ms);
         if (!is_known) continue;
         if (command->result.null) {
             printf("=null");

@@ -14,9 +14,11 @@ section("compare-and-set", "SET with a condition", *(
     f"{key}\nSET k new {condition}\nMGET k\nPERSIST k"
     for key in KEYS for condition in CONDITIONS + BAD_DIGESTS + [f"{each} GET" for each in CONDITIONS[::4]]))
 
-section("compare-and-set", "SET: conditions and other options", *(f"SET k c\nSET k new {options}\nGET k" for options in (
-    "IFEQ", "IFEQ x IFEQ c", "IFEQ c IFEQ x", "IFEQ c IFNE x", "IFDEQ x IFDNE x", "IFEQ c IFDEQ x", "IFEQ c XX",
-    "XX IFEQ c", "NX IFEQ c", "IFNE x NX", "IFNE x XX", "IFEQ c EX 0", "IFDEQ x EX 0", "IFEQ GET", "GET IFEQ c")), """
+section("compare-and-set", "SET: conditions and other options", *(
+    f"SET k c\nSET k new {options}\nGET k" for options in (
+        "IFEQ", "IFEQ x IFEQ c", "IFEQ c IFEQ x", "IFEQ c IFNE x", "IFDEQ x IFDNE x", "IFEQ c IFDEQ x", "IFEQ c XX",
+        "XX IFEQ c", "NX IFEQ c", "IFNE x NX", "IFNE x XX", "IFEQ c EX 0", "IFDEQ x EX 0", "IFEQ GET",
+        "GET IFEQ c")), """
 SET k a EX 100
 SET k b IFEQ a KEEPTTL
 PERSIST k

@@ -20,6 +20,7 @@ base_sources = files(
   'region.c',
   'segments.c',
   'sha1.c',
+  'shortest_double.c',
   'sort.c',
   'table.c',
 )

@@ -3,6 +3,7 @@
 #include "resp/reply.h"
 
 #include "base/number.h"
+#include "base/shortest_double.h"
 
 /* A type byte, a decimal number, CR LF. */
 enum { HEADER_MAX = 1 + NUMBER_TEXT_MAX + 2 };
@@ -157,15 +158,24 @@ void reply_bulk_integer(struct reply *reply, int64_t value) {
     reply_bulk(reply, bytes_of(text, number_print_i64(text, value)));
 }
 
-void reply_double(struct reply *reply, double value) {
-    if (reply->out == NULL) return;
-    char text[NUMBER_DOUBLE_TEXT_MAX];
-    struct bytes printed = {text, number_print_double(text, value)};
+static void reply_printed_double(struct reply *reply, struct bytes printed) {
     if (reply->protocol == 2) {
         reply_bulk(reply, printed);
     } else {
         append_line(reply, ',', printed);
     }
+}
+
+void reply_double(struct reply *reply, double value) {
+    if (reply->out == NULL) return;
+    char text[NUMBER_DOUBLE_TEXT_MAX];
+    reply_printed_double(reply, bytes_of(text, number_print_double(text, value)));
+}
+
+void reply_shortest_double(struct reply *reply, double value) {
+    if (reply->out == NULL) return;
+    char text[NUMBER_DOUBLE_TEXT_MAX];
+    reply_printed_double(reply, bytes_of(text, shortest_double_print(text, value)));
 }
 
 void reply_bulk_long_double(struct reply *reply, long double value) {

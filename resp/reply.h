@@ -95,6 +95,7 @@ void reply_bulk(struct reply *reply, struct bytes bytes);
 void reply_bulk_text(struct reply *reply, const char *text);
 void reply_bulk_integer(struct reply *reply, int64_t value); /* a bulk string of the decimal form */
 void reply_double(struct reply *reply, double value);
+void reply_shortest_double(struct reply *reply, double value); /* base/shortest_double.h */
 /* INCRBYFLOAT's reply: a bulk string with number_print_long_double's form, both protocols. */
 void reply_bulk_long_double(struct reply *reply, long double value);
 /* The same form, but in RESP3 a double: GEOPOS's. */

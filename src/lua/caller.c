@@ -6,12 +6,16 @@
  * that are computed from the replicated state. */
 #include "src/lua/caller.h"
 
+#include <stdio.h>
+
 #include "base/hash.h"
 #include "base/number.h"
 #include "src/lua/script_info.h"
 #include "storages/acl/users.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/keyspace.h"
 #include "storages/keyspace/script_clock.h"
 #include "storages/keyspace/settings.h"
 #include "storages/keyspace/storages.h"
@@ -133,6 +137,22 @@ static void run_help(struct caller *caller, const struct bytes *args, uint32_t c
     call.command->run(&call);
 }
 
+/* A script cannot wait, and its own writes are not replicated before it ends. */
+static void run_wait(struct caller *caller, const struct bytes *args, uint32_t count,
+                     struct reply *reply) {
+    (void)caller;
+    (void)count;
+    int64_t replicas, timeout_ms;
+    if (!number_parse_i64(args[1], &replicas))
+        reply_error(reply, REPLY_NOT_INTEGER);
+    else if (!number_parse_i64(args[2], &timeout_ms))
+        reply_error(reply, "ERR timeout is not an integer or out of range");
+    else if (timeout_ms < 0)
+        reply_error(reply, "ERR timeout is negative");
+    else
+        reply_integer(reply, 0);
+}
+
 static const struct own_command {
     const char *name;
     void (*run)(struct caller *caller, const struct bytes *args, uint32_t count,
@@ -146,6 +166,7 @@ static const struct own_command {
     {"debug", run_debug, 0},
     {"info", run_info, LEVEL_OF_PARITY},
     {"object|help", run_help, LEVEL_OF_PARITY},
+    {"wait", run_wait, LEVEL_OF_REDIS_8},
 };
 
 static const struct own_command *find_own(const struct caller *caller,
@@ -161,7 +182,8 @@ static const struct own_command *find_own(const struct caller *caller,
  */
 
 static bool is_open(const struct caller *caller, const struct command *command) {
-    if ((command->flags & COMMAND_NOSCRIPT) != 0) return false;
+    if ((command->flags & COMMAND_NOSCRIPT) != 0) /* Blocking pops return at once, as in MULTI. */
+        return command->blocks_on != 0 && command_has_level(caller->outer, LEVEL_OF_REDIS_8);
     if (command->place == COMMAND_LOG) return true;
     if (command->place != COMMAND_READ) return false;
     return !command->is_of_node || storages_level(caller->outer->storages) >= LEVEL_OF_PARITY;
@@ -211,9 +233,21 @@ static const char *const forbidden[] = {
                            "mentioned in the command",
 };
 
+static const char *denial_text(const struct caller *caller, const struct command *command,
+                               enum acl_verdict verdict, char text[ACL_VERDICT_TEXT_SIZE]) {
+    const struct command_call *outer = caller->outer;
+    if (!storages_replies_as_redis_8(outer->storages)) return forbidden[verdict];
+    char room[ACL_VERDICT_TEXT_SIZE];
+    const char *denial = compatibility_denial(outer->storages, outer->user, verdict, command, room);
+    (void)snprintf(text, ACL_VERDICT_TEXT_SIZE, "ERR ACL failure in script: %.*s",
+                   ACL_VERDICT_TEXT_SIZE - 32, denial + strlen("NOPERM "));
+    return text;
+}
+
 /* In the order in which Redis looks; NULL: it may run. */
 static const char *why_refused(const struct caller *caller, const struct command *command,
-                               const struct bytes *args, uint32_t count) {
+                               const struct bytes *args, uint32_t count,
+                               char room[ACL_VERDICT_TEXT_SIZE]) {
     const struct command_call *outer = caller->outer;
     if (!is_known(caller, command)) return "ERR Unknown Redis command called from script";
     bool is_too_new =
@@ -222,13 +256,14 @@ static const char *why_refused(const struct caller *caller, const struct command
         return "ERR Wrong number of args calling Redis command from script";
     if (!is_open(caller, command) && find_own(caller, command) == NULL) return not_allowed;
     enum acl_verdict verdict = judge(caller, command, args, count);
-    if (UNLIKELY(verdict != VERDICT_ALLOWED)) return forbidden[verdict];
+    if (UNLIKELY(verdict != VERDICT_ALLOWED)) return denial_text(caller, command, verdict, room);
     if (caller->is_read_only && may_write(command))
         return "ERR Write commands are not allowed from read-only scripts.";
     /* What has begun to write may end it. */
     bool lacks_memory = outer->is_out_of_memory && !caller->may_take_memory && !caller->has_written;
     if (UNLIKELY(lacks_memory) && (command->flags & COMMAND_DENYOOM) != 0) return caller_no_memory;
-    if (UNLIKELY((command->flags & COMMAND_BLOCKING) != 0))
+    if (UNLIKELY((command->flags & COMMAND_BLOCKING) != 0) &&
+        !command_has_level(outer, LEVEL_OF_REDIS_8))
         return why_not_waiting(command, args, count);
     return NULL;
 }
@@ -322,7 +357,8 @@ static void call_if_allowed(struct caller *caller, const struct bytes *args, uin
                             struct reply *reply) {
     const struct command *command = command_lookup(caller->outer->registry, args, count);
 
-    const char *refusal = why_refused(caller, command, args, count);
+    char room[ACL_VERDICT_TEXT_SIZE];
+    const char *refusal = why_refused(caller, command, args, count, room);
     if (refusal != NULL) {
         reply_error(reply, refusal);
         caller->errors++;
@@ -353,15 +389,18 @@ static void caller_call(struct engine_host *host, const struct bytes *args, uint
     host->work = work_done(caller->outer->storages) - began;
 }
 
-static bool caller_check(struct engine_host *host, const struct bytes *args, uint32_t count,
-                         bool *may) {
+static const char *caller_check(struct engine_host *host, const struct bytes *args, uint32_t count,
+                                bool *may) {
     struct caller *caller = (struct caller *)(void *)host;
+    struct storages *storages = caller->outer->storages;
     const struct command *command = command_lookup(caller->outer->registry, args, count);
-    bool is_there = is_known(caller, command);
-    uint64_t began = work_done(caller->outer->storages);
-    *may = is_there && judge(caller, command, args, count) == VERDICT_ALLOWED;
-    host->work = work_done(caller->outer->storages) - began;
-    return is_there;
+    if (!is_known(caller, command)) return "ERR Invalid command passed to redis.acl_check_cmd()";
+    if (storages_replies_as_redis_8(storages) && !command_arity_fits(command, count))
+        return "ERR Wrong number of args for redis.acl_check_cmd()";
+    uint64_t began = work_done(storages);
+    *may = judge(caller, command, args, count) == VERDICT_ALLOWED;
+    host->work = work_done(storages) - began;
+    return NULL;
 }
 
 /* Its client's node writes the line. */

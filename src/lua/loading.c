@@ -165,6 +165,9 @@ static void push_surroundings(lua_State *lua) {
         lua_setfield(lua, -3, names[i]);
     }
     lua_pop(lua, 1);
+    /* A library is loaded again whenever the setting changes, and must then register the same
+     * functions. So its top-level code always sees the version of the default setting. */
+    if (library_is_as_redis_8(lua)) library_set_version(lua, false);
     lua_pushcfunction(lua, register_function);
     lua_setfield(lua, -2, "register_function");
     sandbox_protect_names(lua);

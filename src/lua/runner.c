@@ -21,10 +21,13 @@ struct runner *runner_of(struct storages *storages) {
         .region = storages_region(storages),
         .memory = (uint64_t)storages_settings(storages)->lua_memory,
         .level = storages_level(storages),
+        .as_redis_8 = storages_replies_as_redis_8(storages),
     };
     if (LIKELY(runner != NULL)) {
         const struct engine_config *config = engine_config(runner->engine);
-        if (LIKELY(config->memory == wanted.memory && config->level == wanted.level)) return runner;
+        if (LIKELY(config->memory == wanted.memory && config->level == wanted.level &&
+                   config->as_redis_8 == wanted.as_redis_8))
+            return runner;
         storages_set_engine(storages, NULL, NULL); /* Two can't have one region. */
     }
     runner = memory_allocate_zeroed(sizeof(*runner));

@@ -4,8 +4,24 @@
  * table, its changes do not survive until the next run. */
 #include "src/lua/vm/engine_internal.h"
 #include "src/lua/vm/library.h"
+#include "storages/command/levels.h"
+
+/* Valkey's `server` is another name for `redis`. It is resolved only after a lookup has failed, so
+ * that pairs(_G) and the memory of existing scripts stay as they are. */
+static bool push_server_alias(lua_State *lua) {
+    if (library_level(lua) < LEVEL_OF_REDIS_8 || !lua_istable(lua, 1) ||
+        lua_type(lua, 2) != LUA_TSTRING)
+        return false;
+    struct bytes name;
+    name.data = lua_tolstring(lua, 2, &name.size);
+    if (!bytes_equal(name, BYTES("server"))) return false;
+    lua_pushliteral(lua, "redis");
+    lua_rawget(lua, 1);
+    return !lua_isnil(lua, -1);
+}
 
 static int refuse_unknown(lua_State *lua) {
+    if (push_server_alias(lua)) return 1;
     return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'",
                       lua_tostring(lua, 2));
 }

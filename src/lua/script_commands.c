@@ -192,6 +192,14 @@ static void run_exists(struct command_call *call) {
         reply_integer(call->reply, find_script(call->storages, call->args[i]) != NULL);
 }
 
+static void run_show(struct command_call *call) {
+    const struct script *script = find_script(call->storages, call->args[2]);
+    if (script == NULL)
+        reply_error(call->reply, "NOSCRIPT No matching script.");
+    else
+        reply_bulk(call->reply, script_text(script));
+}
+
 static void run_flush(struct command_call *call) {
     bool is_known =
         call->count == 2 ||
@@ -221,6 +229,8 @@ static void run_help(struct command_call *call) {
         "    Answers that no script runs: one that does not end is ended by lua-budget.",
         "LOAD <script>",
         "    Load a script into the scripts cache without executing it.",
+        "SHOW <sha1>",
+        "    Return the source of a cached script.",
         NULL,
     };
     command_reply_help(call, lines);
@@ -385,6 +395,20 @@ static const struct command script_commands[] = {
      .since = "5.0.0",
      .complexity = "O(1)",
      .summary = "Show helpful text about the different subcommands"},
+    {.id = 869,
+     .name = "script|show",
+     .run = run_show,
+     .arity = 3,
+     .place = COMMAND_READ,
+     .level = LEVEL_OF_REDIS_8,
+     .script_level = LEVEL_OF_REDIS_8,
+     .flags = COMMAND_NOSCRIPT | COMMAND_STALE,
+     .categories = "scripting",
+     .group = "scripting",
+     .since = "8.0.0",
+     .complexity = "O(N) with N being the length of the script",
+     .summary = "Return the source of a cached script",
+     .arguments = "s:sha1"},
 };
 
 const struct command_family script_family = {script_commands, COUNT_OF(script_commands)};

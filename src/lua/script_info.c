@@ -1,6 +1,7 @@
 /* script_info.c: see script_info.h. */
 #include "src/lua/script_info.h"
 
+#include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/size_estimate.h"
 #include "storages/keyspace/storages.h"
@@ -20,6 +21,13 @@ static void print_size(struct buffer *out, const char *name, uint64_t bytes) {
     buffer_append_format(out, "%s:%llu\r\n%s_human:%llu.%02llu%c\r\n", name,
                          (unsigned long long)bytes, name, (unsigned long long)(bytes / unit_bytes),
                          (unsigned long long)(bytes % unit_bytes * 100 / unit_bytes), units[unit]);
+}
+
+static void print_server(struct command_call *call, struct buffer *out) {
+    buffer_append_format(out,
+                         "redis_version:%s\r\nserver_name:hamok\r\nredis_mode:standalone\r\n"
+                         "arch_bits:64\r\nuptime_in_seconds:0\r\nuptime_in_days:0\r\n",
+                         compatibility_version_text(call->storages));
 }
 
 static void print_memory(struct command_call *call, struct buffer *out) {
@@ -66,10 +74,7 @@ static const struct section {
     const char *constants;
     void (*print)(struct command_call *call, struct buffer *out); /* or NULL */
 } sections[] = {
-    {"Server",
-     "redis_version:7.0.15\r\nserver_name:hamok\r\nredis_mode:standalone\r\narch_bits:64\r\n"
-     "uptime_in_seconds:0\r\nuptime_in_days:0\r\n",
-     NULL},
+    {"Server", "", print_server},
     {"Clients", "connected_clients:1\r\nblocked_clients:0\r\n", NULL},
     {"Memory", "", print_memory},
     {"Persistence", "loading:0\r\n", NULL},

@@ -172,6 +172,10 @@
     DIRECTIVE(LIST_MAX_LISTPACK_SIZE,                                                              \
         "The size of a list's pieces: in elements, or -1 to -5 for 4, 8, 16, 32 or 64 KB.")        \
     DIRECTIVE(SET_MAX_INTSET_ENTRIES, "Larger sets of integers take the form for other sets.")     \
+    DIRECTIVE(SET_MAX_LISTPACK_ENTRIES,                                                            \
+        "With redis-compatibility 8, OBJECT ENCODING reports sets up to this size as listpack.")   \
+    DIRECTIVE(SET_MAX_LISTPACK_VALUE,                                                              \
+        "The longest member of a set that OBJECT ENCODING reports as listpack, in bytes.")         \
     DIRECTIVE(ZSET_MAX_LISTPACK_ENTRIES, "Sorted sets with more members take the form for large "  \
         "ones.")                                                                                   \
     DIRECTIVE(ZSET_MAX_LISTPACK_VALUE, "Sorted sets with longer members take the form for large "  \

@@ -13,7 +13,7 @@ enum acl_verdict {
 };
 
 /* What the client is told, in Redis's words; `room` is for those that name the command. */
-enum { ACL_VERDICT_TEXT_SIZE = 128 };
+enum { ACL_VERDICT_TEXT_SIZE = 256 };
 const char *acl_verdict_text(enum acl_verdict verdict, const struct command *command,
                              char room[ACL_VERDICT_TEXT_SIZE]);
 

@@ -324,6 +324,11 @@ static void reply_unknown_command(const struct bytes *args, uint32_t count, stru
     buffer_clear(&preview);
 }
 
+void command_reply_unknown_name(struct bytes name, struct reply *reply) {
+    struct bytes shown = as_printed(name, PREVIEW_MAX);
+    reply_error_format(reply, "ERR unknown command '%.*s'", (int)shown.size, shown.data);
+}
+
 const struct command *command_resolve(const struct command_registry *registry,
                                       const struct bytes *args, uint32_t count,
                                       struct reply *reply) {

@@ -5,6 +5,7 @@
 #include "storages/generic/keys.h"
 
 #include "base/number.h"
+#include "storages/generic/object_encoding.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/events.h"
@@ -408,21 +409,9 @@ static struct item *find_object(struct command_call *call) {
     return item;
 }
 
-static const char *record_encoding(const struct item *item) {
-    if (item->flags & ITEM_INTEGER) return "int";
-    bool is_short = item_text(item).size <= ITEM_EMBSTR_MAX;
-    return is_short && !(item->flags & ITEM_RAW) ? "embstr" : "raw";
-}
-
-static const char *encoding_of(const struct storages *storages, const struct item *item) {
-    return item_type(item) == ITEM_RECORD
-               ? record_encoding(item)
-               : storages_class(storages, item_type(item))->encoding(item_value(item));
-}
-
 static void run_object_encoding(struct command_call *call) {
     const struct item *item = find_object(call);
-    if (item != NULL) reply_bulk_text(call->reply, encoding_of(call->storages, item));
+    if (item != NULL) reply_bulk_text(call->reply, object_encoding(call->storages, item));
 }
 
 bool keys_describe(struct command_call *call, struct bytes key, struct buffer *out) {
@@ -433,20 +422,21 @@ bool keys_describe(struct command_call *call, struct bytes key, struct buffer *o
     buffer_append_format(out,
                          "Value at:%p refcount:1 encoding:%s serializedlength:%zu lru_seconds_idle:"
                          "%lld",
-                         (const void *)item, encoding_of(call->storages, item),
+                         (const void *)item, object_encoding(call->storages, item),
                          saved.size - 1, /* of its type */
                          (long long)key_usage_idle_s(&call->storages->access, item));
     buffer_clear(&saved);
     return true;
 }
 
-/* Redis shares the objects of the integers below 10000 and says so by this number. Here no value
- * is shared; clients that compare get the same answers. */
+/* Redis 7.0 shares the objects of the integers below 10000 and says so by this number. Here no
+ * value is shared; clients that compare get the same answers. */
 static void run_object_refcount(struct command_call *call) {
     enum { SHARED_INTEGERS = 10000 };
     struct item *item = find_object(call);
     if (item == NULL) return;
     bool shared = item->flags & ITEM_INTEGER && item_word(item) < SHARED_INTEGERS;
+    if (storages_replies_as_redis_8(call->storages)) shared = false;
     reply_integer(call->reply, shared ? INT32_MAX : 1);
 }
 

@@ -3,6 +3,7 @@ storages_sources += files(
   'emitter_commands.c',
   'eviction.c',
   'keys.c',
+  'object_encoding.c',
   'pause_commands.c',
   'settings_commands.c',
   'sort_commands.c',

@@ -12,6 +12,7 @@
 #include "storages/acl/users.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/settings.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/map.h"
@@ -234,7 +235,8 @@ static int compare_weights_down(const void *one, const void *other) {
 }
 
 /* As strtod() reads a C string to its end: spaces may stand before the number, and "" is 0. */
-static bool parse_score(struct bytes text, double *score) {
+static bool parse_score(const struct storages *storages, struct bytes text, double *score) {
+    if (storages_replies_as_redis_8(storages)) return number_parse_double(text, score);
     const char *zero = text.size == 0 ? NULL : memchr(text.data, 0, text.size);
     if (zero != NULL) text.size = (size_t)(zero - text.data);
     *score = 0;
@@ -255,7 +257,7 @@ static bool weigh(struct sorting *sorting, uint32_t i) {
     sorting->weight_bytes += weight.size;
     if (!sorting->by_letters)
         return !work_try(sorting->call, COST_VISIT + weight.size / 2) ||
-               parse_score(weight, &element->score);
+               parse_score(sorting->call->storages, weight, &element->score);
     element->weight = weight;
     if (weight.data == NULL) element->weight.data = ""; /* It is there, and empty. */
     return true;

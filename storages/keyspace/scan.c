@@ -3,6 +3,7 @@
 
 #include "base/number.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/settings.h"
 #include "storages/keyspace/work.h"
 
 static const int64_t default_count = 10;
@@ -24,7 +25,11 @@ static bool parse_cursor(struct bytes text, uint64_t *cursor) {
 
 bool scan_parse_cursor(struct command_call *call, uint32_t at, struct scan_request *request) {
     *request = (struct scan_request){.call = call, .count = default_count};
-    if (parse_cursor(call->args[at], &request->cursor)) return true;
+    struct bytes text = call->args[at];
+    if (parse_cursor(text, &request->cursor)) {
+        bool is_unsigned = text.size > 0 && (text.data[0] != '-' || request->cursor == 0);
+        if (is_unsigned || !storages_replies_as_redis_8(call->storages)) return true;
+    }
     reply_error(call->reply, "ERR invalid cursor");
     return false;
 }

@@ -11,6 +11,7 @@
 #include "base/table.h"
 #include "storages/acl/users.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 
@@ -301,6 +302,11 @@ bool waiters_parse_timeout(struct command_call *call, uint32_t at, int64_t *time
     /* Rounded up, as Redis has it: a little less than nothing is 0, and what is too large is
      * negative. */
     long double ms = seconds * 1000;
+    if (storages_replies_as_redis_8(call->storages) && call->serves == NULL &&
+        ms > (long double)(INT64_MAX - call->now_ms)) {
+        reply_error(call->reply, "ERR timeout is out of range");
+        return false;
+    }
     *timeout_ms = ms > -0x1p63L && ms < 0x1p63L ? (int64_t)ms : INT64_MIN;
     if (*timeout_ms >= 0 && (long double)*timeout_ms < ms)
         *timeout_ms = *timeout_ms == INT64_MAX ? INT64_MIN : *timeout_ms + 1;
@@ -375,7 +381,9 @@ static void judge_all(struct waiters *waiters, const struct command_registry *re
             storages_judge(waiters->storages, registry, waiter->user, &judged, NULL);
         memory_release(args);
         if (verdict != VERDICT_ALLOWED)
-            dismiss(waiters, waiter, acl_verdict_text(verdict, waiter->command, text));
+            dismiss(waiters, waiter,
+                    compatibility_denial(waiters->storages, waiter->user, verdict, waiter->command,
+                                         text));
     }
 }
 

@@ -14,6 +14,7 @@
 #pragma once
 
 #include "storages/keyspace/keyspace.h"
+#include "storages/keyspace/settings.h"
 
 struct waiter;
 struct waiters;
@@ -28,7 +29,9 @@ bool waiters_parse_timeout(struct command_call *call, uint32_t at, int64_t *time
 /* Whether the command may take from this key: one that is served takes from the key that it is
  * served for. */
 static inline bool waiters_may_take(const struct command_call *call, struct bytes key) {
-    return call->serves == NULL || bytes_equal(*call->serves, key);
+    if (call->serves == NULL || bytes_equal(*call->serves, key)) return true;
+    /* Redis 8 runs an unblocked pop again, so the first of its keys that has an element wins. */
+    return call->command->blocks_on != ITEM_STREAM && storages_replies_as_redis_8(call->storages);
 }
 /* The command has no answer yet: its client waits for one of the `keys` keys from args[first] on;
  * as a follower if the call only reads. Requires a call that is neither served nor in a group. */

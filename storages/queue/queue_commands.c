@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/number.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/settings.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/queue/queue_costs.h"
@@ -191,6 +192,11 @@ static bool parse_lpos_options(struct command_call *call, struct lpos_options *o
         bool has_value = at + 1 < call->count;
         if (has_value && command_option(call, at, "rank")) {
             if (!command_integer(call, at + 1, &options->rank)) return false;
+            if (options->rank == INT64_MIN && storages_replies_as_redis_8(call->storages)) {
+                reply_error(call->reply, "ERR value is out of range, value must between "
+                                         "-9223372036854775807 and 9223372036854775807");
+                return false;
+            }
             if (options->rank == 0) {
                 reply_error(call->reply,
                             "ERR RANK can't be zero: use 1 to start from the first match, 2 from "

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/settings.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
@@ -158,7 +159,26 @@ static bool is_lone_start(const struct command_call *call, int64_t *start) {
     return command_has_level(call, LEVEL_OF_REDIS_8) && number_parse_i64(call->args[2], start);
 }
 
+/* Redis 8 checks a range that starts at this argument before it looks at the key. False after an
+ * error reply. */
+static bool check_range_first(struct command_call *call, uint32_t at, bool is_bitcount) {
+    int64_t bound;
+    bool in_bits;
+    if (!storages_replies_as_redis_8(call->storages) || call->count <= at) return true;
+    bool has_end = call->count > at + 1, has_unit = call->count > at + 2;
+    if (call->count > at + 3 || (is_bitcount && !has_end && !is_lone_start(call, &bound))) {
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+        return false;
+    }
+    /* BITPOS checks the unit before the end. */
+    return command_integer(call, at, &bound) &&
+           (!has_unit || is_bitcount || parse_unit(call, at + 2, &in_bits)) &&
+           (!has_end || command_integer(call, at + 1, &bound)) &&
+           (!has_unit || parse_unit(call, at + 2, &in_bits));
+}
+
 static void run_bitcount(struct command_call *call) {
+    if (!check_range_first(call, 2, true)) return;
     char scratch[RECORD_SCRATCH_SIZE];
     struct bytes text;
     bool wrong_type;
@@ -216,6 +236,7 @@ static void run_bitpos(struct command_call *call) {
         reply_error(call->reply, "ERR The bit argument must be 1 or 0.");
         return;
     }
+    if (!check_range_first(call, 3, false)) return;
     bool wrong_type;
     struct item *item = keyspace_find_typed(call, call->args[1], ITEM_RECORD, &wrong_type);
     if (wrong_type) return;

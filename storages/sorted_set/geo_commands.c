@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/settings.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/sorted_set/geo_arguments.h"
@@ -50,8 +51,13 @@ void geo_reply_distance(struct command_call *call, double distance) {
 void geo_reply_place(struct command_call *call, struct place place) {
     reply_array(call->reply, 2);
     work_add(call->storages, 3 * COST_PRINT_FLOAT);
-    reply_long_double(call->reply, place.longitude);
-    reply_long_double(call->reply, place.latitude);
+    if (storages_replies_as_redis_8(call->storages)) {
+        reply_shortest_double(call->reply, place.longitude);
+        reply_shortest_double(call->reply, place.latitude);
+    } else {
+        reply_long_double(call->reply, place.longitude);
+        reply_long_double(call->reply, place.latitude);
+    }
 }
 
 /* --- GEOADD ---------------------------------------------------------------------------------- */

@@ -6,8 +6,10 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/shortest_double.h"
 #include "storages/command/sample.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/storages.h"
@@ -78,7 +80,7 @@ void sorted_set_reply_header(struct command_call *call, uint64_t count, bool wit
 
 void sorted_set_reply_score(struct command_call *call, double score) {
     work_add(call->storages, cost_of_printing(score));
-    reply_double(call->reply, score);
+    compatibility_reply_double(call, score);
 }
 
 bool sorted_set_build(struct command_call *call, struct sorted_set *result, struct bytes member,
@@ -409,7 +411,11 @@ static void reply_scanned_score(struct command_call *call, double score, bool is
     char text[NUMBER_DOUBLE_TEXT_MAX];
     bool whole = is_packed && score >= -packed_integer_bound && score <= packed_integer_bound &&
                  (double)(int64_t)score == score;
-    size_t size = whole ? number_print_i64(text, (int64_t)score) : number_print_double(text, score);
+    size_t size;
+    if (is_packed && storages_replies_as_redis_8(call->storages))
+        size = shortest_double_print(text, score);
+    else
+        size = whole ? number_print_i64(text, (int64_t)score) : number_print_double(text, score);
     work_add(call->storages, cost_of_printing(score));
     reply_bulk(call->reply, bytes_of(text, size));
 }

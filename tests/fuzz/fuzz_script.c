@@ -58,10 +58,11 @@ static void call(struct engine_host *host, const struct bytes *args, uint32_t co
     }
 }
 
-static bool check(struct engine_host *host, const struct bytes *args, uint32_t count, bool *may) {
+static const char *check(struct engine_host *host, const struct bytes *args, uint32_t count,
+                         bool *may) {
     (void)host;
     *may = args[0].size > 3;
-    return count < 3;
+    return count < 3 ? NULL : "ERR no such command";
 }
 
 static void log_nothing(struct engine_host *host, int level, struct bytes text) {

@@ -23,6 +23,11 @@ static struct {
     jmp_buf stop;
 } run;
 
+bool library_is_as_redis_8(lua_State *lua) {
+    (void)lua;
+    return true;
+}
+
 uint32_t library_level(lua_State *lua) {
     (void)lua;
     return LEVEL_NEWEST;

@@ -20,11 +20,13 @@ static void call(struct engine_host *host, const struct bytes *args, uint32_t co
         reply_error(reply, "ERR Unknown Redis command called from script");
 }
 
-static bool check(struct engine_host *host, const struct bytes *args, uint32_t count, bool *may) {
+static const char *check(struct engine_host *host, const struct bytes *args, uint32_t count,
+                         bool *may) {
     (void)host;
     (void)count;
     *may = !bytes_equal(args[0], BYTES("shutdown"));
-    return !bytes_equal(args[0], BYTES("nosuch"));
+    bool is_known = !bytes_equal(args[0], BYTES("nosuch"));
+    return is_known ? NULL : "ERR Invalid command passed to redis.acl_check_cmd()";
 }
 
 static void log_text(struct engine_host *host, int level, struct bytes text) {

@@ -106,6 +106,12 @@ static int cjson_decode_invalid_numbers(lua_State *lua) {
     return 1;
 }
 
+static int cjson_decode_array_with_array_mt(lua_State *lua) {
+    struct json_settings *settings = begin_setting(lua, 1);
+    named_setting(lua, 1, &settings->marks_arrays, switch_names);
+    return 1;
+}
+
 static int cjson_encode_sparse_array(lua_State *lua) {
     struct json_settings *settings = begin_setting(lua, 3);
     named_setting(lua, 1, &settings->sparse_as_object, switch_names);
@@ -130,12 +136,16 @@ static const luaL_Reg cjson_functions[] = {
     {"encode_invalid_numbers", cjson_encode_invalid_numbers},
     {"decode_invalid_numbers", cjson_decode_invalid_numbers},
     {"new", cjson_new},
+    {"decode_array_with_array_mt", cjson_decode_array_with_array_mt}, /* last: only in Redis 8 */
 };
 
 static int cjson_new(lua_State *lua) {
     lua_newtable(lua);
-    memcpy(lua_newuserdata(lua, sizeof(first_settings)), &first_settings, sizeof(first_settings));
-    for (size_t i = 0; i < COUNT_OF(cjson_functions); i++) {
+    bool as_redis_8 = library_is_as_redis_8(lua);
+    size_t size =
+        as_redis_8 ? sizeof(first_settings) : offsetof(struct json_settings, marks_arrays);
+    memcpy(lua_newuserdata(lua, size), &first_settings, size);
+    for (size_t i = 0; i < COUNT_OF(cjson_functions) - (as_redis_8 ? 0 : 1); i++) {
         lua_pushvalue(lua, -1);
         lua_pushcclosure(lua, cjson_functions[i].func, 1);
         lua_setfield(lua, -3, cjson_functions[i].name);

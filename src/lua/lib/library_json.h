@@ -18,7 +18,12 @@ struct json_settings {
     /* An array is sparse if its last index is above `sparse_safe` and above `sparse_ratio` times
      * the number of its values. It is refused then, or written as an object. */
     int32_t sparse_as_object, sparse_ratio, sparse_safe;
+    /* Decoded arrays get a metatable that marks them as arrays, so an empty one is encoded as [].
+     * Allocated only under `redis-compatibility 8`, because a script's memory is digested. */
+    int32_t marks_arrays;
 };
+
+#define JSON_ARRAY_MARK "__is_cjson_array"
 
 enum {
     JSON_NUMBER_DIGITS_MAX = 14,

@@ -292,8 +292,18 @@ static void decode_object(struct decoder *decoder) {
     decoder->depth--;
 }
 
+static void mark_as_array(lua_State *lua) {
+    library_charge(lua, UNITS_PER_TABLE);
+    lua_createtable(lua, 0, 1);
+    lua_pushboolean(lua, 1);
+    lua_setfield(lua, -2, JSON_ARRAY_MARK);
+    lua_setmetatable(lua, -2);
+}
+
 static void decode_array(struct decoder *decoder) {
     begin_table(decoder);
+    if (library_is_as_redis_8(decoder->lua) && decoder->settings->marks_arrays)
+        mark_as_array(decoder->lua);
     for (int i = 1; decoder->token != TOKEN_ARRAY_END; i++) {
         decode_value(decoder);
         lua_rawseti(decoder->lua, -2, i);

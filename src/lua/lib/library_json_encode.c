@@ -140,6 +140,13 @@ static int32_t array_size(struct encoder *encoder) {
     return last;
 }
 
+static bool is_marked_as_array(lua_State *lua) {
+    if (!library_is_as_redis_8(lua) || !luaL_getmetafield(lua, -1, JSON_ARRAY_MARK)) return false;
+    bool is_marked = lua_toboolean(lua, -1);
+    lua_pop(lua, 1);
+    return is_marked;
+}
+
 static void encode_value(struct encoder *encoder, int32_t depth);
 
 static void encode_array(struct encoder *encoder, int32_t size, int32_t depth) {
@@ -204,8 +211,9 @@ static void encode_value(struct encoder *encoder, int32_t depth) {
             luaL_error(lua, "Cannot serialise, excessive nesting (%d)", depth);
         (void)library_push_table(lua, -1);
         lua_replace(lua, -2);
-        int32_t size = array_size(encoder);
-        if (size > 0)
+        bool is_marked = is_marked_as_array(lua);
+        int32_t size = is_marked ? (int32_t)lua_objlen(lua, -1) : array_size(encoder);
+        if (size > 0 || is_marked)
             encode_array(encoder, size, depth);
         else
             encode_object(encoder, depth);

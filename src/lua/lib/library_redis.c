@@ -2,8 +2,10 @@
 #include <stdio.h>
 
 #include "base/number.h"
+#include "base/shortest_double.h"
 #include "src/lua/vm/engine_internal.h"
 #include "src/lua/vm/library.h"
+#include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/costs.h"
 
 _Static_assert(NUMBER_DOUBLE_TEXT_MAX <= 32, "NUMBER_SIZE");
@@ -60,6 +62,11 @@ static int redis_status_reply(lua_State *lua) {
 /* --- commands -----------------------------------------------------------------------------------
  */
 
+static size_t print_argument(lua_State *lua, char *text, double number) {
+    if (!library_is_as_redis_8(lua)) return number_print_double(text, number);
+    return shortest_double_print(text, number == 0 ? 0 : number); /* -0 loses its sign */
+}
+
 /* The arguments as spans of Lua's strings, which stay where they are; or a text for an error. */
 static const char *take_arguments(lua_State *lua, struct engine *engine, uint32_t count) {
     if (count == 0) return "ERR Please specify at least one argument for this redis lib call";
@@ -73,7 +80,7 @@ static const char *take_arguments(lua_State *lua, struct engine *engine, uint32_
             args[i].data = lua_tolstring(lua, at, &args[i].size);
         } else if (lua_type(lua, at) == LUA_TNUMBER) {
             char *text = engine->numbers.data + engine->numbers.size;
-            size_t size = number_print_double(text, lua_tonumber(lua, at));
+            size_t size = print_argument(lua, text, lua_tonumber(lua, at));
             if (engine_has_limits(engine))
                 library_charge(lua, cost_of_printing(lua_tonumber(lua, at)));
             engine->numbers.size += NUMBER_SIZE;
@@ -153,8 +160,8 @@ static int redis_acl_check_cmd(lua_State *lua) {
     struct engine_host *host = engine->run->host;
     bool may = false;
     if (engine_has_limits(engine)) charge_arguments(lua, engine, count);
-    if (!host->check(host, (const struct bytes *)(const void *)engine->args.data, count, &may))
-        return values_raise(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
+    problem = host->check(host, (const struct bytes *)(const void *)engine->args.data, count, &may);
+    if (problem != NULL) return values_raise(lua, problem);
     if (engine_has_limits(engine)) library_charge(lua, host->work);
     lua_pushboolean(lua, may);
     return 1;
@@ -172,7 +179,8 @@ static int redis_log(lua_State *lua) {
         return values_raise(lua, "ERR First argument must be a number (log level).");
     int level = (int)lua_tonumber(lua, 1);
     if (level < LEVEL_DEBUG || level > LEVEL_WARNING)
-        return values_raise(lua, "ERR Invalid debug level.");
+        return values_raise(lua, library_is_as_redis_8(lua) ? "ERR Invalid log level."
+                                                            : "ERR Invalid debug level.");
     struct engine *engine = engine_of(lua);
     struct buffer *line = &engine->reply;
     line->size = 0;
@@ -225,7 +233,9 @@ static int redis_replicate_commands(lua_State *lua) {
 static int redis_set_repl(lua_State *lua) {
     enum { ALL = 3 };
     if (lua_gettop(lua) != 1)
-        return values_raise(lua, "ERR redis.set_repl() requires two arguments.");
+        return values_raise(lua, library_is_as_redis_8(lua)
+                                     ? "ERR redis.set_repl() requires one argument."
+                                     : "ERR redis.set_repl() requires two arguments.");
     int flags = (int)lua_tonumber(lua, -1);
     if ((flags & ~ALL) != 0)
         return values_raise(
@@ -273,8 +283,15 @@ static const struct {
     {"REPL_SLAVE", 2},
     {"REPL_REPLICA", 2},
     {"REPL_ALL", 3},
-    {"REDIS_VERSION_NUM", 0x0007000f},
 };
+
+void library_set_version(lua_State *lua, bool as_redis_8) {
+    struct reported_version version = compatibility_version(as_redis_8);
+    lua_pushinteger(lua, version.number);
+    lua_setfield(lua, -2, "REDIS_VERSION_NUM");
+    lua_pushstring(lua, version.text);
+    lua_setfield(lua, -2, "REDIS_VERSION");
+}
 
 void library_open_redis(lua_State *lua) {
     lua_newtable(lua);
@@ -286,7 +303,6 @@ void library_open_redis(lua_State *lua) {
         lua_pushinteger(lua, numbers[i].value);
         lua_setfield(lua, -2, numbers[i].name);
     }
-    lua_pushliteral(lua, "7.0.15");
-    lua_setfield(lua, -2, "REDIS_VERSION");
+    library_set_version(lua, library_is_as_redis_8(lua));
     lua_setfield(lua, LUA_GLOBALSINDEX, "redis");
 }

@@ -37,6 +37,10 @@ uint32_t library_level(lua_State *lua) {
     return engine_of(lua)->config.level;
 }
 
+bool library_is_as_redis_8(lua_State *lua) {
+    return engine_of(lua)->config.as_redis_8;
+}
+
 uint64_t library_random(lua_State *lua) {
     return random_next(&engine_of(lua)->random);
 }

@@ -24,8 +24,9 @@ struct engine_host {
     /* redis.call and redis.pcall: carries a command out, or says in an error why not. */
     void (*call)(struct engine_host *host, const struct bytes *args, uint32_t count,
                  struct reply *reply);
-    /* redis.acl_check_cmd: false if there is no such command; *may: the caller may run it. */
-    bool (*check)(struct engine_host *host, const struct bytes *args, uint32_t count, bool *may);
+    /* redis.acl_check_cmd: returns an error text, or NULL and whether the caller may run it. */
+    const char *(*check)(struct engine_host *host, const struct bytes *args, uint32_t count,
+                         bool *may);
     void (*log)(struct engine_host *host, int level, struct bytes text); /* levels as LOG_ has */
     bool gives_up; /* out, by call(): the run ends there, without a reply */
     /* The rest has an effect from LEVEL_OF_LIMITS on. */
@@ -39,6 +40,7 @@ struct engine_config {
     void *region;    /* lent, of one engine at a time; NULL: it reserves its own */
     uint64_t memory; /* bytes that a run may hold */
     uint32_t level;
+    bool as_redis_8; /* redis-compatibility is 8 */
 };
 struct engine *engine_create(const struct engine_config *config);
 void engine_destroy(struct engine *engine); /* NULL is allowed. */

@@ -31,6 +31,9 @@ void library_charge(lua_State *lua, uint64_t units);
  * library does otherwise than in a release, it does from a new level on. */
 uint32_t library_level(lua_State *lua);
 
+/* The engine's: whether `redis-compatibility` is 8. */
+bool library_is_as_redis_8(lua_State *lua);
+
 /* The engine's: pushes the table that the value at this index stands for: of one that programs may
  * only read, the real one behind it; else the value itself. True: it may only be read. */
 bool library_push_table(lua_State *lua, int at);

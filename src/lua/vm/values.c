@@ -307,7 +307,10 @@ static void write_table(struct writer *writer) {
         reply_simple(reply, take_text(writer));
     } else if (push_field(lua, "double", LUA_TNUMBER)) {
         count_bytes(writer, NUMBER_DOUBLE_TEXT_MAX);
-        reply_double(reply, lua_tonumber(lua, -1));
+        if (library_is_as_redis_8(lua))
+            reply_shortest_double(reply, lua_tonumber(lua, -1));
+        else
+            reply_double(reply, lua_tonumber(lua, -1));
     } else if (push_field(lua, "map", LUA_TTABLE)) {
         write_pairs(writer, false);
     } else if (push_field(lua, "set", LUA_TTABLE)) {

@@ -8,6 +8,7 @@
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
 #include "storages/generic/eviction.h"
+#include "storages/keyspace/settings.h"
 
 /* At the node's bound a client is read from while what it has begun is no larger. */
 enum { PARTIAL_AT_BOUND = 64 << 10 };
@@ -229,6 +230,9 @@ static void refuse_unresolved(struct replica *replica, struct session *session,
         bytes_equal_ignoring_case(request->args[0], BYTES("host:"))) {
         /* A browser that was led here must not get commands through by way of its HTTP body. */
         session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    } else if (request->count == 1 && storages_replies_as_redis_8(replica->storages) &&
+               command_lookup(registry, request->args, 1) == NULL) {
+        command_reply_unknown_name(request->args[0], &immediate.reply);
     } else {
         const struct command *command =
             command_resolve(registry, request->args, request->count, &immediate.reply);

@@ -2,14 +2,15 @@
 #include "src/replica/session/rights.h"
 
 #include "base/table.h"
+#include "storages/keyspace/compatibility.h"
 
 /* --- texts --------------------------------------------------------------------------------------
  */
 
-static const char *refusal_text(struct replica *replica, const struct command *command,
-                                enum acl_verdict verdict) {
+static const char *refusal_text(struct replica *replica, uint32_t user,
+                                const struct command *command, enum acl_verdict verdict) {
     _Static_assert(sizeof(replica->level_text) >= ACL_VERDICT_TEXT_SIZE, "it has room");
-    return acl_verdict_text(verdict, command, replica->level_text);
+    return compatibility_denial(replica->storages, user, verdict, command, replica->level_text);
 }
 
 static const char *const group_reasons[] = {
@@ -18,7 +19,7 @@ static const char *const group_reasons[] = {
     [VERDICT_NO_CHANNEL] = "no permission to access one of the channels used as arguments",
 };
 
-static void reply_refusal(struct replica *replica, const struct request *request,
+static void reply_refusal(struct replica *replica, uint32_t user, const struct request *request,
                           enum acl_verdict verdict, struct reply *reply) {
     if (request->in_group)
         reply_error_format(reply,
@@ -27,7 +28,7 @@ static void reply_refusal(struct replica *replica, const struct request *request
                            "the following reason: %s",
                            group_reasons[verdict]);
     else
-        reply_error(reply, refusal_text(replica, request->command, verdict));
+        reply_error(reply, refusal_text(replica, user, request->command, verdict));
 }
 
 /* --- judging ------------------------------------------------------------------------------------
@@ -68,7 +69,7 @@ bool replica_refuses(struct replica *replica, uint32_t user, struct session *ses
     const struct replica_observer *observer = replica->config.observer;
     if (session != NULL && !request->in_group && observer != NULL)
         observer->refused(session, request->command);
-    reply_refusal(replica, request, finding.verdict, reply);
+    reply_refusal(replica, user, request, finding.verdict, reply);
     return true;
 }
 
@@ -121,7 +122,7 @@ const char *session_forbids(struct replica *replica, struct session *session,
     if (!is_early && is_judged_anew(request->command) && !session_is_current(replica, session))
         return NULL;
     tell(replica, session, request, finding, session->in_multi ? CONTEXT_MULTI : CONTEXT_TOP_LEVEL);
-    return refusal_text(replica, request->command, finding.verdict);
+    return refusal_text(replica, session->user, request->command, finding.verdict);
 }
 
 /* --- sessions -----------------------------------------------------------------------------------

@@ -16,6 +16,7 @@
 
 #include "base/memory.h"
 #include "src/replica/session/tracking.h"
+#include "src/replica/state/watches.h"
 #include "src/server/acl/logins.h"
 #include "src/server/cluster/config_transaction.h"
 #include "src/server/disk/own_files.h"
@@ -24,6 +25,7 @@
 #include "src/server/replication/migration.h"
 #include "src/server/state/output_limits.h"
 #include "storages/acl/users.h"
+#include "storages/keyspace/settings.h"
 
 /* Who takes nothing of its replies for so long does not read them. */
 static const uint64_t taking_patience_us = 1000 * 1000;
@@ -625,11 +627,19 @@ static void append_flags(const struct client *client, struct buffer *out) {
     if (out->size == before) buffer_append_byte(out, 'N');
 }
 
+static unsigned count_watches(const struct session *session) {
+    unsigned count = 0;
+    for (const struct watch *watch = session->watches; watch != NULL; watch = watch->next)
+        count++;
+    return count;
+}
+
 /* Redis's line. Its constants are the truth here: argv-mem, arguments lie in the query buffer; rbp
  * and oll, output is one buffer that grows and is given back, whole in rbs, and what it holds in
  * obl and omem. */
 void client_describe(const struct client *client, struct buffer *out) {
     const struct session *session = client->session;
+    bool as_redis_8 = storages_replies_as_redis_8(replica_storages(client->server->replica));
     char peer[CLIENT_ADDRESS_SIZE], own[CLIENT_ADDRESS_SIZE];
     uint64_t now_us = clock_us();
     client_peer_address(client, peer);
@@ -645,15 +655,19 @@ void client_describe(const struct client *client, struct buffer *out) {
                          (unsigned long long)((now_us - client->opened_us) / 1000000),
                          (unsigned long long)((now_us - client->active_us) / 1000000));
     append_flags(client, out);
-    buffer_append_format(out, " db=%u sub=%u psub=%u ssub=%u multi=%d qbuf=%zu qbuf-free=%zu",
-                         session->db, session_subscriptions(session, TOPIC_CHANNEL),
+    buffer_append_format(out, " db=%u sub=%u psub=%u ssub=%u multi=%d", session->db,
+                         session_subscriptions(session, TOPIC_CHANNEL),
                          session_subscriptions(session, TOPIC_PATTERN),
                          session_subscriptions(session, TOPIC_SHARDED),
-                         session->in_multi ? (int)session->multi_count : -1, session->input.size,
+                         session->in_multi ? (int)session->multi_count : -1);
+    if (as_redis_8) buffer_append_format(out, " watch=%u", count_watches(session));
+    buffer_append_format(out, " qbuf=%zu qbuf-free=%zu", session->input.size,
                          session->input.capacity - session->input.size);
     buffer_append_format(out, " argv-mem=0 multi-mem=%zu rbs=%zu rbp=0 obl=%zu oll=0 omem=%zu",
                          session->multi.capacity, session->output.capacity, unsent_bytes(client),
                          unsent_bytes(client));
+    if (as_redis_8)
+        buffer_append_format(out, " omem-shared=0 omem-unshared=%zu", unsent_bytes(client));
     buffer_append_format(
         out, " tot-mem=%zu events=%s%s cmd=%s user=%.*s redir=%lld resp=%u", total,
         ev_is_active(&client->read_watcher) ? "r" : "", client->write_blocked ? "w" : "",
@@ -663,4 +677,9 @@ void client_describe(const struct client *client, struct buffer *out) {
     buffer_append_format(out, " lib-name=%.*s lib-ver=%.*s", (int)session->library_name.size,
                          session->library_name.data, (int)session->library_version.size,
                          session->library_version.data);
+    if (as_redis_8)
+        buffer_append_format(out, " io-thread=0 tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
+                             (unsigned long long)session->input_bytes,
+                             (unsigned long long)session->output_bytes,
+                             (unsigned long long)session->commands_processed);
 }

@@ -15,6 +15,7 @@
 #include "src/server/os/text_file.h"
 #include "storages/acl/users.h"
 #include "storages/generic/user_commands.h"
+#include "storages/keyspace/settings.h"
 
 /* --- showing users ------------------------------------------------------------------------------
  */
@@ -63,6 +64,13 @@ static void run_users(struct command_call *call) {
     memory_release(names);
 }
 
+/* Redis 8 shows sanitize-payload, the default, unless the opposite was set. */
+static uint32_t shown_flags(const struct command_call *call, uint32_t flags) {
+    bool shows_default =
+        storages_replies_as_redis_8(call->storages) && (flags & USER_SKIPS_SANITIZING) == 0;
+    return shows_default ? flags | USER_SANITIZES : flags;
+}
+
 /* As a file has it: "user NAME RULES". */
 static void print_user(const struct command_call *call, struct bytes name,
                        void (*print_rules)(const struct user *, struct buffer *),
@@ -73,6 +81,7 @@ static void print_user(const struct command_call *call, struct bytes name,
     buffer_append_bytes(line, BYTES("user "));
     buffer_append_bytes(line, name);
     buffer_append_byte(line, ' ');
+    user.flags = shown_flags(call, user.flags);
     print_rules(&user, line);
     user_clear(&user);
 }
@@ -134,7 +143,7 @@ static void run_getuser(struct command_call *call) {
         return;
     }
     reply_map(reply, 3 + SELECTOR_PARTS);
-    reply_flags(reply, user.flags);
+    reply_flags(reply, shown_flags(call, user.flags));
     reply_bulk_text(reply, "passwords");
     reply_array(reply, user.passwords.size / PASSWORD_SIZE);
     for (size_t at = 0; at < user.passwords.size; at += PASSWORD_SIZE)
@@ -202,11 +211,15 @@ static void reply_verdict(struct command_call *call, const struct acl_request *j
                           enum acl_verdict verdict, uint32_t at) {
     static const char *const kinds[] = {[VERDICT_NO_KEY] = "key", [VERDICT_NO_CHANNEL] = "channel"};
     struct buffer text = {0};
+    if (storages_replies_as_redis_8(call->storages))
+        buffer_append_format(&text, "User %.*s", (int)call->args[2].size, call->args[2].data);
+    else
+        buffer_append_bytes(&text, BYTES("This user"));
     if (verdict == VERDICT_NO_COMMAND)
-        buffer_append_format(&text, "This user has no permissions to run the '%s' command",
+        buffer_append_format(&text, " has no permissions to run the '%s' command",
                              judged->command->name);
     else
-        buffer_append_format(&text, "This user has no permissions to access the '%.*s' %s",
+        buffer_append_format(&text, " has no permissions to access the '%.*s' %s",
                              (int)judged->args[at].size, judged->args[at].data, kinds[verdict]);
     reply_bulk(call->reply, buffer_bytes(&text));
     buffer_clear(&text);

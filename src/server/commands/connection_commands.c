@@ -8,6 +8,7 @@
 #include "src/server/monitor/acl_log.h"
 #include "src/server/os/version.h"
 #include "storages/acl/users.h"
+#include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/storages.h"
 
 static void run_ping(struct command_call *call) {
@@ -179,7 +180,7 @@ static void reply_hello(struct command_call *call) {
     reply_bulk_text(reply, "server");
     reply_bulk_text(reply, "redis"); /* some clients compare it */
     reply_bulk_text(reply, "version");
-    reply_bulk_text(reply, REDIS_VERSION);
+    reply_bulk_text(reply, compatibility_version_text(call->storages));
     reply_bulk_text(reply, "proto");
     reply_integer(reply, session->protocol);
     reply_bulk_text(reply, "id");
@@ -198,10 +199,12 @@ static void run_hello(struct command_call *call) {
     if (!read_hello(call, &hello)) return;
     if (hello.has_auth && !authenticate(call, hello.user, hello.password)) return;
     if (!client_is_in(call_client(call))) {
-        reply_error(call->reply,
-                    "NOAUTH HELLO must be called with the client already authenticated, otherwise "
-                    "the HELLO AUTH <user> <pass> option can be used to authenticate the client "
-                    "and select the RESP protocol version at the same time");
+        reply_error_format(
+            call->reply,
+            "NOAUTH HELLO must be called with the client already authenticated, otherwise the "
+            "HELLO %sAUTH <user> <pass> option can be used to authenticate the client and select "
+            "the RESP protocol version at the same time",
+            storages_replies_as_redis_8(call->storages) ? "<proto> " : "");
         return;
     }
     if (hello.has_name) {

@@ -8,6 +8,7 @@
 #include "src/server/monitor/info.h"
 #include "src/server/os/version.h"
 #include "src/server/persistence/saver.h"
+#include "storages/keyspace/compatibility.h"
 
 /* --- INFO ------------------------------------------------------------------------------------ */
 
@@ -183,16 +184,19 @@ static void run_shutdown(struct command_call *call) {
 }
 
 static void run_lolwut(struct command_call *call) {
-    static const char text[] = "        __\n"
-                               "   ____/  \\____      hamok: a hammock between nodes\n"
-                               "  /\\_        _/\\\n"
-                               "  |  \\______/  |\n"
-                               "  |            |\n"
-                               "Redis ver. " REDIS_VERSION "\n";
+    static const char picture[] = "        __\n"
+                                  "   ____/  \\____      hamok: a hammock between nodes\n"
+                                  "  /\\_        _/\\\n"
+                                  "  |  \\______/  |\n"
+                                  "  |            |\n";
     int64_t version; /* Each version has this one picture. */
     bool has_version = call->count > 2 && command_option(call, 1, "VERSION");
     if (has_version && !command_integer(call, 2, &version)) return;
-    reply_verbatim(call->reply, "txt", bytes_of_text(text));
+    struct buffer text = {0};
+    buffer_append_format(&text, "%sRedis ver. %s\n", picture,
+                         compatibility_version_text(call->storages));
+    reply_verbatim(call->reply, "txt", buffer_bytes(&text));
+    buffer_clear(&text);
 }
 
 /* --- rows ---------------------------------------------------------------------------------------

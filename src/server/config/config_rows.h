@@ -165,6 +165,10 @@
       CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_PACKED_LISTS, CONFIG_ANY_TEXT)                  \
     X(SET_MAX_INTSET_ENTRIES, "set-max-intset-entries", NULL, "512",                               \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
+    X(SET_MAX_LISTPACK_ENTRIES, "set-max-listpack-entries", NULL, "128",                           \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
+    X(SET_MAX_LISTPACK_VALUE, "set-max-listpack-value", NULL, "64",                                \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
     X(ZSET_MAX_LISTPACK_ENTRIES, "zset-max-listpack-entries", "zset-max-ziplist-entries", "128",   \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
     X(ZSET_MAX_LISTPACK_VALUE, "zset-max-listpack-value", "zset-max-ziplist-value", "64",          \

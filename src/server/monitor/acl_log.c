@@ -6,9 +6,11 @@
 #include "src/server/monitor/login_log.h"
 #include "src/server/state/server_state.h"
 #include "storages/acl/users.h"
+#include "storages/keyspace/compatibility.h"
 
 struct refusal {
     uint64_t count, time_ms; /* how often; the last time, by the wall clock */
+    uint64_t id, created_ms;
     enum refusal_reason reason;
     const char *context;
     struct buffer object, user, client; /* CLIENT LIST's line, as of the last time */
@@ -17,6 +19,7 @@ struct refusal {
 struct acl_log {
     struct refusal *refusals; /* the newest first */
     uint32_t count;
+    uint64_t next_id;
 };
 
 /* Redis's own bounds of what it takes for the same. */
@@ -61,8 +64,12 @@ static void add(struct acl_log *log, struct refusal *refusal, uint64_t max) {
         at++;
     if (at < looked_at) {
         refusal->count += log->refusals[at].count;
+        refusal->id = log->refusals[at].id;
+        refusal->created_ms = log->refusals[at].created_ms;
         refusal_clear(&log->refusals[at]);
     } else {
+        refusal->id = log->next_id++;
+        refusal->created_ms = refusal->time_ms;
         at = log->count++;
         log->refusals = memory_resize(log->refusals, log->count * sizeof(*log->refusals));
     }
@@ -126,17 +133,28 @@ static const char *const reason_names[REFUSAL_REASONS] = {[REFUSAL_AUTH] = "auth
                                                           [REFUSAL_CHANNEL] = "channel",
                                                           [REFUSAL_CERTIFICATE] = "tls-cert"};
 
-static void reply_refusal(struct reply *reply, const struct refusal *refusal, uint64_t now_ms) {
-    reply_map(reply, 7);
-    reply_bulk_text(reply, "count");
-    reply_integer(reply, (int64_t)refusal->count);
+static void reply_number(struct reply *reply, const char *name, uint64_t number) {
+    reply_bulk_text(reply, name);
+    reply_integer(reply, (int64_t)number);
+}
+
+static void reply_refusal(struct command_call *call, const struct refusal *refusal,
+                          uint64_t now_ms) {
+    struct reply *reply = call->reply;
+    bool as_redis_8 = storages_replies_as_redis_8(call->storages);
+    reply_map(reply, as_redis_8 ? 10 : 7);
+    reply_number(reply, "count", refusal->count);
     reply_text(reply, "reason", bytes_of_text(reason_names[refusal->reason]));
     reply_text(reply, "context", bytes_of_text(refusal->context));
     reply_text(reply, "object", buffer_bytes(&refusal->object));
     reply_text(reply, "username", buffer_bytes(&refusal->user));
     reply_bulk_text(reply, "age-seconds");
-    reply_double(reply, (double)(int64_t)(now_ms - refusal->time_ms) / 1000);
+    compatibility_reply_double(call, (double)(int64_t)(now_ms - refusal->time_ms) / 1000);
     reply_text(reply, "client-info", buffer_bytes(&refusal->client));
+    if (!as_redis_8) return;
+    reply_number(reply, "entry-id", refusal->id);
+    reply_number(reply, "timestamp-created", refusal->created_ms);
+    reply_number(reply, "timestamp-last-updated", refusal->time_ms);
 }
 
 void acl_log_run(struct command_call *call) {
@@ -156,5 +174,5 @@ void acl_log_run(struct command_call *call) {
     if (count > log->count) count = log->count;
     reply_array(call->reply, (uint64_t)count);
     for (int64_t i = 0; i < count; i++)
-        reply_refusal(call->reply, &log->refusals[i], wall_clock_ms());
+        reply_refusal(call, &log->refusals[i], wall_clock_ms());
 }

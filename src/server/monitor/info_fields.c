@@ -26,6 +26,7 @@
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/saver.h"
 #include "storages/emitter/emitter.h"
+#include "storages/keyspace/compatibility.h"
 #include "storages/scripts/scripts.h"
 
 /* tests/purity/test_shown.py looks for a test that names each NUMBER and TEXT. */
@@ -74,6 +75,10 @@ static void print_system(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s %s %s", facts->system.sysname, facts->system.release,
                          facts->system.machine);
 }
+static void print_redis_version(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s",
+                         compatibility_version_text(replica_storages(facts->server->replica)));
+}
 static void print_commit(const struct info_facts *facts, struct buffer *out) {
     (void)facts;
     buffer_append_format(out, "%s", version_commit());
@@ -105,8 +110,8 @@ DEFINE_NUMBER(hz, CONFIG_NUMBER(facts->config, HZ))
 DEFINE_NUMBER(server_time_us, wall_clock_ms() * 1000)
 
 static const struct info_field server_fields[] = {
-    CONSTANT("redis_version", REDIS_VERSION,
-             "the version whose commands these are; first: tools take the first \"version:\""),
+    /* First, because some tools take the first "version:" that they find. */
+    TEXT("redis_version", print_redis_version),
     CONSTANT("server_name", "hamok", "what this is"),
     CONSTANT("hamok_version", HAMOK_VERSION, "the build's"),
     TEXT("hamok_commit", print_commit),

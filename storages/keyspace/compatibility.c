@@ -1,0 +1,40 @@
+/* compatibility.c: see compatibility.h. */
+#include "storages/keyspace/compatibility.h"
+
+#include <stdio.h>
+
+#include "storages/acl/users.h"
+#include "storages/keyspace/storages.h"
+
+#define VERSION(major, minor, patch)                                                               \
+    ((struct reported_version){#major "." #minor "." #patch,                                       \
+                               (major) << 16 | (minor) << 8 | (patch)})
+
+struct reported_version compatibility_version(bool as_redis_8) {
+    return as_redis_8 ? VERSION(7, 2, 0) : VERSION(7, 0, 15);
+}
+
+const char *compatibility_version_text(const struct storages *storages) {
+    return compatibility_version(storages_replies_as_redis_8(storages)).text;
+}
+
+void compatibility_reply_double(struct command_call *call, double value) {
+    if (storages_replies_as_redis_8(call->storages))
+        reply_shortest_double(call->reply, value);
+    else
+        reply_double(call->reply, value);
+}
+
+const char *compatibility_denial(const struct storages *storages, uint32_t user,
+                                 enum acl_verdict verdict, const struct command *command,
+                                 char room[ACL_VERDICT_TEXT_SIZE]) {
+    enum { SHOWN_NAME_MAX = ACL_VERDICT_TEXT_SIZE / 2 };
+    if (!storages_replies_as_redis_8(storages)) return acl_verdict_text(verdict, command, room);
+    if (verdict == VERDICT_NO_KEY) return "NOPERM No permissions to access a key";
+    if (verdict == VERDICT_NO_CHANNEL) return "NOPERM No permissions to access a channel";
+    struct bytes name = bytes_slice(storages_user_name(storages, user), 0, SHOWN_NAME_MAX);
+    (void)snprintf(room, ACL_VERDICT_TEXT_SIZE,
+                   "NOPERM User %.*s has no permissions to run the '%s' command", (int)name.size,
+                   name.data, command->name);
+    return room;
+}

@@ -25,6 +25,8 @@ test('format', find_program('../../scripts/format'), args: ['--check'], suite: '
 test('shown', find_program('test_shown.py'), suite: 'source')
 test('compatibility', find_program('compatibility.py'), suite: 'source')
 test('raft_commands', find_program('raft_commands.py'), suite: 'source')
+test('links', find_program('links.py'), suite: 'source')
+test('links_finds', find_program('test_links.py'), suite: 'source')
 test('directives', find_program('directives.py'), args: [write_manual], suite: 'source')
 lint = find_program('../../scripts/lint')
 test('lint', lint, args: ['--in', meson.project_build_root(), '--uncommitted'], suite: 'source', timeout: 900)

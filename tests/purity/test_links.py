@@ -1,0 +1,40 @@
+#!/usr/bin/env python3
+"""Tests of links.py: it reports each kind of broken reference, and nothing else."""
+import pathlib
+import tempfile
+import unittest
+
+import links
+
+DOCS = "docs"  # Paths are assembled, so that links.py does not check the cases in this file.
+PAGE = "# Title\n\n## The `-OOM` error (memory)\n\n## Title\n\n```\n# a comment\n```\n"
+
+# A file, its text, and whether the reference in it is broken.
+CASES = [
+    ("README.md", f"[a]({DOCS}/page.md#the--oom-error-memory)", False),
+    (f"{DOCS}/other.md", "[a](page.md#title-1) [b](../docs) [c](https://example.org/gone.md)", False),
+    (f"{DOCS}/other.md", "# Here\n[a](#here) `[b](gone.md)`\n```\n[c](gone.md)\n```\n", False),
+    (f"{DOCS}/other.md", "[a](gone.md)", True),
+    (f"{DOCS}/other.md", "![a](gone.svg)", True),
+    (f"{DOCS}/other.md", "[a\nb](page.md#gone)", True),
+    (f"{DOCS}/other.md", "[a](page.md#a-comment)", True),
+    (f"{DOCS}/other.md", "[a](#title)", True),
+    ("src/a.c", f"/* See {DOCS}/page.md. */", False),
+    ("src/a.c", f"/* See {DOCS}/gone.md. */", True),
+    ("src/a.c", f"/* See {DOCS}/page.md#gone */", True),
+]
+
+
+class Links(unittest.TestCase):
+    def test_cases(self):
+        for name, text, is_broken in CASES:
+            with self.subTest(text), tempfile.TemporaryDirectory() as folder:
+                root = pathlib.Path(folder)
+                for path, content in ((root / DOCS / "page.md", PAGE), (root / name, text)):
+                    path.parent.mkdir(exist_ok=True)
+                    path.write_text(content, encoding="utf-8")
+                self.assertEqual(len(links.problems_in(root)), int(is_broken))
+
+
+if __name__ == "__main__":
+    unittest.main()

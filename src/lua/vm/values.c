@@ -112,9 +112,10 @@ static void push_verbatim(lua_State *lua, struct bytes text) {
     wrap(lua, "verbatim_string");
 }
 
+/* INCREX can return a long double that is too large for Lua. It becomes an infinity. */
 static void push_double(lua_State *lua, struct bytes text) {
     double number;
-    bool is_one = number_parse_double(text, &number);
+    bool is_one = number_parse_bound(text, &number);
     CHECK(is_one);
     lua_pushnumber(lua, number);
     wrap(lua, "double");

@@ -31,7 +31,8 @@ ZSCAN large 0
 ZPOPMIN small
 """, (script(text) for text in (
     "return {double=0.1}", "return redis.call('echo', 1/0)", "return redis.call('echo', 2^62 + 1024)",
-    "redis.setresp(3) return redis.call('zscore', 'small', 'c')")))
+    "redis.setresp(3) return redis.call('zscore', 'small', 'c')",
+    "redis.setresp(3) return redis.call('increx', 'n', 'byfloat', '1e400')[1].double > 1e308")))
 
 section("replies", "encodings follow the limits", f"""
 SADD s a b c

@@ -40,6 +40,10 @@ static const char block_sizes[] =
     "raft set list-max-listpack-size {d} stream-node-max-entries 1{d}|"
     "raft set list-max-listpack-size -1 stream-node-max-entries {d}";
 
+static const char compatibilities[] = "raft set redis-compatibility 0|"
+                                      "raft set redis-compatibility 1 set-max-listpack-entries 128|"
+                                      "raft set redis-compatibility 1 set-max-listpack-entries {d}";
+
 /* A unit that has been sent in this step, and whose call under test has not run yet. */
 struct sent {
     struct unit_plan plan;
@@ -127,8 +131,14 @@ static bool is_intact(struct run *run, uint8_t db, uint32_t sample) {
     snprintf(name, sizeof(name), "k%u", sample);
     const struct bytes type[] = {BYTES("type"), bytes_of_text(name)};
     const struct bytes encoding[] = {BYTES("object"), BYTES("encoding"), bytes_of_text(name)};
-    return replies_with(run, db, type, COUNT_OF(type), samples[sample].type) &&
-           replies_with(run, db, encoding, COUNT_OF(encoding), samples[sample].encoding);
+    if (!replies_with(run, db, type, COUNT_OF(type), samples[sample].type)) return false;
+    /* The samples' encodings have the names of Redis 7.0. */
+    struct storages_settings *settings = storages_settings(twins_storages(&run->twins, run->node));
+    int64_t compatibility = settings->redis_compatibility;
+    settings->redis_compatibility = COMPATIBILITY_REDIS_7_0;
+    bool is_same = replies_with(run, db, encoding, COUNT_OF(encoding), samples[sample].encoding);
+    settings->redis_compatibility = compatibility;
+    return is_same;
 }
 
 static uint32_t present_conditions(struct run *run, const struct session *session) {
@@ -425,12 +435,19 @@ static void flush_keys(struct run *run) {
     finish_requests(run);
 }
 
+static void switch_compatibility(struct run *run) {
+    struct unit unit = unit_of_template(run->generator, compatibilities);
+    send_as_operator(run, &unit);
+    finish_requests(run);
+}
+
 static void between_steps(struct run *run) {
     struct generator *generator = run->generator;
     if (run->needs_setup && generator_one_in(generator, 6)) set_up(run);
     if (generator_one_in(generator, 40)) twins_run(&run->twins, generator_below(generator, 500000));
     if (key_count(run) > KEYS_MAX) flush_keys(run);
     if (generator_one_in(generator, 40)) evict(run);
+    if (generator_one_in(generator, 60)) switch_compatibility(run);
     if (generator_one_in(generator, 16)) twins_compare_states(&run->twins);
     size_t bytes = (size_t)1 << generator_below(generator, 12);
     run->report->snapshots += twins_continue_snapshot(&run->twins, bytes);

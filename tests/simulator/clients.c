@@ -490,6 +490,8 @@ static void write_program(struct buffer *out, uint32_t key) {
         "local t, n = {}, math.random(50) "
         "for i = 1, n do t[{}] = i t[tostring({})] = i t[i * 0.1] = function() end end "
         "local s = tostring(t) .. collectgarbage('count') "
+        "redis.call('set', KEYS[1], n / 10) " /* both depend on redis-compatibility */
+        "s = s .. redis.call('get', KEYS[1]) .. redis.REDIS_VERSION "
         "for k, v in pairs(t) do s = s .. tostring(k) .. tostring(v) end "
         "redis.call('set', KEYS[1], redis.sha1hex(s) .. s, 'px', n * 10) "
         "return redis.call('get', KEYS[1])";
@@ -520,6 +522,11 @@ static void write_function(struct world *world, struct buffer *out, uint32_t key
     buffer_clear(&text);
 }
 
+/* In one seed of three. Each change of the setting replaces the Lua engine on every node. */
+static bool switches_compatibility(const struct world *world) {
+    return random_mix(world->options->seed ^ 0x436f) % 3 == 0;
+}
+
 /* Keys that expire: for the digests, the ticks and the reads that meet a deadline. */
 static void make_noise(struct world *world, struct client *client, struct buffer *out) {
     const struct clients *clients = world->clients;
@@ -544,7 +551,10 @@ static void make_noise(struct world *world, struct client *client, struct buffer
         expect(client, WAITING_NOISE, 0);
         return;
     }
-    if (world_chance(world, 500)) {
+    if (key == 0 && switches_compatibility(world)) {
+        snprintf(words, sizeof(words), "RAFT SET redis-compatibility %u",
+                 (unsigned)world_below(world, 2));
+    } else if (world_chance(world, 500)) {
         snprintf(words, sizeof(words), "SET n%u x PX %u", key,
                  (unsigned)world_between(world, 1, 300));
     } else {

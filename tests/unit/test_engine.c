@@ -366,7 +366,8 @@ Test(engine, the_same_in_every_version) {
 Test(engine, programs_come_to_the_same_at_each_level) {
     static const struct {
         uint32_t level, probe;
-    } known[] = {{4, 1072994772}, {5, 1385792308}, {6, 1385792308}, {7, 736130314}};
+    } known[] = {{4, 1072994772}, {5, 1385792308}, {6, 1385792308},
+                 {7, 736130314},  {8, 736130314},  {9, 736130314}};
     for (size_t i = 0; i < COUNT_OF(known); i++) {
         uint32_t probe = probe_programs(NULL, known[i].level);
         cr_expect_eq(probe, known[i].probe, "level %u: %u", known[i].level, probe);

@@ -7,6 +7,7 @@
 
 #include "base/number.h"
 #include "base/random.h"
+#include "base/shortest_double.h"
 
 Test(number, reads_only_the_strict_decimal_form) {
     static const struct {
@@ -244,4 +245,21 @@ Test(number, takes_and_prints_long_doubles_as_incrbyfloat) {
     long double value;
     cr_expect(number_parse_long_double(bytes_of(digits, 5119), &value));
     cr_expect(!number_parse_long_double(bytes_of(digits, 5120), &value));
+}
+
+/* The corpus compares the digits and the layout with Redis 8. */
+Test(number, the_shortest_form_reads_back_equal) {
+    enum { SAMPLES = 50000, POWERS = 2047 };
+    struct random random;
+    random_init(&random, 1);
+    for (uint64_t i = 0; i < SAMPLES; i++) {
+        uint64_t bits = i < POWERS ? i << 52 : random_next(&random);
+        double value, read = 0;
+        memcpy(&value, &bits, sizeof(value));
+        if (isnan(value)) continue;
+        char text[NUMBER_DOUBLE_TEXT_MAX];
+        struct bytes printed = bytes_of(text, shortest_double_print(text, value));
+        if (!number_parse_double(printed, &read) || read != value)
+            cr_assert_fail("%a: %.*s", value, (int)printed.size, printed.data);
+    }
 }

@@ -21,6 +21,7 @@ struct step {
 #define TWO(name, first, second)                                                                   \
     "FUNCTION LOAD REPLACE \"#!lua name=" name "\\nlocal function f() return '" name "' end "      \
     "redis.register_function('" first "', f) redis.register_function('" second "', f)\"\r\n"
+#define IS_7_0 "EVAL \"return redis.REDIS_VERSION == '7.0.15'\" 0\r\n"
 #define LISTED(name)                                                                               \
     "*6\r\n$4\r\nname\r\n$2\r\n" name "\r\n$11\r\ndescription\r\n$-1\r\n$5\r\nflags\r\n*0\r\n"
 
@@ -34,6 +35,24 @@ static const struct {
        "-NOSCRIPT No matching script. Please use EVAL.\r\n"},
       {'b', "SCRIPT LOAD \"return 2\"\r\n", "$40\r\n7f923f79fe76194c868d7e1d0820de36700eb649\r\n"},
       {'a', "EVALSHA 7f923f79fe76194c868d7e1d0820de36700eb649 0\r\n", ":2\r\n"}}},
+    {"redis-compatibility changes cached scripts and functions both ways",
+     {{'a', LOAD "function() return {double = 0.1} end)\"\r\nFCALL f 0\r\n",
+       "$1\r\nx\r\n$19\r\n0.10000000000000001\r\n"},
+      {'b', IS_7_0, ":1\r\n"},
+      {'a', "RAFT SET redis-compatibility 1\r\n", "+OK\r\n"},
+      {'b', "FCALL f 0\r\n" IS_7_0, "$3\r\n0.1\r\n$-1\r\n"},
+      {'a', "RAFT SET redis-compatibility 0\r\n", "+OK\r\n"},
+      {'b', "FCALL f 0\r\n" IS_7_0, "$19\r\n0.10000000000000001\r\n:1\r\n"}}},
+    {"a library registers the same functions under both values of redis-compatibility",
+     {{'a', "RAFT SET redis-compatibility 1\r\n", "+OK\r\n"},
+      {'a',
+       "FUNCTION LOAD REPLACE \"#!lua name=x\\n"
+       "redis.register_function('f' .. redis.REDIS_VERSION_NUM, "
+       "function() return redis.REDIS_VERSION ~= '7.0.15' end)\"\r\n",
+       "$1\r\nx\r\n"},
+      {'b', "FCALL f458767 0\r\n", ":1\r\n"},
+      {'a', "RAFT SET redis-compatibility 0\r\n", "+OK\r\n"},
+      {'b', "FCALL f458767 0\r\nFUNCTION FLUSH\r\n", "$-1\r\n+OK\r\n"}}},
     {"a text that only read on one node is too",
      {{'b', "EVAL_RO \"return 2\" 0\r\n", ":2\r\n"},
       {'a', "SCRIPT EXISTS 7f923f79fe76194c868d7e1d0820de36700eb649\r\n", "*1\r\n:1\r\n"}}},

@@ -63,6 +63,8 @@ static const struct command_family *const families[] = {
     &stream_group_family,
     &stream_info_family,
     &stream_read_family,
+    &stream_ack_family,
+    &idmp_family,
     &user_family, /* after its container */
 };
 /* clang-format on */

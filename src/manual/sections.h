@@ -146,6 +146,10 @@
         "Streams are kept in blocks of so many bytes, which XTRIM ~ removes whole. 0: no limit.")  \
     DIRECTIVE(STREAM_NODE_MAX_ENTRIES,                                                             \
         "And of so many entries, deleted ones included. 0: no limit.")                             \
+    DIRECTIVE(STREAM_IDMP_DURATION,                                                                \
+        "Seconds for which a new stream remembers an idempotent ID of XADD. See XCFGSET.")         \
+    DIRECTIVE(STREAM_IDMP_MAXSIZE,                                                                 \
+        "How many idempotent IDs a new stream remembers for each producer.")                       \
     DIRECTIVE(HLL_SPARSE_MAX_BYTES,                                                                \
         "A HyperLogLog becomes dense, 12 KiB, when its short form would be longer than this.")     \
     DIRECTIVE(LUA_BUDGET,                                                                          \

@@ -14,6 +14,8 @@ enum { STORAGES_DATABASES_DEFAULT = 16, STORAGES_DATABASES_MAX = UINT8_MAX + 1 }
 /* What some settings are until the log says something: files of older versions don't have them. */
 enum { STREAM_NODE_MAX_BYTES = 4096, STREAM_NODE_MAX_ENTRIES = 100, HLL_SPARSE_MAX_BYTES = 3000 };
 enum { SET_MAX_LISTPACK_ENTRIES = 128, SET_MAX_LISTPACK_VALUE = 64 };
+enum { STREAM_IDMP_DURATION = 100, STREAM_IDMP_MAXSIZE = 100 };
+enum { STREAM_IDMP_DURATION_MAX = 86400, STREAM_IDMP_MAXSIZE_MAX = 10000 };
 
 /* Which Redis to answer like, where versions give different replies to the same request. */
 enum redis_compatibility { COMPATIBILITY_REDIS_7_0, COMPATIBILITY_REDIS_8 };
@@ -42,6 +44,7 @@ struct storages_settings {
     int64_t lua_write_budget, command_budget;
     int64_t redis_compatibility;                              /* enum redis_compatibility */
     int64_t set_max_listpack_entries, set_max_listpack_value; /* only OBJECT ENCODING reads them */
+    int64_t stream_idmp_duration, stream_idmp_maxsize; /* for new streams: seconds, records */
 };
 
 static const int64_t STANDARD_LUA_BUDGET = 2000000000, STANDARD_LUA_MEMORY = 64 << 20;

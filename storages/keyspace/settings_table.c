@@ -48,6 +48,10 @@ static const struct setting settings[] = {
                   LEVEL_OF_REDIS_8, SET_MAX_LISTPACK_ENTRIES),
     LATER_SETTING("set-max-listpack-value", set_max_listpack_value, 0, INT64_MAX, LEVEL_OF_REDIS_8,
                   SET_MAX_LISTPACK_VALUE),
+    LATER_SETTING("stream-idmp-duration", stream_idmp_duration, 1, STREAM_IDMP_DURATION_MAX,
+                  LEVEL_OF_REDIS_8, STREAM_IDMP_DURATION),
+    LATER_SETTING("stream-idmp-maxsize", stream_idmp_maxsize, 1, STREAM_IDMP_MAXSIZE_MAX,
+                  LEVEL_OF_REDIS_8, STREAM_IDMP_MAXSIZE),
 #undef SETTING
 #undef LATER_SETTING
 };

@@ -28,7 +28,8 @@ struct wait_link {
 struct wait_key {
     struct wait_link *first;
     uint32_t size;
-    uint32_t needing; /* links of those who are told when the key goes */
+    uint32_t needing;  /* links of those who are told when the key goes */
+    uint32_t retrying; /* links of waiters that retry */
     uint8_t db;
     bool is_ready;  /* in the list of those to be served at the unit's end */
     bool is_served; /* just now */
@@ -48,6 +49,9 @@ struct waiter {
     uint32_t user;
     uint8_t db, protocol;
     bool is_deaf; /* node-local */
+    /* Then deadline_ms is the next retry if that is earlier than the time-out, which is stored
+     * behind the arguments. */
+    bool retries;
     struct wait_link links[];
 };
 _Static_assert(sizeof(struct waiter) == 72, "BLPOP of one key fits into 128 bytes");
@@ -95,6 +99,15 @@ static uint64_t sum_sizes(const char *sizes, uint32_t count) {
     return sum;
 }
 
+static char *timeout_place(const struct waiter *waiter) {
+    char *sizes = waiter_arguments(waiter);
+    return sizes + (size_t)4 * waiter->count + sum_sizes(sizes, waiter->count);
+}
+
+static int64_t timeout_of(const struct waiter *waiter) {
+    return waiter->retries ? (int64_t)load_u64(timeout_place(waiter)) : waiter->deadline_ms;
+}
+
 /* --- deadlines: a binary heap ------------------------------------------------------------------
  */
 
@@ -103,19 +116,25 @@ static void heap_put(struct waiters *waiters, uint32_t index, struct waiter *wai
     waiter->heap_index = index;
 }
 
+/* Retries change the state, so their order must not depend on the history of the heap. */
+static bool is_earlier(const struct waiter *a, const struct waiter *b) {
+    if (a->deadline_ms != b->deadline_ms) return a->deadline_ms < b->deadline_ms;
+    if (!a->retries || !b->retries) return !a->retries && b->retries;
+    return a->origin != b->origin ? a->origin < b->origin : a->client < b->client;
+}
+
 static void heap_sift(struct waiters *waiters, uint32_t index, struct waiter *waiter) {
     struct waiter **heap = waiters->heap;
-    while (index > 0 && waiter->deadline_ms < heap[(index - 1) / 2]->deadline_ms) {
+    while (index > 0 && is_earlier(waiter, heap[(index - 1) / 2])) {
         heap_put(waiters, index, heap[(index - 1) / 2]);
         index = (index - 1) / 2;
     }
     for (;;) {
         uint32_t child = 2 * index + 1;
         if (child >= waiters->heap_count) break;
-        bool right = child + 1 < waiters->heap_count &&
-                     heap[child + 1]->deadline_ms < heap[child]->deadline_ms;
+        bool right = child + 1 < waiters->heap_count && is_earlier(heap[child + 1], heap[child]);
         child += right;
-        if (heap[child]->deadline_ms >= waiter->deadline_ms) break;
+        if (!is_earlier(heap[child], waiter)) break;
         heap_put(waiters, index, heap[child]);
         index = child;
     }
@@ -135,6 +154,13 @@ static void heap_remove(struct waiters *waiters, const struct waiter *waiter) {
     CHECK(waiters->heap[waiter->heap_index] == waiter);
     struct waiter *last = waiters->heap[--waiters->heap_count];
     if (last != waiter) heap_sift(waiters, waiter->heap_index, last);
+}
+
+static void set_retry(struct waiters *waiters, struct waiter *waiter, int64_t retry_ms) {
+    int64_t timeout_ms = timeout_of(waiter);
+    if (waiter->deadline_ms != INT64_MAX) heap_remove(waiters, waiter);
+    waiter->deadline_ms = retry_ms < timeout_ms ? retry_ms : timeout_ms;
+    if (waiter->deadline_ms != INT64_MAX) heap_add(waiters, waiter);
 }
 
 int64_t waiters_next_deadline_ms(const struct waiters *waiters) {
@@ -185,6 +211,7 @@ static void unlink_key(struct waiters *waiters, struct wait_link *link) {
     struct wait_key *key = link->key;
     if (key == NULL) return; /* The same key was named before. */
     key->needing -= needs_key(link->waiter);
+    key->retrying -= link->waiter->retries;
     (link->next == NULL ? key->first : link->next)->previous = link->previous;
     *(link == key->first ? &key->first : &link->previous->next) = link->next;
     close_key(waiters, key);
@@ -232,6 +259,7 @@ static void link_keys(struct waiters *waiters, struct waiter *waiter) {
                 *(last == NULL ? &key->first : &last->next) = link;
                 key->first->previous = link;
                 key->needing += needs_key(waiter);
+                key->retrying += waiter->retries;
             }
         }
         bytes += size;
@@ -250,13 +278,15 @@ static void add_waiter(struct waiters *waiters, struct waiter *waiter) {
 
 static struct waiter *create_waiter(const struct waiter *fields, size_t arguments) {
     size_t links = fields->keys * sizeof(struct wait_link);
-    struct waiter *waiter = memory_allocate(sizeof(*fields) + links + arguments);
+    size_t timeout = fields->retries ? sizeof(int64_t) : 0;
+    struct waiter *waiter = memory_allocate(sizeof(*fields) + links + arguments + timeout);
     *waiter = *fields;
     memset(waiter->links, 0, links);
     return waiter;
 }
 
-void waiters_park(struct command_call *call, uint32_t first, uint32_t keys, int64_t timeout_ms) {
+static void park(struct command_call *call, uint32_t first, uint32_t keys, int64_t timeout_ms,
+                 bool retries) {
     CHECK(call->serves == NULL && !call->in_group && call->command->blocks_on != 0);
     CHECK(first >= 1 && keys >= 1 && first + keys <= call->count);
     /* Who follows belongs to this node, whatever its origin will be. */
@@ -277,6 +307,7 @@ void waiters_park(struct command_call *call, uint32_t first, uint32_t keys, int6
         .db = call->db,
         .protocol = call->reply->protocol,
         .is_deaf = call->undo != NULL,
+        .retries = retries,
     };
     size_t size = (size_t)4 * fields.count;
     for (uint32_t i = 1; i < call->count; i++)
@@ -289,8 +320,26 @@ void waiters_park(struct command_call *call, uint32_t first, uint32_t keys, int6
         if (argument.size > 0) memcpy(bytes, argument.data, argument.size);
         bytes += argument.size;
     }
+    if (retries) store_u64(timeout_place(waiter), (uint64_t)waiter->deadline_ms);
     add_waiter(waiters, waiter);
     call->is_parked = true;
+}
+
+void waiters_park(struct command_call *call, uint32_t first, uint32_t keys, int64_t timeout_ms) {
+    park(call, first, keys, timeout_ms, false);
+}
+
+void waiters_park_retrying(struct command_call *call, uint32_t first, uint32_t keys,
+                           int64_t timeout_ms) {
+    CHECK(!call->only_reads);
+    park(call, first, keys, timeout_ms, true);
+}
+
+void waiters_retry_at(const struct command_call *call, int64_t retry_ms) {
+    struct waiters *waiters = call->storages->waiters;
+    struct waiter *waiter = find_client(waiters, call->origin, call->client);
+    CHECK(waiter != NULL && retry_ms > call->now_ms);
+    if (waiter->retries) set_retry(waiters, waiter, retry_ms);
 }
 
 bool waiters_parse_timeout(struct command_call *call, uint32_t at, int64_t *timeout_ms) {
@@ -342,11 +391,6 @@ static void dismiss(struct waiters *waiters, struct waiter *waiter, const char *
         reply_error(&reply, error);
     answer_end(waiters, waiter, LETTER_ANSWER, &text);
     remove_waiter(waiters, waiter);
-}
-
-void waiters_time_out(struct waiters *waiters, int64_t now_ms) {
-    while (waiters_next_deadline_ms(waiters) <= now_ms)
-        dismiss(waiters, waiters->heap[0], NULL);
 }
 
 bool waiters_unblock(struct waiters *waiters, uint64_t origin, uint64_t client,
@@ -422,6 +466,12 @@ void waiters_note_key(struct storages *storages, uint8_t db, struct bytes key) {
     note_key(storages->followers, db, key);
 }
 
+void waiters_note_retry(struct storages *storages, uint8_t db, struct bytes key) {
+    struct waiters *waiters = storages->waiters;
+    struct wait_key *found = waiters->keys[db] == NULL ? NULL : table_get(waiters->keys[db], key);
+    if (found != NULL && found->retrying > 0) note_ready(waiters, found);
+}
+
 /* All that is there of what it waits for. */
 static void wake(struct waiters *waiters, struct waiter *waiter) {
     for (uint32_t i = 0; i < waiter->keys; i++) {
@@ -430,6 +480,24 @@ static void wake(struct waiters *waiters, struct waiter *waiter) {
         if (needs_key(waiter) ||
             keyspace_physical(waiters->storages, key->db, key_name(key)) != NULL)
             note_ready(waiters, key);
+    }
+}
+
+/* A retry writes, so it is put off during CLIENT PAUSE, which may end at any time. */
+static void retry(struct waiters *waiters, struct waiter *waiter, int64_t now_ms) {
+    enum { PAUSED_RETRY_MS = 100 };
+    bool is_paused = waiters->storages->pause.mode != PAUSE_NONE;
+    set_retry(waiters, waiter, is_paused ? now_ms + PAUSED_RETRY_MS : INT64_MAX);
+    if (!is_paused) wake(waiters, waiter);
+}
+
+void waiters_time_out(struct waiters *waiters, int64_t now_ms) {
+    while (waiters_next_deadline_ms(waiters) <= now_ms) {
+        struct waiter *waiter = waiters->heap[0];
+        if (timeout_of(waiter) <= now_ms)
+            dismiss(waiters, waiter, NULL);
+        else
+            retry(waiters, waiter, now_ms);
     }
 }
 
@@ -538,7 +606,7 @@ static void serve_key(struct waiters *waiters, struct wait_key *key) {
         if (UNLIKELY(waiters->silent_count > 0) && waiters_is_silent(waiters, waiter->origin))
             continue;
         struct bytes group = group_of(waiter);
-        if (group.data != NULL && is_spent(&spent, group)) continue;
+        if (group.data != NULL && !waiter->retries && is_spent(&spent, group)) continue;
         if (serve(waiters, waiter, key_name(key)))
             remove_waiter(waiters, waiter);
         else if (group.data != NULL)
@@ -646,12 +714,28 @@ uint32_t waiters_count(const struct waiters *waiters) {
     return table_size(waiters->clients);
 }
 
+struct blocking_keys waiters_count_keys(const struct storages *storages) {
+    struct blocking_keys counts = {0};
+    for (uint32_t db = 0; db < STORAGES_DATABASES_MAX; db++) {
+        const struct table *keys = storages->waiters->keys[db];
+        const struct table *followed = storages->followers->keys[db];
+        for (uint32_t i = 0; keys != NULL && i < table_size(keys); i++) {
+            const struct wait_key *key = table_at(keys, i);
+            counts.all += 1;
+            counts.needed += key->needing > 0;
+        }
+        for (uint32_t i = 0; followed != NULL && i < table_size(followed); i++)
+            counts.all += keys == NULL || table_get(keys, key_name(table_at(followed, i))) == NULL;
+    }
+    return counts;
+}
+
 /* --- files and digests -------------------------------------------------------------------------
  */
 
 /* In a file: its size as u32, then these fields, then the arguments, then the user's number, unless
  * it is the default one. In front of the waiters stand the silent origins, each with its size as
- * well. */
+ * well. A waiter that retries always has the user's number, and then its time-out. */
 enum { SAVED_FIELDS = 3 * 8 + 4 * 4 + 4, SAVED_SILENT = 8 };
 
 static void save_silent(const struct waiters *waiters, struct buffer *out) {
@@ -664,8 +748,9 @@ static void save_silent(const struct waiters *waiters, struct buffer *out) {
 static void save_waiter(const struct waiter *waiter, struct buffer *out) {
     uint32_t size = (uint32_t)sum_sizes(waiter_arguments(waiter), waiter->count);
     size_t arguments = (size_t)4 * waiter->count + size;
-    size_t user = waiter->user == USER_DEFAULT ? 0 : sizeof(waiter->user);
-    buffer_append_u32(out, (uint32_t)(SAVED_FIELDS + arguments + user));
+    size_t user = waiter->user == USER_DEFAULT && !waiter->retries ? 0 : sizeof(waiter->user);
+    size_t timeout = waiter->retries ? sizeof(int64_t) : 0;
+    buffer_append_u32(out, (uint32_t)(SAVED_FIELDS + arguments + user + timeout));
     buffer_append_u64(out, waiter->origin);
     buffer_append_u64(out, waiter->client);
     buffer_append_u64(out, (uint64_t)waiter->deadline_ms);
@@ -678,6 +763,7 @@ static void save_waiter(const struct waiter *waiter, struct buffer *out) {
     buffer_append(out, rest, sizeof(rest));
     buffer_append(out, waiter_arguments(waiter), arguments);
     if (user > 0) buffer_append_u32(out, waiter->user);
+    if (timeout > 0) buffer_append_u64(out, (uint64_t)timeout_of(waiter));
 }
 
 bool waiters_save(const struct waiters *waiters, struct waiters_walk *walk, struct buffer *out,
@@ -740,7 +826,8 @@ static bool load_waiter(struct waiters *waiters, struct bytes saved) {
     struct bytes arguments = bytes_slice(saved, SAVED_FIELDS, SIZE_MAX);
     uint32_t bytes = load_u32(at + 36); /* of all arguments */
     uint64_t size = (uint64_t)4 * fields.count + bytes;
-    if (arguments.size == size + sizeof(fields.user)) {
+    fields.retries = arguments.size == size + sizeof(fields.user) + sizeof(int64_t);
+    if (fields.retries || arguments.size == size + sizeof(fields.user)) {
         fields.user = load_u32(arguments.data + size);
         arguments.size = size;
     }
@@ -749,6 +836,8 @@ static bool load_waiter(struct waiters *waiters, struct bytes saved) {
     if (find_client(waiters, fields.origin, fields.client) != NULL) return false;
     struct waiter *waiter = create_waiter(&fields, arguments.size);
     memcpy(waiter_arguments(waiter), arguments.data, arguments.size);
+    if (fields.retries)
+        store_u64(timeout_place(waiter), load_u64(saved.data + saved.size - sizeof(int64_t)));
     add_waiter(waiters, waiter);
     return true;
 }

@@ -36,6 +36,15 @@ static inline bool waiters_may_take(const struct command_call *call, struct byte
 /* The command has no answer yet: its client waits for one of the `keys` keys from args[first] on;
  * as a follower if the call only reads. Requires a call that is neither served nor in a group. */
 void waiters_park(struct command_call *call, uint32_t first, uint32_t keys, int64_t timeout_ms);
+/* The same for a logged command that may find something just because time passes (XREADGROUP
+ * CLAIM). Its retry time is part of the state, and the leader proposes a tick for it. */
+void waiters_park_retrying(struct command_call *call, uint32_t first, uint32_t keys,
+                           int64_t timeout_ms);
+/* Such a command, which was just parked or is being served, runs again at this future log time.
+ * INT64_MAX: only when one of its keys changes. */
+void waiters_retry_at(const struct command_call *call, int64_t retry_ms);
+/* The key changed in a way that matters only to such commands. */
+void waiters_note_retry(struct storages *storages, uint8_t db, struct bytes key);
 
 /* --- for the keyspace --------------------------------------------------------------------------
  */
@@ -50,7 +59,7 @@ void waiters_serve(struct storages *storages);
 void waiters_judge(struct storages *storages, const struct command_registry *registry);
 /* The same of this node's own, whom another state has been given (storages_take_followers()). */
 void waiters_judge_followers(struct storages *storages, const struct command_registry *registry);
-/* Ends the waits whose time is over. */
+/* Ends the waits whose time is over. Retries that are due are served at the unit's end. */
 void waiters_time_out(struct waiters *waiters, int64_t now_ms);
 int64_t waiters_next_deadline_ms(const struct waiters *waiters); /* INT64_MAX: none */
 
@@ -71,6 +80,11 @@ bool waiters_have_silent(const struct waiters *waiters);
 void waiters_remove_client(struct waiters *waiters, uint64_t origin, uint64_t client);
 void waiters_remove_origin(struct waiters *waiters, uint64_t origin);
 uint32_t waiters_count(const struct waiters *waiters);
+/* The keys on which clients are blocked: anywhere in the cluster, or in XREAD on this node. */
+struct blocking_keys {
+    uint64_t all, needed; /* needed: some client is unblocked if the key is deleted */
+};
+struct blocking_keys waiters_count_keys(const struct storages *storages);
 /* One of them is answered without having got anything; false: the client is none of them. */
 bool waiters_unblock(struct waiters *waiters, uint64_t origin, uint64_t client,
                      enum command_unblocking how);

@@ -123,7 +123,10 @@ void rdb_write_value(const struct storages *storages, const struct item *item, s
     output->out = out;
     output->is_payload = true;
     output->offset_ms = storages_offset_ms(storages);
-    rdb_put_byte(output, codec->form_of(value));
+    walk.payload_type =
+        (uint8_t)(codec->payload_form_of == NULL ? codec->form_of(value)
+                                                 : codec->payload_form_of(storages, value));
+    rdb_put_byte(output, walk.payload_type);
     for (bool is_last = false; !is_last;) {
         is_last = codec->write(output, value, &walk);
         while (rdb_output_rest(output))

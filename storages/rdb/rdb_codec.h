@@ -24,6 +24,7 @@ struct rdb_walk {
     uint64_t at;
     const void *place;
     uint32_t index, group, consumer; /* of streams */
+    uint8_t payload_type; /* for DUMP: the enum rdb_type that is being written; 0 in files */
 };
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -68,6 +69,8 @@ struct rdb_codec {
     enum item_type type;
     /* Which form a value is written in. Here and below a record's value is its item. */
     enum rdb_type (*form_of)(const void *value);
+    /* The same for DUMP, which has no AUX fields. NULL: as in files. */
+    enum rdb_type (*payload_form_of)(const struct storages *storages, const void *value);
     /* Puts the next element, with as many calls of rdb_put_…() as it takes; true: it was the last.
      * What the file's digest has of the value is gathered on the way, by rdb_put_element() and
      * rdb_mix(), and must be what the class's digest() says. DUMP can run in the middle of a

@@ -93,6 +93,7 @@ enum rdb_node { RDB_NODE_PLAIN = 1, RDB_NODE_PACKED = 2 };
 
 enum {
     RDB_VERSION = 10,              /* Redis 7.0; what we write unless the data needs more */
+    RDB_VERSION_ACTIVE_TIME = 11,  /* Redis 7.2 and Valkey 8 */
     RDB_VERSION_FIELD_EXPIRY = 12, /* Redis 7.4 to 8.4 */
     RDB_VERSION_IDMP = 13,         /* Redis 8.6 */
     RDB_VERSION_NACK = 14,         /* Redis 8.8 */

@@ -17,6 +17,8 @@ unsigned rdb_version_of_type(uint8_t type) {
     switch (type) {
     case RDB_HASH_DEADLINES:
         return RDB_VERSION_FIELD_EXPIRY;
+    case RDB_STREAM_3:
+        return RDB_VERSION_ACTIVE_TIME;
     case RDB_STREAM_4:
         return RDB_VERSION_IDMP;
     case RDB_STREAM_5:

@@ -13,18 +13,20 @@ static uint32_t drop(struct bytes *args, uint32_t count, uint32_t at, uint32_t r
 }
 
 /* XADD and XTRIM. Redis turns `MAXLEN ~ n LIMIT m` into `MAXLEN = k LIMIT m`, where k is the length
- * that it reached, and ignores the limit when it loads the file. KEEPREF (Redis 8.2) names the
- * default behavior. */
+ * that it reached, and ignores the limit when it loads the file. */
 static uint32_t rewrite_trim(struct bytes *args, uint32_t count) {
     for (uint32_t at = 2; at < count;) {
         bool has_value = at + 1 < count;
         if (has_value && is(args[at], "limit"))
             count = drop(args, count, at, 2);
-        else if (is(args[at], "keepref"))
-            count = drop(args, count, at, 1);
+        else if (is(args[at], "idmp"))
+            at += 3;
+        else if (is(args[at], "idmpauto"))
+            at += 2;
         else if (has_value && (is(args[at], "maxlen") || is(args[at], "minid")))
             at += is(args[at + 1], "=") || is(args[at + 1], "~") ? 3 : 2;
-        else if (is(args[at], "nomkstream"))
+        else if (is(args[at], "nomkstream") || is(args[at], "keepref") || is(args[at], "delref") ||
+                 is(args[at], "acked"))
             at += 1;
         else
             break; /* XADD's ID */

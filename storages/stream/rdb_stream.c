@@ -4,18 +4,33 @@
  *
  * RDB_STREAM of Redis 5 and 6 does not tell the first ID, the highest deleted one, nor how many
  * entries were ever added or read. RDB_STREAM_3 of Redis 7.2 has one more time for each consumer.
+ * RDB_STREAM_4 ends with the IDMP records. In RDB_STREAM_5 each group ends with its NACKed IDs.
+ *
+ * Files are always written as RDB_STREAM_2, with the rest in AUX fields (rdb_stream_extras.h).
  */
 #include "base/hash.h"
 #include "storages/keyspace/state.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/stream/rdb_stream_extras.h"
 #include "storages/stream/stream.h"
+#include "storages/stream/stream_commands.h"
 #include "storages/stream/stream_groups.h"
 
 enum { ID_SIZE = 16, PENDING_AT_ONCE = 256 };
 
 static enum rdb_type form_of(const void *stream) {
     (void)stream;
+    return RDB_STREAM_2;
+}
+
+/* The oldest type that holds the stream. Active times alone matter only to clients of Redis 8. */
+static enum rdb_type payload_form_of(const struct storages *storages, const void *value) {
+    const struct stream *stream = value;
+    if (stream_groups_have_nacked(stream->groups)) return RDB_STREAM_5;
+    if (stream->idmp != NULL) return RDB_STREAM_4;
+    if (storages_replies_as_redis_8(storages) && stream_groups_have_active_times(stream->groups))
+        return RDB_STREAM_3;
     return RDB_STREAM_2;
 }
 
@@ -61,10 +76,6 @@ static void put_count(struct rdb_output *output, uint64_t count) {
     rdb_mix(output, count);
 }
 
-static uint64_t wall_ms_of(const struct rdb_output *output, int64_t log_ms) {
-    return (uint64_t)log_ms + (uint64_t)output->offset_ms;
-}
-
 /* In wall time, for Redis; of the digest it is log time. */
 static void put_moment(struct rdb_output *output, int64_t log_ms, uint64_t wall_ms) {
     rdb_put_raw(output, &wall_ms, sizeof(wall_ms));
@@ -98,10 +109,45 @@ static void put_group(struct rdb_output *output, const struct stream_group *grou
     put_count(output, group->pending.size);
 }
 
-static void put_consumer(struct rdb_output *output, const struct stream_consumer *consumer) {
+/* The IDs alone: stream_put_extras() adds them to the digest. */
+static void put_nacked_ids(struct rdb_output *output, const struct stream_group *group) {
+    output->scratch.size = 0;
+    for (struct id_cursor at = id_tree_first(&group->nacked); id_cursor_record(at) != NULL;
+         id_cursor_next(&at)) {
+        const struct stream_nacked *nacked = id_cursor_record(at);
+        encode_id(buffer_reserve(&output->scratch, ID_SIZE), nacked->id);
+        output->scratch.size += ID_SIZE;
+    }
+    if (output->scratch.size > 0) rdb_put_raw(output, output->scratch.data, output->scratch.size);
+}
+
+/* Their number. A consumer that only holds the NACKed entries follows, outside of the digest. */
+static void begin_consumers(struct rdb_output *output, const struct stream_group *group,
+                            uint8_t payload_type) {
+    bool has_placeholder = payload_type != RDB_STREAM_5 && stream_group_needs_placeholder(group);
+    rdb_put_length(output, (uint64_t)group->consumer_count + has_placeholder);
+    rdb_mix(output, group->consumer_count);
+    if (!has_placeholder) return;
+    uint64_t seen_ms = 0;
+    rdb_put_blob(output, BYTES(""));
+    rdb_put_raw(output, &seen_ms, sizeof(seen_ms));
+    rdb_put_length(output, group->nacked.size);
+    put_nacked_ids(output, group);
+}
+
+static void put_consumer(struct rdb_output *output, const struct stream_group *group,
+                         const struct stream_consumer *consumer, uint8_t payload_type) {
     rdb_put_element(output, stream_consumer_name(consumer));
-    put_moment(output, consumer->seen_ms, wall_ms_of(output, consumer->seen_ms));
-    put_count(output, consumer->pending.size);
+    put_moment(output, consumer->seen_ms, stream_file_ms(output, consumer->seen_ms));
+    if (payload_type >= RDB_STREAM_3) {
+        bool never = consumer->active_ms == stream_never_active;
+        uint64_t active_ms = never ? UINT64_MAX : stream_file_ms(output, consumer->active_ms);
+        rdb_put_raw(output, &active_ms, sizeof(active_ms));
+    }
+    bool holds_nacked = consumer->name_size == 0 && payload_type != RDB_STREAM_5;
+    rdb_put_length(output, consumer->pending.size + (holds_nacked ? group->nacked.size : 0));
+    rdb_mix(output, consumer->pending.size);
+    if (holds_nacked) put_nacked_ids(output, group);
 }
 
 /* Many are recorded in one part: a group may have millions. Who puts it out later does not know
@@ -145,10 +191,10 @@ static bool put_pending(struct rdb_output *output, const struct id_tree *tree, b
     for (unsigned i = 0; i < PENDING_AT_ONCE && id_cursor_record(at) != NULL; i++) {
         const struct stream_pending *record = id_cursor_record(at);
         struct pending pending = {.id = record->id};
-        if (of_group) {
+        if (of_group) pending.deliveries = (uint64_t)record->deliveries;
+        if (of_group && !stream_pending_is_nacked(record)) {
             pending.delivered_ms = record->delivered_ms;
-            pending.delivered_wall_ms = wall_ms_of(output, record->delivered_ms);
-            pending.deliveries = record->deliveries;
+            pending.delivered_wall_ms = stream_file_ms(output, record->delivered_ms);
         }
         buffer_append(batch, &pending, of_group ? sizeof(pending) : sizeof(pending.id));
         id_cursor_next(&at);
@@ -161,9 +207,15 @@ static bool put_pending(struct rdb_output *output, const struct id_tree *tree, b
 }
 
 /* What comes behind the groups and consumers that are done; true: nothing. */
-static bool go_on_behind_consumer(const struct stream_groups *groups, struct rdb_walk *walk) {
+static bool go_on_behind_consumer(struct rdb_output *output, const struct stream_groups *groups,
+                                  struct rdb_walk *walk) {
+    const struct stream_group *group = groups->at[walk->group];
     walk->at = CONSUMER;
-    if (walk->consumer < groups->at[walk->group]->consumer_count) return false;
+    if (walk->consumer < group->consumer_count) return false;
+    if (walk->payload_type == RDB_STREAM_5) {
+        rdb_put_length(output, group->nacked.size);
+        put_nacked_ids(output, group);
+    }
     walk->at = GROUP;
     walk->consumer = 0;
     return ++walk->group == groups->count;
@@ -181,10 +233,10 @@ static bool write_groups(struct rdb_output *output, const struct stream_groups *
         if (put_pending(output, &group->pending, true, walk)) walk->at = CONSUMERS;
         return false;
     case CONSUMERS:
-        put_count(output, group->consumer_count);
-        return go_on_behind_consumer(groups, walk);
+        begin_consumers(output, group, walk->payload_type);
+        return go_on_behind_consumer(output, groups, walk);
     case CONSUMER:
-        put_consumer(output, group->consumers[walk->consumer]);
+        put_consumer(output, group, group->consumers[walk->consumer], walk->payload_type);
         walk->at = CONSUMER_PENDING;
         return false;
     default:
@@ -193,12 +245,20 @@ static bool write_groups(struct rdb_output *output, const struct stream_groups *
     const struct stream_consumer *consumer = group->consumers[walk->consumer];
     if (!put_pending(output, &consumer->pending, false, walk)) return false;
     walk->consumer += 1;
-    return go_on_behind_consumer(groups, walk);
+    return go_on_behind_consumer(output, groups, walk);
+}
+
+static bool put_end(struct rdb_output *output, const struct stream *stream, uint8_t payload_type) {
+    if (payload_type >= RDB_STREAM_4) stream_put_idmp_section(output, stream->idmp);
+    if (!output->is_payload) stream_put_extras(output, stream);
+    return true;
 }
 
 static bool write(struct rdb_output *output, const void *value, struct rdb_walk *walk) {
     const struct stream *stream = value;
-    if (walk->at > END_OF_BLOCKS) return write_groups(output, stream->groups, walk);
+    if (walk->at > END_OF_BLOCKS)
+        return write_groups(output, stream->groups, walk) &&
+               put_end(output, stream, walk->payload_type);
     if (walk->at == BEGINNING) {
         put_count(output, stream->blocks.size);
         walk->at = stream->blocks.size > 0 ? BLOCKS : END_OF_BLOCKS;
@@ -207,7 +267,7 @@ static bool write(struct rdb_output *output, const void *value, struct rdb_walk 
     if (walk->at == END_OF_BLOCKS) {
         put_end_of_blocks(output, stream);
         walk->at = GROUP;
-        return stream->groups == NULL;
+        return stream->groups == NULL && put_end(output, stream, walk->payload_type);
     }
     struct id_cursor at = {walk->place, (uint32_t)walk->index, stream->blocks.record_size};
     if (walk->place == NULL) at = id_tree_first(&stream->blocks);
@@ -227,17 +287,23 @@ static bool write(struct rdb_output *output, const void *value, struct rdb_walk 
 static rdb_step read_block, read_end_of_blocks, read_group, read_consumer;
 
 static void *create(const struct rdb_loader *loader, uint64_t count) {
-    (void)loader;
     (void)count;
-    return stream_create();
+    struct stream *stream = stream_create();
+    if (!loader->literal) idmp_apply_settings(loader->storages, stream);
+    return stream;
+}
+
+/* Whether to keep active times and large delivery counts, which only the replies of Redis 8 show.
+ * Under redis-compatibility 7.0, RESTORE drops them as it did at level 8. An import of the newest
+ * types keeps them, because it selects the setting only afterwards. */
+static bool keeps_redis_8_state(const struct rdb_loader *loader) {
+    bool is_file = !loader->input->is_limited;
+    return loader->literal || storages_replies_as_redis_8(loader->storages) ||
+           (is_file && loader->form->type >= RDB_STREAM_4);
 }
 
 static struct stream_id decode_id(const char *at) {
     return (struct stream_id){__builtin_bswap64(load_u64(at)), __builtin_bswap64(load_u64(at + 8))};
-}
-
-static int64_t log_ms_of(const struct rdb_loader *loader, uint64_t wall_ms) {
-    return (int64_t)(wall_ms - (uint64_t)loader->storages->offset_ms);
 }
 
 static bool look_id(struct rdb_look *look, struct stream_id *id) {
@@ -324,8 +390,11 @@ static enum rdb_progress read_group_pending(struct rdb_loader *loader) {
     rdb_take(loader->input, &look);
     struct stream_pending *pending = stream_pending_load(loader->parts[0], id);
     if (pending == NULL) return rdb_malformed(loader->input, "an entry is pending twice");
-    pending->delivered_ms = log_ms_of(loader, wall_ms);
-    pending->deliveries = deliveries > UINT32_MAX ? UINT32_MAX : (uint32_t)deliveries;
+    pending->delivered_ms = stream_loaded_ms(loader, wall_ms);
+    /* XNACK FATAL sets INT64_MAX under either setting. */
+    bool is_fatal = deliveries == INT64_MAX && loader->source.level >= LEVEL_OF_REDIS_8;
+    uint64_t most = is_fatal || keeps_redis_8_state(loader) ? INT64_MAX : UINT32_MAX;
+    pending->deliveries = (int64_t)(deliveries > most ? most : deliveries);
     loader->left[1]--;
     return RDB_GO_ON;
 }
@@ -361,11 +430,24 @@ static enum rdb_progress read_name(struct rdb_loader *loader, rdb_step *next) {
 }
 
 static enum rdb_progress read_group(struct rdb_loader *loader) {
-    if (loader->left[0] == 0) return RDB_DONE;
+    if (loader->left[0] == 0) {
+        loader->parts[0] = loader->parts[1] = NULL;
+        loader->step = stream_read_idmp_section;
+        return loader->form->type >= RDB_STREAM_4 ? RDB_GO_ON : RDB_DONE;
+    }
     loader->left[0]--;
     enum rdb_progress progress = read_name(loader, read_group_numbers);
     if (progress != RDB_GO_ON) loader->left[0]++;
     return progress;
+}
+
+/* False if it is not all there yet. */
+static bool take_raw_id(struct rdb_loader *loader, struct stream_id *id) {
+    struct rdb_input *input = loader->input;
+    if (input->end - input->at < ID_SIZE) return false;
+    *id = decode_id(input->at);
+    input->at += ID_SIZE;
+    return true;
 }
 
 static enum rdb_progress read_consumer_pending(struct rdb_loader *loader) {
@@ -373,11 +455,8 @@ static enum rdb_progress read_consumer_pending(struct rdb_loader *loader) {
         loader->step = read_consumer;
         return RDB_GO_ON;
     }
-    struct rdb_look look = rdb_look_ahead(loader->input);
-    struct stream_id id = {__builtin_bswap64(rdb_look_fixed(&look, 8)), 0};
-    id.sequence = __builtin_bswap64(rdb_look_fixed(&look, 8));
-    if (look.short_of) return RDB_NEED_MORE;
-    rdb_take(loader->input, &look);
+    struct stream_id id;
+    if (!take_raw_id(loader, &id)) return RDB_NEED_MORE;
     if (!stream_pending_assign(loader->parts[0], loader->parts[1], id))
         return rdb_malformed(loader->input, "a consumer has what is not pending, or another's");
     loader->left[1]--;
@@ -386,9 +465,9 @@ static enum rdb_progress read_consumer_pending(struct rdb_loader *loader) {
 
 static enum rdb_progress read_consumer_numbers(struct rdb_loader *loader) {
     struct rdb_look look = rdb_look_ahead(loader->input);
+    bool has_active = loader->form->type >= RDB_STREAM_3;
     uint64_t seen_ms = rdb_look_fixed(&look, 8);
-    if (loader->form->type == RDB_STREAM_3)
-        (void)rdb_look_fixed(&look, 8); /* when it last got something */
+    uint64_t active_ms = has_active ? rdb_look_fixed(&look, 8) : 0;
     bool good = rdb_look_length(&look, &loader->left[1]);
     if (look.short_of) return RDB_NEED_MORE;
     if (!good) return no_length(loader);
@@ -396,18 +475,42 @@ static enum rdb_progress read_consumer_numbers(struct rdb_loader *loader) {
     struct bytes name = buffer_bytes(&loader->name);
     if (stream_consumer_find(loader->parts[0], name) != NULL)
         return rdb_malformed(loader->input, "a consumer comes twice");
-    loader->parts[1] = stream_consumer_create(loader->parts[0], name, log_ms_of(loader, seen_ms));
+    struct stream_consumer *consumer =
+        stream_consumer_create(loader->parts[0], name, stream_loaded_ms(loader, seen_ms));
+    if (has_active && keeps_redis_8_state(loader))
+        consumer->active_ms =
+            active_ms == UINT64_MAX ? stream_never_active : stream_loaded_ms(loader, active_ms);
+    loader->parts[1] = consumer;
     loader->step = read_consumer_pending;
     return RDB_GO_ON;
 }
 
+static enum rdb_progress end_group(struct rdb_loader *loader) {
+    if (!stream_group_is_assigned(loader->parts[0]))
+        return rdb_malformed(loader->input, "an entry is pending for no consumer");
+    loader->step = read_group;
+    return RDB_GO_ON;
+}
+
+static enum rdb_progress read_nacked(struct rdb_loader *loader) {
+    struct stream_id id;
+    if (loader->left[1] == 0) return end_group(loader);
+    if (!take_raw_id(loader, &id)) return RDB_NEED_MORE;
+    if (!stream_pending_assign_nacked(loader->parts[0], id))
+        return rdb_malformed(loader->input, "a NACKed entry is not pending, or has a consumer");
+    loader->left[1]--;
+    return RDB_GO_ON;
+}
+
+static enum rdb_progress end_consumers(struct rdb_loader *loader) {
+    if (loader->form->type != RDB_STREAM_5) return end_group(loader);
+    enum rdb_progress progress = rdb_read_length(loader->input, &loader->left[1]);
+    if (progress == RDB_GO_ON) loader->step = read_nacked;
+    return progress;
+}
+
 static enum rdb_progress read_consumer(struct rdb_loader *loader) {
-    if (loader->left[2] == 0) {
-        if (!stream_group_is_assigned(loader->parts[0]))
-            return rdb_malformed(loader->input, "an entry is pending for no consumer");
-        loader->step = read_group;
-        return RDB_GO_ON;
-    }
+    if (loader->left[2] == 0) return end_consumers(loader);
     loader->left[2]--;
     enum rdb_progress progress = read_name(loader, read_consumer_numbers);
     if (progress != RDB_GO_ON) loader->left[2]++;
@@ -420,11 +523,15 @@ static const struct rdb_form forms[] = {
     {RDB_STREAM_2, .is_ours = true, .element = read_block},
     {RDB_STREAM, .element = read_block},
     {RDB_STREAM_3, .element = read_block},
+    {RDB_STREAM_4, .element = read_block, .level = LEVEL_OF_REDIS_8},
+    {RDB_STREAM_5, .element = read_block, .level = LEVEL_OF_REDIS_8},
 };
 
 const struct rdb_codec stream_codec = {
     .type = ITEM_STREAM,
     .form_of = form_of,
+    .payload_form_of = payload_form_of,
+    .read_extra = stream_read_extra,
     .write = write,
     .write_block = put_block,
     .behind_blocks = END_OF_BLOCKS,

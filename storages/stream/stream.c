@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/keyspace/costs.h"
+#include "storages/stream/idmp.h"
 #include "storages/stream/stream_groups.h"
 #include "storages/structures/block_view.h"
 
@@ -40,6 +41,7 @@ static bool destroy_some(struct stream *stream, uint64_t *budget) {
         *budget -= 1;
     }
     if (!stream_groups_destroy_some(&stream->groups, budget)) return false;
+    if (!idmp_destroy_some(&stream->idmp, budget)) return false;
     memory_release(stream);
     return true;
 }
@@ -154,8 +156,8 @@ uint64_t stream_trim(struct stream *stream, const struct stream_trim *trim) {
         stream->blocks_size -= block_logical_size(first->block);
         if (!trim->by_id) surplus = stream->length - trim->length;
         if (!whole)
-            removed =
-                stream_block_trim(&first->block, surplus, trim->by_id ? trim->from : stream_id_max);
+            removed = stream_block_trim(&first->block, surplus,
+                                        trim->by_id ? trim->from : stream_id_max, NULL);
         stream->length -= removed;
         trimmed += removed;
         if (whole || stream_block_living(first->block) == 0) {
@@ -165,6 +167,45 @@ uint64_t stream_trim(struct stream *stream, const struct stream_trim *trim) {
             stream->blocks_size += block_logical_size(first->block);
         }
         if (!whole) break;
+    }
+    return trimmed;
+}
+
+static uint32_t trim_block(struct stream *stream, struct block_record *record,
+                           const struct stream_trim *trim, struct stream_filter *filter) {
+    touch(stream, record);
+    stream->blocks_size -= block_logical_size(record->block);
+    uint32_t removed = trim->by_id
+                           ? stream_block_trim(&record->block, UINT64_MAX, trim->from, filter)
+                           : stream_block_trim(&record->block, stream->length - trim->length,
+                                               stream_id_max, filter);
+    stream->length -= removed;
+    if (stream_block_living(record->block) > 0) {
+        stream->blocks_size += block_logical_size(record->block);
+    } else {
+        stream_block_destroy(record->block);
+        (void)id_tree_remove(&stream->blocks, record->first);
+    }
+    return removed;
+}
+
+/* As in Redis, it ends with the first block that an unfiltered trim would not remove whole. */
+uint64_t stream_trim_filtered(struct stream *stream, const struct stream_trim *trim,
+                              struct stream_filter *filter) {
+    uint64_t trimmed = 0;
+    struct block_record *record = record_of(id_tree_first(&stream->blocks));
+    while (record != NULL && (trim->by_id || stream->length > trim->length)) {
+        struct stream_id first = record->first;
+        uint32_t living = stream_block_living(record->block);
+        if (trim->limit > 0 && trimmed + living > (uint64_t)trim->limit) break;
+        if (stream_id_compare(first, filter->last) > 0) break;
+        bool whole = goes_whole(stream, trim, record->block);
+        trimmed += trim_block(stream, record, trim, filter);
+        if (!whole) break;
+        struct id_cursor next = id_tree_seek(&stream->blocks, first);
+        if (record_of(next) != NULL && stream_id_equal(record_of(next)->first, first))
+            id_cursor_next(&next);
+        record = record_of(next);
     }
     return trimmed;
 }
@@ -278,11 +319,21 @@ static void *class_copy(const void *value) {
     copy->last = stream->last;
     copy->max_deleted = stream->max_deleted;
     copy->groups = stream_groups_copy(stream->groups);
+    copy->idmp = idmp_copy(stream->idmp);
     return copy;
 }
 
 static uint64_t chain_id(uint64_t digest, struct stream_id id) {
     return hash_chain(hash_chain(digest, id.ms), id.sequence);
+}
+
+bool stream_has_extras(const struct stream *stream) {
+    return stream->idmp != NULL || stream_groups_have_nacked(stream->groups) ||
+           stream_groups_have_active_times(stream->groups);
+}
+
+uint64_t stream_extras_digest(const struct stream *stream) {
+    return idmp_digest(stream->idmp, stream_groups_extras_digest(stream->groups, 0));
 }
 
 /* In the order in which files have all that: rdb_stream.c. */
@@ -295,7 +346,8 @@ static uint64_t class_digest(const void *value) {
     digest = chain_id(hash_chain(digest, stream->length), stream->last);
     digest = chain_id(chain_id(digest, stream_first_id(stream)), stream->max_deleted);
     digest = hash_chain(digest, stream->entries_added);
-    return stream_groups_digest(stream->groups, digest);
+    digest = stream_groups_digest(stream->groups, digest);
+    return stream_has_extras(stream) ? hash_chain(digest, stream_extras_digest(stream)) : digest;
 }
 
 static const char *class_encoding(const void *value) {
@@ -305,13 +357,14 @@ static const char *class_encoding(const void *value) {
 
 static uint64_t class_logical_size(const void *value) {
     const struct stream *stream = value;
-    return 256 + stream->blocks_size + stream_groups_logical_size(stream->groups);
+    return 256 + stream->blocks_size + stream_groups_logical_size(stream->groups) +
+           idmp_logical_size(stream->idmp);
 }
 
 static size_t class_memory(const void *value) {
     const struct stream *stream = value;
     size_t size = memory_usable_size(stream) + id_tree_memory(&stream->blocks) +
-                  stream_groups_memory(stream->groups);
+                  stream_groups_memory(stream->groups) + idmp_memory(stream->idmp);
     for (struct id_cursor at = id_tree_first(&stream->blocks); id_cursor_record(at) != NULL;
          id_cursor_next(&at))
         size += stream_block_memory(record_of(at)->block);
@@ -320,7 +373,8 @@ static size_t class_memory(const void *value) {
 
 static uint64_t class_effort(const void *value) {
     const struct stream *stream = value;
-    return 1 + stream->blocks.size + stream_groups_effort(stream->groups);
+    return 1 + stream->blocks.size + stream_groups_effort(stream->groups) +
+           idmp_stored_records(stream->idmp);
 }
 
 void stream_check(const struct stream *stream) {
@@ -339,6 +393,7 @@ void stream_check(const struct stream *stream) {
     CHECK(size == stream->blocks_size);
     CHECK(length == stream->length && stream_id_compare(last, stream->last) <= 0);
     stream_groups_check(stream->groups);
+    idmp_check(stream->idmp);
 }
 
 static void class_check(const void *value) {
@@ -380,6 +435,8 @@ static struct extent stream_extent(const void *value) {
         for (uint32_t k = 0; k < group->consumer_count; k++)
             extent.bytes += group->consumers[k]->name_size;
     }
+    extent.bytes += idmp_logical_size(stream->idmp);
+    extent.inserts += idmp_stored_records(stream->idmp) * 2 * COST_INSERT;
     return extent;
 }
 

@@ -11,6 +11,7 @@
 #include "storages/keyspace/keyspace.h"
 #include "storages/stream/stream_block.h"
 
+struct idmp;
 struct stream_groups;
 
 struct stream {
@@ -21,6 +22,7 @@ struct stream {
     struct stream_id last;        /* that was ever added, or set by XSETID */
     struct stream_id max_deleted; /* by XDEL; 0-0: none */
     struct stream_groups *groups; /* NULL: none; owned */
+    struct idmp *idmp;            /* NULL: the default configuration, and never used; owned */
     struct block_view *view;      /* NULL: nobody reads what was */
 };
 
@@ -50,6 +52,9 @@ struct stream_trim {
     int64_t limit;
 };
 uint64_t stream_trim(struct stream *stream, const struct stream_trim *trim);
+/* The same entry by entry, also if it is rough. Entries that the filter keeps are skipped. */
+uint64_t stream_trim_filtered(struct stream *stream, const struct stream_trim *trim,
+                              struct stream_filter *filter);
 
 /* The first entry's ID; 0-0 if there is none. */
 struct stream_id stream_first_id(const struct stream *stream);
@@ -88,6 +93,11 @@ struct block_record {
 };
 /* Takes over a block whose first ID is above all that the stream has. */
 void stream_add_block(struct stream *stream, struct stream_id first, struct stream_block *block);
+
+/* Whether it has state that RDB 10 has no place for (rdb_stream_extras.h), and the digest of that.
+ */
+bool stream_has_extras(const struct stream *stream);
+uint64_t stream_extras_digest(const struct stream *stream);
 
 void stream_check(const struct stream *stream);
 

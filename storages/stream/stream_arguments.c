@@ -94,17 +94,38 @@ bool stream_parse_end(struct command_call *call, uint32_t at, struct stream_id *
 /* --- keys ---------------------------------------------------------------------------------------
  */
 
-/* For a waiter that is served, a key of another type is as good as none. */
+/* For a waiter that is served, a key of another type is as good as none, except in Redis 8. */
 struct stream *stream_open(struct command_call *call, uint32_t at, bool *wrong_type) {
-    if (call->serves != NULL) {
+    if (call->serves != NULL && !storages_replies_as_redis_8(call->storages)) {
         struct item *item = keyspace_find(call, call->args[at]);
         return item != NULL && item_type(item) == ITEM_STREAM ? item_value(item) : NULL;
     }
     return keyspace_open(call, call->args[at], ITEM_STREAM, wrong_type);
 }
 
+struct stream *stream_open_existing(struct command_call *call, uint32_t at) {
+    bool wrong_type = false;
+    struct stream *stream = stream_open(call, at, &wrong_type);
+    if (stream == NULL && !wrong_type) reply_error(call->reply, REPLY_NO_SUCH_KEY);
+    return stream;
+}
+
+struct stream_group *stream_open_group(struct command_call *call, struct stream **stream) {
+    bool wrong_type = false;
+    struct bytes key = call->args[1], name = call->args[2];
+    *stream = stream_open(call, 1, &wrong_type);
+    if (wrong_type) return NULL;
+    struct stream_group *group =
+        *stream == NULL ? NULL : stream_group_find((*stream)->groups, name);
+    if (group == NULL)
+        reply_error_format(call->reply, "NOGROUP No such key '%.*s' or consumer group '%.*s'",
+                           (int)key.size, key.data, (int)name.size, name.data);
+    return group;
+}
+
 struct stream *stream_create_at(struct command_call *call, uint32_t at) {
     struct stream *stream = stream_create();
+    idmp_apply_settings(call->storages, stream);
     (void)keyspace_add(call, call->args[at], ITEM_STREAM, stream);
     return stream;
 }
@@ -116,12 +137,55 @@ struct stream_consumer *stream_consumer_open(struct command_call *call, struct b
     keyspace_changed_within(call, key, "xgroup-createconsumer", hash_bytes(name, 0));
     work_add(call->storages,
              2 * COST_INSERT + cost_of_bytes(group->consumer_count * sizeof(void *)));
-    return stream_consumer_create(group, name, call->now_ms);
+    consumer = stream_consumer_create(group, name, call->now_ms);
+    if (storages_replies_as_redis_8(call->storages)) consumer->active_ms = stream_never_active;
+    return consumer;
 }
 
 void stream_note_news(struct command_call *call, struct bytes key) {
     struct storages *storages = call->storages;
     if (UNLIKELY(storages->is_waited_for)) waiters_note_key(storages, call->db, key);
+}
+
+/* A client that is being served need not: it takes new entries only if the clients that are blocked
+ * before it found none, and those behind it run next. */
+void stream_note_claimable(struct command_call *call, struct bytes key) {
+    if (UNLIKELY(call->storages->is_waited_for) && call->serves == NULL)
+        waiters_note_retry(call->storages, call->db, key);
+}
+
+/* --- consumers and deliveries ----------------------------------------------------------------- */
+
+struct stream_consumer *stream_consumer_visit(struct command_call *call, struct bytes key,
+                                              struct stream_group *group, struct bytes name) {
+    struct stream_consumer *consumer = stream_consumer_open(call, key, group, name);
+    consumer->seen_ms = call->now_ms;
+    if (!storages_replies_as_redis_8(call->storages)) consumer->active_ms = call->now_ms;
+    return consumer;
+}
+
+int64_t stream_deliveries_max(const struct storages *storages) {
+    return storages_replies_as_redis_8(storages) ? INT64_MAX : UINT32_MAX;
+}
+
+void stream_count_delivery(const struct command_call *call, struct stream_pending *pending) {
+    if (pending->deliveries < stream_deliveries_max(call->storages)) pending->deliveries += 1;
+}
+
+bool stream_group_count_is_exact(const struct stream *stream, const struct stream_group *group) {
+    bool has_hole = !stream_id_equal(stream->max_deleted, stream_id_min) &&
+                    stream_id_compare(group->last, stream->max_deleted) <= 0;
+    return group->entries_read != STREAM_READ_UNKNOWN && !has_hole &&
+           stream_id_compare(group->last, stream_first_id(stream)) >= 0;
+}
+
+int64_t stream_estimate_read(const struct command_call *call, const struct stream *stream,
+                             struct stream_id id) {
+    bool is_hidden = stream->length > 0 && stream->entries_added > 0 &&
+                     !stream_id_equal(id, stream_id_min) &&
+                     stream_id_compare(id, stream->max_deleted) < 0;
+    if (is_hidden && storages_replies_as_redis_8(call->storages)) return STREAM_READ_UNKNOWN;
+    return stream_entries_until(stream, id);
 }
 
 /* --- replies and times --------------------------------------------------------------------------
@@ -140,9 +204,14 @@ void stream_reply_id(struct reply *reply, struct stream_id id) {
 }
 
 void stream_reply_entry(struct reply *reply, const struct stream_entry *entry) {
+    if (reply->out == NULL) return;
+    reply_array(reply, 2);
+    stream_reply_entry_parts(reply, entry);
+}
+
+void stream_reply_entry_parts(struct reply *reply, const struct stream_entry *entry) {
     char scratch[NUMBER_TEXT_MAX];
     if (reply->out == NULL) return; /* the values need not be looked at */
-    reply_array(reply, 2);
     stream_reply_id(reply, entry->id);
     reply_array(reply, 2ull * entry->names);
     struct stream_values values = stream_entry_values(entry);

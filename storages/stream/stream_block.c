@@ -278,12 +278,13 @@ void stream_entry_delete(struct stream_block **block, const struct stream_entry 
     close_gap(block, leave_outline(*block, entry, entry->at), entry->end);
 }
 
-uint32_t stream_block_trim(struct stream_block **block, uint64_t count, struct stream_id from) {
+uint32_t stream_block_trim(struct stream_block **block, uint64_t count, struct stream_id from,
+                           struct stream_filter *filter) {
     uint32_t trimmed = 0, to = (*block)->entries_at, behind = to;
     struct stream_entry entry = {.block = *block};
     while (trimmed < count && stream_entry_next(&entry) && stream_id_compare(entry.id, from) < 0) {
         behind = entry.end;
-        if (entry.is_deleted) {
+        if (entry.is_deleted || (filter != NULL && !filter->releases(filter, entry.id))) {
             memmove((*block)->data + to, (*block)->data + entry.at, entry.end - entry.at);
             to += entry.end - entry.at;
         } else {

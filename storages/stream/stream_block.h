@@ -70,9 +70,15 @@ bool stream_values_next(struct stream_values *values, struct packed_value *value
 
 /* Leaves an outline of the entry, which is not deleted; its offsets are invalid afterwards. */
 void stream_entry_delete(struct stream_block **block, const struct stream_entry *entry);
+/* Decides about each entry that a trim would remove. */
+struct stream_filter {
+    bool (*releases)(struct stream_filter *filter, struct stream_id id); /* false: it stays */
+    struct stream_id last; /* it releases no higher ID */
+};
 /* Likewise of the first `count` entries that live, but of none from this ID on; returns how many.
- */
-uint32_t stream_block_trim(struct stream_block **block, uint64_t count, struct stream_id from);
+ * The filter may be NULL. */
+uint32_t stream_block_trim(struct stream_block **block, uint64_t count, struct stream_id from,
+                           struct stream_filter *filter);
 
 /* --- files ------------------------------------------------------------------------------------ */
 

@@ -6,6 +6,7 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
 #include "storages/stream/stream.h"
+#include "storages/stream/stream_references.h"
 
 static const struct stream_id_form plain_id = {0};
 
@@ -31,6 +32,7 @@ static struct stream_limits limits_for(const struct command_call *call) {
 struct trim_options {
     struct stream_trim trim;
     bool is_given, has_limit, only_existing;
+    enum reference_policy policy;
 };
 
 static bool parse_threshold(struct command_call *call, uint32_t *at, struct trim_options *options) {
@@ -65,7 +67,7 @@ static bool parse_option(struct command_call *call, uint32_t *at, struct trim_op
         if (!command_integer(call, *at, &options->trim.limit)) return false;
         return options->trim.limit >= 0 || refuse(call, "ERR The LIMIT argument must be >= 0.");
     }
-    *known = false;
+    *known = references_parse_policy(call, *at, &options->policy);
     return true;
 }
 
@@ -86,9 +88,16 @@ static bool check_options(struct command_call *call, struct trim_options *option
     return true;
 }
 
+static bool can_afford_trim(struct command_call *call, const struct stream *stream,
+                            const struct trim_options *options) {
+    return stream == NULL || !options->is_given ||
+           references_can_afford_trim(call, stream, options->policy, &options->trim);
+}
+
 static uint64_t trim(struct command_call *call, struct stream *stream,
                      const struct trim_options *options) {
-    uint64_t trimmed = options->is_given ? stream_trim(stream, &options->trim) : 0;
+    uint64_t trimmed =
+        options->is_given ? references_trim(call, stream, options->policy, &options->trim) : 0;
     if (trimmed > 0)
         work_add(call->storages,
                  trimmed / 4 + (options->trim.is_rough
@@ -119,7 +128,7 @@ static void run_xtrim(struct command_call *call) {
     }
     if (!check_options(call, &options)) return;
     struct stream *stream = stream_open(call, 1, &wrong_type);
-    if (wrong_type) return;
+    if (wrong_type || !can_afford_trim(call, stream, &options)) return;
     reply_integer(call->reply, stream == NULL ? 0 : (int64_t)trim(call, stream, &options));
 }
 
@@ -130,6 +139,7 @@ static void run_xtrim(struct command_call *call) {
 struct wanted_id {
     bool is_given, any_sequence;
     struct stream_id id;
+    struct idmp_option idmp;
 };
 
 /* Options, then the ID, which *at leads to. */
@@ -145,8 +155,15 @@ static bool parse_xadd(struct command_call *call, uint32_t *at, struct trim_opti
             options->only_existing = true;
             continue;
         }
+        if (idmp_is_option(call, *at)) {
+            if (!idmp_parse_option(call, at, &wanted->idmp)) return false;
+            continue;
+        }
         wanted->is_given = true;
         if (!stream_parse_id(call, *at, form, &wanted->id)) return false;
+        if (idmp_option_is_given(&wanted->idmp) && !call->is_imported)
+            return refuse(call, "ERR syntax error, IDMP/IDMPAUTO can be used only with "
+                                "auto-generated IDs");
         break;
     }
     return check_options(call, options);
@@ -199,6 +216,13 @@ static void run_xadd(struct command_call *call) {
         reply_null(call->reply);
         return;
     }
+    if (idmp_option_is_given(&wanted.idmp)) {
+        idmp_complete_option(call, first, &wanted.idmp);
+        if (stream != NULL && !wanted.is_given &&
+            idmp_reply_to_duplicate(call, stream, &wanted.idmp))
+            return;
+    }
+    if (!can_afford_trim(call, stream, &options)) return;
     struct stream_id id;
     if (stream != NULL && stream_id_equal(stream->last, stream_id_max)) {
         reply_error(call->reply, "ERR The stream has exhausted the last possible ID, unable to add "
@@ -212,6 +236,7 @@ static void run_xadd(struct command_call *call) {
         struct stream_limits limits = limits_for(call);
         if (stream == NULL) stream = stream_create_at(call, 1);
         stream_add(stream, id, call->args + first, (call->count - first) / 2, &limits);
+        idmp_note_entry(call, stream, &wanted.idmp, id);
         stream_reply_id(call->reply, id);
         keyspace_changed(call, call->args[1], "xadd", hash_of(id));
         (void)trim(call, stream, &options);
@@ -286,6 +311,10 @@ static void run_xsetid(struct command_call *call) {
     work_add(call->storages, 2 * cost_of_stream_seek(stream, stream_id_max));
     if (stream == NULL) {
         if (!wrong_type) reply_error(call->reply, REPLY_NO_SUCH_KEY);
+    } else if (storages_replies_as_redis_8(call->storages) &&
+               stream_id_compare(wanted.last, stream->max_deleted) < 0) {
+        reply_error(call->reply, "ERR The ID specified in XSETID is smaller than current "
+                                 "max_deleted_entry_id");
     } else if (stream->length > 0 && stream_id_compare(wanted.last, top_id(stream)) < 0) {
         reply_error(call->reply, "ERR The ID specified in XSETID is smaller than the target stream "
                                  "top item");
@@ -370,6 +399,7 @@ static void run_xrevrange(struct command_call *call) {
 #define TRIM_ARGUMENTS                                                                             \
     "(o:strategy(t:maxlen=MAXLEN t:minid=MINID@6.2.0) o:operator?(t:equal== t:approximately=~) "   \
     "s:threshold i:count=LIMIT@6.2.0?)"
+#define POLICY_ARGUMENT " o:condition@8.2.0?(t:keepref=KEEPREF t:delref=DELREF t:acked=ACKED)"
 
 static const struct command commands[] = {
     {.id = 900,
@@ -389,7 +419,8 @@ static const struct command commands[] = {
      .complexity = "O(1) when adding a new entry, O(N) when trimming where N being the number of "
                    "entries evicted.",
      .summary = "Appends a new entry to a stream",
-     .arguments = "k:key#0 t:nomkstream=NOMKSTREAM@6.2.0? b:trim?" TRIM_ARGUMENTS
+     .arguments = "k:key#0 t:nomkstream=NOMKSTREAM@6.2.0?" POLICY_ARGUMENT
+                  " o:idmp@8.6.0?(s:pid=IDMPAUTO b:idmp=IDMP(s:pid s:iid)) b:trim?" TRIM_ARGUMENTS
                   " o:id_or_auto(t:auto_id=* s:id) b:field_value*(s:field s:value)"},
     {.id = 901,
      .name = "xtrim",
@@ -409,7 +440,7 @@ static const struct command commands[] = {
          "since entries are organized in macro nodes containing multiple entries that can be "
          "released with a single deallocation.",
      .summary = "Trims the stream to (approximately if '~' is passed) a certain size",
-     .arguments = "k:key#0 b:trim" TRIM_ARGUMENTS},
+     .arguments = "k:key#0 b:trim" TRIM_ARGUMENTS POLICY_ARGUMENT},
     {.id = 902,
      .name = "xdel",
      .run = run_xdel,

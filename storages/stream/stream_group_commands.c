@@ -81,6 +81,14 @@ static bool parse_group_id(struct command_call *call, const struct stream *strea
     return true;
 }
 
+/* Redis 8 does not let a group have read more entries than were ever added. */
+static int64_t entries_read_of(const struct command_call *call, const struct xgroup *wanted) {
+    uint64_t added = wanted->stream->entries_added;
+    bool is_beyond = wanted->entries_read > 0 && (uint64_t)wanted->entries_read > added;
+    return is_beyond && storages_replies_as_redis_8(call->storages) ? (int64_t)added
+                                                                    : wanted->entries_read;
+}
+
 static void run_create(struct command_call *call) {
     enum { COUNT_MAX = 8 };
     struct xgroup wanted = {0};
@@ -99,7 +107,8 @@ static void run_create(struct command_call *call) {
         wanted.stream = stream_create_at(call, 2);
         keyspace_changed(call, call->args[2], "", 0);
     }
-    (void)stream_group_create(&wanted.stream->groups, call->args[3], id, wanted.entries_read);
+    (void)stream_group_create(&wanted.stream->groups, call->args[3], id,
+                              entries_read_of(call, &wanted));
     keyspace_changed_within(call, call->args[2], "xgroup-create", hash_chain(id.ms, id.sequence));
     reply_ok(call->reply);
 }
@@ -112,7 +121,7 @@ static void run_setid(struct command_call *call) {
         !parse_group_id(call, wanted.stream, open_id, &id))
         return;
     wanted.group->last = id;
-    wanted.group->entries_read = wanted.entries_read;
+    wanted.group->entries_read = entries_read_of(call, &wanted);
     keyspace_changed_within(call, call->args[2], "xgroup-setid", hash_chain(id.ms, id.sequence));
     reply_ok(call->reply);
 }
@@ -176,20 +185,6 @@ static void run_xgroup_help(struct command_call *call) {
 
 /* --- what is pending ----------------------------------------------------------------------------
  */
-
-/* The group of args[1] that args[2] names; NULL after an error reply. */
-static struct stream_group *find_group(struct command_call *call, struct stream **stream) {
-    bool wrong_type = false;
-    struct bytes key = call->args[1], name = call->args[2];
-    *stream = stream_open(call, 1, &wrong_type);
-    if (wrong_type) return NULL;
-    struct stream_group *group =
-        *stream == NULL ? NULL : stream_group_find((*stream)->groups, name);
-    if (group == NULL)
-        reply_error_format(call->reply, "NOGROUP No such key '%.*s' or consumer group '%.*s'",
-                           (int)key.size, key.data, (int)name.size, name.data);
-    return group;
-}
 
 static void run_xack(struct command_call *call) {
     bool wrong_type = false;
@@ -281,12 +276,14 @@ static void reply_pending(struct command_call *call, const struct stream_group *
         if (stream_id_compare(id, wanted->last) > 0) break;
         work_add(call->storages, COST_PENDING);
         const struct stream_pending *pending = stream_pending_find(group, id);
-        if (wanted->idle_ms != 0 && call->present_ms - pending->delivered_ms < wanted->idle_ms)
+        bool is_nacked = stream_pending_is_nacked(pending);
+        if (wanted->idle_ms != 0 && !is_nacked &&
+            call->present_ms - pending->delivered_ms < wanted->idle_ms)
             continue;
         reply_array(call->reply, 4);
         stream_reply_id(call->reply, id);
-        reply_bulk(call->reply, stream_consumer_name(group->numbered[pending->consumer]));
-        reply_integer(call->reply, stream_idle_ms(call, pending->delivered_ms));
+        reply_bulk(call->reply, stream_pending_owner(group, pending));
+        reply_integer(call->reply, is_nacked ? -1 : stream_idle_ms(call, pending->delivered_ms));
         reply_integer(call->reply, pending->deliveries);
         replied += 1;
     }
@@ -298,7 +295,7 @@ static void run_xpending(struct command_call *call) {
     struct stream *stream;
     bool is_summary = call->count == 3;
     if (!is_summary && !parse_xpending(call, &wanted)) return;
-    const struct stream_group *group = find_group(call, &stream);
+    const struct stream_group *group = stream_open_group(call, &stream);
     if (group == NULL) return;
     if (is_summary)
         reply_pending_summary(call, group);
@@ -321,24 +318,33 @@ struct claim {
 
 static bool is_idle(const struct command_call *call, const struct claim *claim,
                     const struct stream_pending *pending) {
-    return claim->idle_ms <= 0 || call->now_ms - pending->delivered_ms >= claim->idle_ms;
+    return claim->idle_ms <= 0 || stream_pending_is_nacked(pending) ||
+           call->now_ms - pending->delivered_ms >= claim->idle_ms;
+}
+
+static void visit_consumer(struct command_call *call, struct claim *claim) {
+    claim->consumer = stream_consumer_visit(call, call->args[1], claim->group, call->args[3]);
+}
+
+/* In Redis 8 the attempt counts, also if it claims nothing. */
+static void begin_claim(struct command_call *call, struct claim *claim) {
+    if (storages_replies_as_redis_8(call->storages)) visit_consumer(call, claim);
 }
 
 /* Gives the entry to the consumer, and answers with it. */
 static void take(struct command_call *call, struct claim *claim, const struct stream_entry *entry) {
-    if (claim->consumer == NULL) {
-        claim->consumer = stream_consumer_open(call, call->args[1], claim->group, call->args[3]);
-        claim->consumer->seen_ms = call->now_ms;
-    }
+    int64_t deliveries_max = stream_deliveries_max(call->storages);
+    if (claim->consumer == NULL) visit_consumer(call, claim);
+    claim->consumer->active_ms = call->now_ms;
     bool is_forced = claim->forces && stream_pending_find(claim->group, entry->id) == NULL;
-    struct stream_pending *pending = stream_pending_give(claim->group, claim->consumer, entry->id);
+    struct stream_pending *pending =
+        stream_pending_give(claim->group, claim->consumer, entry->id, claim->delivered_ms);
     if (is_forced) pending->deliveries = 1;
-    pending->delivered_ms = claim->delivered_ms;
     if (claim->deliveries >= 0)
         pending->deliveries =
-            claim->deliveries > UINT32_MAX ? UINT32_MAX : (uint32_t)claim->deliveries;
-    else if (!claim->only_ids && pending->deliveries != UINT32_MAX)
-        pending->deliveries += 1;
+            claim->deliveries > deliveries_max ? deliveries_max : claim->deliveries;
+    else if (!claim->only_ids)
+        stream_count_delivery(call, pending);
     if (claim->only_ids)
         stream_reply_id(call->reply, entry->id);
     else
@@ -421,7 +427,7 @@ static void claim_ids(struct command_call *call, struct claim *claim, const stru
 static void run_xclaim(struct command_call *call) {
     struct claim claim = {.delivered_ms = call->now_ms, .deliveries = -1};
     struct stream_id last = stream_id_min;
-    claim.group = find_group(call, &claim.stream);
+    claim.group = stream_open_group(call, &claim.stream);
     if (claim.group == NULL ||
         !parse_min_idle(call, "ERR Invalid min-idle-time argument for XCLAIM", &claim))
         return;
@@ -432,7 +438,9 @@ static void run_xclaim(struct command_call *call) {
         good = parse_claim_option(call, &at, &claim, &last);
     if (good) {
         if (stream_id_compare(last, claim.group->last) > 0) claim.group->last = last;
+        begin_claim(call, &claim);
         claim_ids(call, &claim, ids, count);
+        stream_note_claimable(call, call->args[1]);
     }
     memory_release(ids);
 }
@@ -499,8 +507,9 @@ static void run_xautoclaim(struct command_call *call) {
                                 .count = 100};
     struct buffer entries = {0};
     if (!parse_xautoclaim(call, &wanted)) return;
-    wanted.claim.group = find_group(call, &wanted.claim.stream);
+    wanted.claim.group = stream_open_group(call, &wanted.claim.stream);
     if (wanted.claim.group == NULL) return;
+    begin_claim(call, &wanted.claim);
 
     /* The ID to go on with stands in front of the entries that lead to it. */
     struct reply *reply = call->reply, first = *reply;

@@ -3,6 +3,9 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/stream/delivery_index.h"
+
+enum { NOBODY = UINT32_MAX }; /* the consumer of a pending entry that is yet to get one */
 
 /* --- groups -------------------------------------------------------------------------------------
  */
@@ -63,6 +66,7 @@ struct stream_group *stream_group_create(struct stream_groups **groups, struct b
     *group = (struct stream_group){.last = last,
                                    .entries_read = entries_read,
                                    .pending = id_tree_of(sizeof(struct stream_pending)),
+                                   .nacked = id_tree_of(sizeof(struct stream_nacked)),
                                    .name_size = (uint32_t)name.size};
     if (name.size > 0) memcpy(group->name, name.data, name.size);
     insert_group(groups, at, group);
@@ -94,6 +98,8 @@ static bool destroy_group_some(struct stream_group *group, uint64_t *budget) {
         group->number_count -= 1;
     }
     if (!id_tree_clear_some(&group->pending, budget)) return false;
+    if (!id_tree_clear_some(&group->nacked, budget)) return false;
+    if (!delivery_index_destroy_some(&group->deliveries, budget)) return false;
     memory_release(group->consumers);
     memory_release(group->numbered);
     memory_release(group);
@@ -156,6 +162,7 @@ struct stream_consumer *stream_consumer_create(struct stream_group *group, struc
     struct stream_consumer *consumer = memory_allocate(sizeof(*consumer) + name.size);
     *consumer = (struct stream_consumer){.number = free_number(group),
                                          .seen_ms = seen_ms,
+                                         .active_ms = seen_ms,
                                          .pending = id_tree_of(sizeof(struct stream_id)),
                                          .name_size = (uint32_t)name.size};
     if (name.size > 0) memcpy(consumer->name, name.data, name.size);
@@ -173,8 +180,13 @@ uint64_t stream_consumer_delete(struct stream_group *group, struct stream_consum
     uint64_t pending = consumer->pending.size;
     group->owner->logical_size -= consumer_logical_size(consumer) + pending * STREAM_PENDING_BYTES;
     for (struct id_cursor at = id_tree_first(&consumer->pending); id_cursor_record(at) != NULL;
-         id_cursor_next(&at))
-        (void)id_tree_remove(&group->pending, *(const struct stream_id *)id_cursor_record(at));
+         id_cursor_next(&at)) {
+        struct stream_id id = *(const struct stream_id *)id_cursor_record(at);
+        if (group->deliveries != NULL)
+            delivery_index_remove(group->deliveries, stream_pending_find(group, id)->delivered_ms,
+                                  id);
+        (void)id_tree_remove(&group->pending, id);
+    }
     id_tree_clear(&consumer->pending);
     group->numbered[consumer->number] = NULL;
     uint32_t at = find_consumer(group, stream_consumer_name(consumer), &is_there);
@@ -194,41 +206,86 @@ struct stream_pending *stream_pending_find(const struct stream_group *group, str
 
 static struct stream_pending *add_pending(struct stream_group *group, struct stream_id id) {
     group->owner->logical_size += STREAM_PENDING_BYTES;
-    return id_tree_add(&group->pending, id);
+    struct stream_pending *pending = id_tree_add(&group->pending, id);
+    pending->consumer = NOBODY;
+    return pending;
+}
+
+static struct stream_pending *open_pending(struct stream_group *group, struct stream_id id) {
+    struct stream_pending *pending = stream_pending_find(group, id);
+    return pending != NULL ? pending : add_pending(group, id);
+}
+
+/* Takes the entry out of all trees except group->pending. It stays in that of `keeper`, if this
+ * is its consumer's number. */
+static void detach(struct stream_group *group, const struct stream_pending *pending,
+                   uint32_t keeper) {
+    if (pending->consumer == NOBODY) return;
+    if (stream_pending_is_nacked(pending)) {
+        (void)id_tree_remove(&group->nacked, (struct stream_id){.ms = pending->nack_number});
+        return;
+    }
+    if (group->deliveries != NULL)
+        delivery_index_remove(group->deliveries, pending->delivered_ms, pending->id);
+    if (pending->consumer != keeper)
+        (void)id_tree_remove(&group->numbered[pending->consumer]->pending, pending->id);
 }
 
 struct stream_pending *stream_pending_give(struct stream_group *group,
-                                           struct stream_consumer *consumer, struct stream_id id) {
-    struct stream_pending *pending = stream_pending_find(group, id);
-    if (pending == NULL)
-        pending = add_pending(group, id);
-    else if (pending->consumer == consumer->number)
-        return pending;
-    else
-        (void)id_tree_remove(&group->numbered[pending->consumer]->pending, id);
+                                           struct stream_consumer *consumer, struct stream_id id,
+                                           int64_t delivered_ms) {
+    struct stream_pending *pending = open_pending(group, id);
+    detach(group, pending, consumer->number);
+    if (pending->consumer != consumer->number) (void)id_tree_add(&consumer->pending, id);
     pending->consumer = consumer->number;
-    (void)id_tree_add(&consumer->pending, id);
+    pending->delivered_ms = delivered_ms;
+    if (group->deliveries != NULL) delivery_index_add(group->deliveries, delivered_ms, id);
+    return pending;
+}
+
+struct stream_pending *stream_pending_nack(struct stream_group *group, struct stream_id id) {
+    struct stream_pending *pending = open_pending(group, id);
+    detach(group, pending, NOBODY);
+    const struct stream_nacked *last = id_cursor_record(id_tree_last(&group->nacked));
+    pending->consumer = STREAM_NACKED;
+    pending->nack_number = last == NULL ? 0 : last->key.ms + 1;
+    struct stream_nacked *nacked =
+        id_tree_add(&group->nacked, (struct stream_id){.ms = pending->nack_number});
+    nacked->id = id;
     return pending;
 }
 
 bool stream_pending_remove(struct stream_group *group, struct stream_id id) {
     const struct stream_pending *pending = stream_pending_find(group, id);
     if (pending == NULL) return false;
-    (void)id_tree_remove(&group->numbered[pending->consumer]->pending, id);
+    detach(group, pending, NOBODY);
     group->owner->logical_size -= STREAM_PENDING_BYTES;
     return id_tree_remove(&group->pending, id);
+}
+
+struct bytes stream_pending_owner(const struct stream_group *group,
+                                  const struct stream_pending *pending) {
+    if (stream_pending_is_nacked(pending)) return BYTES("");
+    return stream_consumer_name(group->numbered[pending->consumer]);
+}
+
+const struct delivery_index *stream_group_deliveries(struct stream_group *group) {
+    if (group->deliveries != NULL) return group->deliveries;
+    group->deliveries = delivery_index_create();
+    for (struct id_cursor at = id_tree_first(&group->pending); id_cursor_record(at) != NULL;
+         id_cursor_next(&at)) {
+        const struct stream_pending *pending = id_cursor_record(at);
+        if (!stream_pending_is_nacked(pending))
+            delivery_index_add(group->deliveries, pending->delivered_ms, pending->id);
+    }
+    return group->deliveries;
 }
 
 /* --- for files ----------------------------------------------------------------------------------
  */
 
-enum { NOBODY = UINT32_MAX };
-
 struct stream_pending *stream_pending_load(struct stream_group *group, struct stream_id id) {
-    if (stream_pending_find(group, id) != NULL) return NULL;
-    struct stream_pending *pending = add_pending(group, id);
-    pending->consumer = NOBODY;
-    return pending;
+    return stream_pending_find(group, id) != NULL ? NULL : add_pending(group, id);
 }
 
 bool stream_pending_assign(struct stream_group *group, struct stream_consumer *consumer,
@@ -241,28 +298,45 @@ bool stream_pending_assign(struct stream_group *group, struct stream_consumer *c
 }
 
 bool stream_group_is_assigned(const struct stream_group *group) {
-    uint64_t assigned = 0;
+    uint64_t assigned = group->nacked.size;
     for (uint32_t i = 0; i < group->consumer_count; i++)
         assigned += group->consumers[i]->pending.size;
     return assigned == group->pending.size;
+}
+
+bool stream_pending_assign_nacked(struct stream_group *group, struct stream_id id) {
+    const struct stream_pending *pending = stream_pending_find(group, id);
+    if (pending == NULL || pending->consumer != NOBODY) return false;
+    (void)stream_pending_nack(group, id);
+    return true;
+}
+
+bool stream_group_needs_placeholder(const struct stream_group *group) {
+    return group->nacked.size > 0 && stream_consumer_find(group, BYTES("")) == NULL;
 }
 
 /* --- copies, digests and the like ---------------------------------------------------------------
  */
 
 static void copy_group(const struct stream_group *group, struct stream_group *copy) {
-    for (uint32_t i = 0; i < group->consumer_count; i++)
-        (void)stream_consumer_create(copy, stream_consumer_name(group->consumers[i]),
-                                     group->consumers[i]->seen_ms);
+    for (uint32_t i = 0; i < group->consumer_count; i++) {
+        const struct stream_consumer *consumer = group->consumers[i];
+        stream_consumer_create(copy, stream_consumer_name(consumer), consumer->seen_ms)->active_ms =
+            consumer->active_ms;
+    }
     for (struct id_cursor at = id_tree_first(&group->pending); id_cursor_record(at) != NULL;
          id_cursor_next(&at)) {
         const struct stream_pending *pending = id_cursor_record(at);
-        struct bytes name = stream_consumer_name(group->numbered[pending->consumer]);
-        struct stream_pending *given =
-            stream_pending_give(copy, stream_consumer_find(copy, name), pending->id);
-        given->delivered_ms = pending->delivered_ms;
+        struct stream_pending *given = add_pending(copy, pending->id);
         given->deliveries = pending->deliveries;
+        if (stream_pending_is_nacked(pending)) continue;
+        given->delivered_ms = pending->delivered_ms;
+        struct bytes name = stream_pending_owner(group, pending);
+        (void)stream_pending_assign(copy, stream_consumer_find(copy, name), pending->id);
     }
+    for (struct id_cursor at = id_tree_first(&group->nacked); id_cursor_record(at) != NULL;
+         id_cursor_next(&at))
+        (void)stream_pending_nack(copy, ((const struct stream_nacked *)id_cursor_record(at))->id);
 }
 
 struct stream_groups *stream_groups_copy(const struct stream_groups *groups) {
@@ -287,6 +361,7 @@ void stream_groups_move_deliveries(struct stream_groups *groups, int64_t by_ms) 
         for (struct id_cursor at = id_tree_first(&groups->at[i]->pending);
              id_cursor_record(at) != NULL; id_cursor_next(&at)) {
             struct stream_pending *pending = id_cursor_record(at);
+            if (stream_pending_is_nacked(pending)) continue;
             pending->delivered_ms = (int64_t)((uint64_t)pending->delivered_ms + (uint64_t)by_ms);
         }
     }
@@ -303,8 +378,9 @@ static uint64_t group_digest(const struct stream_group *group, uint64_t digest) 
     for (struct id_cursor at = id_tree_first(&group->pending); id_cursor_record(at) != NULL;
          id_cursor_next(&at)) {
         const struct stream_pending *pending = id_cursor_record(at);
-        digest = hash_chain(chain_id(digest, pending->id), (uint64_t)pending->delivered_ms);
-        digest = hash_chain(digest, pending->deliveries);
+        int64_t delivered_ms = stream_pending_is_nacked(pending) ? 0 : pending->delivered_ms;
+        digest = hash_chain(chain_id(digest, pending->id), (uint64_t)delivered_ms);
+        digest = hash_chain(digest, (uint64_t)pending->deliveries);
     }
     digest = hash_chain(digest, group->consumer_count);
     for (uint32_t i = 0; i < group->consumer_count; i++) {
@@ -326,13 +402,41 @@ uint64_t stream_groups_digest(const struct stream_groups *groups, uint64_t diges
     return digest;
 }
 
+bool stream_groups_have_nacked(const struct stream_groups *groups) {
+    for (uint32_t i = 0; i < stream_groups_count(groups); i++)
+        if (groups->at[i]->nacked.size > 0) return true;
+    return false;
+}
+
+bool stream_groups_have_active_times(const struct stream_groups *groups) {
+    for (uint32_t i = 0; i < stream_groups_count(groups); i++) {
+        const struct stream_group *group = groups->at[i];
+        for (uint32_t k = 0; k < group->consumer_count; k++)
+            if (group->consumers[k]->active_ms != group->consumers[k]->seen_ms) return true;
+    }
+    return false;
+}
+
+uint64_t stream_groups_extras_digest(const struct stream_groups *groups, uint64_t digest) {
+    for (uint32_t i = 0; i < stream_groups_count(groups); i++) {
+        const struct stream_group *group = groups->at[i];
+        for (struct id_cursor at = id_tree_first(&group->nacked); id_cursor_record(at) != NULL;
+             id_cursor_next(&at))
+            digest = chain_id(digest, ((const struct stream_nacked *)id_cursor_record(at))->id);
+        for (uint32_t k = 0; k < group->consumer_count; k++)
+            digest = hash_chain(digest, (uint64_t)group->consumers[k]->active_ms);
+    }
+    return digest;
+}
+
 size_t stream_groups_memory(const struct stream_groups *groups) {
     if (groups == NULL) return 0;
     size_t size = memory_usable_size(groups);
     for (uint32_t i = 0; i < groups->count; i++) {
         const struct stream_group *group = groups->at[i];
         size += memory_usable_size(group) + memory_usable_size(group->consumers) +
-                memory_usable_size(group->numbered) + id_tree_memory(&group->pending);
+                memory_usable_size(group->numbered) + id_tree_memory(&group->pending) +
+                id_tree_memory(&group->nacked) + delivery_index_memory(group->deliveries);
         for (uint32_t k = 0; k < group->consumer_count; k++)
             size += memory_usable_size(group->consumers[k]) +
                     id_tree_memory(&group->consumers[k]->pending);
@@ -340,9 +444,33 @@ size_t stream_groups_memory(const struct stream_groups *groups) {
     return size;
 }
 
+static void check_nacked(const struct stream_group *group) {
+    id_tree_check(&group->nacked);
+    for (struct id_cursor at = id_tree_first(&group->nacked); id_cursor_record(at) != NULL;
+         id_cursor_next(&at)) {
+        const struct stream_nacked *nacked = id_cursor_record(at);
+        const struct stream_pending *found = stream_pending_find(group, nacked->id);
+        CHECK(found != NULL && stream_pending_is_nacked(found));
+        CHECK(found->nack_number == nacked->key.ms);
+    }
+}
+
+static void check_deliveries(const struct stream_group *group) {
+    uint64_t count = 0;
+    for (struct delivery_walk walk = delivery_walk(group->deliveries); delivery_walk_next(&walk);) {
+        const struct stream_pending *found = stream_pending_find(group, walk.id);
+        CHECK(found != NULL && !stream_pending_is_nacked(found));
+        CHECK(found->delivered_ms == walk.delivered_ms);
+        count += 1;
+    }
+    CHECK(count == group->pending.size - group->nacked.size);
+}
+
 static void check_group(const struct stream_group *group) {
-    uint64_t pending = 0;
+    uint64_t pending = group->nacked.size;
     id_tree_check(&group->pending);
+    check_nacked(group);
+    if (group->deliveries != NULL) check_deliveries(group);
     for (uint32_t i = 0; i < group->consumer_count; i++) {
         const struct stream_consumer *consumer = group->consumers[i];
         CHECK(group->numbered[consumer->number] == consumer);

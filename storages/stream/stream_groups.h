@@ -4,6 +4,8 @@
  * An entry that is pending stands in its group's tree, with the consumer's number, and in that
  * consumer's. Groups, and the consumers of a group, are sorted by name. Times are log time.
  *
+ * A NACKed entry is pending without a consumer. It is in its group's `nacked` tree instead.
+ *
  * Pure. Ownership: names are copied; pointers handed out are valid until a group or consumer comes
  * or goes. */
 #pragma once
@@ -11,9 +13,14 @@
 #include "base/bytes.h"
 #include "storages/stream/id_tree.h"
 
+struct delivery_index;
+
+static const int64_t stream_never_active = INT64_MIN;
+
 struct stream_consumer {
     uint32_t number; /* in its group: group->numbered */
     int64_t seen_ms;
+    int64_t active_ms;      /* its last delivery; equals seen_ms under redis-compatibility 7.0 */
     struct id_tree pending; /* of struct stream_id */
     uint32_t name_size;
     char name[];
@@ -21,9 +28,23 @@ struct stream_consumer {
 
 struct stream_pending {
     struct stream_id id;
-    int64_t delivered_ms;
-    uint32_t deliveries; /* UINT32_MAX: so many or more */
-    uint32_t consumer;
+    union {
+        int64_t delivered_ms; /* Change it only through stream_pending_give(). */
+        uint64_t nack_number; /* if it is NACKed */
+    };
+    int64_t deliveries;
+    uint32_t consumer; /* its number, or STREAM_NACKED */
+};
+
+enum { STREAM_NACKED = UINT32_MAX - 1 };
+
+static inline bool stream_pending_is_nacked(const struct stream_pending *pending) {
+    return pending->consumer == STREAM_NACKED;
+}
+
+struct stream_nacked {
+    struct stream_id key; /* its nack_number. Only the order is state: loading renumbers them. */
+    struct stream_id id;
 };
 
 enum { STREAM_READ_UNKNOWN = -1 };
@@ -36,6 +57,8 @@ struct stream_group {
     struct stream_id last;  /* the last entry that was given to a consumer */
     int64_t entries_read;   /* since the stream's first one ever, or STREAM_READ_UNKNOWN */
     struct id_tree pending; /* of struct stream_pending */
+    struct id_tree nacked;  /* of struct stream_nacked, in the order of XNACK */
+    struct delivery_index *deliveries; /* NULL until stream_group_deliveries() builds it */
     struct stream_consumer **consumers,
         **numbered; /* by name; by number, with NULL for a free one */
     uint32_t consumer_count, number_count;
@@ -90,12 +113,22 @@ uint64_t stream_consumer_delete(struct stream_group *group, struct stream_consum
  */
 
 struct stream_pending *stream_pending_find(const struct stream_group *group, struct stream_id id);
-/* Makes the entry the consumer's, whose ever it was; returns it, with the old time and count, or
- * with zeros. */
+/* Makes the entry the consumer's, whose ever it was, delivered at this time; returns it, with the
+ * old count, or with zero. */
 struct stream_pending *stream_pending_give(struct stream_group *group,
-                                           struct stream_consumer *consumer, struct stream_id id);
+                                           struct stream_consumer *consumer, struct stream_id id,
+                                           int64_t delivered_ms);
+/* Makes the entry the group's last NACKed one; returns it, with the old count, or with zero. */
+struct stream_pending *stream_pending_nack(struct stream_group *group, struct stream_id id);
 /* False if it is not pending. */
 bool stream_pending_remove(struct stream_group *group, struct stream_id id);
+/* The name of the entry's consumer; empty if it is NACKed. */
+struct bytes stream_pending_owner(const struct stream_group *group,
+                                  const struct stream_pending *pending);
+
+/* The entries that have a consumer, by delivery time. The index is a cache and not part of the
+ * state: the first call builds it, so only groups that are read with CLAIM pay for it. */
+const struct delivery_index *stream_group_deliveries(struct stream_group *group);
 
 /* --- for files ----------------------------------------------------------------------------------
  */
@@ -106,6 +139,11 @@ struct stream_pending *stream_pending_load(struct stream_group *group, struct st
 bool stream_pending_assign(struct stream_group *group, struct stream_consumer *consumer,
                            struct stream_id id);
 bool stream_group_is_assigned(const struct stream_group *group); /* all that is pending */
+/* Like stream_pending_assign(), for a NACKed entry. */
+bool stream_pending_assign_nacked(struct stream_group *group, struct stream_id id);
+/* RDB 10 has NACKed entries under the consumer with the empty name. Whether a file needs one that
+ * the group does not have. */
+bool stream_group_needs_placeholder(const struct stream_group *group);
 
 /* --- digests and the like -----------------------------------------------------------------------
  */
@@ -113,6 +151,10 @@ bool stream_group_is_assigned(const struct stream_group *group); /* all that is 
 uint64_t stream_groups_effort(const struct stream_groups *groups); /* what destroying them costs */
 /* Goes on with `digest`, in the order in which files have all that. */
 uint64_t stream_groups_digest(const struct stream_groups *groups, uint64_t digest);
+/* What RDB 10 has no place for. The digest above leaves it out. */
+bool stream_groups_have_nacked(const struct stream_groups *groups);
+bool stream_groups_have_active_times(const struct stream_groups *groups);
+uint64_t stream_groups_extras_digest(const struct stream_groups *groups, uint64_t digest);
 size_t stream_groups_memory(const struct stream_groups *groups);
 void stream_groups_check(const struct stream_groups *groups);
 

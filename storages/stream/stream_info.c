@@ -1,6 +1,7 @@
 /* stream_info.c: XINFO. */
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
+#include "storages/stream/idmp.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"
 
@@ -14,12 +15,9 @@ static void reply_named_id(struct reply *reply, const char *name, struct stream_
     stream_reply_id(reply, id);
 }
 
-/* The stream at args[2]; NULL after an error reply. */
-static struct stream *find_stream(struct command_call *call) {
-    bool wrong_type = false;
-    struct stream *stream = stream_open(call, 2, &wrong_type);
-    if (stream == NULL && !wrong_type) reply_error(call->reply, REPLY_NO_SUCH_KEY);
-    return stream;
+/* Redis 8 has more fields. */
+static bool is_redis_8(const struct command_call *call) {
+    return storages_replies_as_redis_8(call->storages);
 }
 
 /* --- blocks as Redis's radix tree ----------------------------------------------------------------
@@ -78,6 +76,21 @@ static uint64_t count_radix_nodes(const struct stream *stream) {
 /* --- XINFO STREAM -------------------------------------------------------------------------------
  */
 
+enum { IDMP_FIELDS = 6 };
+
+static void reply_idmp(struct command_call *call, const struct idmp *idmp) {
+    struct reply *reply = call->reply;
+    struct idmp_config config = idmp_config_of(idmp);
+    struct idmp_counts counts = idmp_count(idmp, call->present_ms);
+    work_add(call->storages, counts.steps * COST_INSERT);
+    reply_named(reply, "idmp-duration", config.duration_s);
+    reply_named(reply, "idmp-maxsize", config.max_size);
+    reply_named(reply, "pids-tracked", (int64_t)counts.producers);
+    reply_named(reply, "iids-tracked", (int64_t)counts.records);
+    reply_named(reply, "iids-added", idmp == NULL ? 0 : (int64_t)idmp->added);
+    reply_named(reply, "iids-duplicates", idmp == NULL ? 0 : (int64_t)idmp->duplicates);
+}
+
 static void reply_common(struct command_call *call, const struct stream *stream) {
     struct reply *reply = call->reply;
     reply_named(reply, "length", (int64_t)stream->length);
@@ -87,6 +100,7 @@ static void reply_common(struct command_call *call, const struct stream *stream)
     reply_named_id(reply, "max-deleted-entry-id", stream->max_deleted);
     reply_named(reply, "entries-added", (int64_t)stream->entries_added);
     reply_named_id(reply, "recorded-first-entry-id", stream_first_id(stream));
+    if (is_redis_8(call)) reply_idmp(call, stream->idmp);
 }
 
 static void reply_edge(struct reply *reply, const char *name, const struct stream *stream,
@@ -109,19 +123,36 @@ static void reply_entries(struct reply *reply, const struct stream *stream, int6
     reply_deferred_array(reply, mark, (uint64_t)replied);
 }
 
+/* How many of the entries that were ever added count as read, for the lag; or STREAM_READ_UNKNOWN.
+ */
+static int64_t read_for_lag(const struct command_call *call, const struct stream *stream,
+                            const struct stream_group *group) {
+    if (is_redis_8(call)) {
+        struct stream_id first = stream_first_id(stream);
+        bool is_before_all = stream_id_compare(group->last, first) < 0 &&
+                             stream_id_compare(stream->max_deleted, first) < 0;
+        if (stream->length == 0 || is_before_all)
+            return (int64_t)(stream->entries_added - stream->length);
+        if (stream_group_count_is_exact(stream, group)) return group->entries_read;
+    } else if (group->entries_read != STREAM_READ_UNKNOWN &&
+               !stream_has_hole_from(stream, group->last)) {
+        return group->entries_read;
+    }
+    return stream_estimate_read(call, stream, group->last);
+}
+
 /* Where the group stands, and how many entries are still in front of it. */
-static void reply_progress(struct reply *reply, const struct stream *stream,
+static void reply_progress(struct command_call *call, const struct stream *stream,
                            const struct stream_group *group) {
-    int64_t read = group->entries_read;
+    struct reply *reply = call->reply;
     reply_named_id(reply, "last-delivered-id", group->last);
     reply_bulk_text(reply, "entries-read");
-    if (read == STREAM_READ_UNKNOWN)
+    if (group->entries_read == STREAM_READ_UNKNOWN)
         reply_null(reply);
     else
-        reply_integer(reply, read);
+        reply_integer(reply, group->entries_read);
     reply_bulk_text(reply, "lag");
-    if (read == STREAM_READ_UNKNOWN || stream_has_hole_from(stream, group->last))
-        read = stream_entries_until(stream, group->last);
+    int64_t read = read_for_lag(call, stream, group);
     if (stream->entries_added == 0)
         reply_integer(reply, 0);
     else if (read == STREAM_READ_UNKNOWN)
@@ -137,6 +168,8 @@ static void reply_pending(struct command_call *call, const struct stream_group *
     const struct id_tree *tree = consumer == NULL ? &group->pending : &consumer->pending;
     int64_t replied = 0;
     reply_named(reply, "pel-count", (int64_t)tree->size);
+    if (consumer == NULL && is_redis_8(call))
+        reply_named(reply, "nacked-count", (int64_t)group->nacked.size);
     reply_bulk_text(reply, "pending");
     size_t mark = reply_deferred_open(reply);
     for (struct id_cursor at = id_tree_first(tree);
@@ -145,9 +178,9 @@ static void reply_pending(struct command_call *call, const struct stream_group *
         const struct stream_pending *pending = stream_pending_find(group, id);
         reply_array(reply, consumer == NULL ? 4 : 3);
         stream_reply_id(reply, id);
-        if (consumer == NULL)
-            reply_bulk(reply, stream_consumer_name(group->numbered[pending->consumer]));
-        reply_integer(reply, stream_wall_ms(call, pending->delivered_ms));
+        if (consumer == NULL) reply_bulk(reply, stream_pending_owner(group, pending));
+        bool is_nacked = stream_pending_is_nacked(pending);
+        reply_integer(reply, is_nacked ? 0 : stream_wall_ms(call, pending->delivered_ms));
         reply_integer(reply, pending->deliveries);
         replied += 1;
     }
@@ -157,19 +190,23 @@ static void reply_pending(struct command_call *call, const struct stream_group *
 static void reply_whole_group(struct command_call *call, const struct stream *stream,
                               const struct stream_group *group, int64_t count) {
     struct reply *reply = call->reply;
-    reply_map(reply, 7);
+    reply_map(reply, is_redis_8(call) ? 8 : 7);
     reply_bulk_text(reply, "name");
     reply_bulk(reply, stream_group_name(group));
-    reply_progress(reply, stream, group);
+    reply_progress(call, stream, group);
     reply_pending(call, group, NULL, count);
     reply_bulk_text(reply, "consumers");
     reply_array(reply, group->consumer_count);
     for (uint32_t i = 0; i < group->consumer_count; i++) {
         const struct stream_consumer *consumer = group->consumers[i];
-        reply_map(reply, 4);
+        reply_map(reply, is_redis_8(call) ? 5 : 4);
         reply_bulk_text(reply, "name");
         reply_bulk(reply, stream_consumer_name(consumer));
         reply_named(reply, "seen-time", stream_wall_ms(call, consumer->seen_ms));
+        bool never = consumer->active_ms == stream_never_active;
+        if (is_redis_8(call))
+            reply_named(reply, "active-time",
+                        never ? -1 : stream_wall_ms(call, consumer->active_ms));
         reply_pending(call, group, consumer, count);
     }
 }
@@ -199,12 +236,13 @@ static bool parse_full(struct command_call *call, int64_t *count) {
 static void run_stream(struct command_call *call) {
     struct reply *reply = call->reply;
     int64_t count;
-    const struct stream *stream = find_stream(call);
+    const struct stream *stream = stream_open_existing(call, 2);
     if (stream == NULL) return;
     uint32_t groups = stream->groups == NULL ? 0 : stream->groups->count;
+    uint64_t idmp_fields = is_redis_8(call) ? IDMP_FIELDS : 0;
     if (call->count == 3) {
         work_add(call->storages, 2 * cost_of_stream_seek(stream, stream_id_max));
-        reply_map(reply, 10);
+        reply_map(reply, 10 + idmp_fields);
         reply_common(call, stream);
         reply_named(reply, "groups", groups);
         reply_edge(reply, "first-entry", stream, false);
@@ -212,7 +250,7 @@ static void run_stream(struct command_call *call) {
         return;
     }
     if (!parse_full(call, &count)) return;
-    reply_map(reply, 9);
+    reply_map(reply, 9 + idmp_fields);
     reply_common(call, stream);
     reply_bulk_text(reply, "entries");
     reply_entries(reply, stream, count);
@@ -227,7 +265,7 @@ static void run_stream(struct command_call *call) {
 
 static void run_groups(struct command_call *call) {
     struct reply *reply = call->reply;
-    const struct stream *stream = find_stream(call);
+    const struct stream *stream = stream_open_existing(call, 2);
     if (stream == NULL) return;
     uint32_t groups = stream->groups == NULL ? 0 : stream->groups->count;
     reply_array(reply, groups);
@@ -238,14 +276,14 @@ static void run_groups(struct command_call *call) {
         reply_bulk(reply, stream_group_name(group));
         reply_named(reply, "consumers", group->consumer_count);
         reply_named(reply, "pending", (int64_t)group->pending.size);
-        reply_progress(reply, stream, group);
+        reply_progress(call, stream, group);
     }
 }
 
 static void run_consumers(struct command_call *call) {
     struct reply *reply = call->reply;
     struct bytes key = call->args[2], name = call->args[3];
-    const struct stream *stream = find_stream(call);
+    const struct stream *stream = stream_open_existing(call, 2);
     if (stream == NULL) return;
     const struct stream_group *group = stream_group_find(stream->groups, name);
     if (group == NULL) {
@@ -256,11 +294,14 @@ static void run_consumers(struct command_call *call) {
     reply_array(reply, group->consumer_count);
     for (uint32_t i = 0; i < group->consumer_count; i++) {
         const struct stream_consumer *consumer = group->consumers[i];
-        reply_map(reply, 3);
+        reply_map(reply, is_redis_8(call) ? 4 : 3);
         reply_bulk_text(reply, "name");
         reply_bulk(reply, stream_consumer_name(consumer));
         reply_named(reply, "pending", (int64_t)consumer->pending.size);
         reply_named(reply, "idle", stream_idle_ms(call, consumer->seen_ms));
+        bool never = consumer->active_ms == stream_never_active;
+        if (is_redis_8(call))
+            reply_named(reply, "inactive", never ? -1 : stream_idle_ms(call, consumer->active_ms));
     }
 }
 

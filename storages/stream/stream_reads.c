@@ -2,7 +2,8 @@
  *
  * XREAD is a read, and waits on its client's node, with its "$" replaced by the ID that this was at
  * the time. (Up to level 4 nodes may put one that waits into the log.) XREADGROUP changes its
- * group, and waits as part of the state. Whoever is served and finds nothing goes on waiting. */
+ * group, and waits as part of the state. Whoever is served and finds nothing goes on waiting.
+ * With CLAIM it also runs again when the next pending entry becomes idle enough. */
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/keyspace/allowance.h"
@@ -10,10 +11,13 @@
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
 #include "storages/stream/stream.h"
+#include "storages/stream/stream_claims.h"
 #include "storages/stream/stream_commands.h"
 
 struct reading {
     bool by_group, has_group, no_ack;
+    bool is_redis_8, claims;
+    struct claim_search search; /* with CLAIM: what was found for the current source */
     struct bytes group, consumer;
     int64_t block_ms, count; /* -1: it does not wait; 0: all */
     uint32_t first, streams; /* where the keys stand, and how many; as many IDs behind them */
@@ -26,7 +30,9 @@ struct source {
     struct stream *stream; /* NULL: absent */
     struct stream_group *group;
     struct stream_id after;
-    bool is_news; /* ">": what no consumer of the group got */
+    bool is_news;   /* ">": what no consumer of the group got */
+    bool is_last;   /* "+": the last entry */
+    bool has_entry; /* the walk is on one */
     struct stream_walk walk;
 };
 
@@ -42,7 +48,25 @@ static bool parse_block(struct command_call *call, uint32_t at, int64_t *block_m
     if (!command_at_least(call, at, INT64_MIN, "ERR timeout is not an integer or out of range",
                           block_ms))
         return false;
-    return *block_ms >= 0 || refuse(call, "ERR timeout is negative");
+    if (*block_ms < 0) return refuse(call, "ERR timeout is negative");
+    int64_t end_ms;
+    bool overflows = __builtin_add_overflow(*block_ms, stream_wall_ms(call, call->now_ms), &end_ms);
+    return !overflows || call->serves != NULL || !storages_replies_as_redis_8(call->storages) ||
+           refuse(call, "ERR timeout is out of range");
+}
+
+static bool parse_claim(struct command_call *call, uint32_t at, struct reading *reading) {
+    if (!reading->by_group)
+        return refuse(call, reading->is_redis_8 ? "ERR The CLAIM option is only supported by "
+                                                  "XREADGROUP. You called XREAD instead."
+                                                : REPLY_SYNTAX_ERROR);
+    reading->claims = true;
+    if (!command_at_least(call, at, INT64_MIN,
+                          "ERR min-idle-time is not an integer or out of range",
+                          &reading->search.min_idle_ms))
+        return false;
+    return reading->search.min_idle_ms >= 0 ||
+           refuse(call, "ERR min-idle-time must be a positive integer");
 }
 
 static bool parse_streams(struct command_call *call, uint32_t at, struct reading *reading) {
@@ -50,6 +74,11 @@ static bool parse_streams(struct command_call *call, uint32_t at, struct reading
     reading->first = at + 1;
     reading->streams = behind / 2;
     if (behind % 2 == 0) return true;
+    if (reading->is_redis_8)
+        return refuse(call, reading->by_group ? "ERR Unbalanced 'xreadgroup' list of streams: for "
+                                                "each stream key an ID or '>' must be specified."
+                                              : "ERR Unbalanced 'xread' list of streams: for each "
+                                                "stream key an ID, '+', or '$' must be specified.");
     return refuse(call,
                   "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must "
                   "be specified.");
@@ -65,6 +94,9 @@ static bool parse_option(struct command_call *call, uint32_t *at, struct reading
         if (reading->count < 0) reading->count = 0;
         return true;
     }
+    if (more >= 1 && command_option(call, *at, "claim") &&
+        command_has_level(call, LEVEL_OF_REDIS_8))
+        return parse_claim(call, ++*at, reading);
     if (more >= 2 && command_option(call, *at, "group")) {
         if (!reading->by_group)
             return refuse(call, "ERR The GROUP option is only supported by XREADGROUP. You called "
@@ -83,8 +115,10 @@ static bool parse_option(struct command_call *call, uint32_t *at, struct reading
 }
 
 static bool parse(struct command_call *call, struct reading *reading) {
-    *reading =
-        (struct reading){.by_group = (call->command->flags & COMMAND_WRITE) != 0, .block_ms = -1};
+    *reading = (struct reading){.by_group = (call->command->flags & COMMAND_WRITE) != 0,
+                                .is_redis_8 = storages_replies_as_redis_8(call->storages),
+                                .search = {.next_ms = INT64_MAX},
+                                .block_ms = -1};
     for (uint32_t at = 1; at < call->count; at++) {
         if (at + 1 < call->count && command_option(call, at, "streams")) {
             if (!parse_streams(call, at, reading)) return false;
@@ -104,7 +138,7 @@ static bool open_group(struct command_call *call, const struct reading *reading,
     if (source->stream != NULL)
         source->group = stream_group_find(source->stream->groups, reading->group);
     if (source->group != NULL) return true;
-    if (call->serves != NULL)
+    if (call->serves != NULL && !reading->is_redis_8)
         return refuse(call, source->stream == NULL
                                 ? "UNBLOCKED the stream key no longer exists"
                                 : "NOGROUP the consumer group this client was blocked on no longer "
@@ -117,16 +151,26 @@ static bool open_group(struct command_call *call, const struct reading *reading,
     return false;
 }
 
+static bool refuse_in_group(struct command_call *call, char id) {
+    reply_error_format(call->reply,
+                       "ERR The %c ID is meaningless in the context of XREADGROUP: you want "
+                       "to read the history of this consumer by specifying a proper ID, or "
+                       "use the > ID to get new messages. The %c ID would just return an "
+                       "empty result set.",
+                       id, id);
+    return false;
+}
+
 static bool parse_after(struct command_call *call, uint32_t at, const struct reading *reading,
                         struct source *source) {
     static const struct stream_id_form plain = {0};
+    if (bytes_equal(call->args[at], BYTES("+"))) {
+        if (reading->by_group && reading->is_redis_8) return refuse_in_group(call, '+');
+        source->is_last = !reading->by_group && command_has_level(call, LEVEL_OF_REDIS_8);
+        if (source->is_last) return true;
+    }
     if (bytes_equal(call->args[at], BYTES("$"))) {
-        if (reading->by_group)
-            return refuse(call,
-                          "ERR The $ ID is meaningless in the context of XREADGROUP: you want "
-                          "to read the history of this consumer by specifying a proper ID, or "
-                          "use the > ID to get new messages. The $ ID would just return an "
-                          "empty result set.");
+        if (reading->by_group) return refuse_in_group(call, '$');
         if (source->stream != NULL) source->after = source->stream->last;
         return true;
     }
@@ -154,19 +198,34 @@ static bool open_source(struct command_call *call, const struct reading *reading
     return parse_after(call, at + reading->streams, reading, source);
 }
 
+/* Puts the walk on the first entry to reply with; false if there is none. */
+static bool find_entry(struct command_call *call, struct source *source) {
+    const struct stream *stream = source->stream;
+    struct stream_id after = source->is_news ? source->group->last : source->after;
+    if (stream->length == 0 || stream_id_compare(after, stream->last) >= 0) return false;
+    (void)stream_id_step(&after, false);
+    if (source->is_last) {
+        work_add(call->storages, 2 * cost_of_stream_seek(stream, stream_id_max));
+        after = stream_block_top(
+            ((struct block_record *)id_cursor_record(id_tree_last(&stream->blocks)))->block);
+    }
+    work_add(call->storages, cost_of_stream_seek(stream, after));
+    source->walk = stream_walk(stream, after, stream_id_max, false);
+    return stream_walk_next(&source->walk);
+}
+
 /* Whether there is something to reply for this stream: a consumer's own history always is. Anything
- * else begins with the walk's entry. */
-static bool has_something(struct command_call *call, const struct reading *reading,
+ * else begins with what is claimed, or with the walk's entry. */
+static bool has_something(struct command_call *call, struct reading *reading,
                           struct source *source) {
     if (source->stream == NULL) return false;
     if (reading->by_group && !source->is_news) return true;
-    struct stream_id after = source->is_news ? source->group->last : source->after;
-    if (source->stream->length == 0 || stream_id_compare(after, source->stream->last) >= 0)
-        return false;
-    (void)stream_id_step(&after, false);
-    work_add(call->storages, cost_of_stream_seek(source->stream, after));
-    source->walk = stream_walk(source->stream, after, stream_id_max, false);
-    return stream_walk_next(&source->walk);
+    if (reading->claims) {
+        reading->search.count_max = reading->count == 0 ? UINT64_MAX : (uint64_t)reading->count;
+        stream_find_claims(call, source->stream, source->group, &reading->search);
+    }
+    source->has_entry = find_entry(call, source);
+    return source->has_entry || reading->search.found.size > 0;
 }
 
 /* --- replying -----------------------------------------------------------------------------------
@@ -184,11 +243,17 @@ static uint64_t reply_after(struct command_call *call, const struct reading *rea
 }
 
 /* The group's last ID moves to this entry, and with it the number of entries that it has read. */
-static void advance(const struct stream *stream, struct stream_group *group, struct stream_id id) {
-    if (group->entries_read != STREAM_READ_UNKNOWN && !stream_has_hole_from(stream, id))
+static void advance(const struct command_call *call, const struct reading *reading,
+                    const struct source *source, struct stream_id id) {
+    const struct stream *stream = source->stream;
+    struct stream_group *group = source->group;
+    bool counts_on = reading->is_redis_8 ? stream_group_count_is_exact(stream, group)
+                                         : group->entries_read != STREAM_READ_UNKNOWN &&
+                                               !stream_has_hole_from(stream, id);
+    if (counts_on)
         group->entries_read = (int64_t)((uint64_t)group->entries_read + 1); /* round, as in Redis */
     else if (stream->entries_added > 0)
-        group->entries_read = stream_entries_until(stream, id);
+        group->entries_read = stream_estimate_read(call, stream, id);
     group->last = id;
 }
 
@@ -208,32 +273,62 @@ static bool take_room(struct command_call *call, struct reading *reading,
     return has_room;
 }
 
+/* With CLAIM, an entry comes with its idle time and its earlier deliveries. */
+static void reply_claimed_entry(struct command_call *call, const struct stream_entry *entry,
+                                const struct stream_pending *pending) {
+    reply_array(call->reply, 4);
+    stream_reply_entry_parts(call->reply, entry);
+    reply_integer(call->reply, pending == NULL ? 0 : stream_claim_idle_ms(call, pending));
+    reply_integer(call->reply, pending == NULL ? 0 : pending->deliveries);
+}
+
+/* The entries that CLAIM found. They stay pending, also with NOACK. */
+static uint64_t reply_claims(struct command_call *call, struct reading *reading,
+                             struct source *source, struct stream_consumer *consumer) {
+    const struct stream_entry *entries = (const void *)reading->search.found.data;
+    uint64_t count = reading->search.found.size / sizeof(*entries), replied = 0;
+    for (bool has_room = true; has_room && replied < count; replied++) {
+        const struct stream_entry *entry = &entries[replied];
+        has_room = call->serves == NULL || take_room(call, reading, entry);
+        work_add(call->storages, 4ULL * COST_PENDING);
+        reply_claimed_entry(call, entry, stream_pending_find(source->group, entry->id));
+        stream_count_delivery(
+            call, stream_pending_give(source->group, consumer, entry->id, call->now_ms));
+        consumer->active_ms = call->now_ms;
+    }
+    return replied;
+}
+
 /* What no consumer had: it is pending from now on, unless nobody wants to acknowledge it.
  * When memory runs out it returns fewer entries, but at least one. */
 static uint64_t reply_news(struct command_call *call, struct reading *reading,
                            struct source *source, struct stream_consumer *consumer) {
-    uint64_t replied = 0;
+    uint64_t replied = reply_claims(call, reading, source, consumer);
     bool has_room;
+    if (!source->has_entry || (replied > 0 && replied == (uint64_t)reading->count)) return replied;
     do {
         has_room = take_room(call, reading, &source->walk.entry);
         struct stream_id id = source->walk.entry.id;
-        stream_reply_entry(call->reply, &source->walk.entry);
-        advance(source->stream, source->group, id);
+        if (reading->claims)
+            reply_claimed_entry(call, &source->walk.entry, NULL);
+        else
+            stream_reply_entry(call->reply, &source->walk.entry);
+        advance(call, reading, source, id);
         if (!reading->no_ack) {
             work_add(call->storages, 2 * COST_PENDING);
-            struct stream_pending *pending = stream_pending_give(source->group, consumer, id);
-            pending->delivered_ms = call->now_ms;
-            pending->deliveries = 1;
+            stream_pending_give(source->group, consumer, id, call->now_ms)->deliveries = 1;
+            consumer->active_ms = call->now_ms;
         }
         replied += 1;
     } while (replied != (uint64_t)reading->count && has_room && stream_walk_next(&source->walk));
+    stream_note_claimable(call, source->key);
     return replied;
 }
 
 /* What the consumer has pending, once more. Entries that are gone are named without their values.
  */
 static uint64_t reply_history(struct command_call *call, const struct reading *reading,
-                              const struct source *source, const struct stream_consumer *consumer) {
+                              const struct source *source, struct stream_consumer *consumer) {
     uint64_t replied = 0;
     struct stream_id after = source->after;
     if (!stream_id_step(&after, false)) return 0;
@@ -250,10 +345,9 @@ static uint64_t reply_history(struct command_call *call, const struct reading *r
             reply_null_array(call->reply);
             continue;
         }
-        struct stream_pending *pending = stream_pending_find(source->group, id);
         stream_reply_entry(call->reply, &entry);
-        pending->delivered_ms = call->now_ms;
-        if (pending->deliveries != UINT32_MAX) pending->deliveries += 1;
+        /* It has this consumer already, so the tree that is being walked does not change. */
+        stream_count_delivery(call, stream_pending_give(source->group, consumer, id, call->now_ms));
     }
     return replied;
 }
@@ -266,8 +360,7 @@ static void reply_source(struct command_call *call, struct reading *reading,
     uint64_t replied;
     if (reading->by_group) {
         struct stream_consumer *consumer =
-            stream_consumer_open(call, source->key, source->group, reading->consumer);
-        consumer->seen_ms = call->now_ms;
+            stream_consumer_visit(call, source->key, source->group, reading->consumer);
         replied = source->is_news ? reply_news(call, reading, source, consumer)
                                   : reply_history(call, reading, source, consumer);
         keyspace_changed_within(call, source->key, "", hash_chain(replied, source->group->last.ms));
@@ -284,7 +377,11 @@ static bool can_afford_histories(struct command_call *call, const struct reading
     uint64_t entries = 0;
     for (uint32_t i = 0; reading->by_group && i < reading->streams; i++) {
         /* A blocked client opens only the stream that it is served from. */
-        if (sources[i].is_news || sources[i].group == NULL) continue;
+        if (sources[i].group == NULL) continue;
+        /* CLAIM may skip any number of deleted entries. Once is proportional to the data. */
+        if (sources[i].is_news && reading->claims && i > 0)
+            entries += sources[i].group->pending.size;
+        if (sources[i].is_news) continue;
         const struct stream_consumer *consumer =
             stream_consumer_find(sources[i].group, reading->consumer);
         uint64_t pending = consumer == NULL ? 0 : consumer->pending.size;
@@ -295,6 +392,14 @@ static bool can_afford_histories(struct command_call *call, const struct reading
     return work_allows(call, entries * 4 * COST_PENDING);
 }
 
+/* In Redis 8 a read that finds nothing creates its consumer too, and counts for its seen time. */
+static void note_attempt(struct command_call *call, const struct reading *reading,
+                         const struct source *source) {
+    if (!reading->is_redis_8 || !reading->by_group || call->serves != NULL) return;
+    (void)stream_consumer_visit(call, source->key, source->group, reading->consumer);
+    keyspace_changed_within(call, source->key, EVENT_NONE, source->group->consumer_count);
+}
+
 /* Returns how many had something; without a reply if none did. */
 static uint32_t reply_sources(struct command_call *call, struct reading *reading,
                               struct source *sources) {
@@ -302,7 +407,10 @@ static uint32_t reply_sources(struct command_call *call, struct reading *reading
     uint32_t replied = 0;
     size_t mark = reply_deferred_open(call->reply);
     for (uint32_t i = 0; i < reading->streams; i++) {
-        if (!has_something(call, reading, &sources[i])) continue;
+        if (!has_something(call, reading, &sources[i])) {
+            note_attempt(call, reading, &sources[i]);
+            continue;
+        }
         reply_source(call, reading, &sources[i]);
         replied += 1;
     }
@@ -330,7 +438,10 @@ static void wait(struct command_call *call, const struct reading *reading,
         if (bytes_equal(*id, BYTES("$"))) *id = stream_print_id(text, sources[i].after);
     }
     waiting.args = args;
-    waiters_park(&waiting, reading->first, reading->streams, reading->block_ms);
+    if (reading->claims)
+        waiters_park_retrying(&waiting, reading->first, reading->streams, reading->block_ms);
+    else
+        waiters_park(&waiting, reading->first, reading->streams, reading->block_ms);
     call->is_parked = true;
     memory_release(texts);
     memory_release(args);
@@ -344,6 +455,7 @@ static void answer_without_news(struct command_call *call, const struct reading 
         wait(call, reading, sources);
     else
         reply_null_array(call->reply);
+    if (call->is_parked && reading->claims) waiters_retry_at(call, reading->search.next_ms);
 }
 
 static void run_xread(struct command_call *call) {
@@ -357,11 +469,14 @@ static void run_xread(struct command_call *call) {
     bool good = true;
     for (uint32_t i = 0; i < reading.streams && good; i++) {
         sources[i] = (struct source){0};
-        if (waiters_may_take(call, call->args[reading.first + i]))
+        /* Redis 8 runs the whole command again, and CLAIM has one retry time for all keys. */
+        if (reading.is_redis_8 || reading.claims ||
+            waiters_may_take(call, call->args[reading.first + i]))
             good = open_source(call, &reading, i, &sources[i]);
     }
     if (good && reply_sources(call, &reading, sources) == 0)
         answer_without_news(call, &reading, sources);
+    buffer_clear(&reading.search.found);
     memory_release(sources);
 }
 
@@ -423,7 +538,7 @@ static const struct command commands[] = {
      .summary = "Return new entries from a stream using a consumer group, or access the history of "
                 "the pending entries for a given consumer. Can block.",
      .arguments = "b:group_consumer=GROUP(s:group s:consumer) i:count=COUNT? i:milliseconds=BLOCK? "
-                  "t:noack=NOACK? b:streams=STREAMS(k:key#0* s:id*)"},
+                  "i:min-idle-time=CLAIM@8.4.0? t:noack=NOACK? b:streams=STREAMS(k:key#0* s:id*)"},
 };
 
 const struct command_family stream_read_family = {commands, COUNT_OF(commands)};

@@ -153,7 +153,8 @@ static void add_value(struct walk *walk, const struct argument *argument) {
         add_one_of(walk, argument->children);
     } else if (argument->type == 'k') {
         add_key(walk);
-    } else if (is_named(argument, "numkeys") && !goes_to_extremes(walk)) {
+    } else if ((is_named(argument, "numkeys") || is_named(argument, "numids")) &&
+               !goes_to_extremes(walk)) {
         walk->key_count = choose_count(walk);
         words_add_integer(walk->words, walk->key_count);
     } else if (argument->type != 't') {

@@ -2,7 +2,11 @@
  * them, wait for them, acknowledge them, and claim what others have. In the end each token that was
  * handed out is pending for one consumer, or was acknowledged once; the others stand behind the
  * group's last ID. Some clients only follow the stream: they miss nothing, and nobody who comes
- * back empty-handed has overlooked what was there when he asked. */
+ * back empty-handed has overlooked what was there when he asked.
+ *
+ * Some tokens are added with IDMP and sent again, which must not add them twice. Consumers also use
+ * CLAIM and XNACK. The commands that delete entries run on a second stream, where the digests of
+ * the nodes check them. */
 #include "storages/stream/stream.h"
 
 #include <stdio.h>
@@ -15,12 +19,17 @@
 enum { CONSUMERS = 4, WORDS_SIZE = 160, RECENT = 16 };
 
 /* ADD to CLAIM name one token, TAKE to FOLLOW may be given any. */
-enum act { CREATE, ADD, ACKNOWLEDGE, CLAIM, TAKE, REPEAT, TAKE_OVER, FOLLOW };
+enum act { CREATE, ADD, ACKNOWLEDGE, RELEASE, CLAIM, TAKE, REPEAT, TAKE_OVER, FOLLOW, CHURN };
+
+/* Far less than the 100 s for which the stream remembers an idempotent ID. */
+enum { RESEND_WITHIN_MS = 10000 };
 
 struct token {
     struct stream_id id; /* 0-0: nobody knows */
     bool is_added, is_refused;
-    uint32_t given; /* as a new one */
+    bool is_idempotent, is_resent;
+    uint64_t first_sent_ms; /* log time */
+    uint32_t given;         /* as a new one */
     uint32_t acknowledged, not_pending;
     uint32_t deliveries;         /* that are known of */
     uint32_t acknowledging_open; /* without an answer, for ever in the end */
@@ -29,7 +38,7 @@ struct token {
 
 struct work {
     uint8_t act;
-    bool from_end, only_ids;
+    bool from_end, only_ids, claims;
     uint32_t client, token;
     int64_t timeout_ms;            /* -1: does not wait; 0: for ever */
     uint64_t asked_us, log_ms;     /* when it was asked, by the world's clock and by the log's */
@@ -119,7 +128,14 @@ static void write_about(struct world *world, struct work *work, char *words) {
     char text[HISTORY_TOKEN_SIZE];
     if (work->act == ADD) {
         (void)history_token(work->token, text);
-        snprintf(words, WORDS_SIZE, "XADD stream * token %s", text);
+        if (token->is_idempotent)
+            snprintf(words, WORDS_SIZE, "XADD stream %s p%u%s * token %s",
+                     work->token % 2 ? "IDMP" : "IDMPAUTO", work->token,
+                     work->token % 2 ? " i" : "", text);
+        else
+            snprintf(words, WORDS_SIZE, "XADD stream * token %s", text);
+    } else if (work->act == RELEASE) {
+        snprintf(words, WORDS_SIZE, "XNACK stream group FAIL IDS 1 %llu-%llu", ms, sequence);
     } else if (work->act == ACKNOWLEDGE) {
         token->acknowledging_open++;
         snprintf(words, WORDS_SIZE, "XACK stream group %llu-%llu", ms, sequence);
@@ -132,6 +148,25 @@ static void write_about(struct world *world, struct work *work, char *words) {
     }
 }
 
+static void write_churn(struct world *world, char *words) {
+    static const char *const commands[] = {
+        "XGROUP CREATE churn g%u 0 MKSTREAM",
+        "XADD churn 1-* a %u",
+        "XADD churn ACKED MAXLEN 4 1-* a %u",
+        "XREADGROUP GROUP g%u c CLAIM 5 STREAMS churn >",
+        "XACKDEL churn g%u ACKED IDS 4 1-0 1-2 1-4 1-6",
+        "XDELEX churn DELREF IDS 2 1-%u 1-5",
+        "XNACK churn g%u SILENT IDS 3 1-3 1-7 1-1 FORCE",
+        "XTRIM churn MAXLEN ~ 1%u DELREF",
+        "XCFGSET churn IDMP-MAXSIZE 1%u",
+        "XIDMPRECORD churn p i%u 1-3",
+    };
+    const char *command = commands[world_below(world, COUNT_OF(commands))];
+    const char *place = strstr(command, "%u");
+    snprintf(words, WORDS_SIZE, "%.*s%u%s", (int)(place - command), command,
+             (unsigned)world_below(world, 2), place + 2);
+}
+
 static void write_words(struct world *world, struct work *work, bool is_worker, char *words) {
     unsigned consumer = work->client % CONSUMERS;
     char block[32];
@@ -141,13 +176,18 @@ static void write_words(struct world *world, struct work *work, bool is_worker, 
         return;
     case ADD:
     case ACKNOWLEDGE:
+    case RELEASE:
     case CLAIM:
         write_about(world, work, words);
         return;
     case TAKE:
         write_wait(world, work, is_worker, block);
-        snprintf(words, WORDS_SIZE, "XREADGROUP GROUP group c%u COUNT %u %sSTREAMS stream >",
-                 consumer, (unsigned)world_between(world, 1, 3), block);
+        snprintf(words, WORDS_SIZE, "XREADGROUP GROUP group c%u COUNT %u %s%sSTREAMS stream >",
+                 consumer, (unsigned)world_between(world, 1, 3), block,
+                 work->claims ? "CLAIM 200 " : "");
+        return;
+    case CHURN:
+        write_churn(world, words);
         return;
     case REPEAT:
         snprintf(words, WORDS_SIZE, "XREADGROUP GROUP group c%u COUNT 3 STREAMS stream 0",
@@ -162,6 +202,22 @@ static void write_words(struct world *world, struct work *work, bool is_worker, 
         write_follow(world, work, block, words);
         return;
     }
+}
+
+/* A new token, or a recent idempotent one again, whatever became of the first attempt. */
+static uint32_t token_to_add(struct world *world) {
+    struct streams *streams = world->streams;
+    if (streams->token_count > 0 && world_chance(world, 300)) {
+        struct token *last = &streams->tokens[streams->token_count - 1];
+        if (last->is_idempotent && world->log_ms - last->first_sent_ms < RESEND_WITHIN_MS) {
+            last->is_resent = true;
+            return streams->token_count - 1;
+        }
+    }
+    struct token *token = new_token(streams);
+    token->is_idempotent = world_chance(world, 300);
+    token->first_sent_ms = world->log_ms;
+    return streams->token_count - 1;
 }
 
 static uint64_t ask(struct world *world, uint32_t client, enum act act, bool is_worker,
@@ -181,9 +237,10 @@ static uint64_t ask(struct world *world, uint32_t client, enum act act, bool is_
                           .log_ms = world->log_ms,
                           .known = streams->known};
     if (act == ADD) {
-        (void)new_token(streams);
-        work->token = streams->token_count - 1;
-    } else if (act == ACKNOWLEDGE || act == CLAIM) {
+        work->token = token_to_add(world);
+    } else if (act == TAKE) {
+        work->claims = world_chance(world, 200);
+    } else if (act == ACKNOWLEDGE || act == RELEASE || act == CLAIM) {
         uint32_t count = streams->recent_count < RECENT ? streams->recent_count : RECENT;
         work->token = streams->recent[world_below(world, count)];
     }
@@ -199,14 +256,16 @@ uint64_t streams_ask_add(struct world *world, uint32_t client, struct buffer *ou
 }
 
 uint64_t streams_ask(struct world *world, uint32_t client, bool is_worker, struct buffer *out) {
-    static const uint8_t usual[] = {ADD,  ADD,  ADD,   ADD,    ACKNOWLEDGE, ACKNOWLEDGE, TAKE,
-                                    TAKE, TAKE, CLAIM, REPEAT, TAKE_OVER,   FOLLOW},
+    static const uint8_t usual[] = {ADD,    ADD,     ADD,   ADD,   ACKNOWLEDGE, ACKNOWLEDGE,
+                                    TAKE,   TAKE,    TAKE,  CLAIM, REPEAT,      TAKE_OVER,
+                                    FOLLOW, RELEASE, CHURN, CHURN},
                          workers[] = {ACKNOWLEDGE, CLAIM, TAKE, TAKE, TAKE, FOLLOW, FOLLOW, FOLLOW};
     const struct streams *streams = world->streams;
     uint8_t act = is_worker ? workers[world_below(world, COUNT_OF(workers))]
                             : usual[world_below(world, COUNT_OF(usual))];
     if (!streams->has_group && world_chance(world, 500)) act = CREATE;
-    if ((act == ACKNOWLEDGE || act == CLAIM) && streams->recent_count == 0) act = TAKE;
+    if ((act == ACKNOWLEDGE || act == RELEASE || act == CLAIM) && streams->recent_count == 0)
+        act = TAKE;
     return ask(world, client, act, is_worker, out);
 }
 
@@ -225,7 +284,7 @@ static bool read_id(struct bytes text, struct stream_id *id) {
 /* The token of an entry, as an array of its ID and its pairs; NULL: it is none of ours. */
 static struct token *token_of(struct streams *streams, const struct reply_value *entry) {
     struct stream_id id;
-    if (entry->type != REPLY_ARRAY || entry->count != 2 || entry->elements[1].count != 2 ||
+    if (entry->type != REPLY_ARRAY || entry->count < 2 || entry->elements[1].count != 2 ||
         !read_id(entry->elements[0].text, &id))
         return NULL;
     int64_t number = history_token_of(entry->elements[1].elements[1].text);
@@ -247,10 +306,12 @@ static bool take_entries(struct world *world, const struct work *work,
     struct streams *streams = world->streams;
     if (entries->type != REPLY_ARRAY) return false;
     for (size_t i = 0; i < entries->count; i++) {
-        struct token *token = token_of(streams, &entries->elements[i]);
+        const struct reply_value *entry = &entries->elements[i];
+        struct token *token = token_of(streams, entry);
         if (token == NULL) return false;
         token->deliveries++;
-        token->given += work->act == TAKE;
+        if (entry->count != (work->claims ? 4 : 2)) return false;
+        token->given += work->act == TAKE && (!work->claims || entry->elements[3].integer == 0);
         note_recent(streams, token);
     }
     if (work->act == TAKE)
@@ -333,6 +394,14 @@ static bool is_refused(const struct reply_value *value) {
            dialogue_is_error(value, "NOGROUP");
 }
 
+/* Below level 9, a new option gets the error of Redis 7.0. */
+static bool lacks_option(const struct streams *streams, const struct work *work,
+                         const struct reply_value *value) {
+    if (work->act == ADD && streams->tokens[work->token].is_idempotent)
+        return dialogue_is_error(value, "ERR Invalid stream ID");
+    return work->claims && dialogue_is_error(value, "ERR syntax error");
+}
+
 static void note_refused(struct streams *streams, const struct work *work) {
     struct token *token = &streams->tokens[work->token];
     if (work->act == ADD) token->is_refused = true;
@@ -354,7 +423,7 @@ bool streams_take(struct world *world, uint64_t number, const struct reply_value
     /* Who is unblocked so may have been given something: it stays pending. */
     if (dialogue_is_error(value, "UNBLOCKED")) return work->timeout_ms >= 0;
     streams->taking_open -= work->act == TAKE || work->act == REPEAT || work->act == TAKE_OVER;
-    if (is_refused(value)) {
+    if (is_refused(value) || lacks_option(streams, work, value)) {
         note_refused(streams, work);
         return true;
     }
@@ -366,6 +435,10 @@ bool streams_take(struct world *world, uint64_t number, const struct reply_value
         return take_added(streams, &streams->tokens[work->token], value);
     case ACKNOWLEDGE:
         return take_acknowledged(world, &streams->tokens[work->token], value);
+    case RELEASE:
+        return value->type == REPLY_INTEGER && value->integer <= 1;
+    case CHURN:
+        return true;
     case CLAIM:
         return take_claimed(world, work, value);
     case TAKE_OVER:
@@ -433,7 +506,8 @@ static void find_pending(struct world *world, struct found *found, const char *c
                             (unsigned long long)id.ms, (unsigned long long)id.sequence);
             break;
         }
-        found[token].consumers += consumer[0] != 0;
+        bool is_released = entry->elements[1].text.size == 0; /* counts as one more consumer */
+        found[token].consumers += consumer[0] != 0 || is_released;
         found[token].pending += consumer[0] == 0;
         found[token].deliveries = (uint64_t)entry->elements[3].integer;
     }
@@ -449,7 +523,7 @@ static const char *complaint_of(const struct streams *streams, const struct toke
         if (token->is_added) return "was added, and is lost";
         return token->given > 0 ? "was given to somebody, and is not there" : NULL;
     }
-    if (token->is_refused) return "was refused, and is there";
+    if (token->is_refused && !token->is_resent) return "was refused, and is there";
     if (!was_given) {
         bool has_past = token->deliveries + token->acknowledged + found->pending > 0;
         return has_past ? "was given to somebody, and counts as new" : NULL;

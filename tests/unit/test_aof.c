@@ -7,6 +7,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/snapshot/aof_read.h"
 #include "storages/snapshot/aof_rewrite.h"
+#include "storages/stream/idmp.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"
 
@@ -100,7 +101,11 @@ Test(aof, logged_forms_become_client_commands) {
         {"XADD s MAXLEN = 5 LIMIT 100 1-1 f v", "XADD s MAXLEN = 5 1-1 f v"},
         {"xadd s limit 1 nomkstream limit 2 minid = 3 4-1 f v",
          "xadd s nomkstream minid = 3 4-1 f v"},
-        {"XADD s KEEPREF MAXLEN 5 1-1 f v", "XADD s MAXLEN 5 1-1 f v"},
+        {"XADD s KEEPREF MAXLEN 5 1-1 f v", NULL},
+        {"XADD s ACKED IDMP limit limit MAXLEN = 5 LIMIT 9 1-1 f v",
+         "XADD s ACKED IDMP limit limit MAXLEN = 5 1-1 f v"},
+        {"XADD s IDMPAUTO limit MAXLEN = 5 LIMIT 9 1-1 f v",
+         "XADD s IDMPAUTO limit MAXLEN = 5 1-1 f v"},
         {"XADD limit 1-1 limit 5 keepref v", NULL},
         {"XTRIM s MINID = 1-1 LIMIT 0", "XTRIM s MINID = 1-1"},
         {"XTRIM s MAXLEN = 1 DELREF", NULL},
@@ -175,4 +180,22 @@ Test(aof, a_field_named_time_is_no_time, .init = begin, .fini = end) {
     const struct stream *stream = item_value(item);
     const struct stream_group *group = stream_group_find(stream->groups, BYTES("g"));
     cr_expect_eq(stream_consumer_find(group, BYTES("c"))->seen_ms, 0);
+}
+
+#define XADD_IDMP(size, id)                                                                        \
+    "*8\r\n$4\r\nxadd\r\n$1\r\ns\r\n$4\r\nIDMP\r\n$1\r\np\r\n$1\r\ni\r\n$" size "\r\n" id          \
+    "\r\n$1\r\nf\r\n$1\r\nv\r\n"
+
+/* Redis logs an added entry with its ID and a duplicate with "*". Here its record had expired
+ * before the last command. */
+Test(aof, the_file_says_which_idempotent_entries_were_added, .init = begin, .fini = end) {
+    static const char file[] = XADD_IDMP("3", "5-0") XADD_IDMP("1", "*") XADD_IDMP("8", "200000-0");
+    cr_assert_str_eq(read_file(bytes_of_text(file), 64), "s");
+    const struct stream *stream = item_value(keyspace_physical(storages, 0, BYTES("s")));
+    struct idmp_key key = {BYTES("p"), BYTES("i")};
+    stream_check(stream);
+    cr_expect_eq(stream->length, 2);
+    cr_expect_eq(stream->idmp->duplicates, 1);
+    cr_expect_eq(idmp_find(stream->idmp, key, 299999)->id.ms, 200000);
+    cr_expect_null(idmp_find(stream->idmp, key, 300000));
 }

@@ -482,6 +482,11 @@ static const struct {
     {923, "xinfo|groups"},
     {924, "xinfo|consumers"},
     {925, "xinfo|help"},
+    {926, "xdelex"},
+    {927, "xackdel"},
+    {928, "xnack"},
+    {929, "xcfgset"},
+    {930, "xidmprecord"},
 };
 
 Test(command, ids_never_change) {

@@ -181,6 +181,10 @@
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                           \
     X(STREAM_NODE_MAX_ENTRIES, "stream-node-max-entries", NULL, "100",                             \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                          \
+    X(STREAM_IDMP_DURATION, "stream-idmp-duration", NULL, "100",                                   \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, 86400))                          \
+    X(STREAM_IDMP_MAXSIZE, "stream-idmp-maxsize", NULL, "100",                                     \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, 10000))                          \
     X(ACTIVEREHASHING, "activerehashing", NULL, "yes",                                             \
       CONFIG_MUTABLE, "tables grow by one bucket at a time, always", CONFIG_YES_NO)                \
     X(ACTIVE_EXPIRE_EFFORT, "active-expire-effort", NULL, "1",                                     \

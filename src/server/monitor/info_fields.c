@@ -27,6 +27,7 @@
 #include "src/server/persistence/saver.h"
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/compatibility.h"
+#include "storages/keyspace/waiters.h"
 #include "storages/scripts/scripts.h"
 
 /* tests/purity/test_shown.py looks for a test that names each NUMBER and TEXT. */
@@ -145,6 +146,9 @@ DEFINE_NUMBER(max_input, facts->server->max_input_bytes)
 DEFINE_NUMBER(max_output, facts->server->max_output_bytes)
 DEFINE_NUMBER(pubsub_clients, facts->pubsub_clients)
 DEFINE_NUMBER(blocked_clients, facts->blocked_clients)
+DEFINE_NUMBER(blocking_keys, waiters_count_keys(replica_storages(facts->server->replica)).all)
+DEFINE_NUMBER(blocking_keys_on_nokey,
+              waiters_count_keys(replica_storages(facts->server->replica)).needed)
 DEFINE_NUMBER(unauthenticated_clients, facts->server->unauthenticated_count)
 DEFINE_NUMBER(tracking_clients, replica_tracking_figures(facts->server->replica).clients)
 
@@ -159,6 +163,8 @@ static const struct info_field client_fields[] = {
     CONSTANT("clients_in_timeout_table", "0", "time-outs are the log's"),
     NUMBER("pubsub_clients", pubsub_clients),
     NUMBER("unauthenticated_clients", unauthenticated_clients),
+    NUMBER("total_blocking_keys", blocking_keys),
+    NUMBER("total_blocking_keys_on_nokey", blocking_keys_on_nokey),
 };
 
 /* --- Memory ---------------------------------------------------------------------------------- */

@@ -1,0 +1,23 @@
+/* stream_claims.h: finds the pending entries that XREADGROUP CLAIM takes over. */
+#pragma once
+
+#include "base/buffer.h"
+#include "storages/stream/stream.h"
+#include "storages/stream/stream_groups.h"
+
+struct claim_search {
+    int64_t min_idle_ms;
+    uint64_t count_max;
+    struct buffer found; /* out: struct stream_entry, in the order of delivery; the caller's */
+    /* Lowered to the log time at which the next entry becomes idle enough, if the search met one.
+     */
+    int64_t next_ms;
+};
+
+/* Replaces the contents of search->found: first NACKed entries in the order of XNACK, then the
+ * others by delivery time and ID. Entries that were deleted from the stream are skipped. */
+void stream_find_claims(struct command_call *call, const struct stream *stream,
+                        struct stream_group *group, struct claim_search *search);
+
+/* The idle time that CLAIM goes by. As in Redis, a NACKed entry was delivered in 1970. */
+int64_t stream_claim_idle_ms(const struct command_call *call, const struct stream_pending *pending);

@@ -699,7 +699,8 @@ static struct bytes flags_of_key(const struct command *command, uint32_t positio
     return found.flags;
 }
 
-/* PFMERGE with its first key alone is a command, but has not all the keys that it tells of. */
+/* PFMERGE with its first key alone is a command, but has not all the keys that it tells of.
+ * Redis 7.0 returns an error for that. */
 static bool has_every_key(const struct command *command, uint32_t count) {
     const char *flags = command->key_flags;
     struct key_spec spec;
@@ -724,7 +725,7 @@ static void reply_keys(struct command_call *call, bool with_flags) {
         error = "ERR The command has no key arguments";
     else if (!command_arity_fits(command, count))
         error = "ERR Invalid number of arguments specified for command";
-    else if ((!has_every_key(command, count) ||
+    else if (((!call->replies_as_redis_8 && !has_every_key(command, count)) ||
               !command_key_positions(command, args, count, &positions)) &&
              !(command->flags & COMMAND_NO_MANDATORY_KEYS))
         error = "ERR Invalid arguments specified for command";

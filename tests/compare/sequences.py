@@ -85,7 +85,7 @@ class Sequences:
         way = chance.random()
         if way < 0.06 and "noscript" not in command.flags:
             asked = Asked([b"EVAL", b"return redis.call(unpack(ARGV))", b"0", *words], command.name, True)
-        elif way < 0.08:
+        elif way < 0.08 and len(words) > 1:  # without arguments, Redis 7.0 and 8 fail in different ways
             question = chance.choice((b"GETKEYS", b"GETKEYSANDFLAGS"))
             asked = Asked([b"COMMAND", question, *words], "command|getkeys", True)
         before = []

@@ -86,6 +86,8 @@ section("replies", "cjson keeps empty arrays", (script(text) for text in (
     "return cjson.encode(setmetatable({a=1}, {__is_cjson_array=true}))",
     "return cjson.encode(setmetatable({}, {__is_cjson_array=false}))")), protocols=(2,))
 
+section("replies", "optional keys", "COMMAND GETKEYS PFMERGE only")
+
 section("replies", "ACL LOG", """
 ACL LOG RESET
 AUTH nosuch x

@@ -285,6 +285,8 @@ def sort_elements(value, pairs):
         return kind, sorted((sort_elements(element, False) for element in contents), key=sort_key)
     if contents and all(element[0] == b"*" for element in contents):  # RESP3: pairs are arrays
         return kind, sorted(contents, key=sort_key)
+    if len(contents) % 2 != 0:
+        return value
     couples = list(zip(contents[::2], contents[1::2], strict=True))
     return kind, sorted(couples, key=sort_key)
 

@@ -26,6 +26,7 @@ COMPARISONS = [
     ("sorted pairs (x)", b"%2\r\n:1\r\n:2\r\n:3\r\n:4\r\n", b"%2\r\n:3\r\n:4\r\n:1\r\n:2\r\n", True),
     ("sorted pairs (x)", b"*2\r\n*2\r\n:1\r\n:2\r\n*2\r\n:3\r\n:4\r\n",
      b"*2\r\n*2\r\n:3\r\n:4\r\n*2\r\n:1\r\n:2\r\n", True),
+    ("sorted pairs (x)", b"*1\r\n:1\r\n", b"*2\r\n:1\r\n:2\r\n", False),
     ("scan (x)", b"*2\r\n$1\r\n0\r\n*2\r\n:1\r\n:2\r\n", b"*2\r\n$1\r\n0\r\n*2\r\n:2\r\n:1\r\n", True),
     ("scan (x)", b"*2\r\n$1\r\n0\r\n*2\r\n:1\r\n:2\r\n", b"*2\r\n$1\r\n7\r\n*2\r\n:2\r\n:1\r\n", False),
     ("near 5 (x)", b":10\r\n", b":15\r\n", True),
@@ -93,7 +94,7 @@ class Contents(unittest.TestCase):
                     if line.strip() and not line.startswith("#"):
                         fields = line.rstrip("\n").split("\t")
                         self.assertEqual(len(fields), 4, line)
-                        self.assertTrue(all(fields), line)
+                        self.assertTrue(all(fields[:2] + fields[3:]), line)  # the reply may be empty
 
     def test_the_changes_of_redis_8_fit_the_questions_and_hold_no_documentation(self):
         for family in references.REDIS_7.families():

@@ -87,7 +87,8 @@ bool idmp_destroy_some(struct idmp **idmp, uint64_t *budget) {
 }
 
 static bool has_expired(const struct idmp *idmp, const struct idmp_record *record, int64_t now_ms) {
-    return record->recorded_ms <= now_ms - idmp->config.duration_s * 1000;
+    uint64_t age_ms = (uint64_t)now_ms - (uint64_t)record->recorded_ms;
+    return record->recorded_ms <= now_ms && age_ms >= (uint64_t)idmp->config.duration_s * 1000;
 }
 
 uint64_t idmp_purge(struct idmp *idmp, struct bytes producer, int64_t now_ms) {

@@ -173,8 +173,6 @@ static const char *record_entry(struct command_call *call, struct stream *stream
                                 struct stream_id id) {
     struct idmp_key key = {.producer = call->args[2], .iid = call->args[3]};
     struct stream_entry entry;
-    if (key.producer.size == 0) return "ERR producer ID must be non-empty";
-    if (key.iid.size == 0) return "ERR idempotent ID must be non-empty";
     work_add(call->storages, cost_of_stream_seek(stream, id));
     /* A rewritten AOF may hold records of deleted entries, and reuse iids that had expired. */
     if (!call->is_imported) {
@@ -189,9 +187,15 @@ static const char *record_entry(struct command_call *call, struct stream *stream
     return NULL;
 }
 
+static bool parse_xidmprecord(struct command_call *call, struct stream_id *id) {
+    if (!stream_parse_id(call, 4, (struct stream_id_form){0}, id)) return false;
+    if (call->args[2].size == 0) return stream_refuse(call, "ERR producer ID must be non-empty");
+    return call->args[3].size > 0 || stream_refuse(call, "ERR idempotent ID must be non-empty");
+}
+
 static void run_xidmprecord(struct command_call *call) {
     struct stream_id id;
-    if (!stream_parse_id(call, 4, (struct stream_id_form){0}, &id)) return;
+    if (!parse_xidmprecord(call, &id)) return;
     struct stream *stream = stream_open_existing(call, 1);
     if (stream == NULL) return;
     const char *error = record_entry(call, stream, id);

@@ -175,8 +175,7 @@ void stream_count_delivery(const struct command_call *call, struct stream_pendin
 bool stream_group_count_is_exact(const struct stream *stream, const struct stream_group *group) {
     bool has_hole = !stream_id_equal(stream->max_deleted, stream_id_min) &&
                     stream_id_compare(group->last, stream->max_deleted) <= 0;
-    return group->entries_read != STREAM_READ_UNKNOWN && !has_hole &&
-           stream_id_compare(group->last, stream_first_id(stream)) >= 0;
+    return group->entries_read != STREAM_READ_UNKNOWN && !has_hole;
 }
 
 int64_t stream_estimate_read(const struct command_call *call, const struct stream *stream,

@@ -30,9 +30,18 @@ static bool collect(struct command_call *call, const struct stream *stream,
     return search->found.size / sizeof(entry) < search->count_max;
 }
 
+void claim_search_clear(struct claim_search *search) {
+    buffer_clear(&search->found);
+    id_tree_clear(&search->searched);
+}
+
 void stream_find_claims(struct command_call *call, const struct stream *stream,
                         struct stream_group *group, struct claim_search *search) {
     search->found.size = 0;
+    struct stream_id address = {.ms = (uintptr_t)group};
+    if (id_tree_find(&search->searched, address) != NULL) return;
+    (void)id_tree_add(&search->searched, address);
+
     if (group->nacked.size > 0 && !is_due(call, search, log_ms_of_1970(call))) return;
     for (struct id_cursor at = id_tree_first(&group->nacked); id_cursor_record(at) != NULL;
          id_cursor_next(&at)) {

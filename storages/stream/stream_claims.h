@@ -12,10 +12,19 @@ struct claim_search {
     /* Lowered to the log time at which the next entry becomes idle enough, if the search met one.
      */
     int64_t next_ms;
+    struct id_tree searched; /* the addresses of the groups so far; only membership matters */
 };
 
+static inline struct claim_search claim_search_begin(void) {
+    return (struct claim_search){.next_ms = INT64_MAX,
+                                 .searched = id_tree_of(sizeof(struct stream_id))};
+}
+void claim_search_clear(struct claim_search *search);
+
 /* Replaces the contents of search->found: first NACKed entries in the order of XNACK, then the
- * others by delivery time and ID. Entries that were deleted from the stream are skipped. */
+ * others by delivery time and ID. Entries that were deleted from the stream are skipped.
+ * Finds nothing in a group that it has searched before: a blocked client cannot be refused, so
+ * naming a stream many times must not multiply the work. */
 void stream_find_claims(struct command_call *call, const struct stream *stream,
                         struct stream_group *group, struct claim_search *search);
 

@@ -62,8 +62,8 @@ struct stream_consumer *stream_consumer_visit(struct command_call *call, struct 
 /* Counts stop at this. Under redis-compatibility 7.0 only XNACK can set a higher one. */
 int64_t stream_deliveries_max(const struct storages *storages);
 void stream_count_delivery(const struct command_call *call, struct stream_pending *pending);
-/* Whether entries_read is known, and deletions and trimming have not made it stale. It is used
- * under redis-compatibility 8. */
+/* Redis 8's test of whether entries_read is known, with no deleted entry in front of the group.
+ * Trimming can make it stale too, which the caller checks. */
 bool stream_group_count_is_exact(const struct stream *stream, const struct stream_group *group);
 /* stream_entries_until(), which Redis 8 also gives up on in front of a deleted entry. */
 int64_t stream_estimate_read(const struct command_call *call, const struct stream *stream,

@@ -117,7 +117,7 @@ static bool parse_option(struct command_call *call, uint32_t *at, struct reading
 static bool parse(struct command_call *call, struct reading *reading) {
     *reading = (struct reading){.by_group = (call->command->flags & COMMAND_WRITE) != 0,
                                 .is_redis_8 = storages_replies_as_redis_8(call->storages),
-                                .search = {.next_ms = INT64_MAX},
+                                .search = claim_search_begin(),
                                 .block_ms = -1};
     for (uint32_t at = 1; at < call->count; at++) {
         if (at + 1 < call->count && command_option(call, at, "streams")) {
@@ -242,14 +242,19 @@ static uint64_t reply_after(struct command_call *call, const struct reading *rea
     return replied;
 }
 
-/* The group's last ID moves to this entry, and with it the number of entries that it has read. */
+/* The group's last ID moves to this entry, and with it the number of entries that it has read.
+ * `follows`: it has just read the entry before. */
 static void advance(const struct command_call *call, const struct reading *reading,
-                    const struct source *source, struct stream_id id) {
+                    const struct source *source, bool follows) {
     const struct stream *stream = source->stream;
     struct stream_group *group = source->group;
-    bool counts_on = reading->is_redis_8 ? stream_group_count_is_exact(stream, group)
-                                         : group->entries_read != STREAM_READ_UNKNOWN &&
-                                               !stream_has_hole_from(stream, id);
+    struct stream_id id = source->walk.entry.id;
+    bool counts_on;
+    if (reading->is_redis_8)
+        counts_on = stream_group_count_is_exact(stream, group) &&
+                    (follows || stream_id_compare(group->last, stream_first_id(stream)) >= 0);
+    else
+        counts_on = group->entries_read != STREAM_READ_UNKNOWN && !stream_has_hole_from(stream, id);
     if (counts_on)
         group->entries_read = (int64_t)((uint64_t)group->entries_read + 1); /* round, as in Redis */
     else if (stream->entries_added > 0)
@@ -303,7 +308,7 @@ static uint64_t reply_claims(struct command_call *call, struct reading *reading,
  * When memory runs out it returns fewer entries, but at least one. */
 static uint64_t reply_news(struct command_call *call, struct reading *reading,
                            struct source *source, struct stream_consumer *consumer) {
-    uint64_t replied = reply_claims(call, reading, source, consumer);
+    uint64_t claimed = reply_claims(call, reading, source, consumer), replied = claimed;
     bool has_room;
     if (!source->has_entry || (replied > 0 && replied == (uint64_t)reading->count)) return replied;
     do {
@@ -313,7 +318,7 @@ static uint64_t reply_news(struct command_call *call, struct reading *reading,
             reply_claimed_entry(call, &source->walk.entry, NULL);
         else
             stream_reply_entry(call->reply, &source->walk.entry);
-        advance(call, reading, source, id);
+        advance(call, reading, source, replied > claimed);
         if (!reading->no_ack) {
             work_add(call->storages, 2 * COST_PENDING);
             stream_pending_give(source->group, consumer, id, call->now_ms)->deliveries = 1;
@@ -377,11 +382,7 @@ static bool can_afford_histories(struct command_call *call, const struct reading
     uint64_t entries = 0;
     for (uint32_t i = 0; reading->by_group && i < reading->streams; i++) {
         /* A blocked client opens only the stream that it is served from. */
-        if (sources[i].group == NULL) continue;
-        /* CLAIM may skip any number of deleted entries. Once is proportional to the data. */
-        if (sources[i].is_news && reading->claims && i > 0)
-            entries += sources[i].group->pending.size;
-        if (sources[i].is_news) continue;
+        if (sources[i].is_news || sources[i].group == NULL) continue;
         const struct stream_consumer *consumer =
             stream_consumer_find(sources[i].group, reading->consumer);
         uint64_t pending = consumer == NULL ? 0 : consumer->pending.size;
@@ -476,7 +477,7 @@ static void run_xread(struct command_call *call) {
     }
     if (good && reply_sources(call, &reading, sources) == 0)
         answer_without_news(call, &reading, sources);
-    buffer_clear(&reading.search.found);
+    claim_search_clear(&reading.search);
     memory_release(sources);
 }
 

@@ -599,6 +599,25 @@ Test(shown, counts_errors_that_come_late, .init = begin, .fini = end) {
     cr_expect_not_null(strstr(text_of(0, "cmdstat_blpop"), "failed_calls=1"));
 }
 
+Test(shown, counts_keys_with_blocked_clients, .init = begin, .fini = end) {
+    static const char *const requests[] = {"BLPOP list other 0\r\n",
+                                           "XREAD BLOCK 0 STREAMS s t $ $\r\n",
+                                           "XREADGROUP GROUP g c BLOCK 0 STREAMS s >\r\n"};
+    int sockets[COUNT_OF(requests)];
+    cr_assert(ask_is(client, "OK", "XGROUP CREATE s g 0 MKSTREAM"));
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        size_t size = strlen(requests[i]);
+        sockets[i] = connect_port(cluster->nodes[0].port);
+        cr_assert_eq(send(sockets[i], requests[i], size, MSG_NOSIGNAL), (ssize_t)size);
+    }
+    AWAIT(number("blocked_clients") == COUNT_OF(requests));
+    EXPECT_SHOWN("total_blocking_keys", "4");
+    EXPECT_SHOWN("total_blocking_keys_on_nokey", "1");
+    for (size_t i = 0; i < COUNT_OF(requests); i++)
+        close(sockets[i]);
+    AWAIT(number("total_blocking_keys") == 0);
+}
+
 Test(shown, remembers_slow_commands, .fini = end) {
     /* Nothing else takes so long, however busy the machine is. */
     begin_with(OPTIONS("--enable-debug-command", "yes", "--slowlog-max-len", "3",

@@ -127,8 +127,10 @@ Test(stream_features, claim_takes_nacked_then_idle_then_new_entries) {
         {"XREADGROUP GROUP g d CLAIM 1 STREAMS s >", "nil*"},
         {"XDEL s 1", ":1"},
         {"XREADGROUP GROUP g e CLAIM 0 COUNT 1 STREAMS s >", "[[\"s\", [[" ENTRY(2) ", :0, :2]]]]"},
+        {"XREADGROUP GROUP g e CLAIM 0 COUNT 1 STREAMS s s > >",
+         "[[\"s\", [[" ENTRY(2) ", :0, :3]]]]"},
         {"XGROUP DELCONSUMER s g d", ":3"},
-        {"XPENDING s g - + 9", "[[\"2-0\", \"e\", :0, :3]]"},
+        {"XPENDING s g - + 9", "[[\"2-0\", \"e\", :0, :4]]"},
     };
     RUN_CASES(cases);
 }

@@ -122,4 +122,4 @@ SET text x
     "IDMP p i IDMPAUTO p * a b", "IDMP p i * a", "NOMKSTREAM IDMP p")), *(f"XCFGSET {rest}" for rest in (
         "s", "none", "text other", "s other 1", "s IDMP-DURATION", "s IDMP-DURATION x", "s IDMP-DURATION 86401",
         "s IDMP-MAXSIZE 0", "s IDMP-MAXSIZE 1 IDMP-MAXSIZE 1")), *(f"XIDMPRECORD {rest}" for rest in (
-            "none p i 1", "text p i 1", "s p i x", 's "" i 1', 's p "" 1', "s p i 1")))
+            "none p i 1", "text p i 1", "s p i x", 'none "" i 1', 'text p "" 1', "s p i 1")))

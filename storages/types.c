@@ -47,6 +47,7 @@ static const struct command_family *const families[] = {
     &increx_family,
     &key_family,
     &map_family,
+    &field_expiry_family,
     &queue_family,
     &queue_pop_family,
     &record_family,

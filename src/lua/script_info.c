@@ -59,12 +59,8 @@ static void print_keyspace(struct command_call *call, struct buffer *out) {
     work_add(storages, (uint64_t)databases);
     for (int64_t number = 0; number < databases; number++) {
         uint8_t db = (uint8_t)number;
-        uint64_t keys = storages_db_size(storages, db);
-        if (keys == 0) continue;
-        buffer_append_format(out, "db%u:keys=%llu,expires=%llu,avg_ttl=%lld\r\n", db,
-                             (unsigned long long)keys,
-                             (unsigned long long)storages_db_expires(storages, db),
-                             (long long)storages_db_average_ttl_ms(storages, db, call->present_ms));
+        if (storages_db_size(storages, db) == 0) continue;
+        storages_print_db_info(storages, db, call->present_ms, out);
         work_add(storages, COST_LINE);
     }
 }

@@ -30,11 +30,19 @@ static uint8_t varying_access(const struct command_rights *row, const struct acl
     return access;
 }
 
+/* A field or value of that spelling counts too: asking for too much permission is safe. */
+static bool has_fifeq(const struct acl_request *judged) {
+    for (uint32_t i = 2; i < judged->count; i++)
+        if (bytes_equal_ignoring_case(judged->args[i], BYTES("fifeq"))) return true;
+    return false;
+}
+
 /* What is done to the key at this position. */
 static uint8_t access_at(const struct command_rights *row, const struct acl_request *judged,
                          uint32_t position) {
     const struct command_keys *keys = &judged->command->keys;
     if (UNLIKELY(row->key_varies)) return varying_access(row, judged);
+    if (UNLIKELY(row->takes_fifeq) && has_fifeq(judged)) return row->first_key | KEY_READ;
     if (position == (uint32_t)keys->first) return row->first_key;
     bool is_searched = keys->behind != NULL && (int64_t)position > keys->last;
     return is_searched ? row->searched_keys : row->other_keys;

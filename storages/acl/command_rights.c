@@ -96,6 +96,7 @@ static void note_row(struct rights *rights, const struct command *command) {
     row->channels = (uint8_t)channels_of(command->name);
     note_keys(row, command);
     row->comparison_reads = row->key_varies && rights->level >= LEVEL_OF_REDIS_8;
+    row->takes_fifeq = strcmp(command->name, "hsetex") == 0; /* HGETDEL always reads. */
 }
 
 static void note_containers(struct rights *rights) {

@@ -33,6 +33,7 @@ struct command_rights {
     uint8_t first_key, other_keys, searched_keys;
     bool key_varies;       /* that depends on the other arguments: command_varying_flags() */
     bool comparison_reads; /* with key_varies: IFEQ and related options need read permission */
+    bool takes_fifeq;      /* which needs read permission too */
     bool is_open;          /* AUTH, HELLO and their like, which nobody is refused */
     bool splits;           /* one row for all subcommands, which rules may name: rights_number() */
     bool has_parts;        /* it is the container of others */

@@ -72,7 +72,7 @@ static void forget_those_gone(struct eviction *eviction, const struct storages *
 static uint32_t candidates_of(const struct storages *storages, unsigned db) {
     const struct database *database = &storages->databases[db];
     if (eviction_is_volatile(storages->settings.maxmemory_policy))
-        return database->spans.count + database->dates.count;
+        return database->spans.heap.count + database->dates.heap.count;
     return table_size(database->table);
 }
 
@@ -84,9 +84,9 @@ static const struct item *draw(struct storages *storages, unsigned db) {
         return table_at(database->table,
                         (uint32_t)random_below(random, table_span(database->table)));
     uint32_t at = (uint32_t)random_below(random, candidates_of(storages, db));
-    bool is_span = at < database->spans.count;
+    bool is_span = at < database->spans.heap.count;
     return deadlines_at(is_span ? &database->spans : &database->dates,
-                        is_span ? at : at - database->spans.count);
+                        is_span ? at : at - database->spans.heap.count);
 }
 
 static void add_draws(struct eviction *eviction, struct storages *storages, unsigned db,

@@ -15,7 +15,7 @@
 #include "storages/keyspace/settings.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
-#include "storages/map/map.h"
+#include "storages/map/map_access.h"
 #include "storages/queue/queue_commands.h"
 #include "storages/queue/queue_costs.h"
 #include "storages/record/record.h"
@@ -128,7 +128,7 @@ static bool follow_pattern(struct command_call *call, struct bytes pattern, stru
     if (item == NULL || item_type(item) != (field.size > 0 ? ITEM_MAP : ITEM_RECORD)) return false;
     if (field.size > 0) {
         work_add(call->storages, cost_of_map_lookup(item_value(item)));
-        return map_get(item_value(item), field, value, scratch);
+        return map_get_live(call, item_value(item), field, value, scratch);
     }
     *value = record_bytes(item, scratch);
     return true;

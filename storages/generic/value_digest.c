@@ -26,10 +26,12 @@ static void chain(char digest[static SHA1_SIZE], struct bytes bytes) {
     memcpy(digest, next, SHA1_SIZE);
 }
 
-static void combine_pair(char digest[static SHA1_SIZE], struct bytes name, struct bytes value) {
+static void combine_pair(char digest[static SHA1_SIZE], struct bytes name, struct bytes value,
+                         bool expires) {
     char pair[SHA1_SIZE] = {0};
     chain(pair, name);
     chain(pair, value);
+    if (expires) combine(pair, BYTES("!!hexpire!!"));
     combine(digest, bytes_of(pair, SHA1_SIZE));
 }
 
@@ -57,14 +59,14 @@ static void add_sorted_set(char *digest, const void *set) {
     for (struct sorted_set_entry entry; sorted_set_walk_next(&walk, &entry);) {
         char score[NUMBER_TEXT_MAX + 1];
         int size = snprintf(score, sizeof(score), "%.17g", entry.score);
-        combine_pair(digest, entry.member, bytes_of(score, (size_t)size));
+        combine_pair(digest, entry.member, bytes_of(score, (size_t)size), false);
     }
 }
 
 static void add_map(char *digest, const void *map) {
     struct map_walk walk = map_walk(map);
     for (struct map_pair pair; map_walk_next(&walk, &pair);)
-        combine_pair(digest, pair.field, pair.value);
+        combine_pair(digest, pair.field, pair.value, map_walk_deadline(&walk).at_ms >= 0);
 }
 
 static void add_stream(char *digest, const void *stream) {

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/events.h"
+#include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/forecast.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
@@ -57,13 +58,16 @@ bool keyspace_has_expired(const struct storages *storages, const struct item *it
     return item->flags & ITEM_DEADLINE && expires_at_ms(storages, item) <= storages->now_ms;
 }
 
-bool keyspace_item_is_live(struct command_call *call, const struct item *item) {
-    if (LIKELY(!(item->flags & ITEM_DEADLINE))) return true;
-    int64_t deadline_ms = expires_at_ms(call->storages, item);
+bool keyspace_meet_deadline(struct command_call *call, int64_t deadline_ms) {
     if (deadline_ms <= call->storages->now_ms) return false;
     if (call->deadline_met_ms == 0 || deadline_ms < call->deadline_met_ms)
         call->deadline_met_ms = deadline_ms;
     return true;
+}
+
+bool keyspace_item_is_live(struct command_call *call, const struct item *item) {
+    if (LIKELY(!(item->flags & ITEM_DEADLINE))) return true;
+    return keyspace_meet_deadline(call, expires_at_ms(call->storages, item));
 }
 
 static void signal_miss(struct command_call *call, struct bytes key) {
@@ -217,7 +221,8 @@ static void add_to_deadlines(struct storages *storages, uint8_t db, struct item 
 }
 
 /* The value goes, whatever comes in its place: some who wait for a stream want to know. */
-static inline void note_loss(struct storages *storages, uint8_t db, const struct item *item) {
+static inline void note_loss(struct storages *storages, uint8_t db, struct item *item) {
+    if (item_type_of(item) == ITEM_MAP) field_schedule_remove(storages, db, item);
     if (UNLIKELY(storages->is_waited_for) && item_type_of(item) == ITEM_STREAM)
         waiters_note_key(storages, db, item_key_span(item));
 }
@@ -258,6 +263,11 @@ void keyspace_expire_item(struct storages *storages, uint8_t db, struct item *it
     if (storages->level >= LEVEL_OF_TOUCHES)
         watch_ring_note_expiry(&storages->touches, watch_ring_hash(db, item_key_span(item)));
     delete_item(storages, db, item, CHANGE_EXPIRE);
+}
+
+void keyspace_delete_emptied(struct storages *storages, uint8_t db, struct item *item) {
+    keyspace_signal(storages, db, item_key_span(item), "del");
+    delete_item(storages, db, item, CHANGE_DELETE);
 }
 
 void keyspace_delete_item(struct command_call *call, struct item *item) {
@@ -318,6 +328,7 @@ bool keyspace_load(struct storages *storages, uint8_t db, struct item *item, uin
     if (table_find_hashed(database->table, item_key_span(item), hash) != TABLE_NONE) return false;
     table_add_hashed(database->table, item, hash);
     if (item->flags & ITEM_DEADLINE) add_to_deadlines(storages, db, item);
+    if (item_type_of(item) == ITEM_MAP) field_schedule_update(storages, db, item);
     return true;
 }
 
@@ -460,7 +471,9 @@ static struct item *set_deadline(struct storages *storages, uint8_t db, struct i
 
 struct item *keyspace_set_deadline(struct command_call *call, struct item *item,
                                    struct deadline deadline) {
-    return set_deadline(call->storages, call->db, item, deadline);
+    item = set_deadline(call->storages, call->db, item, deadline);
+    if (item_type_of(item) == ITEM_MAP) field_schedule_update(call->storages, call->db, item);
+    return item;
 }
 
 /* --- holes inside values -------------------------------------------------------------------- */
@@ -494,7 +507,8 @@ static void swap_noted(struct storages *storages, uint8_t a, uint8_t b) {
 static void put_with_deadline(struct storages *storages, uint8_t db, struct item *item,
                               struct deadline deadline) {
     put_item(storages, db, item, true); /* as in Redis: RENAME, COPY, MOVE */
-    if (deadline.at_ms >= 0) set_deadline(storages, db, item, deadline);
+    if (deadline.at_ms >= 0) item = set_deadline(storages, db, item, deadline);
+    if (item_type_of(item) == ITEM_MAP) field_schedule_update(storages, db, item);
 }
 
 void keyspace_move(struct command_call *call, struct item *item, uint8_t db, struct bytes key) {
@@ -536,6 +550,7 @@ static void detach_database(struct storages *storages, uint8_t db) {
     *database = (struct database){.table = storages_create_table(storages)};
     database_set_remove(&storages->dated, db);
     database_set_remove(&storages->spanned, db);
+    database_set_remove(&storages->with_field_deadlines, db);
 }
 
 void keyspace_flush(struct command_call *call, uint8_t db) {
@@ -562,6 +577,7 @@ void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b) {
     storages->databases[b] = swapped;
     database_set_swap(&storages->dated, a, b);
     database_set_swap(&storages->spanned, a, b);
+    database_set_swap(&storages->with_field_deadlines, a, b);
     database_set_swap(&storages->unit_databases, a, b);
     swap_noted(storages, a, b);
     mix_change(storages, CHANGE_SWAP, a, b);

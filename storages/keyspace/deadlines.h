@@ -7,12 +7,11 @@
  * Lends items: the keyspace owns them and tells the heap when one moves in memory or goes. */
 #pragma once
 
-#include "base/segments.h"
 #include "storages/keyspace/item.h"
+#include "storages/structures/deadline_heap.h"
 
 struct deadlines { /* zeroed: empty */
-    struct segments heap;
-    uint32_t count;
+    struct deadline_heap heap;
     uint64_t sum_ms; /* of all deadlines, modulo 2^64: for the mean */
 };
 

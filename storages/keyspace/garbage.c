@@ -1,5 +1,6 @@
 /* garbage.c: frees large values and flushed databases incrementally. See storages.h. */
 #include "base/memory.h"
+#include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/structures/field_names.h"
@@ -15,6 +16,7 @@ static bool free_database(struct storages *storages, struct garbage *garbage, ui
     }
     return garbage->remaining == 0 && deadlines_clear_some(&database->spans, budget) &&
            deadlines_clear_some(&database->dates, budget) &&
+           field_schedule_clear_some(&database->fields, budget) &&
            table_destroy_some(database->table, budget);
 }
 

@@ -23,6 +23,7 @@ enum { COMMAND_ID_COPY = 131, COMMAND_ID_MOVE = 132, COMMAND_ID_SWAPDB = 133 };
 
 struct block_view;
 struct extent;
+struct field_expiry_class;
 struct table;
 struct item; /* one key with its value; see databases.c for the layout */
 
@@ -65,6 +66,7 @@ struct item_class {
     void (*view_blocks)(void *value, struct block_view *view);
     struct block_view *(*viewed_blocks)(const void *value); /* the view that is open, or NULL */
     void (*check)(const void *value);                       /* invariants; tests */
+    const struct field_expiry_class *field_expiry;          /* of hashes: field_schedule.h */
 };
 
 /* When a key expires. What a client gives as a span (EX, EXPIRE) is a moment of log time, which
@@ -89,6 +91,10 @@ struct item *keyspace_find_typed(struct command_call *call, struct bytes key, en
 /* The aggregate value at this key, or NULL when absent or after WRONGTYPE (then *wrong_type). */
 void *keyspace_open(struct command_call *call, struct bytes key, enum item_type type,
                     bool *wrong_type);
+
+/* Whether something that expires at this log time is still visible. If so, the call notes the
+ * deadline (command_call.deadline_met_ms). */
+bool keyspace_meet_deadline(struct command_call *call, int64_t deadline_ms);
 
 /* To be called for each key that a command which may write only reads: who listens hears if it is
  * not there. (Of reads keyspace_find() tells that.) */

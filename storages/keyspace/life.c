@@ -1,4 +1,5 @@
 /* life.c: the life of a node's replicated state, its accessors and its invariants. */
+#include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/storages.h"
 
 #include "base/memory.h"
@@ -108,6 +109,7 @@ void storages_destroy(struct storages *storages) {
         table_destroy(database->table);
         deadlines_clear(&database->spans);
         deadlines_clear(&database->dates);
+        field_schedule_clear(&database->fields);
     }
     table_destroy(storages->no_keys);
     storages_free_some(storages, UINT64_MAX);
@@ -225,19 +227,35 @@ uint64_t storages_db_size(const struct storages *storages, uint8_t db) {
 
 uint64_t storages_db_expires(const struct storages *storages, uint8_t db) {
     const struct database *database = &storages->databases[db];
-    return (uint64_t)database->spans.count + database->dates.count;
+    return (uint64_t)database->spans.heap.count + database->dates.heap.count;
+}
+
+uint64_t storages_db_expiring_hashes(const struct storages *storages, uint8_t db) {
+    return storages->databases[db].fields.hashes;
 }
 
 int64_t storages_db_average_ttl_ms(const struct storages *storages, uint8_t db,
                                    int64_t present_ms) {
     const struct database *database = &storages->databases[db];
-    uint64_t spans = database->spans.count, dates = database->dates.count;
+    uint64_t spans = database->spans.heap.count, dates = database->dates.heap.count;
     if (spans + dates == 0) return 0;
     /* The differences fit 64 bits although the deadlines' sum may not. */
     uint64_t wall_ms = (uint64_t)present_ms + (uint64_t)storages->offset_ms;
     int64_t left_ms = (int64_t)(database->spans.sum_ms - (uint64_t)present_ms * spans +
                                 database->dates.sum_ms - wall_ms * dates);
     return left_ms < 0 ? 0 : left_ms / (int64_t)(spans + dates);
+}
+
+void storages_print_db_info(const struct storages *storages, uint8_t db, int64_t present_ms,
+                            struct buffer *out) {
+    buffer_append_format(out, "db%u:keys=%llu,expires=%llu,avg_ttl=%lld", db,
+                         (unsigned long long)storages_db_size(storages, db),
+                         (unsigned long long)storages_db_expires(storages, db),
+                         (long long)storages_db_average_ttl_ms(storages, db, present_ms));
+    if (storages_replies_as_redis_8(storages))
+        buffer_append_format(out, ",subexpiry=%llu",
+                             (unsigned long long)storages_db_expiring_hashes(storages, db));
+    buffer_append_bytes(out, BYTES("\r\n"));
 }
 
 bool storages_has_view(const struct storages *storages) {
@@ -250,6 +268,7 @@ size_t storages_memory(const struct storages *storages) {
         size += table_memory(storages->databases[db].table);
         size += deadlines_memory(&storages->databases[db].spans);
         size += deadlines_memory(&storages->databases[db].dates);
+        size += field_schedule_memory(&storages->databases[db].fields);
     }
     return size;
 }
@@ -276,8 +295,8 @@ void storages_check(struct storages *storages) {
         table_check(database->table);
         deadlines_check(&database->spans);
         deadlines_check(&database->dates);
-        CHECK(database->dates.count == 0 || database_set_has(&storages->dated, (uint8_t)db));
-        CHECK(database->spans.count == 0 || database_set_has(&storages->spanned, (uint8_t)db));
+        CHECK(database->dates.heap.count == 0 || database_set_has(&storages->dated, (uint8_t)db));
+        CHECK(database->spans.heap.count == 0 || database_set_has(&storages->spanned, (uint8_t)db));
         CHECK(table_size(database->table) == table_span(database->table));
         uint32_t with_deadline = 0;
         for (uint32_t i = 0; i < table_size(database->table); i++) {
@@ -286,5 +305,6 @@ void storages_check(struct storages *storages) {
             check_item(storages, item);
         }
         CHECK(with_deadline == storages_db_expires(storages, (uint8_t)db));
+        field_schedule_check(storages, (uint8_t)db);
     }
 }

@@ -1,4 +1,5 @@
 /* log_time.c: log time, its offset to wall time, and the expiry of keys. See storages.h. */
+#include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/script_clock.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -74,6 +75,7 @@ uint64_t storages_expire(struct storages *storages, uint64_t max) {
             break;
         keyspace_expire_item(storages, db, item);
     }
+    expired += field_schedule_expire(storages, max - expired);
     storages_unit_end(storages);
     return expired;
 }
@@ -88,6 +90,8 @@ int64_t storages_next_deadline_ms(const struct storages *storages) {
     const struct item *date = first_to_expire(storages, storages->dated, true, &db);
     int64_t span_ms = span == NULL ? INT64_MAX : item_expiry(span)->deadline_ms;
     int64_t date_ms = date == NULL ? INT64_MAX : storages_log_ms(storages, item_deadline(date));
+    int64_t field_ms = field_schedule_next_ms(storages);
     if (wait_ms < span_ms) span_ms = wait_ms;
+    if (field_ms < span_ms) span_ms = field_ms;
     return span_ms < date_ms ? span_ms : date_ms;
 }

@@ -7,6 +7,7 @@ storages_sources += files(
   'deadlines.c',
   'digest.c',
   'events.c',
+  'field_schedule.c',
   'forecast.c',
   'garbage.c',
   'item.c',

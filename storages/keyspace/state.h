@@ -18,9 +18,16 @@
 #include "storages/scripts/scripts.h"
 #include "storages/structures/watch_ring.h"
 
+/* See field_schedule.h. */
+struct field_schedule { /* zeroed: empty */
+    struct deadline_heap heaps[2];
+    uint32_t hashes; /* in either heap */
+};
+
 struct database {
     struct table *table; /* of struct item */
     struct deadlines spans, dates;
+    struct field_schedule fields;
 };
 
 /* The heap that the item, which has a deadline, stands in. */
@@ -49,7 +56,8 @@ struct storages {
     int64_t now_ms;
     int64_t offset_ms; /* wall time less log time */
     uint32_t level;
-    struct database_set spanned, dated; /* databases that may have such deadlines */
+    struct database_set spanned, dated;       /* databases that may have such deadlines */
+    struct database_set with_field_deadlines; /* likewise */
     uint64_t rolling_digest;
     struct pause pause;
     struct meter meter;
@@ -166,5 +174,7 @@ uint64_t keyspace_item_digest(const struct storages *storages, const struct item
 uint64_t keyspace_key_digest(const struct item *item);
 /* Detaches what could be freed in one go too slowly, frees the rest. */
 void keyspace_release(struct storages *storages, struct item *item);
+/* Deletes a hash whose last field has expired, with the event "del". */
+void keyspace_delete_emptied(struct storages *storages, uint8_t db, struct item *item);
 /* Deletes an item that has expired. */
 void keyspace_expire_item(struct storages *storages, uint8_t db, struct item *item);

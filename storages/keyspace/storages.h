@@ -41,10 +41,10 @@ int64_t storages_wall_ms(const struct storages *storages, struct deadline deadli
 int64_t storages_log_ms(const struct storages *storages, struct deadline deadline);
 /* Ends the waits whose time is over, then deletes up to `max` keys whose deadline is not after log
  * time, in an order that is equal on every node: part of the apply of a tick or batch entry.
- * Returns how many keys. */
+ * Due hash fields get what is left of `max`. Returns how many keys and fields. */
 uint64_t storages_expire(struct storages *storages, uint64_t max);
-/* The earliest deadline of all keys and waiters in log time, INT64_MAX if none: the leader's tick
- * timer. */
+/* The earliest deadline of all keys, fields and waiters in log time, INT64_MAX if none: the
+ * leader's tick timer. */
 int64_t storages_next_deadline_ms(const struct storages *storages);
 
 /* --- running ------------------------------------------------------------------------------- */
@@ -108,9 +108,14 @@ uint64_t storages_digest(const struct storages *storages);
 
 uint64_t storages_db_size(const struct storages *storages, uint8_t db);
 uint64_t storages_db_expires(const struct storages *storages, uint8_t db);
+/* Hashes that have a field with a deadline: `subexpiry` in INFO keyspace. */
+uint64_t storages_db_expiring_hashes(const struct storages *storages, uint8_t db);
 /* The mean time to live in ms of keys with a deadline, 0 if none, at this moment of log time: INFO
  * keyspace's avg_ttl. */
 int64_t storages_db_average_ttl_ms(const struct storages *storages, uint8_t db, int64_t present_ms);
+/* Appends the database's line of INFO keyspace. */
+void storages_print_db_info(const struct storages *storages, uint8_t db, int64_t present_ms,
+                            struct buffer *out);
 size_t storages_memory(const struct storages *storages); /* tables only; bytes */
 /* Whether there is a view (view.h): a second one can't be opened. */
 bool storages_has_view(const struct storages *storages);

@@ -1,6 +1,7 @@
 /* watched.c: see watched.h. */
 #include "storages/keyspace/watched.h"
 
+#include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/state.h"
 
 const struct watch_ring *storages_touches(const struct storages *storages) {
@@ -9,7 +10,9 @@ const struct watch_ring *storages_touches(const struct storages *storages) {
 
 void watched_meet(struct command_call *call, struct bytes key) {
     const struct item *item = keyspace_physical(call->storages, call->db, key);
-    if (item != NULL) (void)keyspace_item_is_live(call, item);
+    if (item == NULL || !keyspace_item_is_live(call, item)) return;
+    int64_t field_ms = field_schedule_item_next_ms(call->storages, item);
+    if (field_ms != INT64_MAX) (void)keyspace_meet_deadline(call, field_ms);
 }
 
 struct watched_key watched_begin(const struct storages *storages, uint8_t db, struct bytes key) {
@@ -45,5 +48,8 @@ bool watched_is_hit(const struct storages *storages, uint64_t since,
     for (uint64_t number = since; number < touches->count; number++)
         if (watched_is_meant(storages, watch_ring_at(touches, number), watched)) return true;
     /* Expired, and not removed yet. */
-    return watched->was_there && watched_begin(storages, watched->db, watched->key).had_expired;
+    const struct item *item = keyspace_physical(storages, watched->db, watched->key);
+    if (!watched->was_there || item == NULL) return false;
+    return keyspace_has_expired(storages, item) ||
+           field_schedule_item_next_ms(storages, item) <= storages->now_ms;
 }

@@ -10,51 +10,44 @@
 #include "base/packed.h"
 #include "base/table.h"
 #include "storages/keyspace/costs.h"
+#include "storages/map/map_internal.h"
 #include "storages/structures/field_names.h"
 
-struct map {
-    struct packed *packed; /* NULL once it is a table */
-    union {
-        struct field_names *names; /* while packed: of the first fields */
-        struct table *table;       /* of struct map_entry */
-    };
-};
-
-struct map_entry {
-    uint32_t field_size, value_size;
-    char bytes[]; /* the field, then the value */
-};
-
-static struct bytes entry_field(const struct map_entry *entry) {
-    return bytes_of(entry->bytes, entry->field_size);
-}
-
 static struct bytes entry_value(const struct map_entry *entry) {
-    return bytes_of(entry->bytes + entry->field_size, entry->value_size);
+    return bytes_of(entry_field(entry).data + entry->field_size, entry->value_size);
 }
 
 static struct bytes entry_key(const void *entry) {
     return entry_field(entry);
 }
 
-static size_t entry_block_size(size_t field_size, size_t value_size) {
-    return memory_round_up(sizeof(struct map_entry) + field_size + value_size);
-}
-
 static int64_t entry_logical_size(const struct map_entry *entry) {
-    return 16 + (int64_t)entry->field_size + entry->value_size;
+    int64_t deadline_size = entry->has_deadline ? MAP_DEADLINE_SIZE : 0;
+    return 16 + deadline_size + (int64_t)entry->field_size + (int64_t)entry->value_size;
 }
 
 static void entry_set_value(struct map_entry *entry, struct bytes value) {
-    entry->value_size = (uint32_t)value.size;
-    if (value.size > 0) memcpy(entry->bytes + entry->field_size, value.data, value.size);
+    entry->value_size = value.size & INT32_MAX;
+    char *text = entry->bytes + entry_place_size(entry) + entry->field_size;
+    if (value.size > 0) memcpy(text, value.data, value.size);
 }
 
 static struct map_entry *entry_create(struct bytes field, struct bytes value) {
     CHECK(field.size <= UINT32_MAX / 2 && value.size <= UINT32_MAX / 2);
-    struct map_entry *entry = memory_allocate(entry_block_size(field.size, value.size));
-    entry->field_size = (uint32_t)field.size;
+    struct map_entry *entry = memory_allocate(entry_block_size(0, field.size, value.size));
+    *entry = (struct map_entry){.field_size = field.size & INT32_MAX};
     if (field.size > 0) memcpy(entry->bytes, field.data, field.size);
+    entry_set_value(entry, value);
+    return entry;
+}
+
+/* A new entry that differs from `old` only in its value. */
+static struct map_entry *entry_with_value(const struct map_entry *old, struct bytes value) {
+    CHECK(value.size <= UINT32_MAX / 2);
+    size_t place_size = entry_place_size(old);
+    struct map_entry *entry =
+        memory_allocate(entry_block_size(place_size, old->field_size, value.size));
+    memcpy(entry, old, sizeof(*old) + place_size + old->field_size);
     entry_set_value(entry, value);
     return entry;
 }
@@ -84,6 +77,7 @@ static void destroy_packed(struct map *map) {
 
 void map_destroy(struct map *map) {
     if (map == NULL) return;
+    if (map_is_extended(map)) (void)extended_map_release_some(map, &(uint64_t){UINT64_MAX});
     if (map->packed != NULL) {
         destroy_packed(map);
     } else {
@@ -104,7 +98,7 @@ static struct table *copy_to_table(const struct map *map, uint64_t hash_seed) {
     return table;
 }
 
-struct map *map_copy(const struct map *map) {
+static struct map *copy_pairs(const struct map *map) {
     struct map *copy = memory_allocate(sizeof(*copy));
     if (map->packed != NULL)
         *copy =
@@ -114,15 +108,22 @@ struct map *map_copy(const struct map *map) {
     return copy;
 }
 
+struct map *map_copy(const struct map *map) {
+    struct map *copy = copy_pairs(map_pairs(map));
+    if (map_is_extended(map)) extended_map_copy_deadlines(copy, map);
+    return copy;
+}
+
 bool map_is_packed(const struct map *map) {
-    return map->packed != NULL;
+    return map_pairs(map)->packed != NULL;
 }
 
 const struct packed *map_packed(const struct map *map) {
-    return map->packed;
+    return map_pairs(map)->packed;
 }
 
 const struct field_names *map_names(const struct map *map) {
+    map = map_pairs(map);
     return map->packed == NULL ? NULL : map->names;
 }
 
@@ -241,16 +242,33 @@ static bool delete_packed(struct map *map, struct bytes field) {
 /* --- both forms ------------------------------------------------------------------------------- */
 
 uint32_t map_size(const struct map *map) {
+    map = map_pairs(map);
     return map->packed != NULL ? packed_size_of(map) : table_size(map->table);
 }
 
+uint32_t map_position(const struct map *map, struct bytes field) {
+    map = map_pairs(map);
+    if (map->packed == NULL) return table_find(map->table, field);
+    uint32_t position = field_names_find(map->names, field);
+    if (position != FIELD_NAMES_NONE) return position;
+    struct packed_value wanted = packed_value_of(field);
+    uint32_t at = first_own(map), found = packed_find(map->packed, at, &wanted, 2);
+    if (found == PACKED_END) return MAP_NO_POSITION;
+    for (position = map->names->count; at != found; position++)
+        at = packed_next(map->packed, packed_next(map->packed, at));
+    return position;
+}
+_Static_assert((uint32_t)MAP_NO_POSITION == (uint32_t)TABLE_NONE, "map_position()");
+
 bool map_has(const struct map *map, struct bytes field) {
+    map = map_pairs(map);
     if (map->packed != NULL) return find_packed(map, field, &(uint32_t){0}) != PACKED_END;
     return table_find(map->table, field) != TABLE_NONE;
 }
 
 bool map_get(const struct map *map, struct bytes field, struct bytes *value,
              char scratch[NUMBER_TEXT_MAX]) {
+    map = map_pairs(map);
     if (map->packed == NULL) {
         const struct map_entry *entry = table_get(map->table, field);
         if (entry == NULL) return false;
@@ -288,18 +306,19 @@ static bool set_table(struct map *map, struct bytes field, struct bytes value) {
     }
     struct map_entry *entry = table_at(map->table, position);
     table_touch(map->table, position);
-    table_add_logical_size(map->table, (int64_t)value.size - entry->value_size);
-    if (entry_block_size(field.size, entry->value_size) ==
-        entry_block_size(field.size, value.size)) {
+    table_add_logical_size(map->table, (int64_t)value.size - (int64_t)entry->value_size);
+    if (entry_block_size(entry_place_size(entry), field.size, entry->value_size) ==
+        entry_block_size(entry_place_size(entry), field.size, value.size)) {
         entry_set_value(entry, value);
     } else {
-        memory_release(table_replace(map->table, position, entry_create(field, value)));
+        memory_release(table_replace(map->table, position, entry_with_value(entry, value)));
     }
     return false;
 }
 
 bool map_set(struct map *map, struct bytes field, struct bytes value,
              const struct map_limits *limits) {
+    if (map_is_extended(map)) return map_set_with_deadline(map, field, value, limits, &no_deadline);
     if (map->packed != NULL && !fits_packed(map, field, value, limits)) convert_to_table(map);
     if (map->packed == NULL) return set_table(map, field, value);
 
@@ -309,6 +328,7 @@ bool map_set(struct map *map, struct bytes field, struct bytes value,
 }
 
 bool map_delete(struct map *map, struct bytes field, bool leave_hole) {
+    if (map_is_extended(map)) return extended_map_delete(map, field, leave_hole);
     if (map->packed != NULL) return delete_packed(map, field);
     uint32_t position = table_find(map->table, field);
     if (position == TABLE_NONE) return false;
@@ -319,6 +339,7 @@ bool map_delete(struct map *map, struct bytes field, bool leave_hole) {
 }
 
 bool map_has_holes(const struct map *map) {
+    map = map_pairs(map);
     return map->packed == NULL && table_span(map->table) != table_size(map->table);
 }
 
@@ -345,10 +366,12 @@ static uint32_t lend_packed(const struct map *map, uint32_t position, uint32_t a
 }
 
 uint32_t map_span(const struct map *map) {
+    map = map_pairs(map);
     return map->packed != NULL ? packed_size_of(map) : table_span(map->table);
 }
 
 bool map_at(const struct map *map, uint32_t position, struct map_pair *pair) {
+    map = map_pairs(map);
     if (map->packed != NULL) {
         uint32_t shared = map->names->count;
         uint32_t entry = position < shared ? position : shared + 2 * (position - shared);
@@ -364,12 +387,13 @@ bool map_at(const struct map *map, uint32_t position, struct map_pair *pair) {
 }
 
 struct map_walk map_walk(const struct map *map) {
-    uint32_t place = map->packed != NULL ? packed_first(map->packed) : PACKED_END;
+    const struct packed *packed = map_packed(map);
+    uint32_t place = packed != NULL ? packed_first(packed) : PACKED_END;
     return (struct map_walk){.map = map, .place = place};
 }
 
 bool map_walk_next(struct map_walk *walk, struct map_pair *pair) {
-    const struct map *map = walk->map;
+    const struct map *map = map_pairs(walk->map);
     if (map->packed != NULL) {
         if (walk->place == PACKED_END) return false;
         walk->place = lend_packed(map, walk->next++, walk->place, pair);
@@ -389,13 +413,14 @@ static void class_destroy(void *value) {
 
 static bool class_destroy_some(void *value, uint64_t *budget) {
     struct map *map = value;
+    if (map_is_extended(map) && !extended_map_release_some(map, budget)) return false;
     if (map->packed == NULL && !table_release_some(map->table, budget)) return false;
     map_destroy(map);
     return true;
 }
 
 static void class_fill_holes(void *value) {
-    struct map *map = value;
+    struct map *map = map_pairs(value);
     if (map->packed == NULL) table_fill_holes(map->table);
 }
 
@@ -418,11 +443,15 @@ static uint64_t packed_digest_of(const struct map *map) {
 
 static uint64_t class_digest(const void *value) {
     const struct map *map = value;
-    if (map->packed != NULL) return packed_digest_of(map);
-    uint64_t digest = hash_chain(0, table_size(map->table));
+    bool is_packed = map_is_packed(map);
+    if (is_packed && !map_is_extended(map)) return packed_digest_of(map);
+    uint64_t digest = hash_chain(0, map_size(map));
+    if (is_packed) digest = hash_chain(digest, MAP_DIGEST_PACKED);
     struct map_walk walk = map_walk(map);
     struct map_pair pair;
     while (map_walk_next(&walk, &pair)) {
+        uint64_t code = map_deadline_code(map_walk_deadline(&walk));
+        if (code != 0) digest = hash_chain(digest, code);
         digest = hash_chain(digest, hash_bytes(pair.field, 0));
         digest = hash_chain(digest, hash_bytes(pair.value, 0));
     }
@@ -430,34 +459,39 @@ static uint64_t class_digest(const void *value) {
 }
 
 static const char *class_encoding(const void *value) {
-    return map_is_packed(value) ? "listpack" : "hashtable";
+    if (!map_is_packed(value)) return "hashtable";
+    return map_is_extended(value) ? "listpackex" : "listpack";
 }
 
 static uint64_t class_logical_size(const void *value) {
-    const struct map *map = value;
-    if (map->packed == NULL) return table_logical_size(map->table);
+    const struct map *map = map_pairs(value);
+    uint64_t size = map_is_extended(value) ? extended_map_logical_size(value) : 0;
+    if (map->packed == NULL) return size + table_logical_size(map->table);
     /* Nodes differ in which names they share, but the sum of both lists is the same. */
-    return 16 + (uint64_t)packed_size(map->packed) + packed_size(map->names->list);
+    return size + 16 + packed_size(map->packed) + packed_size(map->names->list);
 }
 
 static size_t class_memory(const void *value) {
-    const struct map *map = value;
-    size_t own = memory_usable_size(map);
+    const struct map *map = map_pairs(value);
+    size_t own = memory_usable_size(value);
+    if (map_is_extended(value)) own += extended_map_memory(value);
     if (map->packed != NULL) return own + packed_memory(map->packed);
     return own + table_memory(map->table) + table_entries_memory(map->table);
 }
 
 static const struct table *class_elements(const void *value) {
-    const struct map *map = value;
+    const struct map *map = map_pairs(value);
     return map->packed == NULL ? map->table : NULL;
 }
 
 static uint64_t class_effort(const void *value) {
-    const struct map *map = value;
+    const struct map *map = map_pairs(value);
     return map->packed != NULL ? 1 : table_size(map->table);
 }
 
 void map_check(const struct map *map) {
+    if (map_is_extended(map)) extended_map_check(map);
+    map = map_pairs(map);
     if (map->packed != NULL) {
         packed_check(map->packed);
         CHECK(own_entries(map) % 2 == 0 && map->names->users > 0);
@@ -494,6 +528,7 @@ static struct extent map_extent(const void *value) {
     if (!map_is_packed(map))
         extent = (struct extent){.inserts = size * (COST_INSERT + cost_of_table_lookup(size)) +
                                             map_span(map)};
+    if (map_is_extended(map)) extent.inserts += size * cost_of_map_deadline(map);
     struct map_walk walk = map_walk(map);
     for (struct map_pair pair; map_walk_next(&walk, &pair);)
         extent.bytes += pair.field.size + pair.value.size;
@@ -515,4 +550,5 @@ const struct item_class map_class = {
     .extent = map_extent,
     .elements = class_elements,
     .check = class_check,
+    .field_expiry = &map_field_expiry,
 };

@@ -67,6 +67,35 @@ struct map_walk {
 struct map_walk map_walk(const struct map *map);
 bool map_walk_next(struct map_walk *walk, struct map_pair *pair);
 
+/* --- deadlines of fields ---------------------------------------------------------------------- */
+
+/* A map stores deadlines but never compares them with the time: see map_access.h for due fields.
+ * A deadline is from 1 to FIELD_DEADLINE_MAX_MS, or no_deadline. map_set() clears it. After a
+ * change to a map that is stored under a key, call field_schedule_update(). */
+
+enum { MAP_NO_POSITION = UINT32_MAX };
+uint32_t map_position(const struct map *map, struct bytes field);
+
+/* After the last deadline has gone, this stays true until field_schedule_update(). */
+bool map_has_deadlines(const struct map *map);
+struct deadline map_deadline_at(const struct map *map, uint32_t position); /* none at a hole */
+void map_set_deadline_at(struct map *map, uint32_t position, struct deadline deadline);
+/* The deadline of the pair that map_walk_next() returned last. */
+static inline struct deadline map_walk_deadline(const struct map_walk *walk) {
+    return map_deadline_at(walk->map, walk->next - 1);
+}
+/* map_set() with the field's new deadline. NULL keeps the one that it has. */
+bool map_set_with_deadline(struct map *map, struct bytes field, struct bytes value,
+                           const struct map_limits *limits, const struct deadline *deadline);
+/* The earliest deadline of this kind, or -1. */
+int64_t map_earliest_ms(const struct map *map, bool is_date);
+
+/* A deadline and its kind as one number, 0 for none. The digest of a map with deadlines chains its
+ * size, MAP_DIGEST_PACKED if it is packed, and for each pair this code unless it is 0, the field's
+ * hash and the value's hash. */
+uint64_t map_deadline_code(struct deadline deadline);
+enum { MAP_DIGEST_PACKED = 1 };
+
 void map_check(const struct map *map);
 
 /* --- the forms themselves: for files ------------------------------------------------------- */
@@ -84,9 +113,11 @@ struct map *map_create_table(uint64_t hash_seed);
 extern const struct item_class map_class;
 extern const struct rdb_codec map_codec; /* rdb_codec.h */
 
-extern const struct command_family map_family;
+extern const struct command_family map_family, field_expiry_family;
 
 /* --- map_costs.c: what operations cost (storages/keyspace/costs.h) --- */
 
 /* Finding one element by its name. The value may be NULL. */
 uint64_t cost_of_map_lookup(const struct map *map);
+/* Setting or removing the deadline of one field, and rescheduling the map. */
+uint64_t cost_of_map_deadline(const struct map *map);

@@ -7,7 +7,7 @@
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/settings.h"
 #include "storages/keyspace/work.h"
-#include "storages/map/map.h"
+#include "storages/map/map_access.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
 
@@ -16,14 +16,17 @@ static struct map *open_map(struct command_call *call, bool *wrong_type) {
     return keyspace_open(call, call->args[1], ITEM_MAP, wrong_type);
 }
 
-/* The map under the key, made if absent; NULL after WRONGTYPE. The caller adds to it. */
-static struct map *open_or_create(struct command_call *call) {
-    bool wrong_type;
-    struct map *map = open_map(call, &wrong_type);
-    if (map != NULL || wrong_type) return map;
-    map = map_create(storages_names(call->storages));
-    keyspace_add(call, call->args[1], ITEM_MAP, map);
-    return map;
+/* For a write to these fields. The caller adds to the map. False after WRONGTYPE. */
+static bool open_or_create(struct map_write *write, struct command_call *call,
+                           struct field_list fields) {
+    if (!map_write_open(write, call)) return false;
+    map_write_expire(write, fields);
+    map_write_create(write);
+    return true;
+}
+
+static struct field_list single_field(const struct command_call *call) {
+    return (struct field_list){&call->args[2], .count = 1, .step = 1};
 }
 
 static void count_lookups(struct command_call *call, const struct map *map, uint32_t count) {
@@ -37,22 +40,9 @@ static struct map_walk begin_walk(struct command_call *call, const struct map *m
     return map_walk(map);
 }
 
-static bool set_field(struct command_call *call, struct map *map, struct bytes field,
-                      struct bytes value) {
-    const struct storages_settings *settings = storages_settings(call->storages);
-    struct map_limits limits = {.packed_pairs_max = settings->hash_max_listpack_entries,
-                                .packed_size_max = settings->hash_max_listpack_value};
-    bool was_packed = map_is_packed(map);
-    work_add(call->storages, COST_INSERT + cost_of_map_lookup(map));
-    bool added = map_set(map, field, value, &limits);
-    if (was_packed && !map_is_packed(map))
-        work_add(call->storages, (uint64_t)map_size(map) * COST_INSERT);
-    return added;
-}
-
-static void changed(struct command_call *call, const struct map *map, const char *event,
-                    uint64_t detail) {
-    keyspace_changed(call, call->args[1], event, hash_chain(map_size(map), detail));
+static void changed(struct map_write *write, const char *event, uint64_t detail) {
+    map_write_changed(write, event, detail);
+    map_write_reschedule(write);
 }
 
 /* --- writing ------------------------------------------------------------------------------- */
@@ -64,12 +54,13 @@ static bool set_pairs(struct command_call *call, int64_t *added) {
                            call->command->name);
         return false;
     }
-    struct map *map = open_or_create(call);
-    if (map == NULL) return false;
+    struct map_write write;
+    struct field_list fields = {&call->args[2], (call->count - 2) / 2, .step = 2};
+    if (!open_or_create(&write, call, fields)) return false;
     *added = 0;
     for (uint32_t i = 2; i < call->count; i += 2)
-        *added += set_field(call, map, call->args[i], call->args[i + 1]);
-    changed(call, map, "hset", (uint64_t)*added);
+        *added += map_write_set(&write, call->args[i], call->args[i + 1], &no_deadline);
+    changed(&write, "hset", (uint64_t)*added);
     return true;
 }
 
@@ -84,50 +75,38 @@ static void run_hmset(struct command_call *call) {
 }
 
 static void run_hsetnx(struct command_call *call) {
-    struct map *map = open_or_create(call);
-    if (map == NULL) return;
+    struct map_write write;
+    if (!open_or_create(&write, call, single_field(call))) return;
+    const struct map *map = write.map;
     count_lookups(call, map, 1);
     if (map_has(map, call->args[2])) {
         reply_integer(call->reply, 0);
         return;
     }
-    set_field(call, map, call->args[2], call->args[3]);
-    changed(call, map, "hset", 1);
+    map_write_set(&write, call->args[2], call->args[3], &no_deadline);
+    changed(&write, "hset", 1);
     reply_integer(call->reply, 1);
 }
 
 static void run_hdel(struct command_call *call) {
-    bool wrong_type;
-    struct item *item = keyspace_find_typed(call, call->args[1], ITEM_MAP, &wrong_type);
-    if (wrong_type) return;
-    if (item == NULL) {
-        reply_integer(call->reply, 0);
-        return;
-    }
-    struct map *map = item_value(item);
+    struct map_write write;
+    if (!map_write_open(&write, call)) return;
+    map_write_expire(&write, (struct field_list){&call->args[2], call->count - 2, .step = 1});
     int64_t deleted = 0;
-    for (uint32_t i = 2; i < call->count && map_size(map) > 0; i++) {
-        count_lookups(call, map, 1);
-        deleted += map_delete(map, call->args[i], call->in_group);
-    }
-    work_add(call->storages, (uint64_t)deleted * COST_INSERT);
+    for (uint32_t i = 2; i < call->count; i++)
+        deleted += map_write_delete(&write, call->args[i]);
     reply_integer(call->reply, deleted);
     if (deleted == 0) return;
-
-    changed(call, map, "hdel", (uint64_t)deleted);
-    if (map_size(map) == 0) {
-        keyspace_delete_item(call, item);
-        keyspace_changed(call, call->args[1], "del", 0);
-    } else if (map_has_holes(map)) {
-        keyspace_note_holes(call, item);
-    }
+    map_write_changed(&write, "hdel", (uint64_t)deleted);
+    map_write_close(&write);
 }
 
 static void run_hincrby(struct command_call *call) {
     int64_t increment, value = 0;
     if (!command_integer(call, 3, &increment)) return;
-    struct map *map = open_or_create(call);
-    if (map == NULL) return;
+    struct map_write write;
+    if (!open_or_create(&write, call, single_field(call))) return;
+    const struct map *map = write.map;
 
     struct bytes text;
     char scratch[NUMBER_TEXT_MAX];
@@ -140,8 +119,8 @@ static void run_hincrby(struct command_call *call) {
         reply_error(call->reply, "ERR increment or decrement would overflow");
         return;
     }
-    set_field(call, map, call->args[2], bytes_of(scratch, number_print_i64(scratch, value)));
-    changed(call, map, "hincrby", (uint64_t)value);
+    map_write_set(&write, call->args[2], bytes_of(scratch, number_print_i64(scratch, value)), NULL);
+    changed(&write, "hincrby", (uint64_t)value);
     reply_integer(call->reply, value);
 }
 
@@ -155,8 +134,9 @@ static void run_hincrbyfloat(struct command_call *call) {
         reply_error(call->reply, "ERR value is NaN or Infinity");
         return;
     }
-    struct map *map = open_or_create(call);
-    if (map == NULL) return;
+    struct map_write write;
+    if (!open_or_create(&write, call, single_field(call))) return;
+    const struct map *map = write.map;
 
     struct bytes text;
     char scratch[NUMBER_TEXT_MAX];
@@ -173,28 +153,18 @@ static void run_hincrbyfloat(struct command_call *call) {
     char printed[NUMBER_LONG_DOUBLE_TEXT_MAX];
     text = bytes_of(printed, number_print_long_double(printed, value));
     work_add(call->storages, COST_LONG_DOUBLE + text.size * COST_VISIT);
-    set_field(call, map, call->args[2], text);
-    changed(call, map, "hincrbyfloat", hash_bytes(text, 0));
+    map_write_set(&write, call->args[2], text, NULL);
+    changed(&write, "hincrbyfloat", hash_bytes(text, 0));
     reply_bulk(call->reply, text);
 }
 
 /* --- reading ------------------------------------------------------------------------------- */
 
-static void reply_field(struct reply *reply, const struct map *map, struct bytes field) {
-    struct bytes value;
-    char scratch[NUMBER_TEXT_MAX];
-    if (map != NULL && map_get(map, field, &value, scratch)) {
-        reply_bulk(reply, value);
-    } else {
-        reply_null(reply);
-    }
-}
-
 static void run_hget(struct command_call *call) {
     bool wrong_type;
     const struct map *map = open_map(call, &wrong_type);
     count_lookups(call, map, 1);
-    if (!wrong_type) reply_field(call->reply, map, call->args[2]);
+    if (!wrong_type) map_reply_value(call, map, call->args[2]);
 }
 
 static void run_hmget(struct command_call *call) {
@@ -204,20 +174,26 @@ static void run_hmget(struct command_call *call) {
     if (!work_try(call, (call->count - 2) * cost_of_map_lookup(map))) return;
     reply_array(call->reply, call->count - 2);
     for (uint32_t i = 2; i < call->count; i++)
-        reply_field(call->reply, map, call->args[i]);
+        map_reply_value(call, map, call->args[i]);
 }
 
 static void run_hlen(struct command_call *call) {
     bool wrong_type;
     const struct map *map = open_map(call, &wrong_type);
-    if (!wrong_type) reply_integer(call->reply, map == NULL ? 0 : map_size(map));
+    if (wrong_type) return;
+    /* Due fields count until the log removes them, but the read must note the next deadline. */
+    if (map != NULL) (void)map_has_due_fields(call, map);
+    reply_integer(call->reply, map == NULL ? 0 : map_size(map));
 }
 
 static void run_hexists(struct command_call *call) {
     bool wrong_type;
     const struct map *map = open_map(call, &wrong_type);
     count_lookups(call, map, 1);
-    if (!wrong_type) reply_integer(call->reply, map != NULL && map_has(map, call->args[2]));
+    if (wrong_type) return;
+    struct bytes value;
+    char scratch[NUMBER_TEXT_MAX];
+    reply_integer(call->reply, map_get_live(call, map, call->args[2], &value, scratch));
 }
 
 static void run_hstrlen(struct command_call *call) {
@@ -227,46 +203,59 @@ static void run_hstrlen(struct command_call *call) {
     struct bytes value = {NULL, 0};
     char scratch[NUMBER_TEXT_MAX];
     count_lookups(call, map, 1);
-    if (map != NULL) (void)map_get(map, call->args[2], &value, scratch);
+    (void)map_get_live(call, map, call->args[2], &value, scratch);
     reply_integer(call->reply, (int64_t)value.size);
 }
 
-static void run_hgetall(struct command_call *call) {
+/* Like map_walk_next(), but with `skips_due` it omits due fields. */
+static bool next_pair(struct command_call *call, struct map_walk *walk, bool skips_due,
+                      struct map_pair *pair) {
+    while (map_walk_next(walk, pair))
+        if (!skips_due || map_is_live_at(call, walk->map, walk->next - 1)) return true;
+    return false;
+}
+
+/* The number of pairs that next_pair() returns. */
+static uint32_t count_pairs(struct command_call *call, const struct map *map, bool skips_due) {
+    uint32_t count = map_size(map);
+    if (!skips_due) return count;
+    work_add(call->storages, 2 * (uint64_t)map_span(map) * COST_VISIT);
+    for (uint32_t i = 0, span = map_span(map); i < span; i++)
+        count -= !map_is_live_at(call, map, i);
+    return count;
+}
+
+enum shown { SHOW_FIELDS = 1, SHOW_VALUES = 2, SHOW_BOTH = 3 };
+
+static inline void reply_pairs(struct command_call *call, enum shown shown) {
     bool wrong_type;
     const struct map *map = open_map(call, &wrong_type);
     if (wrong_type) return;
-    reply_map(call->reply, map == NULL ? 0 : map_size(map));
+    bool skips_due = map != NULL && map_has_due_fields(call, map);
+    uint32_t count = map == NULL ? 0 : count_pairs(call, map, skips_due);
+    if (shown == SHOW_BOTH)
+        reply_map(call->reply, count);
+    else
+        reply_array(call->reply, count);
     if (map == NULL) return;
     struct map_walk walk = begin_walk(call, map);
     struct map_pair pair;
-    while (map_walk_next(&walk, &pair)) {
-        reply_bulk(call->reply, pair.field);
-        reply_bulk(call->reply, pair.value);
+    while (next_pair(call, &walk, skips_due, &pair)) {
+        if (shown & SHOW_FIELDS) reply_bulk(call->reply, pair.field);
+        if (shown & SHOW_VALUES) reply_bulk(call->reply, pair.value);
     }
 }
 
+static void run_hgetall(struct command_call *call) {
+    reply_pairs(call, SHOW_BOTH);
+}
+
 static void run_hkeys(struct command_call *call) {
-    bool wrong_type;
-    const struct map *map = open_map(call, &wrong_type);
-    if (wrong_type) return;
-    reply_array(call->reply, map == NULL ? 0 : map_size(map));
-    if (map == NULL) return;
-    struct map_walk walk = begin_walk(call, map);
-    struct map_pair pair;
-    while (map_walk_next(&walk, &pair))
-        reply_bulk(call->reply, pair.field);
+    reply_pairs(call, SHOW_FIELDS);
 }
 
 static void run_hvals(struct command_call *call) {
-    bool wrong_type;
-    const struct map *map = open_map(call, &wrong_type);
-    if (wrong_type) return;
-    reply_array(call->reply, map == NULL ? 0 : map_size(map));
-    if (map == NULL) return;
-    struct map_walk walk = begin_walk(call, map);
-    struct map_pair pair;
-    while (map_walk_next(&walk, &pair))
-        reply_bulk(call->reply, pair.value);
+    reply_pairs(call, SHOW_VALUES);
 }
 
 /* --- picking at random --------------------------------------------------------------------- */
@@ -276,11 +265,17 @@ struct picks {
     struct command_call *call;
     struct reply *reply;
     bool with_values;
+    bool skips_due;
+    struct buffer live_positions; /* of uint32_t: see pick_listed() */
 };
 
-static void reply_picks_header(const struct picks *picks, uint64_t count) {
+static uint64_t picks_elements(const struct picks *picks, uint64_t count) {
     bool flat_pairs = picks->with_values && picks->reply->protocol == 2;
-    reply_array(picks->reply, flat_pairs ? count * 2 : count);
+    return flat_pairs ? count * 2 : count;
+}
+
+static void reply_picks_header(const struct picks *picks, uint64_t count) {
+    reply_array(picks->reply, picks_elements(picks, count));
 }
 
 static void reply_pick(const struct picks *picks, const struct map_pair *pair) {
@@ -290,58 +285,89 @@ static void reply_pick(const struct picks *picks, const struct map_pair *pair) {
 }
 
 static void reply_all(const struct picks *picks, const struct map *map) {
-    reply_picks_header(picks, map_size(map));
+    reply_picks_header(picks, count_pairs(picks->call, map, picks->skips_due));
     struct map_walk walk = begin_walk(picks->call, map);
     struct map_pair pair;
-    while (map_walk_next(&walk, &pair))
+    while (next_pair(picks->call, &walk, picks->skips_due, &pair))
         reply_pick(picks, &pair);
 }
 
-/* False if the command is refused. */
-static bool pick_one(struct command_call *call, const struct map *map, struct random *random,
+/* False at a hole or a due field. */
+static bool pick_at(const struct picks *picks, const struct map *map, uint32_t position,
+                    struct map_pair *pair) {
+    if (picks->skips_due && !map_is_live_at(picks->call, map, position)) return false;
+    return map_at(map, position, pair);
+}
+
+/* Draws from a list of the live positions, which it builds first. False if there are none. */
+static bool pick_listed(struct picks *picks, const struct map *map, struct random *random,
+                        struct map_pair *pair) {
+    struct buffer *live = &picks->live_positions;
+    if (live->size == 0) {
+        struct map_walk walk = begin_walk(picks->call, map);
+        while (next_pair(picks->call, &walk, true, pair))
+            buffer_append_u32(live, walk.next - 1);
+    }
+    if (live->size == 0) return false;
+    size_t index = random_below(random, live->size / sizeof(uint32_t));
+    return map_at(map, load_u32(live->data + index * sizeof(uint32_t)), pair);
+}
+
+/* False if the command is refused, or all fields are due. Where most are, draws would take long. */
+static bool pick_one(struct picks *picks, const struct map *map, struct random *random,
                      struct map_pair *pair) {
-    while (work_try(call, cost_of_map_lookup(map)))
-        if (map_at(map, (uint32_t)random_below(random, map_span(map)), pair))
-            return true; /* else a hole */
+    enum { MISSES_MAX = 64 };
+    for (uint32_t misses = 0; work_try(picks->call, cost_of_map_lookup(map)); misses++) {
+        if (picks->skips_due && (misses == MISSES_MAX || picks->live_positions.size > 0))
+            return pick_listed(picks, map, random, pair);
+        if (pick_at(picks, map, (uint32_t)random_below(random, map_span(map)), pair)) return true;
+    }
     return false;
 }
 
-static void reply_repeated_picks(const struct picks *picks, const struct map *map,
-                                 struct random *random, uint64_t count) {
+static void reply_repeated_picks(struct picks *picks, const struct map *map, struct random *random,
+                                 uint64_t count) {
+    struct map_pair pair;
+    /* The header needs to know whether any field is live. */
+    if (picks->skips_due && !pick_one(picks, map, random, &pair)) count = 0;
     reply_picks_header(picks, count);
     for (uint64_t i = 0; i < count && !reply_is_discarded(picks->reply); i++) {
-        struct map_pair pair;
-        if (!pick_one(picks->call, map, random, &pair)) return;
+        if (!pick_one(picks, map, random, &pair)) break;
         reply_pick(picks, &pair);
     }
+    buffer_clear(&picks->live_positions);
 }
 
 static void reply_distinct_picks(const struct picks *picks, const struct map *map,
                                  struct random *random, uint64_t count) {
-    reply_picks_header(picks, count);
+    size_t mark = reply_deferred_open(picks->reply);
+    if (!picks->skips_due) reply_picks_header(picks, count);
     struct sample sample = sample_begin(random, map_span(map), count);
     work_add(picks->call->storages, cost_of_bytes(map_span(map) / 8));
-    while (count > 0 && work_try(picks->call, cost_of_map_lookup(map))) {
+    uint64_t picked = 0;
+    while (picked < count && sample.drawn < sample.span &&
+           work_try(picks->call, cost_of_map_lookup(map))) {
         struct map_pair pair;
-        if (!map_at(map, sample_next(&sample), &pair)) continue; /* a hole */
+        if (!pick_at(picks, map, sample_next(&sample), &pair)) continue;
         reply_pick(picks, &pair);
-        count--;
+        picked++;
     }
     sample_end(&sample);
+    if (picks->skips_due) reply_deferred_array(picks->reply, mark, picks_elements(picks, picked));
 }
 
 static void run_hrandfield_single(struct command_call *call) {
     bool wrong_type;
     const struct map *map = open_map(call, &wrong_type);
     if (wrong_type) return;
-    if (map == NULL) {
-        reply_null(call->reply);
-        return;
-    }
+    struct picks picks = {call, .skips_due = map != NULL && map_has_due_fields(call, map)};
     struct random random = command_random(call);
     struct map_pair pair;
-    if (!pick_one(call, map, &random, &pair)) return;
-    reply_bulk(call->reply, pair.field);
+    if (map != NULL && pick_one(&picks, map, &random, &pair))
+        reply_bulk(call->reply, pair.field);
+    else
+        reply_null(call->reply);
+    buffer_clear(&picks.live_positions);
 }
 
 static void run_hrandfield(struct command_call *call) {
@@ -367,6 +393,7 @@ static void run_hrandfield(struct command_call *call) {
         reply_array(call->reply, 0);
         return;
     }
+    picks.skips_due = map_has_due_fields(call, map);
     struct random random = command_random(call);
     if (count < 0) {
         reply_repeated_picks(&picks, map, &random, (uint64_t)-count);
@@ -384,6 +411,7 @@ static uint64_t scan_pair(const struct scan_request *request, struct reply *repl
                           const struct map_pair *pair) {
     if (!scan_matches(request, pair->field)) return 0;
     reply_bulk(reply, pair->field);
+    if (request->names_only) return 1;
     reply_bulk(reply, pair->value);
     return 2;
 }
@@ -393,7 +421,7 @@ static uint64_t scan_packed(const struct scan_request *request, struct reply *re
     uint64_t elements = 0;
     struct map_walk walk = begin_walk(request->call, map);
     struct map_pair pair;
-    while (map_walk_next(&walk, &pair))
+    while (next_pair(request->call, &walk, map_has_deadlines(map), &pair))
         elements += scan_pair(request, reply, &pair);
     return elements;
 }
@@ -408,6 +436,7 @@ static void run_hscan(struct command_call *call) {
         scan_reply_empty(call);
         return;
     }
+    request.names_only_option = "novalues";
     if (!scan_parse_options(call, 3, false, &request)) return;
 
     struct scan_range range = {0, 0};
@@ -418,7 +447,8 @@ static void run_hscan(struct command_call *call) {
     uint64_t elements = map_is_packed(map) ? scan_packed(&request, call->reply, map) : 0;
     for (uint32_t position = range.start; position > range.end; position--) {
         struct map_pair pair;
-        if (map_at(map, position - 1, &pair)) elements += scan_pair(&request, call->reply, &pair);
+        if (map_at(map, position - 1, &pair) && map_is_live_at(call, map, position - 1))
+            elements += scan_pair(&request, call->reply, &pair);
     }
     reply_deferred_array(call->reply, mark, elements);
 }
@@ -665,7 +695,7 @@ static const struct command commands[] = {
          "O(1) for every call. O(N) for a complete iteration, including enough command calls for "
          "the cursor to return back to 0. N is the number of elements inside the collection..",
      .summary = "Incrementally iterate hash fields and associated values",
-     .arguments = "k:key#0 i:cursor p:pattern=MATCH? i:count=COUNT?"},
+     .arguments = "k:key#0 i:cursor p:pattern=MATCH? i:count=COUNT? t:novalues=NOVALUES@7.4.0?"},
 };
 
 const struct command_family map_family = {commands, COUNT_OF(commands)};

@@ -1,7 +1,13 @@
 /* map_costs.c: what operations on hashes cost; see map.h. */
-#include "storages/map/map.h"
+#include "storages/map/map_internal.h"
 
 uint64_t cost_of_map_lookup(const struct map *map) {
     if (map == NULL) return 0;
-    return map_is_packed(map) ? 4 + map_size(map) * COST_STEP : cost_of_table_lookup(map_size(map));
+    uint64_t size = map_size(map);
+    uint64_t cost = map_is_packed(map) ? 4 + size * COST_STEP : cost_of_table_lookup(size);
+    return map_is_extended(map) ? 3 * cost : cost; /* Its position and deadline are needed too. */
+}
+
+uint64_t cost_of_map_deadline(const struct map *map) {
+    return COST_INSERT + (map_is_packed(map) ? 0 : cost_of_table_lookup(map_size(map)));
 }

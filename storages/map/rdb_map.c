@@ -1,6 +1,6 @@
 /* rdb_map.c: maps in RDB files: pair by pair from tables, else as a packed list. */
 #include "storages/keyspace/storages.h"
-#include "storages/map/map.h"
+#include "storages/map/rdb_map_deadlines.h"
 #include "storages/rdb/listpack.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/rdb/rdb_validate.h"
@@ -8,26 +8,67 @@
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
+/* rdb_walk.at behind the last pair. */
+#define BEHIND_PAIRS UINT64_MAX
+
 static enum rdb_type form_of(const void *map) {
+    if (map_has_deadlines(map)) return RDB_HASH_DEADLINES;
     return map_is_packed(map) ? RDB_HASH_LISTPACK : RDB_HASH;
 }
 
-static bool write(struct rdb_output *output, const void *map, struct rdb_walk *walk) {
-    if (map_is_packed(map)) {
-        const struct field_names *names = map_names(map);
-        if (names->count == 0) return rdb_put_packed(output, map_packed(map), &walk->at);
+static unsigned file_version(const struct storages *storages) {
+    for (unsigned db = 0; db < storages_database_count(storages); db++)
+        if (storages_db_expiring_hashes(storages, (uint8_t)db) > 0) return RDB_VERSION_FIELD_EXPIRY;
+    return RDB_VERSION;
+}
+
+static void put_pair(struct rdb_output *output, const struct map_pair *pair) {
+    rdb_put_element(output, pair->field);
+    rdb_put_element(output, pair->value);
+}
+
+/* Redis's packed type for these needs the fields sorted by deadline, which would lose our order. */
+static void write_packed_with_deadlines(struct rdb_output *output, const struct map *map) {
+    struct rdb_map_head head = rdb_put_map_head(output, map);
+    struct map_walk walk = map_walk(map);
+    for (struct map_pair pair; map_walk_next(&walk, &pair);) {
+        rdb_put_field_deadline(output, head, map_walk_deadline(&walk));
+        put_pair(output, &pair);
+    }
+    rdb_put_map_extra(output, map);
+}
+
+static bool write_packed(struct rdb_output *output, const struct map *map, struct rdb_walk *walk) {
+    const struct field_names *names = map_names(map);
+    if (map_has_deadlines(map))
+        write_packed_with_deadlines(output, map);
+    else if (names->count > 0)
         rdb_put_zipped(output, names->list, map_packed(map));
+    else
+        return rdb_put_packed(output, map_packed(map), &walk->at);
+    return true;
+}
+
+static bool write(struct rdb_output *output, const void *map, struct rdb_walk *walk) {
+    if (map_is_packed(map)) return write_packed(output, map, walk);
+    if (walk->at == BEHIND_PAIRS) {
+        rdb_put_map_extra(output, map);
         return true;
     }
     struct map_pair pair;
-    if (walk->at == 0) {
+    uint32_t position = (uint32_t)walk->at - 1;
+    if (walk->at == 0 && map_has_deadlines(map)) {
+        walk->map = rdb_put_map_head(output, map);
+    } else if (walk->at == 0) {
         rdb_put_length(output, map_size(map));
         rdb_mix(output, map_size(map));
-    } else if (map_at(map, (uint32_t)walk->at - 1, &pair)) {
-        rdb_put_element(output, pair.field);
-        rdb_put_element(output, pair.value);
+    } else if (map_at(map, position, &pair)) {
+        if (walk->map.traits != 0)
+            rdb_put_field_deadline(output, walk->map, map_deadline_at(map, position));
+        put_pair(output, &pair);
     }
-    return walk->at++ == map_span(map);
+    walk->at = walk->at == map_span(map) ? BEHIND_PAIRS : walk->at + 1;
+    return false;
 }
 
 /* --- pair by pair ----------------------------------------------------------------------------- */
@@ -38,28 +79,53 @@ static struct map_limits limits_of(const struct rdb_loader *loader) {
                                settings->hash_max_listpack_value};
 }
 
+/* A snapshot tells the encoding of a map with deadlines only behind its pairs. */
 static void *create(const struct rdb_loader *loader, uint64_t count) {
-    bool is_table = loader->literal || (int64_t)count > limits_of(loader).packed_pairs_max;
+    bool is_table = (loader->literal && loader->form->type == RDB_HASH) ||
+                    (int64_t)count > limits_of(loader).packed_pairs_max;
     return is_table ? map_create_table(storages_hash_seed(loader->storages))
                     : map_create(storages_names(loader->storages));
 }
 
+/* The uses of rdb_loader.left. */
+enum { PAIRS_LEFT, EARLIEST_MS, STORED_DEADLINE };
+
+static const char *const has_deadlines = "its fields have deadlines";
+
 static rdb_step read_field, read_value;
 
-/* In a map of Redis 7.4, before each field. */
+/* Redis's types have it before each field: 0 for none, else counted from the earliest one. */
 static enum rdb_progress read_deadline(struct rdb_loader *loader) {
-    uint64_t deadline;
-    if (loader->left[0] == 0) return RDB_DONE;
-    enum rdb_progress progress = rdb_read_length(loader->input, &deadline);
+    if (loader->left[PAIRS_LEFT] == 0) return RDB_DONE;
+    enum rdb_progress progress = rdb_read_length(loader->input, &loader->left[STORED_DEADLINE]);
     if (progress != RDB_GO_ON) return progress;
-    if (deadline != 0) return rdb_not_supported(loader->input, "its fields have deadlines");
+    if (loader->left[STORED_DEADLINE] != 0 && loader->source.level < LEVEL_OF_REDIS_8)
+        return rdb_not_supported(loader->input, has_deadlines);
+    loader->step = read_field;
+    return RDB_GO_ON;
+}
+
+static void take_deadline(struct rdb_loader *loader) {
+    uint64_t wall_ms = loader->left[STORED_DEADLINE];
+    if (wall_ms == 0) return;
+    if (loader->form->type == RDB_HASH_DEADLINES) wall_ms += loader->left[EARLIEST_MS] - 1;
+    rdb_load_field_deadline(loader, map_size(loader->value) - 1, (int64_t)wall_ms);
+}
+
+/* Valkey's type has it behind each value: -1 for none. */
+static enum rdb_progress read_valkey_deadline(struct rdb_loader *loader) {
+    uint64_t wall_ms;
+    enum rdb_progress progress = rdb_read_fixed(loader->input, 8, &wall_ms);
+    if (progress != RDB_GO_ON) return progress;
+    if (wall_ms != UINT64_MAX)
+        rdb_load_field_deadline(loader, map_size(loader->value) - 1, (int64_t)wall_ms);
     loader->step = read_field;
     return RDB_GO_ON;
 }
 
 static enum rdb_progress read_field(struct rdb_loader *loader) {
     struct bytes field;
-    if (loader->left[0] == 0) return RDB_DONE;
+    if (loader->left[PAIRS_LEFT] == 0) return RDB_DONE;
     enum rdb_progress progress = rdb_read_element(loader, &field);
     if (progress != RDB_GO_ON) return progress;
     loader->name.size = 0;
@@ -75,8 +141,9 @@ static enum rdb_progress read_value(struct rdb_loader *loader) {
     struct map_limits limits = limits_of(loader);
     if (!map_set(loader->value, buffer_bytes(&loader->name), value, &limits))
         return rdb_malformed(loader->input, "a field comes twice");
-    loader->left[0]--;
-    loader->step = loader->form->element;
+    if (loader->form->element == read_deadline) take_deadline(loader);
+    loader->left[PAIRS_LEFT]--;
+    loader->step = loader->form->is_valkey ? read_valkey_deadline : loader->form->element;
     return RDB_GO_ON;
 }
 
@@ -142,28 +209,31 @@ static struct map *build_map(struct rdb_loader *loader, enum rdb_packed_kind kin
     return map;
 }
 
-/* Of a listpack of fields, values and deadlines: the one without the deadlines. ERROR_VERSION if a
- * field has one, MALFORMED; both with a complaint. */
-static enum error drop_deadlines(struct bytes bytes, struct buffer *pairs, const char **complaint) {
+/* Splits a listpack of fields, values and deadlines into one of the pairs, and 8 bytes for each
+ * deadline. NULL, or what is wrong. */
+static const char *split_deadlines(const struct rdb_loader *loader, struct bytes bytes,
+                                   struct buffer *pairs, struct buffer *deadlines) {
     struct rdb_packed walk;
     struct packed_value value;
-    pairs->size = 0;
-    *complaint = rdb_packed_open(&walk, RDB_KIND_LISTPACK, bytes);
-    if (*complaint != NULL) return ERROR_MALFORMED;
+    const char *complaint = rdb_packed_open(&walk, RDB_KIND_LISTPACK, bytes);
+    if (complaint != NULL) return complaint;
     buffer_reserve(pairs, LISTPACK_HEADER_SIZE);
     pairs->size = LISTPACK_HEADER_SIZE;
-    while (rdb_packed_next(&walk, &value, complaint)) {
-        bool is_deadline = walk.count % 3 == 0;
-        if (!is_deadline) listpack_append(pairs, &value);
-        if (!is_deadline || (value.kind == PACKED_INTEGER && value.integer == 0)) continue;
-        *complaint = "its fields have deadlines";
-        return ERROR_VERSION;
+    while (rdb_packed_next(&walk, &value, &complaint)) {
+        if (walk.count % 3 != 0) {
+            listpack_append(pairs, &value);
+            continue;
+        }
+        if (value.kind != PACKED_INTEGER || value.integer < 0)
+            return "the deadline of a field is invalid";
+        if (value.integer != 0 && loader->source.level < LEVEL_OF_REDIS_8) return has_deadlines;
+        buffer_append_u64(deadlines, (uint64_t)value.integer);
     }
-    if (*complaint == NULL && walk.count % 3 != 0) *complaint = "a field has no deadline";
-    if (*complaint != NULL) return ERROR_MALFORMED;
+    if (complaint != NULL) return complaint;
+    if (walk.count % 3 != 0) return "a field has no deadline";
     listpack_write_header(pairs->data, pairs->size - LISTPACK_HEADER_SIZE, walk.count / 3 * 2);
     buffer_append_byte(pairs, (char)LISTPACK_END);
-    return ERROR_NONE;
+    return NULL;
 }
 
 static enum rdb_progress read_packed(struct rdb_loader *loader) {
@@ -175,25 +245,31 @@ static enum rdb_progress read_packed(struct rdb_loader *loader) {
     return loader->value == NULL ? rdb_malformed(loader->input, complaint) : RDB_DONE;
 }
 
-/* Of a map of Redis 7.4, if no field has a deadline: it keeps the form when the last one is taken
- * back. */
+/* From the end, because a field that has expired is deleted. */
+static void take_listed_deadlines(struct rdb_loader *loader, const struct buffer *deadlines) {
+    for (uint32_t position = map_size(loader->value); position-- > 0;) {
+        int64_t wall_ms = (int64_t)load_u64(deadlines->data + position * sizeof(uint64_t));
+        if (wall_ms != 0) rdb_load_field_deadline(loader, position, wall_ms);
+    }
+}
+
 static enum rdb_progress read_packed_with_deadlines(struct rdb_loader *loader) {
     struct bytes bytes;
     enum rdb_progress progress = rdb_read_string(loader->input, &bytes);
     if (progress != RDB_GO_ON) return progress;
-    struct buffer pairs = {0};
-    const char *complaint;
-    enum error error = drop_deadlines(bytes, &pairs, &complaint);
-    if (error == ERROR_NONE)
+    struct buffer pairs = {0}, deadlines = {0};
+    const char *complaint = split_deadlines(loader, bytes, &pairs, &deadlines);
+    if (complaint == NULL)
         loader->value = build_map(loader, RDB_KIND_LISTPACK, buffer_bytes(&pairs), &complaint);
+    if (complaint == NULL) take_listed_deadlines(loader, &deadlines);
     buffer_clear(&pairs);
-    if (error == ERROR_VERSION) return rdb_not_supported(loader->input, complaint);
-    return loader->value == NULL ? rdb_malformed(loader->input, complaint) : RDB_DONE;
+    buffer_clear(&deadlines);
+    return complaint != NULL ? rdb_malformed(loader->input, complaint) : RDB_DONE;
 }
 
 /* Two forms of 7.4 begin with the first deadline of all fields. */
 static enum rdb_progress read_first_deadline(struct rdb_loader *loader) {
-    enum rdb_progress progress = rdb_read_fixed(loader->input, 8, &(uint64_t){0});
+    enum rdb_progress progress = rdb_read_fixed(loader->input, 8, &loader->left[EARLIEST_MS]);
     if (progress != RDB_GO_ON) return progress;
     loader->step = loader->form->element == NULL ? read_packed_with_deadlines : rdb_read_count;
     return RDB_GO_ON;
@@ -208,8 +284,10 @@ static const struct rdb_form forms[] = {
     {RDB_HASH_ZIPMAP, .begin = read_packed, .packed = RDB_KIND_ZIPMAP},
     {RDB_HASH_DEADLINES_OLD, .element = read_deadline},
     {RDB_HASH_LISTPACK_DEADLINES_OLD, .begin = read_packed_with_deadlines},
-    {RDB_HASH_DEADLINES, .begin = read_first_deadline, .element = read_deadline},
+    {RDB_HASH_DEADLINES, .is_ours = true, .begin = read_first_deadline, .element = read_deadline},
     {RDB_HASH_LISTPACK_DEADLINES, .begin = read_first_deadline},
+    {RDB_VALKEY_HASH_DEADLINES, .is_valkey = true, .level = LEVEL_OF_REDIS_8,
+     .element = read_field},
 };
 
 static bool is_empty(const void *map) {
@@ -220,6 +298,9 @@ const struct rdb_codec map_codec = {
     .type = ITEM_MAP,
     .form_of = form_of,
     .write = write,
+    .behind_blocks = BEHIND_PAIRS,
+    .file_version = file_version,
+    .read_extra = rdb_read_map_extra,
     .forms = forms,
     .form_count = COUNT_OF(forms),
     .create = create,

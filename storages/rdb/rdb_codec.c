@@ -60,6 +60,7 @@ void rdb_loader_begin(struct rdb_loader *loader, const struct rdb_codec *codec,
                       const struct rdb_form *form) {
     loader->codec = codec;
     loader->form = form;
+    loader->deadlines.size = 0;
     loader->step = form->begin == NULL ? rdb_read_count : form->begin;
 }
 
@@ -100,6 +101,7 @@ void rdb_loader_clear(struct rdb_loader *loader) {
     rdb_loader_drop(loader);
     buffer_clear(&loader->name);
     buffer_clear(&loader->slots);
+    buffer_clear(&loader->deadlines);
 }
 
 /* Packed forms, which an import may begin with, take less than tables. */

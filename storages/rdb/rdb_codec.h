@@ -18,6 +18,12 @@ enum { RDB_ELEMENT_MAX = 1 << 30 };
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
+/* What the head of a hash with field deadlines said; zeroed for other hashes. */
+struct rdb_map_head {
+    int64_t earliest_ms; /* wall time */
+    uint8_t traits;      /* rdb_map_deadlines.h */
+};
+
 /* Where in a value its writer is. All is 0 at the beginning; then it is the writer's own. Where
  * elements have positions, `at` is 1 + that of the next one. */
 struct rdb_walk {
@@ -25,6 +31,7 @@ struct rdb_walk {
     const void *place;
     uint32_t index, group, consumer; /* of streams */
     uint8_t payload_type; /* for DUMP: the enum rdb_type that is being written; 0 in files */
+    struct rdb_map_head map;
 };
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -35,6 +42,7 @@ struct rdb_loader {
     struct storages *storages; /* settings and hash seed */
     bool literal;              /* in the file's form; else in the one that settings ask for */
     struct rdb_source source;  /* format version and feature level */
+    int64_t now_ms;            /* of an import: hash fields that expire by then are left out */
     const struct rdb_codec *codec;
     const struct rdb_form *form;
     enum rdb_progress (*step)(struct rdb_loader *loader); /* what comes next */
@@ -45,6 +53,7 @@ struct rdb_loader {
     void *parts[2];      /* of the value: what the next steps add to */
     struct buffer name;  /* of a field or member, until the rest of it is there */
     struct buffer slots; /* rdb_validate.h */
+    struct buffer deadlines; /* of hash fields, until their kinds are known */
 };
 
 /* Takes one thing from the input, or nothing if it is not all there (RDB_NEED_MORE), and says by
@@ -78,7 +87,7 @@ struct rdb_codec {
     bool (*write)(struct rdb_output *output, const void *value, struct rdb_walk *walk);
 
     /* For types whose class has view_blocks: one block of those, which are the first elements; and
-     * walk->at when all of them are done, if something else follows. */
+     * walk->at when all blocks, or all elements of a table, are done, if something else follows. */
     void (*write_block)(struct rdb_output *output, const void *block);
     uint64_t behind_blocks;
 

@@ -41,6 +41,7 @@ void rdb_output_destroy(struct rdb_output *output) {
     buffer_clear(&output->joined);
     buffer_clear(&output->zipped);
     buffer_clear(&output->text);
+    buffer_clear(&output->extra);
     if (output->text_hash != NULL) (void)hash_stream_end(output->text_hash);
     buffer_clear(&output->compressed[0]);
     buffer_clear(&output->compressed[1]);

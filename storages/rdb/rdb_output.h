@@ -38,6 +38,10 @@ struct rdb_output {
     struct buffer scratch; /* of the functions here that take collections */
     uint32_t credits, not_tried;
 
+    /* rdb_map_deadlines.h: the extra field of the hash being written. */
+    struct buffer extra;
+    uint32_t extra_bits;
+
     /* rdb_text.h */
     struct buffer text;
     uint64_t text_size, text_left;

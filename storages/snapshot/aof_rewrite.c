@@ -46,36 +46,20 @@ static uint32_t rewrite_set(struct bytes *args, uint32_t count) {
     return count;
 }
 
-/* `HSETEX key [FNX | FXX] [KEEPTTL] FIELDS n field value ...`, which is also how Redis 8.0 logs
- * HINCRBYFLOAT. No imported field has an expiry, so this is HSET unless it sets one. */
-static uint32_t rewrite_hsetex(struct bytes *args, uint32_t count) {
-    uint32_t at = 2;
-    while (at < count && (is(args[at], "fnx") || is(args[at], "fxx") || is(args[at], "keepttl")))
-        at += 1;
-    if (at + 1 >= count || !is(args[at], "fields")) return count;
-    args[0] = BYTES("HSET");
-    return drop(args, count, 2, at);
-}
-
 /* Redis 8.4 logs DELEX as DEL only if it has a condition. */
 static uint32_t rewrite_delex(struct bytes *args, uint32_t count) {
     if (count == 2) args[0] = BYTES("DEL");
     return count;
 }
 
-/* `HGETDEL key FIELDS n field ...`, which Valkey 9.1 logs unchanged. */
-static uint32_t rewrite_hgetdel(struct bytes *args, uint32_t count) {
-    if (count < 5 || !is(args[2], "fields")) return count;
-    args[0] = BYTES("HDEL");
-    return drop(args, count, 2, 2);
-}
-
 static const struct {
     const char *name;
     uint32_t (*rewrite)(struct bytes *args, uint32_t count);
 } rewrites[] = {
-    {"set", rewrite_set},       {"xadd", rewrite_trim},       {"xtrim", rewrite_trim},
-    {"hsetex", rewrite_hsetex}, {"hgetdel", rewrite_hgetdel}, {"delex", rewrite_delex},
+    {"set", rewrite_set},
+    {"xadd", rewrite_trim},
+    {"xtrim", rewrite_trim},
+    {"delex", rewrite_delex},
 };
 
 uint32_t aof_rewrite(struct bytes *args, uint32_t count) {

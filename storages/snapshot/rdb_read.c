@@ -794,6 +794,7 @@ struct rdb_reader *rdb_reader_create(const struct rdb_read_options *options) {
     reader->loader = (struct rdb_loader){.input = &reader->input,
                                          .storages = options->storages,
                                          .source.level = LEVEL_NEWEST,
+                                         .now_ms = options->now_ms,
                                          .literal = options->mode == RDB_LITERAL};
     reader->state = state_header;
     reader->forms_at = RDB_FORMS_KEYS;

@@ -41,10 +41,11 @@ struct value_view {
     struct table *elements; /* NULL: it has blocks */
     char *text;             /* a string's bytes; then there is no class */
     size_t text_size;
-    uint64_t key;        /* struct rdb_order */
-    struct buffer shell; /* key, deadline and number of elements, recorded */
-    struct buffer tail;  /* what follows the blocks, recorded */
-    bool is_kept;        /* no command can reach it any more */
+    uint64_t key;            /* struct rdb_order */
+    struct buffer shell;     /* key, deadline and number of elements, recorded */
+    struct buffer tail;      /* what follows the blocks, recorded */
+    struct rdb_map_head map; /* what the shell of a hash said */
+    bool is_kept;            /* no command can reach it any more */
 };
 
 /* Something about a key that was touched, until its turn. */
@@ -169,7 +170,8 @@ static void put_element(const struct value_view *value, uint32_t position, const
     if (block != NULL)
         codec->write_block(output, block);
     else
-        (void)codec->write(output, value->value, &(struct rdb_walk){.at = 1 + (uint64_t)position});
+        (void)codec->write(output, value->value,
+                           &(struct rdb_walk){.at = 1 + (uint64_t)position, .map = value->map});
 }
 
 static void keep_element(struct table_view *table, uint32_t position, const void *entry) {
@@ -268,7 +270,9 @@ static struct value_view *open_value(struct view *view, uint64_t key, const stru
     view->output->out = &value->shell;
     rdb_put_key(view->storages, view->output, item);
     const struct rdb_codec *codec = rdb_codec_of(view->storages, item_type_of(item));
-    (void)codec->write(view->output, value->value, &(struct rdb_walk){0});
+    struct rdb_walk head = {0};
+    (void)codec->write(view->output, value->value, &head);
+    value->map = head.map;
     view->output->out = &value->tail;
     struct rdb_walk walk = {.at = codec->behind_blocks};
     while (walk.at != 0 && !codec->write(view->output, value->value, &walk))

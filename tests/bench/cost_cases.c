@@ -158,6 +158,13 @@ const struct cost_case command_cases[] = {
     {"hrandfield hash 5"},
     {"hscan hash 0"},
     {"hscan hash 0 MATCH none* COUNT 1000000"},
+    {"hsetex hash EX 1000 FIELDS 1 $m v"},
+    {"hexpire hash 1000 FIELDS 1 $m;hpersist hash FIELDS 1 $m"},
+    {"hpexpire hash 1000000 FIELDS 1 $m;hpttl hash FIELDS 1 $m;httl hash FIELDS 1 $m"},
+    {"hexpireat hash 30000000000 FIELDS 1 $m;hexpiretime hash FIELDS 1 $m"},
+    {"hpexpireat hash 30000000000000 FIELDS 1 $m;hpexpiretime hash FIELDS 1 $m"},
+    {"hgetex hash EX 1000 FIELDS 1 $m"},
+    {"hgetdel hash FIELDS 1 $m;hset hash $m v"},
     {"hset w ...;del w"},
 
     {"sadd set $m"},

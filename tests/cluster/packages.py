@@ -8,7 +8,7 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SKIPPED = 77
-NAMES = ("redis", "ioredis", "bullmq", "bull", "redlock", "rate-limiter-flexible")
+NAMES = ("redis", "ioredis", "bullmq", "bull", "redlock", "rate-limiter-flexible", "redis-6", "ioredis-6")
 
 
 def skip(reason):
@@ -29,7 +29,7 @@ def install(directory):
 
 
 def install_locked(directory):
-    for name in ("package.json", "client.mjs", "sessions.mjs", "bullmq.mjs", "locks.mjs"):
+    for name in ("package.json", "client.mjs", "sessions.mjs", "expiry.mjs", "bullmq.mjs", "locks.mjs"):
         shutil.copy(os.path.join(HERE, "clients", name), os.path.join(directory, "new"))
         os.replace(os.path.join(directory, "new"), os.path.join(directory, name))
     if all(os.path.isdir(os.path.join(directory, "node_modules", name)) for name in NAMES):

@@ -44,7 +44,8 @@ struct walk {
     const struct command *command;
     struct words *words;
     bool is_extreme;
-    uint32_t key_count; /* that numkeys or a list of keys has fixed; 0: none yet */
+    uint32_t key_count;   /* that numkeys or a list of keys has fixed; 0: none yet */
+    uint32_t field_count; /* that numfields has fixed for the next list; 0: none */
     uint32_t keys_seen;
     uint32_t sample_at; /* the position of the key that becomes the sample */
 };
@@ -122,6 +123,9 @@ static uint32_t choose_count(struct walk *walk) {
 
 static uint32_t count_repetitions(struct walk *walk, const struct argument *argument) {
     if (!argument->is_multiple) return 1;
+    uint32_t field_count = walk->field_count;
+    walk->field_count = 0;
+    if (field_count > 0) return field_count;
     bool follows_keys = is_named(argument, "id") || is_named(argument, "data");
     bool is_per_key = argument->type == 'k' || is_named(argument, "weight") ||
                       (follows_keys && walk->key_count > 0);
@@ -157,6 +161,9 @@ static void add_value(struct walk *walk, const struct argument *argument) {
                !goes_to_extremes(walk)) {
         walk->key_count = choose_count(walk);
         words_add_integer(walk->words, walk->key_count);
+    } else if (is_named(argument, "numfields") && !goes_to_extremes(walk)) {
+        walk->field_count = choose_count(walk);
+        words_add_integer(walk->words, walk->field_count);
     } else if (argument->type != 't') {
         value_add(walk->generator, &name, goes_to_extremes(walk), walk->words);
     }

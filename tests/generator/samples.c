@@ -18,6 +18,12 @@ enum { ELEMENTS_MIN = 4 };
 #define HASH_CHANGES                                                                               \
     .deletion = "hdel {key} 0|hdel {key} 1 {d} {n}",                                               \
     .overwrite = "hset {key} 0 {binary} 1 {n}|hdel {key} 0;hset {key} 0 1"
+/* Field 2 outlives the others, so that the hash keeps its encoding. */
+#define FIELD_DEADLINES                                                                            \
+    .finish = "hexpire {key} 100000 fields 1 2;hpexpire {key} {n}1 fields 2 0 4;"                  \
+              "hpexpireat {key} {milliseconds} fields 2 3 5",                                      \
+    .deletion = "hdel {key} 0|hgetdel {key} fields 2 1 3|hpexpire {key} 0 fields 1 0",             \
+    .overwrite = "hset {key} 0 {binary}|hsetex {key} px {n} fields 2 0 {n} 1 {d}"
 
 const struct sample samples[] = {
     {.name = "missing key",
@@ -108,6 +114,22 @@ const struct sample samples[] = {
      .create = "hset {key} a {long}",
      .element = "{i} {d}",
      HASH_CHANGES,
+     .elements_max = 1100},
+    {.name = "small hash with field deadlines",
+     .type = "hash",
+     .encoding = "listpackex",
+     .groups = "hash",
+     .create = "hset {key}",
+     .element = "{i} {d}",
+     FIELD_DEADLINES,
+     .elements_max = 120},
+    {.name = "large hash with field deadlines",
+     .type = "hash",
+     .encoding = "hashtable",
+     .groups = "hash",
+     .create = "hset {key} a {long}",
+     .element = "{i} {d}",
+     FIELD_DEADLINES,
      .elements_max = 1100},
     {.name = "stream",
      .type = "stream",

@@ -590,6 +590,8 @@ static void ask_object(struct world *world, struct client *client, struct buffer
     /* Alone it would count from what its node takes for the present. */
     if (commands[0].call == HISTORY_DEADLINE && count == 1)
         commands[count++] = (struct history_command){.call = HISTORY_PGET};
+    if (commands[0].call == HISTORY_FIELD_DEADLINE && count == 1)
+        commands[count++] = (struct history_command){.call = HISTORY_FIELD_GET};
     ask(world, client, out, object, commands, count);
 }
 

@@ -230,6 +230,11 @@ bool dialogue_read_result(const struct reply_value *value, struct history_comman
         fits = read_member(value, &member);
         result->value = member;
         return fits;
+    case HISTORY_ONE_INTEGER:
+        fits = value->type == REPLY_ARRAY && value->count == 1 &&
+               value->elements[0].type == REPLY_INTEGER;
+        if (fits) result->value = (uint64_t)value->elements[0].integer;
+        return fits;
     case HISTORY_NUMBERS:
         return read_numbers(value, &result->value);
     case HISTORY_TEXTS:

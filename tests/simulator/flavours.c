@@ -53,6 +53,14 @@ static const struct {
     [FLAVOUR_bounded] = {{HISTORY_INCREX, HISTORY_INCREX, HISTORY_DECRBY, END},
                          {HISTORY_COUNT, END},
                          {HISTORY_COUNT, END}},
+    [FLAVOUR_fields] = {{HISTORY_FIELD_SET, HISTORY_FIELD_SET, HISTORY_FIELD_SETNX,
+                         HISTORY_FIELD_EXPIRE, HISTORY_FIELD_PERSIST, HISTORY_FIELD_DEL,
+                         HISTORY_FIELD_OTHER, HISTORY_FIELD_OTHER, END},
+                        {HISTORY_FIELD_GET, HISTORY_FIELD_GET, HISTORY_FIELD_DEADLINE, END},
+                        {HISTORY_FIELD_GET, END}},
+    [FLAVOUR_fifeq] = {{HISTORY_HSET, HISTORY_HSETEX_FIFEQ, HISTORY_HSETEX_FIFEQ, END},
+                       {HISTORY_HGET, HISTORY_HGETALL, END},
+                       {HISTORY_HGETALL, END}},
 };
 _Static_assert(COUNT_OF(flavours) == FLAVOUR_COUNT, "a row for each");
 
@@ -75,7 +83,9 @@ uint32_t flavours_choose(struct random *random, uint32_t from) {
 uint32_t flavours_of_redis_7(uint32_t mask) {
     if (mask >> FLAVOUR_compare & 1) mask |= 1u << FLAVOUR_pair;
     if (mask >> FLAVOUR_bounded & 1) mask |= 1u << FLAVOUR_counter;
-    return mask & ~(1u << FLAVOUR_compare | 1u << FLAVOUR_bounded);
+    if (mask >> FLAVOUR_fields & 1) mask |= 1u << FLAVOUR_timed;
+    if (mask >> FLAVOUR_fifeq & 1) mask |= 1u << FLAVOUR_map;
+    return mask & ((1u << FLAVOUR_compare) - 1); /* The newer flavours come last. */
 }
 
 static enum history_call draw(struct random *random, const enum history_call *calls) {

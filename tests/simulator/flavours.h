@@ -7,7 +7,9 @@
 
 #define FLAVOURS(X)                                                                                \
     X(record)                                                                                      \
-    X(pair) X(counter) X(list) X(queue) X(set) X(map) X(scores) X(timed) X(compare) X(bounded)
+    X(pair)                                                                                        \
+    X(counter)                                                                                     \
+    X(list) X(queue) X(set) X(map) X(scores) X(timed) X(compare) X(bounded) X(fields) X(fifeq)
 #define FLAVOUR_ENUMERATOR(name) FLAVOUR_##name,
 enum flavour { FLAVOURS(FLAVOUR_ENUMERATOR) FLAVOUR_COUNT };
 #undef FLAVOUR_ENUMERATOR

@@ -18,16 +18,17 @@
 
 /* What a reply's value is made of. */
 enum history_result_kind {
-    HISTORY_STATUS,  /* 1: OK; or null */
-    HISTORY_INTEGER, /* an integer */
-    HISTORY_NUMBER,  /* a bulk string that is an integer; or null */
-    HISTORY_NUMBERS, /* an array of integers, chained */
-    HISTORY_TEXT,    /* a bulk string, as history_text(); or null */
-    HISTORY_TEXTS,   /* an array of them, chained; null is 0 */
-    HISTORY_TOKEN,   /* a bulk string that is one token; or null */
-    HISTORY_TOKENS,  /* an array of tokens, chained in their order */
-    HISTORY_MEMBER,  /* a bulk string that is one member; or null */
-    HISTORY_MEMBERS, /* an array of members in any order, as bits */
+    HISTORY_STATUS,      /* 1: OK; or null */
+    HISTORY_INTEGER,     /* an integer */
+    HISTORY_ONE_INTEGER, /* an array of one integer */
+    HISTORY_NUMBER,      /* a bulk string that is an integer; or null */
+    HISTORY_NUMBERS,     /* an array of integers, chained */
+    HISTORY_TEXT,        /* a bulk string, as history_text(); or null */
+    HISTORY_TEXTS,       /* an array of them, chained; null is 0 */
+    HISTORY_TOKEN,       /* a bulk string that is one token; or null */
+    HISTORY_TOKENS,      /* an array of tokens, chained in their order */
+    HISTORY_MEMBER,      /* a bulk string that is one member; or null */
+    HISTORY_MEMBERS,     /* an array of members in any order, as bits */
     HISTORY_PAIRS,  /* an array of member and integer in any order, chained in the members' order */
     HISTORY_SCORES, /* the same in the order of the array */
     HISTORY_POPPED, /* the same with one pair at most; none is null */
@@ -40,7 +41,7 @@ enum history_result_kind {
  * this order in the model, too.
  *
  * The keys of an object: r and q records, c a counter, l and m lists, s and t sets, h a map, z a
- * sorted set, x a record that expires. */
+ * sorted set, x a record that expires, y a map whose field f expires among others. */
 #define HISTORY_CALLS(X)                                                                           \
     X(SET, true, "SET r# @", STATUS)                                                               \
     X(SETNX, true, "SET r# @ NX", STATUS)                                                          \
@@ -94,6 +95,7 @@ enum history_result_kind {
     X(HSETNX, true, "HSETNX h# ? +", INTEGER)                                                      \
     X(HINCRBY, true, "HINCRBY h# ? +", INTEGER)                                                    \
     X(HDEL, true, "HDEL h# ?", INTEGER)                                                            \
+    X(HSETEX_FIFEQ, true, "HSETEX h# FIFEQ ? + FIELDS 1 ? 1", INTEGER)                             \
     X(HGET, false, "HGET h# ?", NUMBER)                                                            \
     X(HLEN, false, "HLEN h#", INTEGER)                                                             \
     X(HGETALL, false, "HGETALL h#", PAIRS)                                                         \
@@ -112,7 +114,15 @@ enum history_result_kind {
     X(PERSIST, true, "PERSIST x#", INTEGER)                                                        \
     X(PDEL, true, "DEL x#", INTEGER)                                                               \
     X(PGET, false, "GET x#", TEXT)                                                                 \
-    X(DEADLINE, false, "PTTL x#", INTEGER)
+    X(DEADLINE, false, "PTTL x#", INTEGER)                                                         \
+    X(FIELD_SET, true, "HSETEX y# PX ~ FIELDS 1 f @", INTEGER)                                     \
+    X(FIELD_SETNX, true, "HSETEX y# FNX PX ~ FIELDS 1 f @", INTEGER)                               \
+    X(FIELD_EXPIRE, true, "HPEXPIRE y# ~ FIELDS 1 f", ONE_INTEGER)                                 \
+    X(FIELD_PERSIST, true, "HPERSIST y# FIELDS 1 f", ONE_INTEGER)                                  \
+    X(FIELD_DEL, true, "HDEL y# f", INTEGER)                                                       \
+    X(FIELD_GET, false, "HGET y# f", TEXT)                                                         \
+    X(FIELD_DEADLINE, false, "HPTTL y# FIELDS 1 f", ONE_INTEGER)                                   \
+    X(FIELD_OTHER, true, "HSETEX y# PX ~ FIELDS 1 ? @", INTEGER)
 #define HISTORY_ENUMERATOR(name, writes, request, result) HISTORY_##name,
 enum history_call { HISTORY_CALLS(HISTORY_ENUMERATOR) HISTORY_CALL_COUNT };
 #undef HISTORY_ENUMERATOR

@@ -3,6 +3,11 @@
 
 #include "base/hash.h"
 
+struct timed_run {
+    struct model_timed *state;
+    bool is_settled; /* the operation has found or set the deadline: that is not over within it */
+};
+
 /* An operation on its way through the model. */
 struct run {
     struct model *model;
@@ -11,7 +16,8 @@ struct run {
     uint64_t later_ms; /* if that is more: the time that it would have to be done at */
     uint64_t high_ms;  /* the latest time it may be done at */
     uint32_t choice;   /* of those that are left */
-    bool is_settled;   /* it has found or set the deadline: that is not over within it */
+    struct timed_run key, field;
+    struct timed_run *timed; /* the one that the present command works on */
 };
 
 static struct history_result integer(int64_t value) {
@@ -326,6 +332,10 @@ static struct history_result run_map(struct model *model, const struct history_c
         return value_of(h, command->member);
     case HISTORY_HDEL:
         return drop(h, command->member);
+    case HISTORY_HSETEX_FIFEQ:
+        if (before.null || h->at[command->member] != command->argument) return integer(0);
+        (void)put(h, command->member, 1);
+        return integer(1);
     case HISTORY_HLEN:
         return integer(__builtin_popcount(h->present));
     case HISTORY_HGETALL: {
@@ -406,32 +416,32 @@ static uint64_t sum(uint64_t ms, uint64_t span_ms) {
 
 /* It is there at this time, whatever the deadline that is not known exactly may be. */
 static bool may_live(const struct run *run) {
-    const struct model_timed *x = &run->model->x;
+    const struct model_timed *x = run->timed->state;
     return x->present && (!x->expires || run->at_ms < x->high_ms);
 }
 
 /* Somebody found it there: then its deadline is later. */
 static bool lives(struct run *run) {
-    struct model_timed *x = &run->model->x;
+    struct model_timed *x = run->timed->state;
     if (!may_live(run)) return false;
-    run->is_settled = true;
+    run->timed->is_settled = true;
     if (x->expires && x->low_ms <= run->at_ms) x->low_ms = run->at_ms + 1;
     return true;
 }
 
 /* Somebody found nothing: if it was there it has expired, at the earliest time that can be. */
 static bool is_gone(struct run *run) {
-    struct model_timed *x = &run->model->x;
+    struct model_timed *x = run->timed->state;
     if (!x->present) return true;
-    if (!x->expires || run->is_settled) return false;
+    if (!x->expires || run->timed->is_settled) return false;
     if (run->at_ms < x->low_ms && run->later_ms < x->low_ms) run->later_ms = x->low_ms;
     *x = (struct model_timed){0};
     return true;
 }
 
 static void set_deadline(struct run *run, uint64_t span_ms) {
-    struct model_timed *x = &run->model->x;
-    run->is_settled = true;
+    struct model_timed *x = run->timed->state;
+    run->timed->is_settled = true;
     x->expires = true;
     x->span_ms = span_ms;
     x->low_ms = sum(run->at_ms, span_ms);
@@ -440,7 +450,7 @@ static void set_deadline(struct run *run, uint64_t span_ms) {
 
 static void set_timed(struct run *run, const struct history_command *command) {
     char text[HISTORY_TOKEN_SIZE];
-    run->model->x = (struct model_timed){
+    *run->timed->state = (struct model_timed){
         .present = true,
         .text = history_text(HISTORY_EMPTY, history_token(command->argument, text))};
     set_deadline(run, command->span_ms);
@@ -449,7 +459,7 @@ static void set_timed(struct run *run, const struct history_command *command) {
 /* So much is left until its deadline, by the log's time (in a group PTTL counts from the entry's
  * stamp): never more than what it was given, and later times explain more. */
 static bool learn_left(struct run *run, uint64_t left_ms) {
-    struct model_timed *x = &run->model->x;
+    struct model_timed *x = run->timed->state;
     if (!x->expires || left_ms > x->span_ms || sum(run->at_ms, left_ms) > x->high_ms) return false;
     if (run->at_ms + left_ms < x->low_ms) {
         if (x->low_ms - left_ms > run->later_ms) run->later_ms = x->low_ms - left_ms;
@@ -463,7 +473,7 @@ static bool learn_left(struct run *run, uint64_t left_ms) {
 static struct history_result run_deadline(struct run *run, struct history_result told) {
     int64_t value = (int64_t)told.value;
     bool fits = value == -2   ? is_gone(run)
-                : value == -1 ? run->model->x.present && !run->model->x.expires
+                : value == -1 ? run->timed->state->present && !run->timed->state->expires
                               : value > 0 && learn_left(run, told.value);
     return fits ? told : impossible();
 }
@@ -472,8 +482,8 @@ static struct history_result run_deadline(struct run *run, struct history_result
  * choice. */
 static bool was_found(struct run *run, bool told) {
     if (run->known) return told;
-    const struct model_timed *x = &run->model->x;
-    if (!x->present || !x->expires || run->is_settled) return x->present;
+    const struct model_timed *x = run->timed->state;
+    if (!x->present || !x->expires || run->timed->is_settled) return x->present;
     bool was_late = run->choice % 2 == 1;
     run->choice /= 2;
     return !was_late && may_live(run);
@@ -488,7 +498,7 @@ static struct history_result set_if_absent(struct run *run, const struct history
 
 /* The same the other way round: what changes only a key that is there. */
 static struct history_result change_timed(struct run *run, const struct history_command *command) {
-    struct model_timed *x = &run->model->x;
+    struct model_timed *x = run->timed->state;
     if (command->call == HISTORY_PERSIST && x->present && !x->expires) return integer(0);
     if (!was_found(run, command->result.value == 1))
         return is_gone(run) ? integer(0) : impossible();
@@ -521,13 +531,33 @@ static struct history_result run_timed(struct run *run, const struct history_com
     default: /* PGET */
         if (!run->known) return told;
         if (told.null) return is_gone(run) ? told : impossible();
-        return lives(run) ? integer((int64_t)run->model->x.text) : impossible();
+        return lives(run) ? integer((int64_t)run->timed->state->text) : impossible();
     }
 }
+
+/* A field expires as a key does. Only the replies differ. */
+static struct history_result run_field(struct run *run, const struct history_command *command) {
+    if (command->call == HISTORY_FIELD_OTHER) return integer(1);
+    struct history_command as_key = *command;
+    as_key.call = command->call - HISTORY_FIELD_SET + HISTORY_PSET;
+    int64_t told = (int64_t)command->result.value;
+    if (as_key.call == HISTORY_PSETNX && told == 0) as_key.result = nothing();
+    run->timed = &run->field;
+    bool was_persistent = run->model->y.present && !run->model->y.expires;
+    struct history_result result = run_timed(run, &as_key);
+    if (as_key.call == HISTORY_PSETNX && result.null) return integer(0);
+    if (as_key.call == HISTORY_PERSIST && was_persistent) return integer(-1);
+    bool tells_absence = as_key.call == HISTORY_PEXPIRE || as_key.call == HISTORY_PERSIST;
+    return tells_absence && result.value == 0 ? integer(-2) : result;
+}
+_Static_assert(HISTORY_FIELD_DEADLINE - HISTORY_FIELD_SET == HISTORY_DEADLINE - HISTORY_PSET,
+               "the calls on a field are in the order of those on a key");
 
 /* --- operations ----------------------------------------------------------------------------- */
 
 static struct history_result run_command(struct run *run, const struct history_command *command) {
+    if (command->call >= HISTORY_FIELD_SET) return run_field(run, command);
+    run->timed = &run->key;
     if (command->call >= HISTORY_PSET) return run_timed(run, command);
     if (command->call >= HISTORY_ZADD) return run_sorted_set(run->model, command);
     if (command->call >= HISTORY_HSET) return run_map(run->model, command);
@@ -570,7 +600,8 @@ static enum model_fit apply_in_time(struct run *run, const struct history_operat
     for (;;) {
         run->later_ms = run->at_ms;
         run->choice = choice;
-        run->is_settled = false;
+        run->key = (struct timed_run){&run->model->x};
+        run->field = (struct timed_run){&run->model->y};
         enum model_fit fit = run_all(run, operation);
         if (run->later_ms > run->high_ms) return MODEL_DIFFERS;
         if (run->later_ms == run->at_ms) {
@@ -612,6 +643,12 @@ static uint64_t hash_list(uint64_t hash, const struct model_list *list) {
     return hash_chain(hash, list->count);
 }
 
+static uint64_t hash_timed(uint64_t hash, const struct model_timed *x) {
+    if (!x->present) return hash_chain(hash, 0);
+    hash = hash_chain(hash_chain(hash, x->text), x->expires);
+    return hash_chain(hash_chain(hash_chain(hash, x->low_ms), x->high_ms), x->span_ms);
+}
+
 uint64_t model_hash(const struct model *model) {
     uint64_t hash = model->r.present ? hash_chain(1, model->r.text) : 2;
     hash = hash_chain(hash, model->q.present ? model->q.text : 0);
@@ -619,8 +656,5 @@ uint64_t model_hash(const struct model *model) {
     hash = hash_chain(hash, (uint64_t)model->s << 32 | model->t);
     hash = hash_scores(hash_scores(hash, &model->h), &model->z);
     hash = hash_list(hash_list(hash, &model->l), &model->m);
-    const struct model_timed *x = &model->x;
-    if (!x->present) return hash;
-    hash = hash_chain(hash_chain(hash, x->text), x->expires);
-    return hash_chain(hash_chain(hash_chain(hash, x->low_ms), x->high_ms), x->span_ms);
+    return hash_timed(hash_timed(hash, &model->x), &model->y);
 }

@@ -39,7 +39,7 @@ struct model {
     int64_t counter;
     uint32_t s, t; /* sets: a bit a member */
     struct model_scores h, z;
-    struct model_timed x;
+    struct model_timed x, y;
     uint64_t now_ms; /* the log's time of the last operation that depends on it */
     struct model_list l, m;
 };

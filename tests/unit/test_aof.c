@@ -116,12 +116,7 @@ Test(aof, logged_forms_become_client_commands) {
         {"SET k v IFDNE 01ab", "SET k v"},
         {"SET ifeq ifeq PXAT 5", NULL},
         {"SET k v IFEQ", NULL},
-        {"HSETEX h KEEPTTL FIELDS 1 f 1.5", "HSET h f 1.5"},
-        {"HSETEX h FIELDS 2 fields 1 g 2", "HSET h fields 1 g 2"},
-        {"HSETEX h PXAT 5 FIELDS 1 f v", NULL},
-        {"HSETEX", NULL},
-        {"HGETDEL h FIELDS 2 f g", "HDEL h f g"},
-        {"HGETDEL h FIELDS", NULL},
+        {"HSETEX h KEEPTTL FIELDS 1 f 1.5", NULL},
         {"DELEX k", "DEL k"},
     };
     static const struct request_limits limits = {.args_max = REQUEST_ARGS_MAX};

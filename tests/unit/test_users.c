@@ -567,8 +567,10 @@ static enum acl_verdict verdict_at_level(uint32_t level, const char *rules, cons
 
 Test(users, a_comparison_needs_read_permission) {
     static const char *const comparing[] = {"set k v ifeq a", "set k v ex 1 IFDNE a",
-                                            "delex k ifne a", "delifeq k a"};
-    static const char *const writing[] = {"set k ifeq", "delex k", "msetex 2 k value k other"};
+                                            "delex k ifne a", "delifeq k a",
+                                            "hsetex k fifeq f a fields 1 f b"};
+    static const char *const writing[] = {"set k ifeq", "delex k", "msetex 2 k value k other",
+                                          "hsetex k fnx fields 1 f a"};
     for (size_t i = 0; i < COUNT_OF(comparing); i++) {
         cr_expect_eq(verdict_at_level(LEVEL_NEWEST, "+@all %W~k", comparing[i]), VERDICT_NO_KEY);
         cr_expect_eq(verdict_at_level(LEVEL_NEWEST, "+@all %R~k", comparing[i]), VERDICT_NO_KEY);

@@ -485,6 +485,8 @@ DEFINE_NUMBER(refused_channels, STATISTIC(refusals[REFUSAL_CHANNEL]))
 DEFINE_NUMBER(commands_processed, clients_commands_processed(facts->server))
 DEFINE_NUMBER(operations_per_second, rate_of(&facts->server->command_rate))
 DEFINE_NUMBER(error_replies, facts->replica->error_replies - facts->server->errors_before)
+DEFINE_NUMBER(expired_fields, facts->storages->expired_fields)
+DEFINE_NUMBER(expired_fields_active, facts->storages->expired_fields_active)
 DEFINE_NUMBER(expired_keys, facts->storages->expired_keys)
 DEFINE_NUMBER(evicted_keys, facts->storages->evicted_keys)
 DEFINE_NUMBER(keyspace_hits, facts->storages->keyspace_hits)
@@ -526,6 +528,9 @@ static const struct info_field stats_fields[] = {
     CONSTANT("sync_partial_ok", "0", "no replica of Redis's kind is served"),
     CONSTANT("sync_partial_err", "0", "no replica of Redis's kind is served"),
     NUMBER("expired_keys", expired_keys),
+    NUMBER("expired_subkeys", expired_fields),
+    NUMBER("expired_subkeys_active", expired_fields_active),
+    NUMBER("expired_fields", expired_fields),
     NUMBER("evicted_keys", evicted_keys),
     CONSTANT("evicted_clients", "0", "clients are never evicted"),
     NUMBER("total_eviction_exceeded_time", total_excess_ms),
@@ -872,13 +877,8 @@ static void print_keyspace(const struct info_facts *facts, struct buffer *out) {
     const struct storages *storages = replica_storages(facts->server->replica);
     for (unsigned number = 0; number < storages_database_count(storages); number++) {
         uint8_t db = (uint8_t)number;
-        uint64_t keys = storages_db_size(storages, db);
-        if (keys == 0) continue;
-        buffer_append_format(out, "db%u:keys=%llu,expires=%llu,avg_ttl=%lld\r\n", db,
-                             (unsigned long long)keys,
-                             (unsigned long long)storages_db_expires(storages, db),
-                             (long long)storages_db_average_ttl_ms(
-                                 storages, db, replica_log_ms(facts->server->replica)));
+        if (storages_db_size(storages, db) == 0) continue;
+        storages_print_db_info(storages, db, replica_log_ms(facts->server->replica), out);
     }
 }
 

@@ -1,0 +1,224 @@
+/* field_schedule.c: see field_schedule.h. */
+#include "storages/keyspace/field_schedule.h"
+
+#include "base/hash.h"
+#include "storages/keyspace/events.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+
+static const struct field_expiry_class *hash_class(const struct storages *storages) {
+    return storages_class(storages, ITEM_MAP)->field_expiry;
+}
+
+static struct schedule_link *link_of(const struct storages *storages, const struct item *item) {
+    return item_type_of(item) == ITEM_MAP ? hash_class(storages)->link(item_value(item)) : NULL;
+}
+
+static struct item *item_at(const uint32_t *place, bool is_date) {
+    uintptr_t link = (uintptr_t)(place - is_date) - offsetof(struct schedule_link, places);
+    return ((const struct schedule_link *)link)->item;
+}
+
+static struct bytes key_by_ttl(const uint32_t *place) {
+    return item_key_span(item_at(place, false));
+}
+
+static struct bytes key_by_date(const uint32_t *place) {
+    return item_key_span(item_at(place, true));
+}
+
+static deadline_name_function *const key_functions[2] = {key_by_ttl, key_by_date};
+
+/* --- membership ------------------------------------------------------------------------------- */
+
+/* An `at_ms` of -1 takes the hash out of that heap. */
+static void schedule_at(struct field_schedule *schedule, struct schedule_link *link,
+                        struct deadline earliest) {
+    struct deadline_heap *heap = &schedule->heaps[earliest.is_date];
+    deadline_name_function *key = key_functions[earliest.is_date];
+    uint32_t *place = &link->places[earliest.is_date];
+    bool is_member = *place != SCHEDULE_NO_PLACE;
+    if (earliest.at_ms < 0) {
+        if (is_member) deadline_heap_remove(heap, place, key);
+        *place = SCHEDULE_NO_PLACE;
+        return;
+    }
+    if (is_member && deadline_of_rank(deadline_heap_at(heap, *place).rank) == earliest.at_ms)
+        return;
+    struct deadline_entry entry = {deadline_rank(earliest.at_ms, item_key_span(link->item)), place};
+    if (is_member)
+        deadline_heap_change(heap, entry, key);
+    else
+        deadline_heap_add(heap, entry, key);
+}
+
+static void unlink_hash(struct field_schedule *schedule, struct schedule_link *link) {
+    if (link->item == NULL) return;
+    schedule_at(schedule, link, (struct deadline){-1, false});
+    schedule_at(schedule, link, (struct deadline){-1, true});
+    link->item = NULL;
+    schedule->hashes--;
+}
+
+void field_schedule_update(struct storages *storages, uint8_t db, struct item *item) {
+    struct schedule_link *link = link_of(storages, item);
+    if (link == NULL) return;
+    const struct field_expiry_class *class = hash_class(storages);
+    struct field_schedule *schedule = &storages->databases[db].fields;
+    struct deadline ttl = {class->earliest_ms(item_value(item), false), false};
+    struct deadline date = {class->earliest_ms(item_value(item), true), true};
+    if (ttl.at_ms < 0 && date.at_ms < 0) {
+        unlink_hash(schedule, link);
+        class->release_link(item_value(item));
+        return;
+    }
+    schedule->hashes += link->item == NULL;
+    link->item = item;
+    schedule_at(schedule, link, ttl);
+    schedule_at(schedule, link, date);
+    database_set_add(&storages->with_field_deadlines, db);
+}
+
+void field_schedule_remove(struct storages *storages, uint8_t db, struct item *item) {
+    struct schedule_link *link = link_of(storages, item);
+    if (link != NULL) unlink_hash(&storages->databases[db].fields, link);
+}
+
+/* --- expiry ----------------------------------------------------------------------------------- */
+
+static int64_t earlier(int64_t a, int64_t b) {
+    return a < b ? a : b;
+}
+
+static int64_t log_time_of(const struct storages *storages, struct deadline deadline) {
+    return deadline.at_ms < 0 ? INT64_MAX : storages_log_ms(storages, deadline);
+}
+
+int64_t field_schedule_item_next_ms(const struct storages *storages, const struct item *item) {
+    if (link_of(storages, item) == NULL) return INT64_MAX;
+    const struct field_expiry_class *class = hash_class(storages);
+    struct deadline ttl = {class->earliest_ms(item_value(item), false), false};
+    struct deadline date = {class->earliest_ms(item_value(item), true), true};
+    return earlier(log_time_of(storages, ttl), log_time_of(storages, date));
+}
+
+struct first_hash {
+    const uint32_t *place;
+    int64_t log_ms; /* INT64_MAX: there is none */
+    uint8_t db;
+};
+
+/* Among equal deadlines, the lowest database comes first. */
+static struct first_hash first_hash(const struct storages *storages, bool is_date) {
+    struct first_hash first = {.log_ms = INT64_MAX};
+    struct database_set databases = storages->with_field_deadlines;
+    for (uint8_t db; database_set_pop(&databases, &db);) {
+        const struct deadline_heap *heap = &storages->databases[db].fields.heaps[is_date];
+        if (heap->count == 0) continue;
+        struct deadline_entry entry = deadline_heap_at(heap, 0);
+        struct deadline deadline = {deadline_of_rank(entry.rank), is_date};
+        int64_t log_ms = storages_log_ms(storages, deadline);
+        if (log_ms < first.log_ms) first = (struct first_hash){entry.place, log_ms, db};
+    }
+    return first;
+}
+
+int64_t field_schedule_next_ms(const struct storages *storages) {
+    if (LIKELY(database_set_is_empty(&storages->with_field_deadlines))) return INT64_MAX;
+    return earlier(first_hash(storages, false).log_ms, first_hash(storages, true).log_ms);
+}
+
+void field_schedule_note_expired(struct storages *storages, uint8_t db, struct item *item,
+                                 struct expired_fields expired) {
+    struct bytes key = item_key_span(item);
+    uint64_t key_hash = watch_ring_hash(db, key);
+    storages->statistics.expired_fields += expired.count;
+    keyspace_signal(storages, db, key, "hexpired");
+    if (storages->tells_changes) outbox_note(&storages->outbox, LETTER_CHANGED, key, 0, 0);
+    if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_change(&storages->touches, key_hash);
+    storages_mix_digest(storages, hash_chain(key_hash, expired.count));
+    if (expired.is_empty)
+        keyspace_delete_emptied(storages, db, item);
+    else
+        field_schedule_update(storages, db, item);
+}
+
+static uint64_t expire_kind(struct storages *storages, bool is_date, uint64_t *budget) {
+    struct deadline now = {storages->now_ms, false};
+    struct deadline until =
+        is_date ? (struct deadline){storages_wall_ms(storages, now), true} : now;
+    uint64_t count = 0;
+    while (*budget > 0) {
+        struct first_hash first = first_hash(storages, is_date);
+        if (first.place == NULL || first.log_ms > storages->now_ms) break;
+        struct item *item = item_at(first.place, is_date);
+        struct table *table = storages->databases[first.db].table;
+        if (storages->view != NULL) table_touch(table, table_find(table, item_key_span(item)));
+        struct expired_fields expired =
+            hash_class(storages)->expire(item_value(item), until, budget);
+        field_schedule_note_expired(storages, first.db, item, expired);
+        count += expired.count;
+    }
+    return count;
+}
+
+uint64_t field_schedule_expire(struct storages *storages, uint64_t budget) {
+    if (LIKELY(database_set_is_empty(&storages->with_field_deadlines))) return 0;
+    uint64_t count = expire_kind(storages, false, &budget);
+    count += expire_kind(storages, true, &budget);
+    storages->statistics.expired_fields_active += count;
+    return count;
+}
+
+/* --- memory and invariants -------------------------------------------------------------------- */
+
+void field_schedule_clear(struct field_schedule *schedule) {
+    deadline_heap_clear(&schedule->heaps[false]);
+    deadline_heap_clear(&schedule->heaps[true]);
+    schedule->hashes = 0;
+}
+
+bool field_schedule_clear_some(struct field_schedule *schedule, uint64_t *budget) {
+    return deadline_heap_clear_some(&schedule->heaps[false], budget) &&
+           deadline_heap_clear_some(&schedule->heaps[true], budget);
+}
+
+size_t field_schedule_memory(const struct field_schedule *schedule) {
+    return deadline_heap_memory(&schedule->heaps[false]) +
+           deadline_heap_memory(&schedule->heaps[true]);
+}
+
+/* Returns whether the hash is in the heap of this kind. */
+static bool check_place(const struct storages *storages, const struct field_schedule *schedule,
+                        const struct schedule_link *link, bool is_date) {
+    int64_t earliest_ms = hash_class(storages)->earliest_ms(item_value(link->item), is_date);
+    CHECK((earliest_ms < 0) == (link->places[is_date] == SCHEDULE_NO_PLACE));
+    if (earliest_ms < 0) return false;
+    struct deadline_entry entry =
+        deadline_heap_at(&schedule->heaps[is_date], link->places[is_date]);
+    CHECK(entry.place == &link->places[is_date]);
+    CHECK(entry.rank == deadline_rank(earliest_ms, item_key_span(link->item)));
+    return true;
+}
+
+void field_schedule_check(const struct storages *storages, uint8_t db) {
+    const struct database *database = &storages->databases[db];
+    const struct field_schedule *schedule = &database->fields;
+    uint32_t hashes = 0, places = 0;
+    for (uint32_t i = 0; i < table_size(database->table); i++) {
+        const struct item *item = table_at(database->table, i);
+        const struct schedule_link *link = link_of(storages, item);
+        if (link == NULL) continue;
+        CHECK(link->item == item);
+        bool has_ttl = check_place(storages, schedule, link, false);
+        bool has_date = check_place(storages, schedule, link, true);
+        CHECK(has_ttl || has_date);
+        hashes++;
+        places += (uint32_t)has_ttl + has_date;
+    }
+    CHECK(hashes == schedule->hashes);
+    CHECK(places == schedule->heaps[false].count + schedule->heaps[true].count);
+    CHECK(hashes == 0 || database_set_has(&storages->with_field_deadlines, db));
+    deadline_heap_check(&schedule->heaps[false], key_by_ttl);
+    deadline_heap_check(&schedule->heaps[true], key_by_date);
+}

@@ -1,7 +1,7 @@
 /* pause_commands.c: CLIENT PAUSE and UNPAUSE: what they do to the state. */
 #include "base/number.h"
-#include "storages/keyspace/pause.h"
 #include "storages/keyspace/state.h"
+#include "storages/structures/pause.h"
 
 /* A pause under way gets neither shorter nor weaker. */
 static void extend(struct pause *pause, int64_t until_ms, uint8_t mode) {

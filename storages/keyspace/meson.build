@@ -16,7 +16,6 @@ storages_sources += files(
   'known_scripts.c',
   'life.c',
   'log_time.c',
-  'pause.c',
   'publish.c',
   'run.c',
   'scan.c',

@@ -10,13 +10,13 @@
 #include "storages/keyspace/deadlines.h"
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/meter.h"
-#include "storages/keyspace/pause.h"
 #include "storages/keyspace/settings.h"
 #include "storages/keyspace/view_hooks.h"
-#include "storages/keyspace/work_counter.h"
 #include "storages/scripts/libraries.h"
 #include "storages/scripts/scripts.h"
+#include "storages/structures/pause.h"
 #include "storages/structures/watch_ring.h"
+#include "storages/structures/work_counter.h"
 
 /* See field_schedule.h. */
 struct field_schedule { /* zeroed: empty */

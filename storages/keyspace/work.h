@@ -13,7 +13,7 @@
 #pragma once
 
 #include "storages/command/command.h"
-#include "storages/keyspace/work_counter.h"
+#include "storages/structures/work_counter.h"
 
 struct work *storages_work(struct storages *storages);
 

@@ -1,5 +1,5 @@
 /* pause.c: see pause.h. */
-#include "storages/keyspace/pause.h"
+#include "storages/structures/pause.h"
 
 #include "base/hash.h"
 #include "base/number.h"

@@ -5,6 +5,7 @@
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/subkey_events.h"
 
 static const struct field_expiry_class *hash_class(const struct storages *storages) {
     return storages_class(storages, ITEM_MAP)->field_expiry;
@@ -129,11 +130,12 @@ int64_t field_schedule_next_ms(const struct storages *storages) {
 }
 
 void field_schedule_note_expired(struct storages *storages, uint8_t db, struct item *item,
-                                 struct expired_fields expired) {
+                                 struct expired_fields expired, struct subkeys *names) {
     struct bytes key = item_key_span(item);
     uint64_t key_hash = watch_ring_hash(db, key);
     storages->statistics.expired_fields += expired.count;
     keyspace_signal(storages, db, key, "hexpired");
+    subkeys_publish(storages, db, key, "hexpired", names);
     if (storages->tells_changes) outbox_note(&storages->outbox, LETTER_CHANGED, key, 0, 0);
     if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_change(&storages->touches, key_hash);
     storages_mix_digest(storages, hash_chain(key_hash, expired.count));
@@ -154,9 +156,10 @@ static uint64_t expire_kind(struct storages *storages, bool is_date, uint64_t *b
         struct item *item = item_at(first.place, is_date);
         struct table *table = storages->databases[first.db].table;
         if (storages->view != NULL) table_touch(table, table_find(table, item_key_span(item)));
+        struct subkeys names = subkeys_init(&storages->settings);
         struct expired_fields expired =
-            hash_class(storages)->expire(item_value(item), until, budget);
-        field_schedule_note_expired(storages, first.db, item, expired);
+            hash_class(storages)->expire(item_value(item), until, budget, &names);
+        field_schedule_note_expired(storages, first.db, item, expired, &names);
         count += expired.count;
     }
     return count;

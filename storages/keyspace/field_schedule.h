@@ -20,6 +20,8 @@ struct schedule_link {
 static const uint32_t SCHEDULE_NO_PLACE = UINT32_MAX;
 static const struct schedule_link no_schedule_link = {NULL, {UINT32_MAX, UINT32_MAX}};
 
+struct subkeys;
+
 struct expired_fields {
     uint32_t count;
     bool is_empty; /* no field is left */
@@ -31,8 +33,10 @@ struct field_expiry_class {
     /* The earliest deadline of this kind, or -1. Requires a link. */
     int64_t (*earliest_ms)(const void *value, bool is_date);
     /* Deletes fields whose deadline has the kind of `until` and is not later. It deletes at least
-     * one, and takes the effort off *budget, in units of the effort to expire one key. */
-    struct expired_fields (*expire)(void *value, struct deadline until, uint64_t *budget);
+     * one, and takes the effort off *budget, in units of the effort to expire one key. It adds
+     * the fields to `names`. */
+    struct expired_fields (*expire)(void *value, struct deadline until, uint64_t *budget,
+                                    struct subkeys *names);
     /* The last deadline is gone and the hash has left the schedule: frees the link. */
     void (*release_link)(void *value);
 };
@@ -53,7 +57,7 @@ uint64_t field_schedule_expire(struct storages *storages, uint64_t budget);
 /* Counts and announces fields that were deleted because they were due. Deletes the key if it is
  * empty, and updates the schedule otherwise. */
 void field_schedule_note_expired(struct storages *storages, uint8_t db, struct item *item,
-                                 struct expired_fields expired);
+                                 struct expired_fields expired, struct subkeys *names);
 
 void field_schedule_clear(struct field_schedule *schedule);
 /* In pieces, as segments_clear_some(). */

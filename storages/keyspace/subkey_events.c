@@ -84,9 +84,8 @@ static void publish_by_name_and_key(struct subkey_event *event) {
     send(event, "subkeyspaceevent");
 }
 
-void subkeys_publish(struct storages *storages, uint8_t db, struct bytes key, const char *event,
-                     struct subkeys *subkeys) {
-    if (LIKELY(subkeys->fields.size == 0)) return;
+void subkeys_publish_fields(struct storages *storages, uint8_t db, struct bytes key,
+                            const char *event, struct subkeys *subkeys) {
     int64_t wanted =
         events_are_wanted(storages, event) ? storages->settings.notify_keyspace_events : 0;
     struct subkey_event published = {.storages = storages,

@@ -62,6 +62,7 @@ static enum field_reply change_deadline(struct map_write *write,
     if (request->expiry == FIELD_EXPIRY_REMOVE) {
         if (old.at_ms < 0) return FIELD_HAS_NO_DEADLINE;
         map_write_set_deadline(write, position, no_deadline);
+        subkeys_add(&write->changed, field);
         changes->removed++;
         return FIELD_CHANGED;
     }
@@ -71,6 +72,7 @@ static enum field_reply change_deadline(struct map_write *write,
         return FIELD_DELETED;
     }
     map_write_set_deadline(write, position, request->deadline);
+    subkeys_add(&write->changed, field);
     changes->set++;
     return FIELD_CHANGED;
 }
@@ -221,6 +223,8 @@ static void set_values(struct map_write *write, const struct field_request *requ
     map_write_changed(write, "hset", added);
 
     struct changes changes = {.set = expires && !has_passed ? fields.count : 0};
+    for (uint32_t i = 0; i < changes.set; i++)
+        subkeys_add(&write->changed, field_list_at(fields, i));
     for (uint32_t i = 0; has_passed && i < fields.count; i++)
         changes.deleted += map_write_delete(write, field_list_at(fields, i));
     end_write(write, changes);

@@ -53,7 +53,8 @@ void map_reply_value(struct command_call *call, const struct map *map, struct by
 bool map_write_open(struct map_write *write, struct command_call *call) {
     bool wrong_type;
     struct item *item = keyspace_find_typed(call, call->args[1], ITEM_MAP, &wrong_type);
-    *write = (struct map_write){call, item, item == NULL ? NULL : item_value(item)};
+    *write = (struct map_write){call, item, item == NULL ? NULL : item_value(item),
+                                subkeys_init(storages_settings(call->storages))};
     return !wrong_type;
 }
 
@@ -74,8 +75,8 @@ static void expire_fields(struct map_write *write, struct field_list fields) {
     if (expired.count == 0) return;
     expired.is_empty = map_size(write->map) == 0;
     if (!expired.is_empty) note_holes(write);
-    field_schedule_note_expired(call->storages, call->db, write->item, expired);
-    if (expired.is_empty) *write = (struct map_write){.call = call};
+    field_schedule_note_expired(call->storages, call->db, write->item, expired, &write->changed);
+    if (expired.is_empty) *write = (struct map_write){.call = call, .changed = write->changed};
 }
 
 void map_write_expire(struct map_write *write, struct field_list fields) {
@@ -110,6 +111,7 @@ bool map_write_set(struct map_write *write, struct bytes field, struct bytes val
                                : map_set(map, field, value, &limits);
     if (was_packed && !map_is_packed(map))
         work_add(storages, (uint64_t)map_size(map) * COST_INSERT);
+    subkeys_add(&write->changed, field);
     return added;
 }
 
@@ -125,12 +127,14 @@ bool map_write_delete(struct map_write *write, struct bytes field) {
     work_add(storages, cost_of_map_lookup(map));
     if (!map_delete(map, field, write->call->in_group)) return false;
     work_add(storages, COST_INSERT + (map_is_extended(map) ? cost_of_map_deadline(map) : 0));
+    subkeys_add(&write->changed, field);
     return true;
 }
 
 void map_write_changed(struct map_write *write, const char *event, uint64_t detail) {
     struct command_call *call = write->call;
     keyspace_changed(call, call->args[1], event, hash_chain(map_size(write->map), detail));
+    subkeys_publish(call->storages, call->db, call->args[1], event, &write->changed);
 }
 
 void map_write_close(struct map_write *write) {

@@ -5,6 +5,7 @@
  * the due fields that it names, and then works as if none were due. */
 #pragma once
 
+#include "storages/keyspace/subkey_events.h"
 #include "storages/map/map.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -39,6 +40,8 @@ struct map_write {
     struct command_call *call;
     struct item *item;
     struct map *map;
+    /* The fields of the next map_write_changed(). Setting or deleting a field adds it. */
+    struct subkeys changed;
 };
 
 /* Looks the key up and changes nothing. False after a WRONGTYPE reply. */

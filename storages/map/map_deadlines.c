@@ -5,6 +5,7 @@
  * An open snapshot reads an entry's deadline when the entry is touched, so table_touch() comes
  * before any change to the heaps. */
 #include "base/table.h"
+#include "storages/keyspace/subkey_events.h"
 #include "storages/map/map_internal.h"
 
 /* --- packed maps ------------------------------------------------------------------------------ */
@@ -258,35 +259,40 @@ static bool is_due(struct deadline deadline, struct deadline until) {
 }
 
 /* From the end, where a deletion moves the least. */
-static uint32_t expire_packed(struct map *map, struct deadline until, uint64_t *budget) {
+static uint32_t expire_packed(struct map *map, struct deadline until, uint64_t *budget,
+                              struct subkeys *names) {
     uint32_t count = 0;
     for (uint32_t position = map_size(map); position-- > 0 && *budget > 0;) {
         struct map_pair pair;
         if (!is_due(map_deadline_at(map, position), until) || !map_at(map, position, &pair))
             continue;
         spend(budget, FIELD_EFFORT + map_size(map) / PACKED_FIELDS_PER_EFFORT);
+        subkeys_add(names, pair.field);
         remove_code(map, position);
         count += map_delete(map_pairs(map), pair.field, false);
     }
     return count;
 }
 
-static uint32_t expire_table(struct map *map, struct deadline until, uint64_t *budget) {
+static uint32_t expire_table(struct map *map, struct deadline until, uint64_t *budget,
+                             struct subkeys *names) {
     const struct deadline_heap *heap = &map->heaps[until.is_date];
     uint32_t count = 0;
     while (*budget > 0 && heap->count > 0) {
         struct deadline_entry first = deadline_heap_at(heap, 0);
         if (deadline_of_rank(first.rank) > until.at_ms) break;
         spend(budget, FIELD_EFFORT);
+        subkeys_add(names, field_at(first.place));
         count += extended_map_delete(map, field_at(first.place), false);
     }
     return count;
 }
 
-static struct expired_fields class_expire(void *value, struct deadline until, uint64_t *budget) {
+static struct expired_fields class_expire(void *value, struct deadline until, uint64_t *budget,
+                                          struct subkeys *names) {
     struct map *map = value;
-    uint32_t count =
-        map_is_packed(map) ? expire_packed(map, until, budget) : expire_table(map, until, budget);
+    uint32_t count = map_is_packed(map) ? expire_packed(map, until, budget, names)
+                                        : expire_table(map, until, budget, names);
     CHECK(count > 0);
     return (struct expired_fields){count, map_size(map) == 0};
 }

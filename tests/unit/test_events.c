@@ -87,3 +87,32 @@ Test(events, the_setting_belongs_to_a_level) {
         refused);
     fixture_destroy(fixture);
 }
+
+#define HEARD_FIELDS(event, text) " 11<[\"message\", \"__subkeyevent@0__:" event "\", \"" text "\"]"
+
+Test(events, subkey_events_name_expired_fields) {
+    static const struct fixture_case cases[] = {
+        {"%level 9", NULL},
+        {"%events", NULL},
+        {"HSETEX packed PX 10 FIELDS 2 a 1 b 2", ":1"},
+        {"RAFT SET hash-max-listpack-entries 0", "+OK"},
+        {"HSETEX table PX 20 FIELDS 2 c 1 d 2", ":1"},
+        {"SUBSCRIBE __subkeyevent@0__:hexpired __subkeyevent@0__:hset", NULL},
+        {"%now 1020", NULL},
+        {"HSET packed a 3",
+         ":1" HEARD_FIELDS("hexpired", "6:packed|1:a") HEARD_FIELDS("hset", "6:packed|1:a")},
+        {"%expire 100",
+         ":3" HEARD_FIELDS("hexpired", "6:packed|1:b") HEARD_FIELDS("hexpired", "5:table|1:d,1:c")},
+    };
+    RUN_CASES(cases);
+}
+
+Test(events, a_long_key_has_no_channel_for_each_field) {
+    struct fixture *fixture = fixture_create();
+    fixture_run(fixture, "%level 9");
+    fixture_run(fixture, "%events");
+    fixture_run(fixture, "PSUBSCRIBE __subkeyspaceitem@*");
+    cr_expect(strstr(fixture_format(fixture, "HSET %01024d f v", 0), "pmessage") != NULL);
+    cr_expect_str_eq(fixture_format(fixture, "HSET %01025d f v", 0), ":1");
+    fixture_destroy(fixture);
+}

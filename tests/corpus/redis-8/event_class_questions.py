@@ -51,3 +51,33 @@ RESTORE a 0 {DUMP_OF_1} REPLACE
 BITOP NOT list a
 BITOP NOT list missing
 """)
+
+events("subkeys: the four channels", "KEhSTIV", r"""
+HSET h a 1 bb 2 a 3
+HSET "h|x" "a,b" 1 "" 2
+HSET "line\nfeed" "c\nd" 1
+SET string 1
+""")
+
+events("subkeys: without the hash class", "Eg$STIV", "HSET h a 1\nDEL h")
+
+events("subkeys: each command", "EAT", """
+HMSET h a 1 b 2 c 3 d 4 e 5
+HSETNX h f 1
+HSETNX h f 2
+HINCRBY h a 1
+HINCRBYFLOAT h a 1
+HDEL h a missing a b
+HDEL h missing
+HEXPIRE h 100 FIELDS 3 c missing d
+HEXPIRE h 100 NX FIELDS 2 c e
+HPERSIST h FIELDS 3 c missing c
+HEXPIRE h 0 FIELDS 2 c missing
+HGETEX h EX 100 FIELDS 2 d missing
+HGETEX h PERSIST FIELDS 2 d f
+HGETEX h EXAT 1 FIELDS 2 d missing
+HSETEX h EX 100 FIELDS 2 x 1 y 2
+HSETEX h FIELDS 1 x 1
+HSETEX h EXAT 1 FIELDS 2 x 1 z 1
+HGETDEL h FIELDS 4 y missing e f
+""")

@@ -43,32 +43,32 @@ enum raft_unfit {
  * `elapsed_us` of struct raft_change where the text speaks of them. */
 #define RAFT_CAUSES(X)                                                                             \
     X(NONE, "")                                                                                    \
-    X(STARTED, "nothing was heard of a leader since the start")                                    \
-    X(SILENCE, "no heartbeat came from node")                                                      \
+    X(STARTED, "no leader has been seen since start-up")                                           \
+    X(SILENCE, "no heartbeat from node")                                                           \
     X(ALONE, "it is the only voter")                                                               \
-    X(PRE_VOTED, "a majority would vote for it")                                                   \
-    X(ASKED, "its leader asked it to take over: node")                                             \
-    X(ELECTED, "a majority voted for it")                                                          \
-    X(LOST, "a majority did not vote for it")                                                      \
+    X(PRE_VOTED, "it won the pre-vote")                                                            \
+    X(ASKED, "leadership transfer from node")                                                      \
+    X(ELECTED, "elected by a quorum")                                                              \
+    X(LOST, "it lost the election")                                                                \
     X(VOTED, "it voted for node")                                                                  \
-    X(HEARD, "it hears the leader, node")                                                          \
-    X(HIGHER_TERM, "a newer term has begun, says node")                                            \
-    X(HANDED_OVER, "leadership was handed over to node")                                           \
-    X(NO_QUORUM, "no majority was heard")                                                          \
-    X(DISK_STALLS, "its disk finishes nothing, while others' do")                                  \
-    X(LEFT, "it is no voter any more")                                                             \
-    X(RESIGNED, "its state differs from the others'")                                              \
-    X(TRANSFER_ASKED, "an operator asked for it")                                                  \
+    X(HEARD, "it received a message from the leader, node")                                        \
+    X(HIGHER_TERM, "a higher term was reported by node")                                           \
+    X(HANDED_OVER, "leadership was transferred to node")                                           \
+    X(NO_QUORUM, "quorum lost, a majority has been unreachable")                                   \
+    X(DISK_STALLS, "its disk has stalled")                                                         \
+    X(LEFT, "it is no longer a voter")                                                             \
+    X(RESIGNED, "its state has diverged from the other nodes")                                     \
+    X(TRANSFER_ASKED, "requested by an operator")                                                  \
     X(PRIORITY, "its raft-priority is 0")                                                          \
     X(FULL, "its disk is full")                                                                    \
-    X(STOPS, "it was asked to stop")                                                               \
-    X(DAMAGED, "its log is damaged")                                                               \
+    X(STOPS, "it is shutting down")                                                                \
+    X(DAMAGED, "its Raft log is corrupt")                                                          \
     X(UNLOADED, "it is loading a snapshot")                                                        \
     X(HALTED, "it cannot apply its log")                                                           \
-    X(KEPT, "an operator took it back")                                                            \
-    X(TIMED_OUT, "the other node did not take over in time")                                       \
-    X(UNREACHABLE, "the other node is not heard of any more")                                      \
-    X(TARGET_UNFIT, "the other node must not lead, or its disk is full")
+    X(KEPT, "canceled by an operator")                                                             \
+    X(TIMED_OUT, "the target did not take over in time")                                           \
+    X(UNREACHABLE, "the target is unreachable")                                                    \
+    X(TARGET_UNFIT, "the target is not eligible to lead, or its disk is full")
 #define RAFT_CAUSE_ENUMERATOR(NAME, text) RAFT_CAUSE_##NAME,
 enum raft_cause { RAFT_CAUSES(RAFT_CAUSE_ENUMERATOR) RAFT_CAUSE_COUNT };
 #undef RAFT_CAUSE_ENUMERATOR

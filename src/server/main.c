@@ -30,31 +30,32 @@ static int print_version(void) {
 }
 
 static int print_help(void) {
-    printf("hamok-server: a Redis-compatible server whose writes survive in a Raft cluster\n\n"
+    printf("hamok-server: a Redis-compatible server that replicates its data with Raft\n\n"
            "Usage: hamok-server [/path/to/redis.conf] [--directive value ...] [-]\n"
-           "       hamok-server - (directives from standard input)\n"
+           "       hamok-server - (read the configuration from standard input)\n"
            "       hamok-server --dir DIR --export FILE [--until UNIX-TIME | --until-index N]\n"
            "                    [--skip INDEX[:RECORD],...]\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
            "Examples:\n"
-           "  hamok-server                             one node on port 6379, data in .\n"
+           "  hamok-server                             run a single node on port 6379\n"
            "  hamok-server --port 7001 --dir /var/lib/hamok\n"
            "  hamok-server /etc/redis/redis.conf --loglevel verbose\n"
            "  hamok-server --port 7001 --dir n1 --cluster h1:7001,h2:7001,h3:7001\n"
-           "                                           the same list on each node\n"
+           "                                           bootstrap a cluster of three nodes\n"
            "  hamok-server --port 7004 --dir n4 --join h1:7001\n"
-           "                                           enters a cluster that runs\n"
-           "  hamok-server --dir n1 --export dump.rdb  an RDB file from a stopped node\n");
+           "                                           join a running cluster\n"
+           "  hamok-server --dir n1 --export dump.rdb  export a stopped node's data\n");
     return 0;
 }
 
 /* Options of redis-server that are programs of their own. */
 static const char *refused_option(const char *option) {
     if (strcmp(option, "--sentinel") == 0)
-        return "--sentinel: there is no Sentinel: nodes of a cluster elect their leader themselves";
-    if (strcmp(option, "--test-memory") == 0) return "--test-memory: use memtest86+ or memtester";
-    if (strcmp(option, "--check-system") == 0) return "--check-system: there is nothing to check";
+        return "--sentinel is not supported: the nodes of a cluster elect their leader with Raft";
+    if (strcmp(option, "--test-memory") == 0)
+        return "--test-memory is not supported: use memtest86+ or memtester";
+    if (strcmp(option, "--check-system") == 0) return "--check-system is not supported";
     return NULL;
 }
 
@@ -66,8 +67,8 @@ static bool enter_directory(struct server *server, struct buffer *error) {
     if (done) done = access(".", W_OK | X_OK) == 0;
     if (!done) {
         buffer_append_format(error,
-                             "can't use the data directory '%s': %s: see that it exists and "
-                             "that this user may write it, or choose another --dir",
+                             "can't use the data directory '%s': %s: make sure that it exists and "
+                             "is writable by this user, or choose another --dir",
                              dir, strerror(errno));
         return false;
     }
@@ -93,7 +94,7 @@ static bool open_log(struct server *server, struct buffer *error) {
         close(fd);
         return true;
     }
-    buffer_append_format(error, "can't open the log file '%s': %s: mend the logfile directive",
+    buffer_append_format(error, "can't open the log file '%s': %s: correct the logfile directive",
                          path, strerror(errno));
     return false;
 }
@@ -103,8 +104,8 @@ static bool check_port(const struct config *config, struct buffer *error) {
         CONFIG_STRING(config, CLUSTER)[0] != '\0' || CONFIG_STRING(config, JOIN)[0] != '\0';
     if (!several || config_own_port(config) <= IDENTITY_PORT_MAX) return true;
     buffer_append_format(error,
-                         "port %lld is too high for a cluster: peers talk on port + 10000; choose "
-                         "one of 1 to 55535",
+                         "port %lld is too high for a cluster: the peer port is port + 10000, so "
+                         "choose a port from 1 to 55535",
                          (long long)config_own_port(config));
     return false;
 }
@@ -114,10 +115,11 @@ static bool check_timing(const struct config *config, struct buffer *error) {
     int64_t heartbeat_ms = CONFIG_NUMBER(config, RAFT_HEARTBEAT_INTERVAL);
     int64_t election_ms = CONFIG_NUMBER(config, RAFT_ELECTION_TIMEOUT);
     if (election_ms >= 2 * heartbeat_ms) return true;
-    buffer_append_format(error,
-                         "raft-election-timeout %lld is too short beside raft-heartbeat-interval "
-                         "%lld: make it twice as long at least, eight times as by default",
-                         (long long)election_ms, (long long)heartbeat_ms);
+    buffer_append_format(
+        error,
+        "raft-election-timeout %lld is too short for raft-heartbeat-interval %lld: it must be at "
+        "least twice the interval (the default is eight times)",
+        (long long)election_ms, (long long)heartbeat_ms);
     return false;
 }
 
@@ -148,7 +150,7 @@ static void log_directives_without_effect(const struct server *server) {
     const struct config *config = &server->config;
     if (config->values[CONFIG_DATABASES_ROW].cut)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "databases: there are %lld at most, SELECT of a higher one answers an error",
+                 "databases is limited to %lld: SELECT of a higher index returns an error",
                  (long long)CONFIG_NUMBER(config, DATABASES));
     if (CONFIG_IS_GIVEN(config, APPENDONLY) && !CONFIG_IS_ON(config, APPENDONLY))
         log_line(&server->log, LOG_LEVEL_NOTICE, "Without effect: appendonly no (%s)",
@@ -156,8 +158,8 @@ static void log_directives_without_effect(const struct server *server) {
     if (CONFIG_IS_GIVEN(config, APPENDFSYNC) &&
         !(CONFIG_IS_GIVEN(config, APPENDONLY) && CONFIG_IS_ON(config, APPENDONLY)))
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "Without effect: appendfsync (it counts beside an explicit appendonly yes, on a "
-                 "node that is alone; until then every write is synced before its reply)");
+                 "Without effect: appendfsync (it applies only to a single node with an explicit "
+                 "appendonly yes; otherwise every write is synced before its reply)");
 }
 
 static void log_banner(const struct server *server) {
@@ -179,7 +181,7 @@ static bool start(struct server *server, int count, char **arguments, struct buf
     if (!enter_directory(server, error) || !open_log(server, error)) return false;
     bool detach = CONFIG_IS_ON(config, DAEMONIZE) && !daemon_is_supervised(config);
     if (detach && (server->report = daemon_detach()) < 0) {
-        buffer_append_format(error, "can't become a daemon: %s", strerror(errno));
+        buffer_append_format(error, "can't daemonize: %s", strerror(errno));
         return false;
     }
     crash_begin(&server->log);

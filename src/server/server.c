@@ -172,7 +172,7 @@ static void note_timing(struct server *server) {
     if (is_first) return;
     if (server->peers != NULL) peers_set_patience(server->peers, cluster_patience_ms(election_ms));
     log_line(&server->log, LOG_LEVEL_NOTICE,
-             "The cluster's timing: raft-heartbeat-interval %llu, raft-election-timeout %llu",
+             "Cluster timing: raft-heartbeat-interval %llu, raft-election-timeout %llu",
              (unsigned long long)heartbeat_ms, (unsigned long long)election_ms);
 }
 
@@ -222,7 +222,7 @@ static void note_vote_and_log(struct server *server) {
     enum error error = identity_store(identity);
     if (error == ERROR_NONE) return;
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "Can't write %s/node: %s: make room or mend that disk, and start again",
+             "Can't write %s/node: %s: free disk space or repair the disk, then restart",
              server->directory, error_text(error));
     _exit(1);
 }
@@ -244,14 +244,15 @@ static bool note_level(struct server *server) {
     if (error == ERROR_NONE) {
         identity->level = level;
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "All members speak version %u of the peer protocol: what came with it is free to "
-                 "be used, and older versions can't read this directory any more",
+                 "All members support peer protocol version %u: its features are enabled, and a "
+                 "downgrade is no longer possible",
                  level);
         return true;
     }
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "Can't write %s/node: %s: no snapshot is made until that works", server->directory,
-             error_text(error));
+             "Can't write %s/node: %s: snapshots and log compaction are suspended until it can be "
+             "written",
+             server->directory, error_text(error));
     return false;
 }
 
@@ -315,8 +316,8 @@ static void end_watch(struct server *server) {
     uint64_t took_ms = (clock_us() - server->turn_began_us) / 1000;
     if (took_ms < server->event_loop->election_ms) return;
     log_line(&server->log, LOG_LEVEL_NOTICE,
-             "One command or one piece of work took %llu ms; the other nodes were told that this "
-             "one is busy",
+             "The event loop was blocked for %llu ms; the peers were notified that this node is "
+             "busy. Check SLOWLOG",
              (unsigned long long)took_ms);
 }
 

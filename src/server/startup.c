@@ -136,8 +136,8 @@ static bool open_cluster(struct server *server, struct buffer *error) {
     if (cluster_is_wanted(server)) return cluster_open(server, error);
     if (identity_is_founded(&server->identity)) return true;
     buffer_append_format(error,
-                         "%s belongs to a node of a cluster that was never founded: give the "
-                         "--cluster list or --join, or remove the file 'node' in it",
+                         "%s belongs to a node whose bootstrap or join did not complete: start it "
+                         "with --cluster or --join, or remove the file 'node' from it",
                          server->directory);
     return false;
 }

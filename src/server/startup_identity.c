@@ -37,21 +37,22 @@ static bool refuse_directory(const struct server *server, enum error error, stru
         const char *what;
     } reasons[] = {
         {ERROR_VERSION,
-         "was written by a newer Hamok: start that version, or choose another --dir"},
-        {ERROR_CHECKSUM, "is damaged: restore the directory, or choose another --dir"},
-        {ERROR_TRUNCATED, "is damaged: restore the directory, or choose another --dir"},
-        {ERROR_MALFORMED, "is not Hamok's: choose another --dir"},
-        {ERROR_DISK_FULL, "can't be written: make room on that disk"},
+         "was written by a newer version of Hamok: start that version, or choose another --dir"},
+        {ERROR_CHECKSUM,
+         "is corrupt: restore the data directory from a backup, or choose another --dir"},
+        {ERROR_TRUNCATED,
+         "is corrupt: restore the data directory from a backup, or choose another --dir"},
+        {ERROR_MALFORMED, "is not a Hamok identity file: choose another --dir"},
+        {ERROR_DISK_FULL, "can't be written: free disk space"},
     };
     for (size_t i = 0; i < COUNT_OF(reasons); i++) {
         if (reasons[i].error != error) continue;
         buffer_append_format(text, "%s/node %s", server->directory, reasons[i].what);
         return false;
     }
-    buffer_append_format(text,
-                         "%s/node can't be used: %s: make it accessible for this user, or choose "
-                         "another --dir",
-                         server->directory, strerror(errno));
+    buffer_append_format(
+        text, "%s/node can't be used: %s: make it accessible to this user, or choose another --dir",
+        server->directory, strerror(errno));
     return false;
 }
 
@@ -61,8 +62,8 @@ static bool has_orphaned_log(const struct server *server, struct buffer *error) 
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (access(names[i], F_OK) != 0) continue;
         buffer_append_format(error,
-                             "%s holds a node's %s but not its file 'node': bring that back, or "
-                             "choose another --dir",
+                             "%s contains a node's %s, but the file 'node' is missing: restore "
+                             "that file, or choose another --dir",
                              server->directory, names[i]);
         return true;
     }
@@ -76,8 +77,8 @@ static bool speaks_level(const struct server *server, struct buffer *error) {
     if (level > LEVEL_NEWEST) return refuse_directory(server, ERROR_VERSION, error);
     if (level <= spoken) return true;
     buffer_append_format(error,
-                         "%s holds what came with version %u of the peer protocol, and "
-                         "raft-peer-protocol is %lld: there is no way back, take that out",
+                         "%s already uses peer protocol version %u, but raft-peer-protocol is "
+                         "%lld: a downgrade is not possible, so remove that directive",
                          server->directory, level, spoken);
     return false;
 }
@@ -114,8 +115,8 @@ static bool settle_identity(struct server *server, struct buffer *error) {
     uint64_t digest = import_digest(server->import);
     if (identity->phase != IDENTITY_EMPTY && identity->initial != digest) {
         buffer_append_format(error,
-                             "%s/%s is not the one that its cluster was founded with: bring that "
-                             "one back, or move this one away",
+                             "%s/%s is not the file that the cluster was bootstrapped from: "
+                             "restore the original, or move this one away",
                              server->directory, import_name(server));
         return false;
     }
@@ -133,8 +134,8 @@ bool startup_import_data(struct server *server, struct buffer *error) {
     if (!import_is_wanted(server)) return true;
     if (cluster_is_joining(server)) {
         buffer_append_format(error,
-                             "%s holds %s, but a node that joins a cluster takes over that one's "
-                             "data: move it away, or choose another --dir",
+                             "%s contains %s, but a joining node receives its data from the "
+                             "cluster: move it away, or choose another --dir",
                              server->directory, import_name(server));
         return false;
     }

@@ -153,7 +153,7 @@ static bool run(struct aof_reader *reader, struct logged_command *logged) {
         int64_t db;
         bool good = count == 2 && number_parse_i64(args[1], &db) && db >= 0;
         if (!good || db >= STORAGES_DATABASES_MAX)
-            return fail_command(reader, logged, BYTES("there is no such database"));
+            return fail_command(reader, logged, BYTES("the database index is out of range"));
         reader->db = (uint8_t)db;
         return true;
     }
@@ -233,7 +233,7 @@ static bool take_command(struct aof_reader *reader, struct bytes *args, uint32_t
     bool begins = bytes_equal_ignoring_case(args[0], BYTES("MULTI"));
     bool ends = bytes_equal_ignoring_case(args[0], BYTES("EXEC"));
     if (begins ? reader->in_group : ends && !reader->in_group)
-        return fail(reader, "out of place: ", args[0]);
+        return fail(reader, "unexpected command: ", args[0]);
     if (begins) {
         reader->in_group = true;
         reader->group_begin = reader->offset + reader->at;
@@ -266,10 +266,11 @@ static bool run_input(struct aof_reader *reader) {
             reader->at += (size_t)(line_end + 1 - data);
             continue;
         }
-        if (data[0] != '*') return fail(reader, "no command begins here", (struct bytes){0});
+        if (data[0] != '*')
+            return fail(reader, "expected the start of a command", (struct bytes){0});
         enum request_status status = request_parse(&reader->parser, &limits, data, size);
         if (status == REQUEST_NEED_MORE) break;
-        if (status == REQUEST_ERROR) return fail(reader, "no whole command", (struct bytes){0});
+        if (status == REQUEST_ERROR) return fail(reader, "incomplete command", (struct bytes){0});
         if (!take_command(reader, reader->parser.args, reader->parser.count)) return false;
         reader->at += reader->parser.consumed;
     }
@@ -347,13 +348,14 @@ static const char *read_manifest_line(const struct request_parser *line, struct 
     struct bytes name = value_of(line, "file"), type = value_of(line, "type");
     struct aof_part part = {0};
     if (name.size == 0 || type.size != 1 || value_of(line, "seq").size == 0)
-        return "a line of the manifest does not name a file, its number and its type";
+        return "a line of the manifest lacks the file name, sequence number or type";
     if (type.data[0] == 'h') return NULL; /* history: about to be deleted */
     if (type.data[0] != 'b' && type.data[0] != 'i')
-        return "a file in the manifest has no known type";
+        return "a file in the manifest has an unknown type";
     if (name.size > AOF_NAME_MAX || memchr(name.data, '/', name.size) != NULL)
-        return "a file in the manifest is named by a path";
-    if (type.data[0] == 'b' && parts->size > 0) return "the manifest's base does not come first";
+        return "a file name in the manifest is a path";
+    if (type.data[0] == 'b' && parts->size > 0)
+        return "the base file is not the first in the manifest";
     memcpy(part.name, name.data, name.size);
     buffer_append(parts, &part, sizeof(part));
     return NULL;
@@ -371,7 +373,7 @@ const char *aof_read_manifest(struct bytes manifest, struct buffer *parts) {
         }
         size_t size = (size_t)(end + 1 - manifest.data);
         if (manifest.data[0] == '*')
-            complaint = "a line of the manifest does not name a file, its number and its type";
+            complaint = "a line of the manifest lacks the file name, sequence number or type";
         else if (manifest.data[0] != '#' && size > 1 &&
                  request_parse(&line, &limits, manifest.data, size) == REQUEST_DONE)
             complaint = read_manifest_line(&line, parts);

@@ -128,7 +128,7 @@ Test(busy, a_leader_is_no_dead_one, .init = begin, .fini = end) {
     expect_no_election(leader);
     cr_expect_gt(node_info(cluster, leader, "raft_busy_said"), 0);
     cr_expect_gt(node_info(cluster, other, "raft_busy_heard"), heard);
-    node_await_log(cluster, leader, "the other nodes were told that this one is busy");
+    node_await_log(cluster, leader, "the peers were notified that this node is busy");
     cluster_expect_equal(cluster);
 }
 
@@ -188,7 +188,7 @@ static bool somebody_was_busy(int times) {
     bool was_busy = false;
     for (int i = 0; i < NODES; i++)
         was_busy |=
-            node_count_logged(cluster, i, "the other nodes were told that this one is") >= times;
+            node_count_logged(cluster, i, "the peers were notified that this node is") >= times;
     return was_busy;
 }
 

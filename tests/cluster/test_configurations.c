@@ -155,7 +155,7 @@ Test(configurations, takes_every_directive_that_redis_has, .init = begin, .fini 
     node_await_serving(cluster, 0);
     node_await_log(cluster, 0,
                    "Without effect: list-max-ziplist-entries, list-max-ziplist-value (");
-    node_await_log(cluster, 0, "databases: there are 256 at most");
+    node_await_log(cluster, 0, "databases is limited to 256");
     cr_expect_not(node_logged(cluster, 0, "Without effect: tls-port")); /* 0 is what is so */
     redisContext *client = node_connect(cluster, 0);
     for (size_t i = 0; i < all->elements; i += 2)

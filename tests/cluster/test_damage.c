@@ -155,7 +155,9 @@ static const struct {
     {"segment gone", REMOVED, {"log-0000000001 is missing"}},
     {"vote flipped", FLIPPED_VOTE, {"vote is damaged", "vote.copy was read in its place"}},
     {"vote cut short", CUT_VOTE, {"vote is damaged", "vote.copy was read in its place"}},
-    {"vote lost", LOST_VOTE, {"vote.copy is damaged", "All other members have told their terms"}},
+    {"vote lost",
+     LOST_VOTE,
+     {"vote.copy is damaged", "All other members have reported their terms"}},
     {"last segments gone", REMOVED_LAST, {"is missing, but the log knows of it, after index "}},
     {"record flipped", FLIPPED_RECORD, {"log-0000000001 is damaged at offset ", ", after index "}},
 };
@@ -177,8 +179,7 @@ static void damage_and_await_repair(size_t i) {
     node_start(cluster, damaged);
     for (int k = 0; k < 3 && damage_cases[i].said[k] != NULL; k++)
         node_await_log(cluster, damaged, damage_cases[i].said[k]);
-    if (hurts_the_log(kind))
-        node_await_log(cluster, damaged, "has been supplied again, up to index");
+    if (hurts_the_log(kind)) node_await_log(cluster, damaged, "were re-replicated up to index");
     node_await_serving(cluster, damaged);
     expect_counter(cluster, damaged, 2 * WRITES);
     cluster_expect_equal(cluster);
@@ -294,7 +295,7 @@ Test(damage, a_damaged_node_makes_no_majority) {
     node_start(cluster, leader);
     node_await_serving(cluster, leader);
     node_await_serving(cluster, left);
-    node_await_log(cluster, damaged, "has been supplied again, up to index");
+    node_await_log(cluster, damaged, "were re-replicated up to index");
     expect_counter(cluster, left, WRITES);
     expect_counter(cluster, damaged, WRITES);
     cluster_destroy(cluster);
@@ -373,7 +374,7 @@ Test(damage, a_torn_tail_is_cut_off) {
         count += 2 * WRITES;
         node_start(cluster, torn);
         node_await_serving(cluster, torn);
-        node_await_log(cluster, torn, "a write that never became durable");
+        node_await_log(cluster, torn, "Truncated a torn write");
         expect_counter(cluster, torn, count);
         cluster_expect_equal(cluster);
     }
@@ -399,7 +400,7 @@ Test(damage, a_tail_that_is_not_torn_is_named_and_repaired) {
     node_start(cluster, damaged);
     node_await_log(cluster, damaged, "no sector of it is blank");
     write_some(cluster, leader);
-    node_await_log(cluster, damaged, "has been supplied again, up to index");
+    node_await_log(cluster, damaged, "were re-replicated up to index");
     node_await_serving(cluster, damaged);
     expect_counter(cluster, damaged, count + WRITES);
     cluster_destroy(cluster);
@@ -439,14 +440,14 @@ Test(damage, is_named_and_cut_out_when_another_node_needs_what_was_damaged) {
      */
     redisContext *damaged_client = node_connect(cluster, leader);
     for (int i = 0; i < 50; i++) {
-        if (node_logged(cluster, leader, "What could not be read has left the log")) break;
+        if (node_logged(cluster, leader, "compaction has replaced the corrupt entries")) break;
         for (int small = 0; small < 20; small++)
             freeReplyObject(ask(damaged_client, "INCR counter"));
         count += 20;
         freeReplyObject(ask(damaged_client, "SAVE"));
     }
     redisFree(damaged_client);
-    node_await_log(cluster, leader, "What could not be read has left the log");
+    node_await_log(cluster, leader, "compaction has replaced the corrupt entries");
     cluster_expect_equal(cluster);
     expect_counter(cluster, away, count);
     redisFree(client);
@@ -465,8 +466,8 @@ Test(damage, nodes_that_have_lost_their_votes_together_go_on) {
             node_start(cluster, node);
         }
         cluster_await_serving(cluster);
-        cr_expect(node_logged(cluster, 0, "that they have lost their votes as well (node") ||
-                  node_logged(cluster, 1, "that they have lost their votes as well (node"));
+        cr_expect(node_logged(cluster, 0, "the loss of their own vote files (node") ||
+                  node_logged(cluster, 1, "the loss of their own vote files (node"));
         cr_expect_gt(node_info(cluster, 0, "raft_current_term"), 1ll << 40);
         write_some(cluster, 1);
         expect_counter(cluster, 2, 2 * WRITES);

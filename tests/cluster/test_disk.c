@@ -109,7 +109,7 @@ Test(disk, a_full_one_refuses_writes_and_recovers_without_a_restart) {
         cr_expect_eq(ask_integer(client, "GET counter"), tally.counted, "reads go on");
         switch_off(cluster, 0, "full");
         AWAIT(is_counted(client, &tally));
-        node_await_log(cluster, 0, "There is space for the log again");
+        node_await_log(cluster, 0, "Disk space is available again");
     }
     switch_on(cluster, 0, "full");
     tally.refused = 0;
@@ -235,7 +235,7 @@ Test(disk, one_that_copies_on_write_is_full_and_not_broken) {
     cr_assert_eq(redisGetReply(first, (void **)&reply), REDIS_OK, "%s", first->errstr);
     cr_expect_eq(reply->integer, 2, "%s", reply->str);
     freeReplyObject(reply);
-    node_await_log(cluster, 0, "There is space for the log again");
+    node_await_log(cluster, 0, "Disk space is available again");
     redisFree(first);
     redisFree(later);
 
@@ -316,7 +316,7 @@ Test(disk, a_broken_one_ends_the_process_and_nothing_acknowledged_is_lost) {
         int status = node_await_exit(cluster, broken);
         cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 1, "%s: %x", broken_disks[i].name,
                   status);
-        node_await_log(cluster, broken, "mend the disk and start it again");
+        node_await_log(cluster, broken, "Repair the disk and restart the node");
         redisFree(client);
         switch_off(cluster, broken, "broken");
         node_start(cluster, broken);
@@ -375,10 +375,10 @@ Test(disk, a_long_log_shows_how_far_it_is_read) {
     cr_expect(ask_is(client, "LOADING Hamok is loading its log from the disk", "GET counter"));
     cr_expect(ask_is(client, "LOADING Redis is loading the dataset in memory",
                      "CONFIG SET requirepass early"));
-    node_await_log(cluster, 0, "Reading the log: ");
+    node_await_log(cluster, 0, "Reading the Raft log: ");
     switch_off(cluster, 0, "slow");
     node_await_serving(cluster, 0);
-    node_await_log(cluster, 0, "The log was read: ");
+    node_await_log(cluster, 0, "Raft log loaded: ");
     redisFree(client);
     client = node_connect(cluster, 0); /* no password was set */
     cr_expect_eq(ask_integer(client, "GET counter"), tally.counted);
@@ -438,15 +438,15 @@ Test(disk, a_file_that_can_not_be_read_ends_the_start_and_is_named) {
         int nodes;
     } cases[] = {
         {"log-0000000001\n",
-         "/log-0000000001 can't be read: input or output failed: nothing was "
-         "changed, and the next start may be luckier. If it stays so look at "
-         "the disk, and restore the whole directory from a copy",
+         "/log-0000000001 can't be read: input or output failed: no file was "
+         "modified. Restart the node. If the error persists, check "
+         "the disk and restore the data directory from a backup",
          1},
         {"vote\nvote.copy\n", "/vote can't be read: input or output failed: ", 3},
         {"snapshot.rdb\n",
-         "/snapshot.rdb can't be read: input or output failed: nothing was "
-         "changed, and the next start may be luckier. If it stays so look at "
-         "the disk, and move that file away: the other nodes supply",
+         "/snapshot.rdb can't be read: input or output failed: no file was "
+         "modified. Restart the node. If the error persists, check "
+         "the disk and move that file away: the node then recovers",
          3},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

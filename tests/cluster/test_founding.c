@@ -85,7 +85,8 @@ Test(founding, waits_for_all_and_says_so) {
         freeReplyObject(reply);
     }
     char line[CLUSTER_PATH_MAX];
-    snprintf(line, sizeof(line), "founding waits for 127.0.0.1:%d (can't connect: %s); all nodes",
+    snprintf(line, sizeof(line),
+             "bootstrap is waiting for 127.0.0.1:%d (can't connect: %s); all nodes",
              cluster->nodes[2].port, strerror(ECONNREFUSED));
     node_await_log(cluster, 0, line);
     node_await_log(cluster, 1, line);
@@ -101,7 +102,7 @@ Test(founding, ends_well_when_it_is_stopped) {
     struct cluster *cluster = cluster_create(3, NULL);
     for (int i = 0; i < 2; i++) {
         node_start(cluster, i);
-        node_await_log(cluster, i, "Founding the cluster: waiting for all of");
+        node_await_log(cluster, i, "Bootstrapping the cluster: waiting for all of");
     }
     int status = node_signal(cluster, 0, SIGTERM);
     cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 0, "%x", status);
@@ -124,15 +125,15 @@ Test(founding, a_wiped_node_is_refused_and_never_votes) {
     (void)node_signal(cluster, wiped, SIGKILL);
     node_lose_directory(cluster, wiped);
     node_start(cluster, wiped);
-    node_expect_refused(cluster, wiped, "Bring the old directory back");
-    AWAIT(node_logged(cluster, leader, "its data directory is not that of a member of ours") ||
+    node_expect_refused(cluster, wiped, "Restore the original directory");
+    AWAIT(node_logged(cluster, leader, "its data directory is not that of a member") ||
           node_logged(cluster, 3 - leader - wiped, "its data directory is not that of a member"));
     expect_takes_writes(cluster, leader);
     /* Its vote would make a majority with the one node that is left. */
     int left = cluster_follower(cluster);
     (void)node_signal(cluster, leader, SIGKILL);
     node_start(cluster, wiped);
-    node_expect_refused(cluster, wiped, "Bring the old directory back");
+    node_expect_refused(cluster, wiped, "Restore the original directory");
     AWAIT(node_info(cluster, left, "raft_leader_id") == 0);
     redisContext *client = node_connect(cluster, left);
     redisReply *reply = ask(client, "SET key forgotten");
@@ -151,7 +152,7 @@ static bool heard_another_list(struct cluster *cluster, int node) {
     bool heard = false;
     for (int i = 0; i < cluster->count; i++) {
         char line[CLUSTER_PATH_MAX];
-        snprintf(line, sizeof(line), "127.0.0.1:%d was given another --cluster list",
+        snprintf(line, sizeof(line), "127.0.0.1:%d has a different --cluster list",
                  cluster->nodes[i].port);
         heard |= node_logged(cluster, node, line);
     }
@@ -167,8 +168,8 @@ Test(founding, refuses_another_list) {
     node_start(cluster, 1);
     node_start(cluster, 2);
     /* Who hears the other list first is refused, and gone before it has told its own. */
-    static const char text[] = "was given another --cluster list: give all nodes the same one";
-    static const char asked[] = "a node at 127.0.0.1 was given another --cluster list";
+    static const char text[] = "has a different --cluster list: use the same list on all nodes";
+    static const char asked[] = "a node at 127.0.0.1 has a different --cluster list";
     AWAIT(heard_another_list(cluster, 0) || heard_another_list(cluster, 1));
     int refused = heard_another_list(cluster, 0) ? 0 : 1;
     node_expect_refused(cluster, refused, text);
@@ -197,7 +198,8 @@ Test(founding, needs_the_same_secret) {
     node_await_log(cluster, 2, "does not know our raft-secret: set the same one on all nodes");
     node_await_log(cluster, 0, "does not know our raft-secret: set the same one on all nodes");
     char waits[CLUSTER_PATH_MAX];
-    snprintf(waits, sizeof(waits), "founding waits for 127.0.0.1:%d (does not know our raft-secret",
+    snprintf(waits, sizeof(waits),
+             "bootstrap is waiting for 127.0.0.1:%d (does not know our raft-secret",
              cluster->nodes[2].port);
     node_await_log(cluster, 0, waits);
     node_await_log(cluster, 1, waits);
@@ -207,7 +209,7 @@ Test(founding, needs_the_same_secret) {
     snprintf(line, sizeof(line), "127.0.0.1:%d does not know our raft-secret",
              cluster->nodes[0].port);
     node_await_log(cluster, 2, line);
-    cr_expect_not(node_logged(cluster, 0, "Founded"));
+    cr_expect_not(node_logged(cluster, 0, "Bootstrapped"));
     (void)node_signal(cluster, 2, SIGKILL);
     node_start_with(cluster, 2, cluster->list, right);
     cluster_await_serving(cluster);
@@ -304,10 +306,11 @@ Test(founding, beyond_this_machine_needs_a_secret) {
     snprintf(list, sizeof(list), "127.0.0.1:%d,192.0.2.1:7001,192.0.2.2:7001",
              cluster->nodes[0].port);
     node_start_with(cluster, 0, list, NULL);
-    node_expect_refused(cluster, 0, "needs a raft-secret: set the same one on all nodes");
+    node_expect_refused(cluster, 0,
+                        "requires raft-secret or tls-cluster yes: use the same setting");
     snprintf(list, sizeof(list), "127.0.0.1:1,127.0.0.1:2");
     node_start_with(cluster, 0, list, NULL);
-    node_expect_refused(cluster, 0, "no address in --cluster is this node's");
+    node_expect_refused(cluster, 0, "no address in --cluster belongs to this node");
     /* Nothing is left of all that. */
     node_start_with(cluster, 0, NULL, NULL);
     node_await_serving(cluster, 0);
@@ -339,6 +342,6 @@ Test(founding, refuses_the_directory_of_another_cluster_or_node) {
     (void)node_signal(cluster, 1, SIGKILL);
     cr_assert_eq(rename(cluster->nodes[1].directory, cluster->nodes[2].directory), 0);
     node_start(cluster, 2);
-    node_expect_refused(cluster, 2, "start that one with it, or choose another --dir");
+    node_expect_refused(cluster, 2, "use it with that address, or choose another --dir");
     cluster_destroy(cluster);
 }

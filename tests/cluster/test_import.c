@@ -1,5 +1,5 @@
 /* test_import.c: a dump.rdb of Debian's redis-server becomes the first state of a new node, or of
- * every node of a new cluster; what can't be taken over is told in one line and changes nothing. */
+ * every node of a new cluster; what can't be imported is told in one line and changes nothing. */
 #include <criterion/criterion.h>
 #include <dirent.h>
 #include <signal.h>
@@ -169,7 +169,7 @@ Test(import, what_can_not_be_taken_over_changes_nothing, .fini = end) {
     node_start(cluster, 0);
     int status = node_await_exit(cluster, 0);
     cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 1);
-    node_await_log(cluster, 0, "dump.rdb can't be taken over");
+    node_await_log(cluster, 0, "dump.rdb can't be imported");
     node_await_log(cluster, 0, "\"events\"");
     node_await_log(cluster, 0, "module");
     cr_expect(has_file(0, "dump.rdb") && has_file(0, "lock"));
@@ -214,7 +214,7 @@ Test(import, an_append_only_file_is_the_first_state, .fini = end) {
     make_old_log(cluster->nodes[0].directory);
     node_start(cluster, 0);
     node_await_serving(cluster, 0);
-    node_await_log(cluster, 0, "its last 21 bytes were left out");
+    node_await_log(cluster, 0, "ignored its last 21 bytes");
     redisContext *client = node_connect(cluster, 0);
     cr_expect(ask_is(client, "1", "GET after"));
     cr_expect_eq(ask_integer(client, "EXISTS torn"), 0);
@@ -233,7 +233,7 @@ Test(import, a_log_beside_a_dump_needs_a_word, .fini = end) {
     node_start(cluster, 0);
     int status = node_await_exit(cluster, 0);
     cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 1);
-    node_await_log(cluster, 0, "say appendonly yes to begin with the first");
+    node_await_log(cluster, 0, "set appendonly yes to import the first");
     cr_expect_eq(count_files(directory), 3, "nothing was made but the lock");
 }
 
@@ -272,7 +272,7 @@ Test(import, equal_dumps_are_one_and_different_ones_are_refused, .fini = end) {
     cluster_start(cluster);
     /* Who hears of both ends; if one did not, it goes on waiting for them. */
     bool told[3] = {false};
-    AWAIT((hear_of(told, "bring different data"), told[0] || told[1] || told[2]));
+    AWAIT((hear_of(told, "have different initial data"), told[0] || told[1] || told[2]));
     for (int node = 0; node < 3; node++) {
         if (!told[node]) node_signal(cluster, node, SIGTERM);
         if (told[node]) node_await_exit(cluster, node);

@@ -52,7 +52,7 @@ Test(machine, debians_unit_for_redis_will_do, .fini = end) {
         use_threads_and_children(count - 1);
         cluster_expect_equal(cluster);
         for (int node = 0; node < count; node++) {
-            cr_expect(node_logged(cluster, node, "This process may not change priorities"));
+            cr_expect(node_logged(cluster, node, "This process may not change thread priorities"));
             int status = node_signal(cluster, node, SIGTERM);
             cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 0, "wait status %x", status);
         }

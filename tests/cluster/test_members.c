@@ -150,7 +150,7 @@ Test(members, one_grows_to_three_under_load) {
     node_start_joining(cluster, 1, 0);
     await_state(cluster, 1, "joining");
     expect_error(cluster, 1, "SET x y", "LOADING this node waits to be let into its cluster");
-    node_await_log(cluster, 1, "waits to be let in by 127.0.0.1:");
+    node_await_log(cluster, 1, "waiting for admission by 127.0.0.1:");
     redisContext *client = node_connect(cluster, 0);
     cr_expect_eq(ask_integer(client, "RAFT ADD 127.0.0.1:%d", cluster->nodes[1].port), 2);
     cr_expect_eq(ask_integer(client, "RAFT ADD 127.0.0.1:%d", cluster->nodes[1].port), 2,
@@ -163,7 +163,7 @@ Test(members, one_grows_to_three_under_load) {
     counter_start(&counters[2], cluster, 2);
     for (int i = 0; i < 3; i++)
         counter_end(&counters[i], i);
-    node_await_log(cluster, 0, "has caught up and votes");
+    node_await_log(cluster, 0, "has caught up and is now a voter");
     cluster_expect_equal(cluster);
     /* Two of three are a majority now, whichever dies. */
     (void)node_signal(cluster, cluster_leader(cluster), SIGKILL);
@@ -185,7 +185,7 @@ Test(members, three_grow_to_five_and_shrink_under_load) {
     expect_removed(cluster, 4, 2);
     await_state(cluster, 2, "removed");
     expect_error(cluster, 2, "SET x y", "CLUSTERDOWN this node was removed from its cluster");
-    node_await_log(cluster, 2, "was removed from its cluster: it takes no part any more");
+    node_await_log(cluster, 2, "was removed from its cluster and rejects commands");
     end_removed(cluster, 2);
     if (cluster_leader(cluster) != 3)
         expect_removed(cluster, 0, 3);
@@ -310,7 +310,7 @@ static void replace_in_one_step(bool same_address) {
     cr_expect_eq(node_info(cluster, newcomer, "raft_node_id"), 4);
     for (int i = 0; i < 2; i++)
         counter_end(&counters[i], newcomer);
-    cr_expect_eq(node_count_logged(cluster, leader, "has caught up and votes"), 1);
+    cr_expect_eq(node_count_logged(cluster, leader, "has caught up and is now a voter"), 1);
     cr_expect_eq(node_count_logged(cluster, leader, "was removed"), 1);
     cluster_expect_equal(cluster);
     (void)node_signal(cluster, cluster_leader(cluster), SIGKILL);
@@ -411,7 +411,7 @@ Test(members, a_removed_node_whose_id_is_anothers_now_is_refused) {
     cr_expect_eq(node_info(cluster, SPARE, "raft_node_id"), id, "the first that is free again");
     long long changes = node_info(cluster, leader, "raft_leader_changes");
     node_start(cluster, gone);
-    node_await_log(cluster, gone, "has another data directory than the member it claims to be");
+    node_await_log(cluster, gone, "has a different data directory than the member it claims to be");
     await_state(cluster, gone, "up");
     cr_expect_eq(node_info(cluster, gone, "raft_serves"), 0);
     expect_error(cluster, gone, "SET x y", "CLUSTERDOWN");
@@ -523,7 +523,7 @@ Test(members, an_unsynced_directory_counts_as_empty_once_its_machine_went_down) 
     cr_assert_eq(fputs("00000000-0000-0000-0000-000000000000", file) < 0, 0);
     fclose(file);
     node_start(cluster, node);
-    node_expect_refused(cluster, node, "it counts as an empty disk: RAFT ADD host:port REPLACE ");
+    node_expect_refused(cluster, node, "Replace this node: RAFT ADD host:port REPLACE ");
     cluster_destroy(cluster);
 }
 
@@ -547,11 +547,11 @@ static void expect_nobody_came(struct cluster *cluster, const char *command, con
 Test(members, what_can_not_be_is_said_at_once) {
     struct cluster *cluster = cluster_create(2, NULL);
     expect_ends(cluster, (const char *const[]){"--join", "nowhere", NULL},
-                "is not one host:port of a member");
+                "must be the host:port of one member");
     expect_ends(cluster,
                 (const char *const[]){"--join", "127.0.0.1:1", "--cluster",
                                       "127.0.0.1:1,127.0.0.1:2", NULL},
-                "give one of them");
+                "specify only one of them");
     node_lose_directory(cluster, 0);
     start_alone(cluster, 0);
     expect_error(cluster, 0, "RAFT REMOVE 9", "there is no node 9");

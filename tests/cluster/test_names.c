@@ -260,7 +260,7 @@ Test(names, a_node_that_joins_says_where_it_listens) {
     snprintf(join, sizeof(join), "a.example:%d", cluster->nodes[0].port);
     node_start_with(cluster, 1, NULL,
                     (const char *const[]){"--join", join, "--bind", "127.0.0.1", NULL});
-    node_expect_refused(cluster, 1, "could not reach this node, which listens elsewhere");
+    node_expect_refused(cluster, 1, "can't reach this node at any address that it listens on");
     for (int i = 0; i < (int)COUNT_OF(listeners); i++) {
         int node = i + 1;
         snprintf(join, sizeof(join), "%s:%d", listeners[i].by, cluster->nodes[0].port);
@@ -295,7 +295,7 @@ Test(names, a_node_is_known_by_what_it_announces) {
     cluster_await_serving(cluster);
     (void)node_signal(cluster, 2, SIGTERM);
     start_announced(cluster, 2, "10.9.9.9");
-    node_expect_refused(cluster, 2, "start that one with it, or choose another --dir");
+    node_expect_refused(cluster, 2, "use it with that address, or choose another --dir");
     start_announced(cluster, 2, "nobody.knows.this.name.invalid");
     node_await_serving(cluster, 2);
     (void)node_signal(cluster, 2, SIGTERM);

@@ -194,7 +194,7 @@ Test(network, a_node_does_not_take_others_for_itself) {
     char list[CLUSTER_PATH_MAX];
     snprintf(list, sizeof(list), "10.9.9.9:%d,10.9.9.8:1", cluster->nodes[0].port);
     node_start_with(cluster, 0, list, NULL);
-    node_expect_refused(cluster, 0, "no address in --cluster is this node's");
+    node_expect_refused(cluster, 0, "no address in --cluster belongs to this node");
     cluster_destroy(cluster);
 }
 
@@ -215,7 +215,7 @@ Test(network, a_unix_socket_in_use_is_left_to_its_server) {
     node_start_with(cluster, 0, NULL, options);
     node_await_serving(cluster, 0);
     node_start_with(cluster, 1, NULL, options);
-    node_expect_refused(cluster, 1, "a server that runs uses it");
+    node_expect_refused(cluster, 1, "a running server uses it");
     expect_answer(path);
     /* What a dead one has left is in nobody's way. */
     (void)node_signal(cluster, 0, SIGKILL);
@@ -244,7 +244,7 @@ Test(network, a_unix_socket_is_somebodys_though_it_is_busy) {
         int waits = socket(AF_UNIX, holders[i].type | SOCK_CLOEXEC, 0);
         cr_assert_eq(connect(waits, (struct sockaddr *)&address, sizeof(address)), 0);
         node_start_with(cluster, 0, NULL, (const char *const[]){"--unixsocket", path, NULL});
-        node_expect_refused(cluster, 0, "a server that runs uses it");
+        node_expect_refused(cluster, 0, "a running server uses it");
         cr_expect_eq(unlink(path), 0, "it is there");
         close(waits);
         close(holder);
@@ -253,7 +253,7 @@ Test(network, a_unix_socket_is_somebodys_though_it_is_busy) {
     cr_assert_not_null(file);
     fclose(file);
     node_start_with(cluster, 0, NULL, (const char *const[]){"--unixsocket", path, NULL});
-    node_expect_refused(cluster, 0, "there is a file that is no socket");
+    node_expect_refused(cluster, 0, "the file exists and is not a socket");
     cr_expect_eq(access(path, F_OK), 0);
     cluster_destroy(cluster);
 }

@@ -59,10 +59,10 @@ Test(operations, transfers_leadership_from_any_node, .fini = end) {
     AWAIT(!leads(follower));
     cr_expect(ask_is(client, "ERR there is no node 9", "RAFT TRANSFER 9"));
     cr_expect(ask_is(client, "ERR value is not an integer or out of range", "RAFT TRANSFER x"));
-    node_await_log(cluster, leader, "Hands leadership over to node");
-    node_await_log(cluster, leader, "an operator asked for it");
-    node_await_log(cluster, follower, "Became leader of term");
-    node_await_log(cluster, follower, "a majority voted for it: node");
+    node_await_log(cluster, leader, "Transferring leadership to node");
+    node_await_log(cluster, leader, "requested by an operator");
+    node_await_log(cluster, follower, "Became leader in term");
+    node_await_log(cluster, follower, "elected by a quorum: node");
     redisFree(client);
     cluster_expect_equal(cluster);
 }
@@ -224,7 +224,7 @@ Test(operations, a_failover_that_waits_is_aborted, .fini = end) {
     cr_expect(ask_is(client, "OK", "FAILOVER ABORT"));
     AWAIT(shows(leader, "replication", "master_failover_state", "no-failover"));
     cr_expect(ask_is(client, "OK", "SET a 2"));
-    node_await_log(cluster, leader, "an operator took it back");
+    node_await_log(cluster, leader, "canceled by an operator");
     node_signal(cluster, follower, SIGCONT);
     redisFree(client);
 }
@@ -268,7 +268,7 @@ Test(operations, timing_is_the_same_on_all_nodes, .fini = end) {
     cr_expect_eq(node_info(cluster, 0, "raft_current_term"), term, "nobody was unseated");
     redisFree(client);
     node_await_log(cluster, 0,
-                   "The cluster's timing: raft-heartbeat-interval 500, "
+                   "Cluster timing: raft-heartbeat-interval 500, "
                    "raft-election-timeout 4000");
     /* A file's value counts no longer. */
     int node = cluster_follower(cluster);
@@ -471,19 +471,19 @@ Test(operations, a_node_without_priority_never_leads, .init = begin, .fini = end
 Test(operations, the_log_says_why_nobody_leads, .init = begin, .fini = end) {
     int leader = cluster_leader(cluster), follower = cluster_follower(cluster);
     int other = other_follower(leader, follower);
-    node_await_log(cluster, leader, "a majority voted for it: node");
-    node_await_log(cluster, follower, "it hears the leader, node");
+    node_await_log(cluster, leader, "elected by a quorum: node");
+    node_await_log(cluster, follower, "a message from the leader, node");
     node_signal(cluster, follower, SIGKILL);
     node_signal(cluster, other, SIGKILL);
-    node_await_log(cluster, leader, "Stepped down, follower in term");
-    node_await_log(cluster, leader, "no majority was heard for");
+    node_await_log(cluster, leader, "Stepped down to follower in term");
+    node_await_log(cluster, leader, "quorum lost, a majority has been unreachable for");
     /* Asking in vain is told once, however often it happens. */
     node_start(cluster, follower);
     AWAIT(leads(leader) || leads(follower));
     int next = leads(leader) ? leader : follower, last = leader + follower - next;
     node_await_serving(cluster, last);
     node_signal(cluster, next, SIGKILL);
-    node_await_log(cluster, last, "no heartbeat came from node");
+    node_await_log(cluster, last, "no heartbeat from node");
     AWAIT(shows(last, "raft", "raft_leader_id", "0"));
     redisContext *client = node_connect(cluster, last);
     for (int i = 0; i < 3; i++) {
@@ -603,8 +603,8 @@ Test(operations, a_leader_hands_over_before_it_stops, .init = begin, .fini = end
     cr_expect_eq(node_signal(cluster, leader, SIGTERM), 0);
     cr_expect_eq(ask_integer(client, "INCR x"), 2);
     cr_expect_eq(node_info(cluster, follower, "raft_leader_changes"), changes + 1);
-    node_await_log(cluster, leader, "Hands leadership over to node");
-    node_await_log(cluster, leader, "it was asked to stop");
+    node_await_log(cluster, leader, "Transferring leadership to node");
+    node_await_log(cluster, leader, "it is shutting down");
     redisFree(client);
 }
 
@@ -677,6 +677,6 @@ Test(operations, a_stop_without_a_majority_is_bounded, .fini = end) {
     int64_t since_ms = clock_ms();
     cr_expect_eq(node_signal(cluster, node, SIGTERM), 0);
     cr_expect_geq(clock_ms() - since_ms, 900);
-    node_await_log(cluster, node, "1 clients are not answered within shutdown-timeout");
+    node_await_log(cluster, node, "shutdown-timeout expired with 1 clients still waiting");
     close(fd);
 }

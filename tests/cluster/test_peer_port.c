@@ -246,7 +246,7 @@ static const struct {
      "two processes",
      {PROTOCOL, __LDBL_MANT_DIG__, PURPOSE_BULK, ID_OF_THE_ASKED, true, 0, 0}},
     {"another directory",
-     "another data directory",
+     "a different data directory",
      {PROTOCOL, __LDBL_MANT_DIG__, PURPOSE_CONTROL, ID_OF_ANOTHER, true, 0, 0}},
 };
 
@@ -497,8 +497,7 @@ static const struct {
     const char *name, *line;
     int offset;
 } full_ports[] = {
-    {"the peers' port", "can't take in a connection of another node: Too many open files",
-     PEER_PORT_OFFSET},
+    {"the peers' port", "can't accept a peer connection: Too many open files", PEER_PORT_OFFSET},
     {"the clients' port", "Accepting client connection: Too many open files", 0},
 };
 
@@ -507,7 +506,7 @@ Test(peer_port, rests_while_no_descriptor_is_left) {
     enum { NONE = 3 };
     struct cluster *cluster = cluster_create(2, NULL);
     node_start(cluster, 0);
-    node_await_log(cluster, 0, "founding waits for 127.0.0.1:");
+    node_await_log(cluster, 0, "bootstrap is waiting for 127.0.0.1:");
     redisContext *client = node_connect(cluster, 0);
     (void)turns_shown(client); /* it is taken in */
     for (size_t i = 0; i < COUNT_OF(full_ports); i++) {

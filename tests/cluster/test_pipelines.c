@@ -263,7 +263,7 @@ Test(pipelines, a_stop_does_not_wait_for_who_does_not_read, .fini = end) {
     }
     cr_expect_eq(received, expected, "%zu of %zu", received, expected);
     cr_expect_eq(node_await_exit(cluster, 0), 0);
-    cr_expect(node_logged(cluster, 0, "have taken none of their replies for a second"));
+    cr_expect(node_logged(cluster, 0, "have not read their replies for a second"));
     for (size_t i = 0; i < COUNT_OF(idle); i++)
         close(idle[i]);
     close(reader);

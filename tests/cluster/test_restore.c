@@ -73,7 +73,7 @@ Test(restore, a_dump_that_is_not_loaded_is_told_of_with_the_way, .fini = end) {
         expect_value(0, "new");
         node_signal(cluster, 0, SIGTERM);
     }
-    cr_expect(node_logged(cluster, 0, "To go back to it, rename it to restore.rdb"));
+    cr_expect(node_logged(cluster, 0, "To restore it, rename it to restore.rdb"));
     /* Done so, it is; what was there is kept, and opens again. */
     run_there(0, "mv dump.rdb restore.rdb");
     node_start(cluster, 0);
@@ -107,7 +107,7 @@ Test(restore, what_can_not_be_loaded_changes_nothing, .fini = end) {
     run_there(0, "head -c 500 ../backup > restore.rdb");
     run_there(0, "ls -l --time-style=full-iso > ../before");
     node_start(cluster, 0);
-    node_expect_refused(cluster, 0, "restore.rdb can't be taken over: ");
+    node_expect_refused(cluster, 0, "restore.rdb can't be imported: ");
     run_there(0, "ls -l --time-style=full-iso | diff ../before -");
     run_there(0, "mv restore.rdb ..");
     node_start(cluster, 0);
@@ -167,11 +167,11 @@ Test(restore, a_member_is_told_why_not, .fini = end) {
     node_signal(cluster, 0, SIGTERM);
     run_there(0, "cp ../backup restore.rdb");
     node_start(cluster, 0);
-    node_expect_refused(cluster, 0, "this is one of the 3 nodes of a cluster");
+    node_expect_refused(cluster, 0, "loaded on one of the 3 nodes of a cluster");
     run_there(0, "rm restore.rdb && cp ../backup dump.rdb");
     node_start(cluster, 0);
     node_await_serving(cluster, 0);
-    node_await_log(cluster, 0, "To go back to it, begin a new cluster");
+    node_await_log(cluster, 0, "To restore it, bootstrap a new cluster");
     expect_value(0, "new");
     /* That way: */
     for (int node = 0; node < 3; node++)

@@ -209,11 +209,11 @@ Test(server, refuses_a_wrong_start_in_one_line_that_says_the_mend, .fini = end) 
         {OPTIONS("--dir", "/dev/null/data"), "choose another --dir"},
         {OPTIONS("--dir", cluster->nodes[0].directory), "is in use by process"},
         {OPTIONS("--rename-command", "NOSUCH", ""), "No such command in rename-command"},
-        {OPTIONS("--tls-port", "7000"), "tls-cert-file is needed"},
+        {OPTIONS("--tls-port", "7000"), "tls-cert-file is required"},
         {OPTIONS("--replicaof", "127.0.0.1", "7000"), "--cluster"},
         {OPTIONS("--port", "60000", "--cluster", "127.0.0.1:60000,127.0.0.1:60001"), "55535"},
-        {OPTIONS("--raft-election-timeout", "60"), "make it twice as long at least"},
-        {OPTIONS("--sentinel"), "Sentinel"},
+        {OPTIONS("--raft-election-timeout", "60"), "it must be at least twice the interval"},
+        {OPTIONS("--sentinel"), "--sentinel is not supported"},
         {OPTIONS("--maxclients", "0"), "argument must be between 1 and 4294967295 inclusive"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
@@ -237,8 +237,8 @@ Test(server, refuses_a_directory_of_redis, .fini = end) {
              cluster->nodes[0].directory);
     write_file(path, "*1\r\n");
     cr_expect_eq(run_to_end(0, NULL, text, sizeof(text)), 1);
-    cr_expect_not_null(strstr(text, "appendonlydir without its manifest: bring that back"), "%s",
-                       text);
+    cr_expect_not_null(strstr(text, "appendonlydir without its manifest: restore the manifest"),
+                       "%s", text);
     unlink(path);
     snprintf(path, sizeof(path), "%s/node", cluster->nodes[0].directory);
     write_file(path, "hamok-node 4\n");
@@ -246,7 +246,7 @@ Test(server, refuses_a_directory_of_redis, .fini = end) {
     cr_expect_not_null(strstr(text, "newer"), "%s", text);
     write_file(path, "hamok-node 1\nphase founded\nchecksum 0123456789abcdef\n");
     cr_expect_eq(run_to_end(0, NULL, text, sizeof(text)), 1);
-    cr_expect_not_null(strstr(text, "damaged"), "%s", text);
+    cr_expect_not_null(strstr(text, "corrupt"), "%s", text);
 }
 
 Test(server, refuses_a_directory_of_others, .fini = end) {
@@ -258,14 +258,14 @@ Test(server, refuses_a_directory_of_others, .fini = end) {
         OPTIONS("--cluster", "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003");
     cr_expect_eq(run_to_end(0, several, text, sizeof(text)), 1);
     cr_expect_not_null(
-        strstr(text, "a cluster of one: start it without --cluster and let others --join it"), "%s",
-        text);
+        strstr(text, "a single-node cluster: start it without --cluster and add nodes with --join"),
+        "%s", text);
 
     snprintf(own, sizeof(own), "%s/node", cluster->nodes[0].directory);
     snprintf(other, sizeof(other), "%s/elsewhere", cluster->root);
     cr_assert_eq(rename(own, other), 0);
     cr_expect_eq(run_to_end(0, NULL, text, sizeof(text)), 1);
-    cr_expect_not_null(strstr(text, "bring that back"), "%s", text);
+    cr_expect_not_null(strstr(text, "restore that file"), "%s", text);
 
     /* Another identity beside a log that was begun under the first. */
     node_start_with(cluster, 1, NULL, NULL);
@@ -660,7 +660,7 @@ Test(server, keeps_its_time_through_a_long_command, .fini = end) {
         expect_reply(context, "SET k v", "OK");
     }
     read_file(cluster->nodes[0].log, text, sizeof(text));
-    cr_expect_null(strstr(text, "ahead of the log's time"), "%s", text);
+    cr_expect_null(strstr(text, "ahead of log time"), "%s", text);
     redisFree(context);
 }
 

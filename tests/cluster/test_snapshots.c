@@ -234,7 +234,7 @@ Test(snapshots, a_node_starts_from_one_and_the_log_behind_it, .fini = end) {
     uint64_t before = contents();
     node_signal(cluster, 0, SIGKILL);
     start_again();
-    node_await_log(cluster, 0, "snapshot.rdb was loaded");
+    node_await_log(cluster, 0, "snapshot.rdb loaded");
     cr_expect_eq(contents(), before);
     cr_expect(ask_is(client, "1", "GET behind"));
     cr_expect_gt(shown("snapshot_index"), 0);
@@ -406,6 +406,6 @@ Test(snapshots, a_damaged_one_is_named_and_the_log_read_instead, .fini = end) {
     fclose(file);
     start_again();
     node_await_log(cluster, 0, "snapshot.rdb is damaged: ");
-    node_await_log(cluster, 0, "The log has all of it");
+    node_await_log(cluster, 0, "the state is rebuilt from the Raft log");
     cr_expect_eq(ask_integer(client, "STRLEN text:7"), 102);
 }

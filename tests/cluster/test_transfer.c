@@ -96,9 +96,9 @@ Test(transfer, a_node_far_behind_is_given_a_snapshot_and_nobody_notices, .init =
         for (int i = 0; i < 2; i++)
             cr_expect_eq(ask_integer(clients[i], "INCR served"), ++expected);
     }
-    node_await_log(cluster, away, "This node has fallen behind the log: node ");
+    node_await_log(cluster, away, "were compacted: receiving a snapshot from node ");
     node_await_log(cluster, away, "Verifying the received snapshot: ");
-    node_await_log(cluster, away, "has taken the place of this node's state");
+    node_await_log(cluster, away, "Installed the received snapshot");
     node_await_serving(cluster, away);
     cr_expect_eq(raft_field(other, "raft_leader_changes"), changes, "the leader went on leading");
     cr_expect_gt(raft_field(leader, "raft_snapshot_parts_sent") +

@@ -91,7 +91,8 @@ Test(versions, one_apart_found_replicate_and_fail_over) {
         cluster_expect_equal(cluster);
     }
     for (int i = 0; i < NODES; i++)
-        cr_expect_not(node_logged(cluster, i, "was refused"), "node %d takes every packet", i + 1);
+        cr_expect_not(node_logged(cluster, i, "Rejected a packet"), "node %d takes every packet",
+                      i + 1);
     cluster_destroy(cluster);
 }
 
@@ -130,7 +131,7 @@ Test(versions, who_does_not_know_busy_is_not_told) {
     cr_expect_eq(node_info(cluster, 0, "raft_busy_said"), 0);
     cr_expect_gt(node_info(cluster, 1, "raft_busy_heard"), 0);
     cr_expect_gt(node_info(cluster, 1, "raft_busy_said"), 0);
-    cr_expect_not(node_logged(cluster, 0, "was refused"));
+    cr_expect_not(node_logged(cluster, 0, "Rejected a packet"));
     cluster_expect_equal(cluster);
     cluster_destroy(cluster);
 }
@@ -184,7 +185,7 @@ static void restart_as(struct cluster *cluster, int node, const char *const *arg
 /* As long as one node speaks as the first release does, nothing stands in a directory that that one
  * could not read. */
 Test(versions, there_is_a_way_back_until_all_are_new) {
-    static const char raised[] = "All members speak version";
+    static const char raised[] = "All members support peer protocol version";
     struct cluster *cluster = cluster_create(NODES, NULL);
     for (int i = 0; i < NODES; i++)
         start_as(cluster, i, i == 0 ? released : newer);
@@ -203,7 +204,7 @@ Test(versions, there_is_a_way_back_until_all_are_new) {
     write_and_read_everywhere(cluster, 3);
     cr_expect_eq(node_signal(cluster, 2, SIGTERM), 0);
     start_as(cluster, 2, released);
-    node_expect_refused(cluster, 2, "there is no way back");
+    node_expect_refused(cluster, 2, "a downgrade is not possible");
     start_as(cluster, 2, newer);
     cluster_await_serving(cluster);
     write_and_read_everywhere(cluster, 4);
@@ -215,7 +216,7 @@ Test(versions, there_is_a_way_back_until_all_are_new) {
 Test(versions, who_speaks_less_than_the_log_is_not_let_in) {
     struct cluster *cluster = cluster_create(2, NULL);
     node_start_with(cluster, 0, NULL, newer);
-    node_await_log(cluster, 0, "All members speak version");
+    node_await_log(cluster, 0, "All members support peer protocol version");
     redisContext *client = node_connect(cluster, 0);
     char address[64];
     snprintf(address, sizeof(address), "127.0.0.1:%d", cluster->nodes[0].port);
@@ -223,7 +224,7 @@ Test(versions, who_speaks_less_than_the_log_is_not_let_in) {
     freeReplyObject(reply); /* It has opened the peer port. */
     node_start_with(cluster, 1, NULL,
                     (const char *const[]){"--join", address, "--raft-peer-protocol", "3", NULL});
-    node_expect_refused(cluster, 1, "install the version that the members run");
+    node_expect_refused(cluster, 1, "upgrade this node, and remove raft-peer-protocol");
     cr_expect_eq(node_info(cluster, 0, "raft_num_nodes"), 1);
     node_start_joining(cluster, 1, 0);
     node_await_serving(cluster, 1);

@@ -91,7 +91,7 @@ static void save_while_writing(int node, uint64_t data_mb) {
     write_megabytes(node, data_mb, 60);
     AWAIT(has_persistence(node, "rdb_bgsave_in_progress", "0"));
     cr_expect(has_persistence(node, "rdb_last_bgsave_status", "ok"));
-    cr_expect(node_logged(cluster, node, "dump.rdb is a copy"));
+    cr_expect(node_logged(cluster, node, "Saved the snapshot as dump.rdb"));
 }
 
 Test(volume, four_times_the_data_plus_100_mb_takes_all_writes_and_saves) {

@@ -288,13 +288,12 @@ Test(config, refuses_wrong_lines_and_says_how_to_mend_them, .init = begin, .fini
         {"rename-command GET", "wrong number of arguments"},
         {"databases 0", "argument must be between 1 and 256 inclusive"},
         {"databases 2147483648", "argument must be between 1 and 256 inclusive"},
-        {"p\xc3\xb6rt 1",
-         "Bad directive or wrong number of arguments: it holds a blank, a quote or "
-         "a letter that only looks like the usual one, type it again"},
+        {"p\xc3\xb6rt 1", "Bad directive or wrong number of arguments: the name contains a space, "
+                          "a quote or a non-ASCII look-alike character, retype it"},
         {"port\xc2\xa0"
          "7001",
-         "Bad directive or wrong number of arguments: it holds a blank, a quote or a letter that "
-         "only looks like the usual one, type it again"},
+         "Bad directive or wrong number of arguments: the name contains a space, a quote or a "
+         "non-ASCII look-alike character, retype it"},
         {"list-max-ziplist-value", "wrong number of arguments"},
         {"user", "wrong number of arguments"},
         {"replicaof h 1",
@@ -337,7 +336,7 @@ Test(config, refuses_by_client_what_a_file_may_say_without_effect, .init = begin
     struct bytes value = BYTES("yes");
     cr_expect_not(
         config_assign(&config, CONFIG_ACTIVEDEFRAG_ROW, CONFIG_FROM_CLIENT, &value, 1, &error));
-    cr_expect(bytes_equal(buffer_bytes(&error), BYTES(CONFIG_NOTE_DEFRAGMENTATION)));
+    cr_expect(bytes_equal(buffer_bytes(&error), BYTES("memory is left where it lies")));
     error.size = 0;
     value = BYTES("no");
     cr_expect(

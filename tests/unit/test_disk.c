@@ -425,7 +425,7 @@ Test(disk, is_locked_against_another_container) {
     hear_refusal(&place, true, said, sizeof(said));
     place_clear(&place);
     if (said[0] == '\0') cr_skip_test("this user can't make a container");
-    cr_expect_neq(strstr(said, "is in use by a process of another container"), NULL, "%s", said);
+    cr_expect_neq(strstr(said, "is in use by a process in another container"), NULL, "%s", said);
 }
 
 Test(disk, names_a_directory_that_is_not_there) {

@@ -271,23 +271,24 @@ Test(founding, data_that_a_node_brings_is_that_of_all) {
 
 Test(founding, tells_for_whom_it_waits_and_why) {
     struct founding founding = {.self = 1};
-    const char *problems[] = {"can't connect: no answer", "", ""};
+    const char *problems[] = {"unreachable", "", ""};
     char text[FOUNDING_TEXT_SIZE];
     cr_assert_eq(founding_parse_list(BYTES("a:1,b:2,c:3"), founding.list, &founding.count),
                  ERROR_NONE);
     cr_expect(founding_describe(&founding, problems, text));
-    cr_expect_neq(strstr(text, "waits for a:1 (can't connect: no answer), c:3 (no answer yet);"),
-                  NULL, "%s", text);
+    cr_expect_neq(strstr(text, "waiting for a:1 (unreachable), c:3 (no response yet);"), NULL, "%s",
+                  text);
     struct founding_answer answer = {.phase = IDENTITY_EMPTY};
     founding_note_answer(&founding, 0, &answer);
     cr_expect(founding_describe(&founding, problems, text));
-    cr_expect_neq(strstr(text, "waits for c:3 (no answer yet); all nodes of the --cluster list"),
-                  NULL, "%s", text);
+    cr_expect_neq(strstr(text, "waiting for c:3 (no response yet); all nodes in --cluster"), NULL,
+                  "%s", text);
     founding.prepared = true;
     founding_note_answer(&founding, 2, &answer);
     cr_expect(founding_describe(&founding, problems, text));
-    cr_expect_neq(strstr(text, "waits for a:1 (waits itself: see its log), c:3 (waits itself"),
-                  NULL, "%s", text);
+    cr_expect_neq(
+        strstr(text, "waiting for a:1 (also waiting: see its server log), c:3 (also waiting"), NULL,
+        "%s", text);
     answer.phase = IDENTITY_PREPARED;
     founding_note_answer(&founding, 0, &answer);
     founding_note_answer(&founding, 2, &answer);

@@ -410,7 +410,7 @@ Test(replica_driver, tells_its_figures, .fini = end) {
     cr_expect_gt(rest.stamp_ms, 0);
     raft_rest_behind(raft, last, &rest);
     cr_expect(rest.entries == 0 && rest.bytes == 0);
-    cr_expect_str_eq(raft_cause_text(RAFT_CAUSE_ELECTED), "a majority voted for it");
+    cr_expect_str_eq(raft_cause_text(RAFT_CAUSE_ELECTED), "elected by a quorum");
     cr_expect_str_eq(raft_refusal_text(RAFT_REFUSED_TOO_EARLY),
                      "the leader has not committed an entry of its own term yet");
     cr_expect_not(replica_has_interrupted(replica));

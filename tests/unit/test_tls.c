@@ -334,7 +334,7 @@ Test(tls, a_client_that_leaves_ends_the_handshake) {
     shutdown(SSL_get_fd(pair.client), SHUT_RDWR);
     cr_expect_eq(tls_greet(pair.stream.tls, &reason), TLS_FAILED);
     buffer_append_byte(&reason, '\0');
-    cr_expect_str_eq(reason.data, "the client has left");
+    cr_expect_str_eq(reason.data, "the client closed the connection");
     buffer_clear(&reason);
     pair_clear(&pair);
 }

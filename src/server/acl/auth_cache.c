@@ -145,7 +145,7 @@ void auth_cache_open(struct server *server) {
     bool is_known = is_there && read_text(server, cache, buffer_bytes(&text));
     if (is_there && !is_known) {
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "%s/access is damaged or another cluster's: it is written anew",
+                 "%s/access is corrupt or belongs to another cluster: rewriting it",
                  server->directory);
         users_clear(&cache->users);
     }
@@ -302,10 +302,12 @@ bool auth_cache_take_reply(struct server *server, struct session *session) {
     if (cache == NULL || session != cache->session) return false;
     struct bytes reply = buffer_bytes(&session->output);
     bool failed = reply.size == 0 || reply.data[0] == '-';
-    log_line(&server->log, failed ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
-             failed ? "The file's requirepass was not taken over: %.*s"
-                    : "The file's requirepass is new: it is the default user's password now%.*s",
-             failed ? (int)reply.size : 0, reply.data);
+    log_line(
+        &server->log, failed ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
+        failed
+            ? "The configured requirepass was not applied: %.*s"
+            : "The configured requirepass has changed and is now the default user's password%.*s",
+        failed ? (int)reply.size : 0, reply.data);
     if (!failed && cache->proposed.size > 0) take_over(cache);
     cache->session = NULL;
     replica_client_close(server->replica, session);
@@ -320,9 +322,9 @@ static const char *why_not(const struct server *server) {
         storages_user(replica_storages(server->replica), server->registry, USER_DEFAULT);
     if (user == NULL || (user->flags & USER_KEEPS_OWN) != 0) return "";
     if (CONFIG_STRING(&server->config, ACLFILE)[0] != '\0')
-        return "beside an aclfile it does not count, as in Redis";
+        return "it is ignored when aclfile is set, as in Redis";
     if ((user->flags & USER_NEEDS_NO_PASSWORD) != 0)
-        return "the cluster's default user needs no password; CONFIG SET requirepass gives it one";
+        return "the cluster's default user has no password; set one with CONFIG SET requirepass";
     return NULL;
 }
 

@@ -152,8 +152,8 @@ static void log_plan(const struct server *server, const struct bootstrap_plan *p
     const struct identity_member *source = identity_member(&server->identity, plan->users_node);
     if (source == NULL) return; /* removed since */
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "Bootstrap: the nodes differ in their users (user, aclfile, requirepass): those of "
-             "node %u (%s:%u) apply to all",
+             "Bootstrap: the nodes configure different users (user, aclfile, requirepass): using "
+             "those of node %u (%s:%u)",
              source->id, source->host, source->port);
 }
 
@@ -230,7 +230,7 @@ bool initial_users_take_reply(struct server *server, struct session *session) {
     if (session != server->initial_users->session) return false;
     struct bytes reply = buffer_bytes(&session->output);
     if (reply.size > 0 && reply.data[0] == '-')
-        log_line(&server->log, LOG_LEVEL_WARNING, "The files' users were not taken over: %.*s",
+        log_line(&server->log, LOG_LEVEL_WARNING, "The configured users were not applied: %.*s",
                  (int)reply.size, reply.data);
     server->initial_users->session = NULL;
     replica_client_close(server->replica, session);
@@ -249,10 +249,11 @@ static void note_difference(struct server *server) {
         storages_has_users(storages, &by, &standard, users->args + HEAD, users->count - HEAD);
     user_clear(&standard);
     if (is_same) return;
-    log_line(&server->log, LOG_LEVEL_NOTICE, "Without effect: %s (the cluster's users count; %s)",
-             has_file ? CONFIG_STRING(&server->config, ACLFILE) : "lines about users",
-             has_file ? "ACL LOAD gives it those of the file, ACL SAVE writes its own there"
-                      : "ACL SETUSER changes them, CONFIG REWRITE writes them there");
+    log_line(&server->log, LOG_LEVEL_NOTICE,
+             "Without effect: %s (the cluster's users take precedence; %s)",
+             has_file ? CONFIG_STRING(&server->config, ACLFILE) : "user directives",
+             has_file ? "ACL LOAD replaces them with the file's, ACL SAVE writes them to the file"
+                      : "ACL SETUSER changes them, CONFIG REWRITE writes them to the file");
 }
 
 static void propose(struct server *server, uint64_t now_us) {
@@ -270,8 +271,8 @@ static void log_delay(struct server *server) {
     if (server->initial_users->delay_logged) return;
     server->initial_users->delay_logged = true;
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "Bootstrap: still waiting for the first users: start all nodes. If one is lost, stop "
-             "the others, empty their data directories and bootstrap again");
+             "Bootstrap: still waiting for the initial users: start all nodes. If one is lost, "
+             "stop the others, empty their data directories and bootstrap again");
 }
 
 void initial_users_tend(struct server *server) {

@@ -76,7 +76,7 @@ static void greet(struct server *server, int fd) {
     }
     if (server->greeter == NULL) {
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "Can't greet a client that speaks TLS: no thread is to be had");
+                 "Can't accept a TLS client: the handshake thread could not be started");
         close(fd);
         return;
     }
@@ -177,8 +177,8 @@ bool listeners_open(struct server *server, struct buffer *error) {
     bool done = open_all(server, config, error) && open_unix(server, config, error) &&
                 open_admin(server, config, error);
     if (done && server->listener_count == 0) {
-        buffer_append_format(error, "nothing to listen on: give a port or tls-port other than "
-                                    "0, or a unixsocket");
+        buffer_append_format(
+            error, "nothing to listen on: set a nonzero port or tls-port, or a unixsocket");
         done = false;
     }
     if (!done) close_from(server, 0);

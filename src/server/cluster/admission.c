@@ -103,7 +103,7 @@ static bool has_address(struct server *server, const struct joining_question *qu
     bool is_right = members->count > 1 || self == NULL ||
                     (self->port == wanted.port && strcmp(self->host, wanted.host) == 0);
     if (is_right) return true;
-    answer_with(answer, JOINING_WAITS, "its own address is being changed");
+    answer_with(answer, JOINING_WAITS, "it is updating its own address");
     if (admission->move == 0) {
         struct replica_change change = {
             .kind = REPLICA_MOVE, .id = self->id, .member = {.port = wanted.port}};
@@ -162,7 +162,7 @@ static void begin_join(struct server *server, struct join *join) {
     memcpy(change.member.uuid, join->uuid, sizeof(change.member.uuid));
     memcpy(change.member.host, join->place.host, sizeof(change.member.host));
     join->ticket = replica_change_members(server->replica, &change, server_moment(server));
-    log_line(&server->log, LOG_LEVEL_NOTICE, "Members: a node at %s:%u asks to join",
+    log_line(&server->log, LOG_LEVEL_NOTICE, "Members: a node at %s:%u requests to join",
              join->place.host, join->place.port);
 }
 
@@ -170,12 +170,13 @@ static void look_at_ticket(struct server *server, struct join *join,
                            struct joining_answer *answer) {
     struct replica_change_status status = replica_change_status(server->replica, join->ticket);
     answer_with(answer, JOINING_WAITS, "%s",
-                status.reason[0] == '\0' ? "the leader is being asked" : status.reason);
+                status.reason[0] == '\0' ? "the request was forwarded to the leader"
+                                         : status.reason);
     if (status.state == REPLICA_CHANGE_OPEN) return;
     join->ticket = join->began_us = 0;
     if (status.state != REPLICA_CHANGE_REFUSED) return;
-    answer_with(answer, JOINING_REFUSED, "the cluster refuses this node: %s", status.reason);
-    log_line(&server->log, LOG_LEVEL_WARNING, "Members: a node that asks to join is refused: %s",
+    answer_with(answer, JOINING_REFUSED, "the cluster rejected this node: %s", status.reason);
+    log_line(&server->log, LOG_LEVEL_WARNING, "Members: rejected a join request: %s",
              status.reason);
 }
 
@@ -184,22 +185,22 @@ void admission_answer(struct server *server, const struct joining_question *ques
     bool runs = server->replica != NULL && replica_state(server->replica) == REPLICA_RUNNING;
     if (!runs || replica_is_removed(server->replica)) {
         answer_with(answer, JOINING_WAITS,
-                    runs ? "it is no member itself any more" : "it reads its log or takes no part");
+                    runs ? "it is no longer a member"
+                         : "it is loading its Raft log or has stopped participating");
         return;
     }
     /* Without a secret only this machine is heard, where the node has looked its own name up. */
     if (!server_guards_peers(server) && address_is_beyond(question->self.host)) {
         answer_with(answer, JOINING_REFUSED,
-                    "a cluster beyond this machine needs a raft-secret or tls-cluster: start the "
-                    "members with it, one after the other, and this node with the same");
+                    "a cluster that spans machines requires raft-secret or tls-cluster: restart "
+                    "the members with it one at a time, and start this node with the same setting");
         return;
     }
     uint32_t level = storages_level(replica_storages(server->replica));
     if (question->protocol < level) { /* It would stop at the log's first word of that. */
         answer_with(answer, JOINING_REFUSED,
-                    "the cluster has gone on to version %u of the peer protocol, and this node "
-                    "speaks %u: install the version that the members run, and take "
-                    "raft-peer-protocol out of its settings",
+                    "the cluster uses peer protocol version %u, but this node supports only up to "
+                    "%u: upgrade this node, and remove raft-peer-protocol from its configuration",
                     level, question->protocol);
         return;
     }
@@ -207,12 +208,12 @@ void admission_answer(struct server *server, const struct joining_question *ques
     struct join *join = join_of(server, question->self.uuid);
     join->asked_us = clock_us();
     if (join->ticket == 0 && !find_place(server, question, join)) {
-        answer_with(answer, JOINING_WAITS, "it looks who answers for members that are down");
+        answer_with(answer, JOINING_WAITS, "it is probing the addresses of unreachable members");
         return;
     }
     if (join->ticket == 0) begin_join(server, join);
     if (join->ticket == 0) {
-        answer_with(answer, JOINING_WAITS, "too many changes are open");
+        answer_with(answer, JOINING_WAITS, "too many membership changes are pending");
         return;
     }
     look_at_ticket(server, join, answer);

@@ -50,8 +50,8 @@ static bool find_self(const struct server *server, const struct founding_address
     }
     if (found == 1) return true;
     buffer_append_format(error,
-                         "%s address in --cluster is this node's: say which one by --announce "
-                         "host:port",
+                         "%s address in --cluster belongs to this node: specify its address with "
+                         "--announce host:port",
                          found == 0 ? "no" : "more than one");
     return false;
 }
@@ -70,8 +70,8 @@ static bool is_in_its_place(const struct server *server, struct buffer *error) {
                 (!given || address_compare(announced.host, member->host) != ADDRESS_DIFFERS);
     if (same) return true;
     buffer_append_format(error,
-                         "%s belongs to node %u of its cluster, %s:%u: start that one with it, or "
-                         "choose another --dir",
+                         "%s belongs to node %u of its cluster, %s:%u: use it with that address, "
+                         "or choose another --dir",
                          server->directory, identity->id, member->host, member->port);
     return false;
 }
@@ -81,10 +81,12 @@ static bool parse_list(const struct server *server, struct founding_address *lis
     const char *text = CONFIG_STRING(&server->config, CLUSTER);
     enum error wrong = founding_parse_list(bytes_of_text(text), list, count);
     if (wrong == ERROR_NONE) return true;
-    const char *what = wrong == ERROR_EXISTS  ? "names an address twice"
+    const char *what = wrong == ERROR_EXISTS  ? "contains an address twice"
                        : wrong == ERROR_RANGE ? "has a port outside 1 to 55535, or too many nodes"
                                               : "is not of the form host:port,host:port,…";
-    buffer_append_format(error, "--cluster '%s' %s: mend it, the same on all nodes", text, what);
+    buffer_append_format(error,
+                         "--cluster '%s' %s: correct the list, and use the same one on all nodes",
+                         text, what);
     return false;
 }
 
@@ -116,8 +118,8 @@ bool cluster_is_wanted(const struct server *server) {
 static bool open_peer_port(const struct server *server, struct sockets *sockets,
                            struct buffer *error) {
     if (!has_peer_port(server)) {
-        buffer_append_format(error, "peers talk on port + 10000: start this node with a port of 1 "
-                                    "to 55535");
+        buffer_append_format(
+            error, "peers talk on port + 10000: start this node with a port of 1 to 55535");
         return false;
     }
     struct sockets_wanted wanted = {
@@ -129,8 +131,8 @@ static bool open_peer_port(const struct server *server, struct sockets *sockets,
     if (!sockets_open(&wanted, &server->log, sockets, error)) return false;
     if (sockets->count == 0)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "No other node can reach this one: this machine has none of the addresses of the "
-                 "bind directive");
+                 "This node is unreachable for other nodes: none of the bind addresses exists on "
+                 "this machine");
     return true;
 }
 
@@ -143,7 +145,7 @@ static void on_packet(void *context, uint32_t from, struct bytes packet, struct 
     enum error error =
         replica_peer_packet(server->replica, from, packet, chunk, server_moment(server));
     if (error == ERROR_NONE) return;
-    log_line(&server->log, LOG_LEVEL_WARNING, "A packet of node %u was refused: %s", from,
+    log_line(&server->log, LOG_LEVEL_WARNING, "Rejected a packet from node %u: %s", from,
              error_text(error));
 }
 
@@ -220,10 +222,11 @@ static void on_outside(void *context, uint64_t members_index) {
 static bool found_cluster(struct server *server, struct founding_wait *wait) {
     server_let_parent_go(server);
     if (cluster_is_joining(server))
-        log_line(&server->log, LOG_LEVEL_NOTICE, "Joining the cluster: asking %s to be let in",
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Joining the cluster: requesting admission from %s",
                  CONFIG_STRING(&server->config, JOIN));
     else
-        log_line(&server->log, LOG_LEVEL_NOTICE, "Founding the cluster: waiting for all of %s",
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Bootstrapping the cluster: waiting for all of %s",
                  CONFIG_STRING(&server->config, CLUSTER));
     bool joins = cluster_is_joining(server);
     while (!wait->done && !wait->failed && !server->stopping)
@@ -232,7 +235,7 @@ static bool found_cluster(struct server *server, struct founding_wait *wait) {
     char id[2 * IDENTITY_ID_SIZE + 1];
     identity_print_id(server->identity.cluster, IDENTITY_ID_SIZE, id);
     log_line(&server->log, LOG_LEVEL_NOTICE, "%s: cluster %s, this is node %u of %u",
-             joins ? "Joined" : "Founded", id, server->identity.id,
+             joins ? "Joined" : "Bootstrapped", id, server->identity.id,
              identity_known(&server->identity).count);
     return true;
 }
@@ -258,10 +261,9 @@ static void log_other_list(struct server *server, const struct founding_address 
     for (uint32_t i = 0; same && i < count; i++)
         same = is_listed(&list[i], known);
     if (same) return;
-    log_line(
-        &server->log, LOG_LEVEL_WARNING,
-        "Without effect: --cluster differs from the members in the data directory, which count "
-        "since the founding");
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Without effect: --cluster differs from the membership in the data directory, which "
+             "takes precedence after bootstrap");
 }
 
 bool cluster_check_alone(const struct server *server, struct buffer *error) {
@@ -270,22 +272,22 @@ bool cluster_check_alone(const struct server *server, struct buffer *error) {
     bool several = strchr(CONFIG_STRING(&server->config, CLUSTER), ',') != NULL;
     if (founded_alone && has_secret(server) && !has_peer_port(server))
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "Without effect: raft-secret (no other node can come to this one: peers talk on "
-                 "port + 10000, so that needs a port of 1 to 55535)");
+                 "Without effect: raft-secret (this node has no peer port: that is port + 10000, "
+                 "so it requires a port from 1 to 55535)");
     bool joins = CONFIG_STRING(&server->config, JOIN)[0] != '\0';
     if (joins && founded)
         log_line(&server->log, LOG_LEVEL_NOTICE,
                  "Without effect: --join (this data directory belongs to node %u of a cluster)",
                  server->identity.id);
     if (joins && several && !founded) {
-        buffer_append_format(error, "--cluster founds a cluster, --join enters one that runs: give "
-                                    "one of them");
+        buffer_append_format(error, "--cluster bootstraps a new cluster and --join joins a running "
+                                    "one: specify only one of them");
         return false;
     }
     if (!founded_alone || !several) return true;
     buffer_append_format(error,
-                         "%s belongs to a node that is a cluster of one: start it without "
-                         "--cluster and let others --join it, or choose another --dir",
+                         "%s belongs to a single-node cluster: start it without --cluster and add "
+                         "nodes with --join, or choose another --dir",
                          server->directory);
     return false;
 }
@@ -299,7 +301,7 @@ static bool make_question(const struct server *server, struct joining_question *
     struct founding_address list[RAFT_NODES_MAX], own = {0};
     uint32_t count = 0;
     if (founding_parse_list(bytes_of_text(text), list, &count) != ERROR_NONE || count != 1) {
-        buffer_append_format(error, "--join '%s' is not one host:port of a member", text);
+        buffer_append_format(error, "--join '%s' must be the host:port of one member", text);
         return false;
     }
     if (!address_towards(server, &list[0], &own, error)) return false;
@@ -361,7 +363,7 @@ bool cluster_open_port(struct server *server, struct buffer *error) {
     configure_links(server, &config);
     struct peers_handlers handlers;
     server->peers = peers_create(&config, handlers_of(server, &handlers));
-    log_line(&server->log, LOG_LEVEL_NOTICE, "The peer port is open: %lld",
+    log_line(&server->log, LOG_LEVEL_NOTICE, "Listening for peers on port %lld",
              (long long)config_own_port(&server->config) + PEER_PORT_OFFSET);
     return true;
 }
@@ -392,8 +394,8 @@ static bool describe(struct server *server, struct peers_config *config,
     }
     config->secret = bytes_of_text(CONFIG_STRING(&server->config, RAFT_SECRET));
     if (!config->secret_required || server_guards_peers(server)) return true;
-    buffer_append_format(error, "a cluster beyond this machine needs a raft-secret: set the same "
-                                "one on all nodes, or tls-cluster yes");
+    buffer_append_format(error, "a cluster that spans machines requires raft-secret or tls-cluster "
+                                "yes: use the same setting on all nodes");
     return false;
 }
 

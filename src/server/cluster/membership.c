@@ -54,13 +54,13 @@ static void tell_of(struct server *server, const struct member *before,
     const struct member *any = after != NULL ? after : before;
     const char *what = NULL;
     if (before == NULL)
-        what = votes(after) ? "is a member and votes" : "is a member, a learner that catches up";
+        what = votes(after) ? "was added as a voter" : "was added as a learner and is catching up";
     else if (after == NULL)
         what = "was removed";
     else if (votes(before) != votes(after))
-        what = votes(after) ? "has caught up and votes" : "votes no longer";
+        what = votes(after) ? "has caught up and is now a voter" : "is no longer a voter";
     else if (before->port != after->port || strcmp(before->host, after->host) != 0)
-        what = "has this address now";
+        what = "has moved to this address";
     if (what == NULL) return;
     log_line(&server->log, LOG_LEVEL_NOTICE, "Members: node %u (%s:%u) %s", any->id, any->host,
              any->port, what);
@@ -95,9 +95,8 @@ static void tell_removal(struct server *server) {
     if (!replica_is_removed(server->replica) || server->membership->removal_told) return;
     server->membership->removal_told = true;
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "This node (%u) was removed from its cluster: it takes no part any more and refuses "
-             "commands. Stop it. To let the machine in again, start with an empty directory and "
-             "--join",
+             "This node (%u) was removed from its cluster and rejects commands. Stop it. To add "
+             "the machine again, start it with an empty data directory and --join",
              server->identity.id);
 }
 
@@ -149,8 +148,9 @@ static void keep_port_open(struct server *server) {
     struct buffer error = {0};
     if (!cluster_open_port(server, &error) && !membership->port_problem_told) {
         membership->port_problem_told = true;
-        log_line(&server->log, LOG_LEVEL_WARNING, "The other members can't reach this node: %.*s",
-                 (int)error.size, error.data);
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "This node is unreachable for the other members: %.*s", (int)error.size,
+                 error.data);
     }
     buffer_clear(&error);
 }

@@ -17,7 +17,7 @@ bool address_read_announced(const struct server *server, struct founding_address
         *announced = list[0];
         return true;
     }
-    buffer_append_format(error, "--announce '%s' is not one host:port", announce);
+    buffer_append_format(error, "--announce '%s' must be a single host:port", announce);
     return false;
 }
 
@@ -33,13 +33,13 @@ bool address_towards(const struct server *server, const struct founding_address 
         if (server->listeners[i].door == DOOR_PORT) listeners[count++] = server->listeners[i].fd;
     enum address_route route = address_find_route(member, listeners, count, own);
     if (route == ADDRESS_ROUTE_FOUND) return true;
-    buffer_append_format(error,
-                         route == ADDRESS_ROUTE_NOT_LISTENING
-                             ? "%s could not reach this node, which listens elsewhere: add the "
-                               "address that it has there to bind, or give --announce host:port"
-                             : "can't tell under which address %s reaches this node: say so by "
-                               "--announce host:port",
-                         member->host);
+    buffer_append_format(
+        error,
+        route == ADDRESS_ROUTE_NOT_LISTENING
+            ? "%s can't reach this node at any address that it listens on: add a reachable address "
+              "to bind, or set --announce host:port"
+            : "can't determine the address at which %s reaches this node: set --announce host:port",
+        member->host);
     return false;
 }
 

@@ -132,8 +132,8 @@ static const char *why_without_effect(const struct config *config, const struct 
     if ((config_rows[id].flags & CONFIG_REFUSED) != 0) return NULL; /* what it says is so */
     if ((config_rows[id].flags & CONFIG_AT_START) == 0) return config_rows[id].note;
     if (config_is_equal(config, wanted, id)) return NULL;
-    return "it is chosen at start: appendonly yes and appendfsync in the file of a node that is "
-           "alone; else the log is synced before each reply";
+    return "it applies only at start-up, on a single node with appendonly yes; otherwise every "
+           "write is synced before its reply";
 }
 
 /* What is accepted although it changes nothing is said in the log, and not shown as if it counted.

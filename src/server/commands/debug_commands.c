@@ -48,7 +48,7 @@ static void run_object(struct command_call *call) {
 
 /* A crash: nothing is flushed, no client is told. */
 static void run_crash(struct command_call *call) {
-    log_line(&call_server(call)->log, LOG_LEVEL_WARNING, "DEBUG SEGFAULT: this process ends now");
+    log_line(&call_server(call)->log, LOG_LEVEL_WARNING, "DEBUG SEGFAULT: crashing this process");
     volatile uintptr_t nowhere = 1;
     *(volatile char *)nowhere = 1;
 }

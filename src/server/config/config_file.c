@@ -85,7 +85,7 @@ static bool read_matching(struct config *config, const struct config_validator *
 static bool read_included(struct config *config, const struct config_validator *validator,
                           const char *pattern, uint32_t depth, struct buffer *error) {
     if (depth > INCLUDE_DEPTH_MAX) {
-        buffer_append_format(error, "files include each other more than %d deep",
+        buffer_append_format(error, "include directives are nested more than %d deep",
                              INCLUDE_DEPTH_MAX);
         return false;
     }
@@ -209,7 +209,7 @@ bool config_load(struct config *config, const struct config_validator *validator
     if (done && count > 0 && strncmp(arguments[0], "--", 2) != 0 &&
         config_find(bytes_of_text(arguments[0])) == CONFIG_ROW_COUNT) {
         buffer_append_format(error,
-                             "can't understand '%s': write hamok-server [/path/to/redis.conf] "
+                             "invalid argument '%s': usage: hamok-server [/path/to/redis.conf] "
                              "[--directive value …]",
                              arguments[0]);
         done = false;

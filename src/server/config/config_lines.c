@@ -7,9 +7,9 @@
 static const struct {
     const char *name, *error;
 } refused_directives[] = {
-    {"loadmodule", "there are no modules: remove it"},
+    {"loadmodule", "modules are not supported: remove it"},
     {"sentinel",
-     "there is no Sentinel to configure: nodes elect their leader themselves; remove it"},
+     "Sentinel is not supported, because the nodes elect their leader with Raft: remove it"},
 };
 
 static enum config_line refuse_unknown(struct bytes name, struct buffer *error) {
@@ -22,8 +22,9 @@ static enum config_line refuse_unknown(struct bytes name, struct buffer *error) 
     const char *nearest = config_nearest(name);
     for (size_t i = 0; i < name.size; i++) {
         if ((unsigned char)name.data[i] < 128) continue;
-        buffer_append_format(error, ": it holds a blank, a quote or a letter that only looks like "
-                                    "the usual one, type it again");
+        buffer_append_format(
+            error,
+            ": the name contains a space, a quote or a non-ASCII look-alike character, retype it");
         return CONFIG_LINE_WRONG;
     }
     if (nearest != NULL)

@@ -5,23 +5,24 @@
 #include "src/server/config/config_newer_rows.h"
 
 #define CONFIG_NOTE_REPLICATION                                                                    \
-    "nodes replicate through the Raft log; there is no link of Redis's kind to tune"
+    "nodes replicate through the Raft log, not through Redis replication"
 #define CONFIG_NOTE_LOG "the Raft log is always on and takes the place of the append-only file"
 #define CONFIG_NOTE_SNAPSHOT                                                                       \
-    "a snapshot is always checked, and a failed one loses nothing: the Raft log holds everything"
+    "snapshots always have a checksum, and a failed one loses nothing because the Raft log is "    \
+    "kept"
 #define CONFIG_NOTE_CLUSTER "nodes form one Raft cluster (--cluster), not a Redis Cluster"
-#define CONFIG_NOTE_EVICTION "the choice of what is evicted takes half a millisecond at most"
-#define CONFIG_NOTE_MEMORY "values are freed in small pieces on the loop; there is no other way"
-#define CONFIG_NOTE_DEFRAGMENTATION "memory is left where it lies"
-#define CONFIG_NOTE_THREADS "one thread runs commands and one writes the log"
-#define CONFIG_NOTE_MODULES "there are no modules"
-#define CONFIG_NOTE_SCRIPTS "every node runs each script itself, and ends it by lua-budget"
+#define CONFIG_NOTE_EVICTION "selecting keys to evict is limited to half a millisecond"
+#define CONFIG_NOTE_MEMORY "large values are always freed incrementally on the event loop"
+#define CONFIG_NOTE_DEFRAGMENTATION "active defragmentation is not supported"
+#define CONFIG_NOTE_THREADS "one thread executes commands and one writes the Raft log"
+#define CONFIG_NOTE_MODULES "modules are not supported"
+#define CONFIG_NOTE_SCRIPTS "every node executes each script, and lua-budget limits it"
 #define CONFIG_NOTE_COMPRESSION "lists are not compressed in memory"
-#define CONFIG_NOTE_TITLE "the process keeps the title it was started with"
-#define CONFIG_NOTE_EXPIRY "the leader expires keys through the log as they fall due"
-#define CONFIG_NOTE_SYSTEM "the system's own setting is left alone"
-#define CONFIG_NOTE_PACKED_LISTS "list-max-listpack-size says how long a list stays in one piece"
-#define CONFIG_NOTE_REDIS_TESTS "it serves the tests of Redis itself"
+#define CONFIG_NOTE_TITLE "the process title is never changed"
+#define CONFIG_NOTE_EXPIRY "the leader expires keys through the Raft log as soon as they are due"
+#define CONFIG_NOTE_SYSTEM "the operating system's setting is not changed"
+#define CONFIG_NOTE_PACKED_LISTS "list-max-listpack-size controls the encoding of lists"
+#define CONFIG_NOTE_REDIS_TESTS "it exists only for Redis's own tests"
 
 #define CONFIG_INTEGER_OF(low, high) .kind = CONFIG_INTEGER, .minimum = (low), .maximum = (high)
 #define CONFIG_MEMORY_OF(low, high) .kind = CONFIG_MEMORY, .minimum = (low), .maximum = (high)
@@ -70,11 +71,11 @@
     X(BIND_SOURCE_ADDR, "bind-source-addr", NULL, "",                                              \
       CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
     X(GOPHER_ENABLED, "gopher-enabled", NULL, "",                                                  \
-      CONFIG_FIXED | CONFIG_FILE_ONLY, "Gopher is not spoken, as in Redis 7.0", CONFIG_ANY_TEXT)   \
+      CONFIG_FIXED | CONFIG_FILE_ONLY, "Gopher is not supported, as in Redis 7.0", CONFIG_ANY_TEXT)\
     X(SOCKET_MARK_ID, "socket-mark-id", NULL, "0",                                                 \
       0, CONFIG_NOTE_SYSTEM, CONFIG_INTEGER_OF(0, UINT32_MAX))                                     \
     X(MAXMEMORY_CLIENTS, "maxmemory-clients", NULL, "0",                                           \
-      CONFIG_FIXED, "each client's buffers have bounds of their own", CONFIG_PERCENT)              \
+      CONFIG_FIXED, "client buffers are limited per client", CONFIG_PERCENT)                       \
     /* process */                                                                                  \
     X(DAEMONIZE, "daemonize", NULL, "no", 0, NULL, CONFIG_YES_NO)                                  \
     X(SUPERVISED, "supervised", NULL, "no", 0, NULL, CONFIG_CHOICE_OF(supervised))                 \
@@ -88,7 +89,7 @@
     X(DIR, "dir", NULL, ".", CONFIG_PROTECTED, NULL, CONFIG_ANY_TEXT)                              \
     X(HZ, "hz", NULL, "10", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(INT32_MIN, INT32_MAX))         \
     X(DYNAMIC_HZ, "dynamic-hz", NULL, "yes",                                                       \
-      CONFIG_MUTABLE, "the periodic work per call is bounded instead", CONFIG_YES_NO)              \
+      CONFIG_MUTABLE, "each run of the periodic work is limited instead", CONFIG_YES_NO)           \
     X(DISABLE_THP, "disable-thp", NULL, "yes", 0, NULL, CONFIG_YES_NO)                             \
     X(OOM_SCORE_ADJ, "oom-score-adj", NULL, "no",                                                  \
       CONFIG_MUTABLE, CONFIG_NOTE_SYSTEM, CONFIG_CHOICE_OF(oom_score))                             \
@@ -144,15 +145,15 @@
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(compatibility))                      \
     X(MAXMEMORY, "maxmemory", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))     \
     X(MAXMEMORY_POLICY, "maxmemory-policy", NULL, "noeviction",                                    \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(eviction))             \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(eviction))                           \
     X(MAXMEMORY_SAMPLES, "maxmemory-samples", NULL, "5",                                           \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, INT32_MAX))                       \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, INT32_MAX))                      \
     X(MAXMEMORY_EVICTION_TENACITY, "maxmemory-eviction-tenacity", NULL, "10",                      \
       CONFIG_MUTABLE, CONFIG_NOTE_EVICTION, CONFIG_INTEGER_OF(0, 100))                             \
     X(LFU_LOG_FACTOR, "lfu-log-factor", NULL, "10",                                                \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                       \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                      \
     X(LFU_DECAY_TIME, "lfu-decay-time", NULL, "1",                                                 \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                       \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                      \
     X(HASH_MAX_LISTPACK_ENTRIES, "hash-max-listpack-entries", "hash-max-ziplist-entries", "512",   \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
     X(HASH_MAX_LISTPACK_VALUE, "hash-max-listpack-value", "hash-max-ziplist-value", "64",          \
@@ -176,9 +177,9 @@
     X(LIST_COMPRESS_DEPTH, "list-compress-depth", NULL, "0",                                       \
       CONFIG_FIXED, CONFIG_NOTE_COMPRESSION, CONFIG_INTEGER_OF(0, INT32_MAX))                      \
     X(HLL_SPARSE_MAX_BYTES, "hll-sparse-max-bytes", NULL, "3000",                                  \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                           \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                       \
     X(STREAM_NODE_MAX_BYTES, "stream-node-max-bytes", NULL, "4096",                                \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                           \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                       \
     X(STREAM_NODE_MAX_ENTRIES, "stream-node-max-entries", NULL, "100",                             \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                          \
     X(STREAM_IDMP_DURATION, "stream-idmp-duration", NULL, "100",                                   \
@@ -186,7 +187,7 @@
     X(STREAM_IDMP_MAXSIZE, "stream-idmp-maxsize", NULL, "100",                                     \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, 10000))                          \
     X(ACTIVEREHASHING, "activerehashing", NULL, "yes",                                             \
-      CONFIG_MUTABLE, "tables grow by one bucket at a time, always", CONFIG_YES_NO)                \
+      CONFIG_MUTABLE, "hash tables always grow incrementally", CONFIG_YES_NO)                      \
     X(ACTIVE_EXPIRE_EFFORT, "active-expire-effort", NULL, "1",                                     \
       CONFIG_MUTABLE, CONFIG_NOTE_EXPIRY, CONFIG_INTEGER_OF(1, 10))                                \
     X(NOTIFY_KEYSPACE_EVENTS, "notify-keyspace-events", NULL, "",                                  \
@@ -204,7 +205,7 @@
     X(LAZYFREE_LAZY_USER_FLUSH, "lazyfree-lazy-user-flush", NULL, "no",                            \
       CONFIG_MUTABLE, CONFIG_NOTE_MEMORY, CONFIG_YES_NO)                                           \
     X(ACTIVEDEFRAG, "activedefrag", NULL, "no",                                                    \
-      CONFIG_FIXED | CONFIG_PROMISE, CONFIG_NOTE_DEFRAGMENTATION, CONFIG_YES_NO)                   \
+      CONFIG_FIXED | CONFIG_PROMISE, "memory is left where it lies", CONFIG_YES_NO)                \
     X(ACTIVE_DEFRAG_CYCLE_MIN, "active-defrag-cycle-min", NULL, "1",                               \
       CONFIG_MUTABLE, CONFIG_NOTE_DEFRAGMENTATION, CONFIG_INTEGER_OF(1, 99))                       \
     X(ACTIVE_DEFRAG_CYCLE_MAX, "active-defrag-cycle-max", NULL, "25",                              \
@@ -237,7 +238,7 @@
     X(LATENCY_TRACKING_INFO_PERCENTILES, "latency-tracking-info-percentiles", NULL, "50 99 99.9",  \
       CONFIG_MUTABLE, NULL, CONFIG_LIST_OF(percentiles))                                           \
     X(WATCHDOG_PERIOD, "watchdog-period", NULL, "0",                                               \
-      CONFIG_MUTABLE | CONFIG_HIDDEN, "the slow log tells which command held the others up",       \
+      CONFIG_MUTABLE | CONFIG_HIDDEN, "use SLOWLOG to find commands that block the server",        \
       CONFIG_INTEGER_OF(0, INT32_MAX))                                                             \
     X(USE_EXIT_ON_PANIC, "use-exit-on-panic", NULL, "no",                                          \
       CONFIG_MUTABLE | CONFIG_HIDDEN, CONFIG_NOTE_REDIS_TESTS, CONFIG_YES_NO)                      \
@@ -249,8 +250,8 @@
     X(APPENDFSYNC, "appendfsync", NULL, "always",                                                  \
       CONFIG_MUTABLE | CONFIG_AT_START, NULL, CONFIG_CHOICE_OF(append_sync))                       \
     X(APPENDFILENAME, "appendfilename", NULL, "appendonly.aof",                                    \
-      0, NULL, CONFIG_ANY_TEXT)                                                         \
-    X(APPENDDIRNAME, "appenddirname", NULL, "appendonlydir", 0, NULL, CONFIG_ANY_TEXT)  \
+      0, NULL, CONFIG_ANY_TEXT)                                                                    \
+    X(APPENDDIRNAME, "appenddirname", NULL, "appendonlydir", 0, NULL, CONFIG_ANY_TEXT)             \
     X(NO_APPENDFSYNC_ON_REWRITE, "no-appendfsync-on-rewrite", NULL, "no",                          \
       CONFIG_MUTABLE, CONFIG_NOTE_LOG, CONFIG_YES_NO)                                              \
     X(AUTO_AOF_REWRITE_PERCENTAGE, "auto-aof-rewrite-percentage", NULL, "100",                     \
@@ -258,7 +259,7 @@
     X(AUTO_AOF_REWRITE_MIN_SIZE, "auto-aof-rewrite-min-size", NULL, "64mb",                        \
       CONFIG_MUTABLE, CONFIG_NOTE_LOG, CONFIG_MEMORY_OF(0, INT64_MAX))                             \
     X(AOF_LOAD_TRUNCATED, "aof-load-truncated", NULL, "yes",                                       \
-      CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                              \
+      CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
     X(AOF_USE_RDB_PREAMBLE, "aof-use-rdb-preamble", NULL, "yes",                                   \
       CONFIG_MUTABLE, CONFIG_NOTE_LOG, CONFIG_YES_NO)                                              \
     X(AOF_TIMESTAMP_ENABLED, "aof-timestamp-enabled", NULL, "no",                                  \
@@ -287,7 +288,7 @@
       CONFIG_MUTABLE | CONFIG_HIDDEN, CONFIG_NOTE_REDIS_TESTS,                                     \
       CONFIG_INTEGER_OF(INT32_MIN, INT32_MAX))                                                     \
     X(LOADING_PROCESS_EVENTS_INTERVAL_BYTES, "loading-process-events-interval-bytes", NULL,        \
-      "2097152", CONFIG_MUTABLE | CONFIG_HIDDEN, "a dump is read in steps of its own size",        \
+      "2097152", CONFIG_MUTABLE | CONFIG_HIDDEN, "dumps are read in chunks of a fixed size",       \
       CONFIG_INTEGER_OF(1024, INT32_MAX))                                                          \
     /* replication of Redis's kind */                                                              \
     X(REPLICAOF, "replicaof", "slaveof", "",                                                       \
@@ -298,7 +299,7 @@
     X(MASTERAUTH, "masterauth", "primaryauth", "",                                                 \
       CONFIG_MUTABLE | CONFIG_SECRET, CONFIG_NOTE_REPLICATION, CONFIG_ANY_TEXT)                    \
     X(REPLICA_READ_ONLY, "replica-read-only", "slave-read-only", "no",                             \
-      CONFIG_FIXED, "every node takes writes", CONFIG_YES_NO)                                      \
+      CONFIG_FIXED, "every node accepts writes", CONFIG_YES_NO)                                    \
     X(REPLICA_SERVE_STALE_DATA, "replica-serve-stale-data", "slave-serve-stale-data", "no",        \
       CONFIG_FIXED, "reads are linearizable on every node; see raft-read-mode", CONFIG_YES_NO)     \
     X(REPLICA_PRIORITY, "replica-priority", "slave-priority", "100",                               \
@@ -312,7 +313,7 @@
     X(REPLICA_IGNORE_MAXMEMORY, "replica-ignore-maxmemory", "slave-ignore-maxmemory", "yes",       \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPLICA_IGNORE_DISK_WRITE_ERRORS, "replica-ignore-disk-write-errors", NULL, "no",            \
-      CONFIG_FIXED, "a failed write of the log is never ignored", CONFIG_YES_NO)                   \
+      CONFIG_FIXED, "a failed write to the Raft log is never ignored", CONFIG_YES_NO)              \
     X(REPLICA_LAZY_FLUSH, "replica-lazy-flush", "slave-lazy-flush", "no",                          \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPL_TIMEOUT, "repl-timeout", NULL, "60",                                                    \
@@ -334,9 +335,9 @@
     X(REPL_DISABLE_TCP_NODELAY, "repl-disable-tcp-nodelay", NULL, "no",                            \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(MIN_REPLICAS_TO_WRITE, "min-replicas-to-write", "min-slaves-to-write", "0",                  \
-      CONFIG_MUTABLE, "a write always waits for a majority", CONFIG_INTEGER_OF(0, INT32_MAX))      \
+      CONFIG_MUTABLE, "a write always waits for a quorum", CONFIG_INTEGER_OF(0, INT32_MAX))        \
     X(MIN_REPLICAS_MAX_LAG, "min-replicas-max-lag", "min-slaves-max-lag", "10",                    \
-      CONFIG_MUTABLE, "a write always waits for a majority", CONFIG_INTEGER_OF(0, INT32_MAX))      \
+      CONFIG_MUTABLE, "a write always waits for a quorum", CONFIG_INTEGER_OF(0, INT32_MAX))        \
     /* Redis Cluster */                                                                            \
     X(CLUSTER_ENABLED, "cluster-enabled", NULL, "no",                                              \
       CONFIG_REFUSED, "nodes form one Raft cluster: remove it, and use --cluster", CONFIG_YES_NO)  \

@@ -32,7 +32,7 @@ __attribute__((noreturn)) static void await_report(int report) {
     bool serves = bytes_equal(buffer_bytes(&text), BYTES("+"));
     if (!serves)
         fprintf(stderr, "hamok-server: %.*s\n", (int)text.size,
-                text.size > 0 ? text.data : "the daemon died before it could serve");
+                text.size > 0 ? text.data : "the daemon exited during start-up");
     _exit(serves ? 0 : 1);
 }
 
@@ -129,7 +129,8 @@ static bool send_to_systemd(const char *state) {
 void daemon_notify(const struct config *config, const struct log *log, const char *state) {
     if (wants_systemd(config)) {
         if (!send_to_systemd(state))
-            log_line(log, LOG_LEVEL_WARNING, "can't tell systemd '%s': %s", state, strerror(errno));
+            log_line(log, LOG_LEVEL_WARNING, "can't notify systemd of '%s': %s", state,
+                     strerror(errno));
     } else if (wants_upstart(config) && strncmp(state, "READY", 5) == 0) {
         raise(SIGSTOP); /* upstart waits for it and continues us */
     }

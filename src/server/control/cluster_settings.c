@@ -192,10 +192,11 @@ static void note_without_effect(struct server *server) {
         if (is_more_databases(id, wanted) && wanted > value_in_force(server, id)) continue;
         struct buffer value = {0};
         config_print_number(id, wanted, &value);
-        log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "Without effect: %s %.*s (the cluster's value counts; %s SET changes it)",
-                 config_rows[id].name, (int)value.size, value.data,
-                 id == CONFIG_DATABASES_ROW ? "RAFT" : "CONFIG");
+        log_line(
+            &server->log, LOG_LEVEL_NOTICE,
+            "Without effect: %s %.*s (the cluster's value takes precedence; %s SET changes it)",
+            config_rows[id].name, (int)value.size, value.data,
+            id == CONFIG_DATABASES_ROW ? "RAFT" : "CONFIG");
         buffer_clear(&value);
     }
 }
@@ -246,8 +247,9 @@ void cluster_settings_tend(struct server *server) {
 void cluster_settings_take_reply(struct server *server, struct bytes reply) {
     bool failed = reply.size > 0 && reply.data[0] == '-';
     if (failed)
-        log_line(&server->log, LOG_LEVEL_WARNING, "The file's settings were not taken over: %.*s",
-                 (int)reply.size, reply.data);
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "The configured cluster settings were not applied: %.*s", (int)reply.size,
+                 reply.data);
     server->cluster_settings->founding_begun |= !failed;
     if (!failed && server->founding_waits && make_founding(server) == 0)
         finish_if_understood(server);

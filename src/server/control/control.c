@@ -262,7 +262,7 @@ void server_undo(struct server *server, const struct config *before, const struc
     }
     bool is_about_password = !config_is_equal(&server->config, &wanted, CONFIG_REQUIREPASS_ROW);
     if (!server_reconfigure(server, &wanted, &wrong, &error))
-        log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG SET can't be undone: %s: %.*s",
+        log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG SET could not be rolled back: %s: %.*s",
                  config_rows[wrong].name, (int)error.size, error.data);
     else if (is_about_password)
         auth_cache_note_password(server);

@@ -82,9 +82,10 @@ static void close_answered(struct server *server, uint64_t now_us) {
         if (is_stuck || !is_owed(client)) client_close_later(client);
     }
     if (stuck > 0)
-        log_line(&server->log, LOG_LEVEL_WARNING,
-                 "%llu clients have taken none of their replies for a second: not waited for",
-                 (unsigned long long)stuck);
+        log_line(
+            &server->log, LOG_LEVEL_WARNING,
+            "Shutdown: not waiting for %llu clients that have not read their replies for a second",
+            (unsigned long long)stuck);
     clients_close_marked(server);
 }
 
@@ -142,7 +143,7 @@ bool server_tend_stop(struct server *server) {
     owed = server->client_count;
     if (is_over && owed > 0)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "%llu clients are not answered within shutdown-timeout: stopping all the same",
+                 "Shutdown: shutdown-timeout expired with %llu clients still waiting for replies",
                  (unsigned long long)owed);
     if (is_over || !runs(server) || (owed == 0 && has_told_all(server))) begin_closing(server);
     return has_closed || server->stop_phase != phase;

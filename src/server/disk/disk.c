@@ -91,8 +91,8 @@ struct disk {
 __attribute__((noreturn)) static void end_process(const struct disk *disk, const char *call,
                                                   const char *name) {
     log_line(disk->log, LOG_LEVEL_WARNING,
-             "%s of %s failed: %s. What the disk holds is unknown, so this node stops; mend the "
-             "disk and start it again.",
+             "%s of %s failed: %s. The state of the disk is unknown, so this node exits. Repair "
+             "the disk and restart the node.",
              call, name, strerror(errno));
     _exit(1);
 }
@@ -611,9 +611,8 @@ static const char *const thread_names[LANES] = {
 static void start_threads(struct disk *disk) {
     if (!priority_try())
         log_line(disk->log, LOG_LEVEL_NOTICE,
-                 "This process may not change priorities: a system-call filter ended the child "
-                 "that tried. So new log files and snapshots are written at the same priority as "
-                 "all else");
+                 "This process may not change thread priorities because of a system-call filter: "
+                 "new log segments and snapshots are written at normal priority");
     for (int i = 0; i < LANES; i++) {
         struct lane *lane = &disk->lanes[i];
         lane->disk = disk;
@@ -627,8 +626,8 @@ static enum error lock_directory(struct disk *disk, const char *directory, struc
     disk->lock = openat(disk->directory, "lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (disk->lock < 0) {
         buffer_append_format(problem,
-                             "the data directory %s can't be written: %s: make it writable for "
-                             "this user, or choose another --dir",
+                             "the data directory %s can't be written: %s: make it writable by this "
+                             "user, or choose another --dir",
                              directory, strerror(errno));
         return ERROR_IO;
     }
@@ -636,8 +635,8 @@ static enum error lock_directory(struct disk *disk, const char *directory, struc
     if (fcntl(disk->lock, F_SETLK, &lock) == 0) return ERROR_NONE;
     if (errno != EACCES && errno != EAGAIN) {
         buffer_append_format(problem,
-                             "the data directory %s can't be locked: %s: choose another --dir, on "
-                             "a file system that knows locks",
+                             "the data directory %s can't be locked: %s: choose a --dir on a file "
+                             "system that supports locks",
                              directory, strerror(errno));
         return ERROR_IO;
     }
@@ -645,13 +644,13 @@ static enum error lock_directory(struct disk *disk, const char *directory, struc
     bool known = fcntl(disk->lock, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK && lock.l_pid > 0;
     if (known) {
         buffer_append_format(problem,
-                             "the data directory %s is in use by process %d; stop that one first, "
-                             "or give this one another --dir",
+                             "the data directory %s is in use by process %d: stop that process, or "
+                             "choose another --dir",
                              directory, (int)lock.l_pid);
     } else {
         buffer_append_format(problem,
-                             "the data directory %s is in use by a process of another container or "
-                             "machine; stop that one first, or give this one another --dir",
+                             "the data directory %s is in use by a process in another container or "
+                             "on another machine: stop that process, or choose another --dir",
                              directory);
     }
     return ERROR_REFUSED;
@@ -661,8 +660,8 @@ static enum error lock_directory(struct disk *disk, const char *directory, struc
 static void look_at_directory(const struct disk *disk, const char *directory) {
     if (fsync(disk->directory) == 0 || !directory_has_no_sync(errno)) return;
     log_line(disk->log, LOG_LEVEL_WARNING,
-             "The file system of %s can't sync directories: after a loss of power files that were "
-             "new may be missing there, and what was acknowledged with them",
+             "The file system of %s can't sync directories: a power failure may lose new files and "
+             "the acknowledged writes in them. Use another file system",
              directory);
 }
 

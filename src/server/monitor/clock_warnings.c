@@ -18,11 +18,11 @@ static void note_jump(struct clock_warnings *logged, struct server *server) {
     logged->is_ahead = is_ahead;
     if (is_ahead)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "This machine's clock is %llu ms ahead of the log's time: keys expire by the "
-                 "log's time, which follows it at a tenth above its pace",
+                 "This machine's clock is %llu ms ahead of log time: keys expire by log time, "
+                 "which runs 10%% faster until it has caught up",
                  (unsigned long long)ahead_ms);
     else
-        log_line(&server->log, LOG_LEVEL_NOTICE, "The log's time has caught up with the clock");
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Log time has caught up with the clock");
 }
 
 static void note_offset(struct clock_warnings *logged, struct server *server) {
@@ -30,9 +30,9 @@ static void note_offset(struct clock_warnings *logged, struct server *server) {
     int64_t moved_ms = offset_ms - logged->offset_ms;
     if (logged->offset_is_known && moved_ms != 0)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "Wall time has moved %s by %lld ms, as the clocks of a majority have: keys that "
-                 "expire at a date follow it, those with a time to live do not",
-                 moved_ms > 0 ? "on" : "back", llabs(moved_ms));
+                 "Wall time has moved %s by %lld ms, following the clocks of a majority: this "
+                 "affects absolute expiry times, but not TTLs",
+                 moved_ms > 0 ? "forward" : "back", llabs(moved_ms));
     logged->offset_is_known = true;
     logged->offset_ms = offset_ms;
 }
@@ -52,8 +52,8 @@ static void note_error(struct clock_warnings *logged, struct server *server) {
     if (logged->is_wrong || now_us - logged->wrong_since_us < ERROR_US) return;
     logged->is_wrong = true;
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "This machine's clock is %lld ms %s the cluster's wall time, which the clocks of a "
-             "majority show: set it right",
+             "Clock skew: this machine's clock is %lld ms %s the cluster's wall time, which "
+             "follows the majority. Correct the clock",
              llabs(error_ms), error_ms > 0 ? "ahead of" : "behind");
 }
 

@@ -121,7 +121,8 @@ static void log_skip(const struct server *server, const struct skip *skip) {
     struct buffer text = {0};
     append_command(server, replica_command_name(server->replica, skip->command), skip->user, &text);
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "Skipped index %llu, record %u: %.*s crashed the apply. Decided %s at index %llu",
+             "Skipped index %llu, record %u: %.*s crashed the node that applied it. Decided %s at "
+             "index %llu",
              (unsigned long long)skip->position.index, skip->position.record, (int)text.size,
              text.data, reasons[skip->kind], (unsigned long long)skip->decided_index);
     buffer_clear(&text);

@@ -16,13 +16,16 @@ static void name_nodes(uint32_t nodes, char *text, size_t size) {
 /* Once, when the log has been read: what was found. */
 static void note_what_is_lost(struct server *server, const struct replica_repair *repair) {
     const char *supply =
-        "The others supply what is lost; until then this node neither votes nor "
-        "leads. What is no use any more is kept under names that begin with damaged-";
+        "This node recovers the lost data from its peers, and does not vote or lead until then. "
+        "Corrupt files are kept with the prefix damaged-. Check the disk";
     if (repair->damage[0] != '\0')
-        log_line(&server->log, LOG_LEVEL_WARNING, "%s/%s. %s", server->directory, repair->damage,
-                 repair->is_damaged ? supply : "The log has all of it");
+        log_line(&server->log, LOG_LEVEL_WARNING, "Corruption detected: %s/%s. %s",
+                 server->directory, repair->damage,
+                 repair->is_damaged ? supply
+                                    : "No data is lost: the state is rebuilt from the Raft log");
     if (repair->notice[0] != '\0')
-        log_line(&server->log, LOG_LEVEL_WARNING, "%s/%s", server->directory, repair->notice);
+        log_line(&server->log, LOG_LEVEL_WARNING, "Corruption detected: %s/%s", server->directory,
+                 repair->notice);
 }
 
 /* All have answered; lost_too: those that have lost their votes as well. */
@@ -32,13 +35,13 @@ static void tell_way_on(const struct server *server, uint32_t lost_too) {
     name_nodes(lost_too, names, sizeof(names));
     if (lost_too == 0)
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "All other members have told their terms: this node goes on in term %llu", term);
+                 "All other members have reported their terms: this node resumes in term %llu",
+                 term);
     else
-        log_line(
-            &server->log, LOG_LEVEL_NOTICE,
-            "All other members have told their terms, or that they have lost their votes as "
-            "well (%s): this node goes on in term %llu, beyond all that can have been voted in",
-            names, term);
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "All other members have reported their terms or the loss of their own vote files "
+                 "(%s): this node resumes in term %llu, above any term in which it may have voted",
+                 names, term);
 }
 
 void repair_log_tell(struct repair_log *logged, struct server *server) {
@@ -51,20 +54,20 @@ void repair_log_tell(struct repair_log *logged, struct server *server) {
         char missing[RAFT_NODES_MAX * 10];
         name_nodes(repair.untold, missing, sizeof(missing));
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "The vote is lost: this node says nothing until all other members have told their "
-                 "terms. Not yet: %s",
+                 "The vote files are lost or corrupt: this node does not participate until all "
+                 "other members have reported their terms. Waiting for %s",
                  missing);
     }
     if (!repair.vote_is_lost && logged->untold != 0) tell_way_on(server, repair.lost_too);
     logged->untold = repair.untold;
     if (logged->has_unreadable && repair.unreadable_index == 0)
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "What could not be read has left the log: the snapshot holds it");
+                 "Log compaction has replaced the corrupt entries with a snapshot");
     logged->has_unreadable = repair.unreadable_index != 0;
     if (logged->is_damaged && !repair.is_damaged)
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "All that this node's disk had lost has been supplied again, up to index %llu: it "
-                 "votes again",
+                 "Repair complete: the lost entries were re-replicated up to index %llu, and this "
+                 "node votes again",
                  (unsigned long long)repair.index);
     logged->is_damaged = repair.is_damaged;
 }

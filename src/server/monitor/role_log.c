@@ -2,7 +2,7 @@
  * that is cut off asks for votes again and again: only its first attempt is told. */
 #include "src/server/monitor/role_log.h"
 
-/* "no heartbeat came from node 2 for 812 ms" */
+/* "no heartbeat from node 2 for 812 ms" */
 static void print_cause(const struct raft_change *change, struct buffer *out) {
     buffer_append_format(out, "%s", raft_cause_text(change->cause));
     if (change->node != 0) buffer_append_format(out, " %u", change->node);
@@ -31,11 +31,11 @@ static void print_role(const struct raft_change *change, struct buffer *out) {
         buffer_append_format(out, "Became candidate in term %llu", term);
         return;
     case RAFT_LEADER:
-        buffer_append_format(out, "Became leader of term %llu", term);
+        buffer_append_format(out, "Became leader in term %llu", term);
         return;
     case RAFT_FOLLOWER:
         if (before->role == RAFT_LEADER)
-            buffer_append_format(out, "Stepped down, follower in term %llu", term);
+            buffer_append_format(out, "Stepped down to follower in term %llu", term);
         else if (after->leader != 0)
             buffer_append_format(out, "Became follower of node %u in term %llu", after->leader,
                                  term);
@@ -48,9 +48,9 @@ static void print_role(const struct raft_change *change, struct buffer *out) {
 
 static void print_transfer(const struct raft_change *change, struct buffer *out) {
     if (change->after.transfer_to != 0)
-        buffer_append_format(out, "Hands leadership over to node %u", change->after.transfer_to);
+        buffer_append_format(out, "Transferring leadership to node %u", change->after.transfer_to);
     else
-        buffer_append_format(out, "Goes on leading, not handing over to node %u any more",
+        buffer_append_format(out, "Aborted the leadership transfer to node %u",
                              change->before.transfer_to);
 }
 

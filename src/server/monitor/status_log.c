@@ -13,25 +13,24 @@ static const char *mend_of_log(const struct server *server) {
     enum journal_state state = journal_state(journal);
     bool is_shared = identity_known(&server->identity).count > 1;
     if (replica_could_not_read(server->replica))
-        return is_shared ? "nothing was changed, and the next start may be luckier. If it stays so "
-                           "look at the disk, and move that file away: the other nodes supply what "
-                           "is missing then"
-                         : "nothing was changed, and the next start may be luckier. If it stays so "
-                           "look at the disk, and restore the whole directory from a copy";
+        return is_shared ? "no file was modified. Restart the node. If the error persists, check "
+                           "the disk and move that file away: the node then recovers from its peers"
+                         : "no file was modified. Restart the node. If the error persists, check "
+                           "the disk and restore the data directory from a backup";
     if (state != JOURNAL_REFUSED && state != JOURNAL_DAMAGED) return NULL;
     switch (journal_error(journal)) {
     case ERROR_VERSION:
         return "start that version, or choose another --dir";
     case ERROR_FOREIGN:
-        return "bring back the files that belong together, or choose another --dir";
+        return "restore the files that belong to this node, or choose another --dir";
     default:
         break;
     }
     if (is_shared)
-        return "this node takes no part and changes nothing; the others go on while they are a "
-               "majority";
-    return "this node serves nothing and changes nothing: restore the whole directory from a copy, "
-           "or choose another --dir to start empty";
+        return "the data directory is corrupt. This node stops participating and modifies no "
+               "files; the cluster stays available while it has a quorum";
+    return "the data directory is corrupt. This node serves no data and modifies no files: restore "
+           "the directory from a backup, or choose another --dir to start empty";
 }
 
 /* A disk that failed, a log of others or of the future and a file that could not be read end the
@@ -40,13 +39,16 @@ bool status_log_trouble(const struct server *server, const char *trouble) {
     const char *mend = mend_of_log(server);
     if (journal_state(replica_journal(server->replica)) == JOURNAL_FAILED) {
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "%s. What the disk holds is unknown, so this node stops; mend the disk and start "
-                 "it again.",
+                 "%s. The state of the disk is unknown, so this node exits. Repair the disk and "
+                 "restart the node.",
                  trouble);
         return true;
     }
     if (mend == NULL) {
-        log_line(&server->log, LOG_LEVEL_WARNING, "%s", trouble);
+        struct replica_repair repair;
+        replica_get_repair(server->replica, &repair);
+        log_line(&server->log, LOG_LEVEL_WARNING, "Stopped participating%s: %s",
+                 repair.damage[0] != '\0' ? " because of corruption" : "", trouble);
         return false;
     }
     log_line(&server->log, LOG_LEVEL_WARNING, "%s/%s: %s", server->directory, trouble, mend);
@@ -74,14 +76,13 @@ void status_log_progress(struct status_log *logged, const struct server *server)
     }
     if (snapshot.receive_phase != REPLICA_RECEIVE_NOTHING) {
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "The cluster begins with data that this node has not: node %u is asked for them, "
-                 "%llu of %llu MiB have come",
+                 "Fetching the cluster's initial data from node %u: %llu of %llu MiB",
                  snapshot.receive_node, (unsigned long long)(snapshot.received >> 20),
                  (unsigned long long)megabytes(snapshot.receive_total));
         return;
     }
     struct journal_progress progress = journal_progress(replica_journal(server->replica));
-    log_line(&server->log, LOG_LEVEL_NOTICE, "Reading the log: %llu of about %llu MiB",
+    log_line(&server->log, LOG_LEVEL_NOTICE, "Reading the Raft log: %llu of about %llu MiB",
              (unsigned long long)megabytes(progress.done_bytes),
              (unsigned long long)megabytes(progress.total_bytes));
 }
@@ -91,21 +92,21 @@ void status_log_recovery(const struct server *server) {
     struct replica_snapshot_status snapshot = replica_snapshot_status(server->replica);
     if (snapshot.position.index > 0)
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 SNAPSHOT_NAME " was loaded: up to index %llu, "
-                               "%llu MiB",
+                 SNAPSHOT_NAME " loaded: up to index %llu, %llu MiB",
                  (unsigned long long)snapshot.position.index,
                  (unsigned long long)megabytes(snapshot.size));
     struct journal_progress progress = journal_progress(replica_journal(server->replica));
     if (progress.done_bytes > 0)
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "The log was read: %llu entries, %llu MiB (after %llu ms)",
+                 "Raft log loaded: %llu entries, %llu MiB (after %llu ms)",
                  (unsigned long long)raft_last_index(replica_raft(server->replica)),
                  (unsigned long long)megabytes(progress.done_bytes),
                  (unsigned long long)(clock_us() - server->started_us) / 1000);
     uint64_t torn_bytes = journal_torn_bytes(replica_journal(server->replica));
     if (torn_bytes == 0) return;
     log_line(&server->log, LOG_LEVEL_NOTICE,
-             "The log ended in a write that never became durable: its %llu bytes were cut off",
+             "Truncated a torn write of %llu bytes at the end of the Raft log; no acknowledged "
+             "write is lost",
              (unsigned long long)torn_bytes);
 }
 
@@ -115,11 +116,11 @@ void status_log_disk(struct status_log *logged, const struct server *server) {
     logged->disk_is_full = is_full;
     if (is_full)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "No space left in %s for the log: make room. Reads go on; writes do as soon as "
-                 "there is",
+                 "No space left in %s for the Raft log (disk full). Reads continue, and writes "
+                 "resume when you free disk space",
                  server->directory);
     else
-        log_line(&server->log, LOG_LEVEL_NOTICE, "There is space for the log again");
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Disk space is available again: writes resume");
 }
 
 /* What another node misses can't be read here. It asks again and again: each damage is told once.
@@ -133,8 +134,8 @@ void status_log_fetches(struct status_log *logged, const struct server *server) 
     if (hash == logged->fetch_problem_hash) return;
     logged->fetch_problem_hash = hash;
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "%s/%s: another node needs what stands there. This node lets another one lead, if it "
-             "can, and makes a snapshot in the place of that part of its log",
+             "Corruption detected while reading entries for a follower: %s/%s. This node transfers "
+             "leadership if possible, and compacts that part of the Raft log. Check the disk",
              server->directory, problem);
 }
 
@@ -152,15 +153,15 @@ static void note_receipt(struct status_log *logged, const struct server *server,
         return;
     case REPLICA_RECEIVE_RESUMING:
         log_line(log, LOG_LEVEL_NOTICE,
-                 "The snapshot that node %u sends, up to index %llu, is here in part: looking at "
-                 "%llu MiB of it, to go on there",
+                 "Resuming the snapshot transfer from node %u, up to index %llu: verifying the "
+                 "%llu MiB already received",
                  status->receive_node, (unsigned long long)status->receive_position.index,
                  (unsigned long long)megabytes(status->receive_total));
         return;
     case REPLICA_RECEIVE_FETCHING:
         log_line(log, LOG_LEVEL_NOTICE,
-                 "This node has fallen behind the log: node %u sends its snapshot up to index "
-                 "%llu: %llu of %llu MiB",
+                 "The entries that this node needs were compacted: receiving a snapshot from node "
+                 "%u, up to index %llu: %llu of %llu MiB",
                  status->receive_node, (unsigned long long)status->receive_position.index,
                  (unsigned long long)(status->received >> 20),
                  (unsigned long long)megabytes(status->receive_total));
@@ -184,11 +185,10 @@ static void note_reloads(struct status_log *logged, const struct server *server,
                  "This node has reloaded its own snapshot and Raft log");
     logged->reloads = reloads;
     if (status->reloads_failed != logged->reloads_failed)
-        log_line(
-            &server->log, LOG_LEVEL_WARNING,
-            "Can't reload this node's data: %s. It answers -LOADING, tries again, and asks the "
-            "leader for a snapshot",
-            status->reload_problem);
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Can't reload this node's data: %s. It returns -LOADING, retries, and requests a "
+                 "snapshot from the leader",
+                 status->reload_problem);
     logged->reloads_failed = status->reloads_failed;
 }
 
@@ -197,15 +197,14 @@ void status_log_transfers(struct status_log *logged, const struct server *server
     uint64_t installed = replica_statistics(server->replica)->snapshots_installed;
     if (installed != logged->installed)
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "A received snapshot has taken the place of this node's state: up to index %llu, "
-                 "%llu MiB",
+                 "Installed the received snapshot: up to index %llu, %llu MiB",
                  (unsigned long long)status.position.index,
                  (unsigned long long)megabytes(status.size));
     logged->installed = installed;
     if (status.receives_failed != logged->receives_failed)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "A received snapshot is of no use: %s. This node keeps what it has, and asks "
-                 "again",
+                 "Discarded the received snapshot: %s. This node keeps its data and requests the "
+                 "snapshot again",
                  status.receive_problem);
     logged->receives_failed = status.receives_failed;
     note_receipt(logged, server, &status);
@@ -219,11 +218,11 @@ void status_log_lapses(const struct server *server) {
         char who[32] = "This node";
         if (!own) snprintf(who, sizeof(who), "Node %u", lapse.node);
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "%s has lost entries that it had acknowledged as durable: up to index %llu; it "
-                 "has none behind %llu. %s. Look after its disk: it forgets what was synced, runs "
-                 "with raft-fsync no, or was put back to an earlier state",
+                 "%s has lost entries that it had acknowledged as durable: it acknowledged index "
+                 "%llu, but its log ends at %llu. %s. Check its disk: it loses synced writes, runs "
+                 "with raft-fsync no, or was restored to an earlier state",
                  who, (unsigned long long)lapse.acknowledged, (unsigned long long)lapse.kept,
-                 own ? "It neither votes nor campaigns until its leader has supplied them again"
-                     : "It is supplied again, and not counted until then");
+                 own ? "It does not vote or campaign until the leader has re-replicated them"
+                     : "It does not count towards the quorum until they are re-replicated");
     }
 }

@@ -171,13 +171,13 @@ static void tell_of_use(struct credentials *credentials) {
     const char *path = CONFIG_STRING(credentials->config, TLS_CERT_FILE);
     if (contexts->clients == NULL && contexts->accepting == NULL)
         log_line(credentials->log, LOG_LEVEL_NOTICE,
-                 "Nobody gets the certificate %s: there is neither a tls-port nor an authority for "
-                 "other nodes (tls-ca-cert-file)",
+                 "The certificate %s is unused: set tls-port for clients, or a CA "
+                 "(tls-ca-cert-file) for peers",
                  path);
     else
         log_line(credentials->log, LOG_LEVEL_NOTICE,
-                 "New connections%s get the certificate that %s holds now",
-                 contexts->clients == NULL ? " of other nodes" : "", path);
+                 "New connections%s use the reloaded certificate %s",
+                 contexts->clients == NULL ? " from peers" : "", path);
 }
 
 static const char *path_of(const struct credentials *credentials, enum certificate which) {
@@ -229,8 +229,7 @@ static void reload(struct credentials *credentials, bool is_retry) {
         credentials_clear(&contexts);
         if (!is_retry)
             log_line(credentials->log, LOG_LEVEL_WARNING,
-                     "The files of the tls- directives can't be used, what they held before stays "
-                     "in force: %.*s",
+                     "Can't reload the TLS files, keeping the previous certificates: %.*s",
                      (int)error.size, error.data);
     }
     memcpy(credentials->loaded, before, sizeof(before));

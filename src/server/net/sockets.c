@@ -135,7 +135,7 @@ bool sockets_set_source(int fd, int family, const char *source) {
 static const char *why_taken(const struct sockaddr_un *address) {
     struct stat status;
     if (stat(address->sun_path, &status) == 0 && !S_ISSOCK(status.st_mode))
-        return "there is a file that is no socket";
+        return "the file exists and is not a socket";
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     int reason = 0;
     if (fd < 0 || connect(fd, (const struct sockaddr *)address, sizeof(*address)) != 0)
@@ -143,7 +143,7 @@ static const char *why_taken(const struct sockaddr_un *address) {
     if (fd >= 0) close(fd);
     if (reason == ECONNREFUSED || reason == ENOENT) return NULL;
     bool is_alive = reason == 0 || reason == EAGAIN || reason == EPROTOTYPE;
-    return is_alive ? "a server that runs uses it" : strerror(reason);
+    return is_alive ? "a running server uses it" : strerror(reason);
 }
 
 /* Leaves *group unchanged if no name is given. */

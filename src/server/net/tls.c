@@ -161,8 +161,7 @@ static bool choose_protocols(SSL_CTX *ssl, const char *text, struct buffer *erro
         size_t size = strcspn(at, " ");
         if (size > 0 && !find_protocol((struct bytes){at, size}, &without))
             return refuse(error,
-                          "tls-protocols: '%.*s' is none of TLSv1, TLSv1.1, TLSv1.2 and "
-                          "TLSv1.3",
+                          "tls-protocols: '%.*s' is not one of TLSv1, TLSv1.1, TLSv1.2 and TLSv1.3",
                           (int)size, at);
         at += size;
         at += strspn(at, " ");
@@ -183,8 +182,8 @@ static bool load_certificate(SSL_CTX *ssl, const struct tls_settings *settings,
                              struct buffer *error) {
     const char *certificate = settings->certificate, *key = settings->key;
     const char *prefix = settings->is_client_certificate ? "tls-client" : "tls";
-    if (!is_given(certificate)) return refuse(error, "%s-cert-file is needed for TLS", prefix);
-    if (!is_given(key)) return refuse(error, "%s-key-file is needed for TLS", prefix);
+    if (!is_given(certificate)) return refuse(error, "%s-cert-file is required for TLS", prefix);
+    if (!is_given(key)) return refuse(error, "%s-key-file is required for TLS", prefix);
     SSL_CTX_set_default_passwd_cb(ssl, give_password);
     SSL_CTX_set_default_passwd_cb_userdata(ssl, (void *)(uintptr_t)settings->key_password);
     if (SSL_CTX_use_certificate_chain_file(ssl, certificate) != 1)
@@ -193,7 +192,8 @@ static bool load_certificate(SSL_CTX *ssl, const struct tls_settings *settings,
         return refuse(error, "%s-key-file %s: %s", prefix, key, reason_of_failure());
     /* An EC key beside an RSA certificate would be taken, and then nobody could connect. */
     if (SSL_CTX_check_private_key(ssl) != 1)
-        return refuse(error, "%s-key-file %s is not the key of %s", prefix, key, certificate);
+        return refuse(error, "%s-key-file %s does not match the certificate %s", prefix, key,
+                      certificate);
     SSL_CTX_set_default_passwd_cb_userdata(ssl, NULL);
     return true;
 }
@@ -221,8 +221,7 @@ static bool load_authorities(SSL_CTX *ssl, const struct tls_settings *settings,
     if (file == NULL && directory == NULL) {
         if (mode == SSL_VERIFY_NONE) return true;
         return refuse(error,
-                      "%s: who signs their certificates? Give tls-ca-cert-file or "
-                      "tls-ca-cert-dir, or set it to no",
+                      "%s requires a CA: set tls-ca-cert-file or tls-ca-cert-dir, or set it to no",
                       settings->directive);
     }
     if (SSL_CTX_load_verify_locations(ssl, file, directory) == 1) return true;
@@ -369,7 +368,8 @@ enum tls_progress tls_greet(struct tls *tls, struct buffer *reason) {
     }
     const char *text = reason_of_failure();
     if (tls->problem != 0) text = strerror(tls->problem);
-    if (tls->has_ended) text = tls_is_dialled(tls) ? "connection closed" : "the client has left";
+    if (tls->has_ended)
+        text = tls_is_dialled(tls) ? "connection closed" : "the client closed the connection";
     buffer_append_format(reason, "%s", text);
     long verdict = SSL_get_verify_result(tls->ssl);
     if (verdict != X509_V_OK)
@@ -435,8 +435,9 @@ static void append_names(const X509 *certificate, struct buffer *out) {
 void tls_describe_names(const struct tls *tls, const char *host, struct buffer *out) {
     const X509 *other = tls->rejected != NULL ? tls->rejected : SSL_get0_peer_certificate(tls->ssl);
     if (host != NULL) buffer_append_format(out, "expected name %s; ", host);
-    buffer_append_format(out, other != NULL ? "its certificate names "
-                                            : "no certificate received; this node's names ");
+    buffer_append_format(out, other != NULL
+                                  ? "its certificate names "
+                                  : "no certificate received; this node's certificate names ");
     append_names(other != NULL ? other : SSL_get_certificate(tls->ssl), out);
 }
 

@@ -118,7 +118,7 @@ static uint64_t deadline_us(const struct tls_worker *worker, const struct greeti
 static bool is_late(const struct tls_worker *worker, struct greeting *greeting, uint64_t now_us) {
     if (now_us < deadline_us(worker, greeting)) return false;
     greeting->has_failed = true;
-    buffer_append_format(&greeting->reason, "the handshake took too long");
+    buffer_append_format(&greeting->reason, "the handshake timed out");
     return true;
 }
 

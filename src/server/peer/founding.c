@@ -156,9 +156,9 @@ static enum founding_decision take_over(const struct founding *founding, uint32_
     if (!founding->prepared || !same_id(founding->promised, answer->cluster)) {
         return refuse(
             text,
-            "%s:%u belongs to a cluster that does not know this node's data directory: it may have "
-            "voted under another identity, so an empty one must not take its place. Bring the old "
-            "directory back; if it is lost, " MEND_REPLACE("id") " %s:%u instead of --cluster",
+            "%s:%u belongs to a cluster that does not know this node's data directory. An empty "
+            "directory must not replace a member's, which holds its votes. Restore the original "
+            "directory or, if it is lost, run " MEND_REPLACE("id") " %s:%u instead of --cluster",
             address->host, address->port, address->host, address->port);
     }
     for (uint32_t i = 0; i < answer->member_count; i++) {
@@ -171,8 +171,10 @@ static enum founding_decision take_over(const struct founding *founding, uint32_
         identity->member_count = answer->member_count;
         return FOUNDING_DONE;
     }
-    return refuse(text, "%s:%u names this node's cluster without this node: its answer is damaged",
-                  address->host, address->port);
+    return refuse(
+        text,
+        "%s:%u sent an invalid response: it names this node's cluster but does not list this node",
+        address->host, address->port);
 }
 
 /* All have answered; nobody has founded. */
@@ -182,8 +184,8 @@ static enum founding_decision go_on(const struct founding *founding, struct iden
         for (uint32_t k = 0; k < i; k++) {
             if (!same_id(uuid_at(founding, i), uuid_at(founding, k))) continue;
             return refuse(text,
-                          "%s:%u and %s:%u answer with the same identity: two addresses of one "
-                          "node, or a copied data directory",
+                          "%s:%u and %s:%u report the same identity: they are two addresses of one "
+                          "node, or a data directory was copied",
                           founding->list[k].host, founding->list[k].port, founding->list[i].host,
                           founding->list[i].port);
         }
@@ -192,8 +194,8 @@ static enum founding_decision go_on(const struct founding *founding, struct iden
     uint32_t pair[2];
     if (!find_initial(founding, &initial, pair)) {
         return refuse(text,
-                      "%s:%u and %s:%u bring different data (dump.rdb): leave the one that counts, "
-                      "on one node or the same on several, and move the other away",
+                      "%s:%u and %s:%u have different initial data (dump.rdb): keep the right "
+                      "dump, on one node or identical on several, and move the other away",
                       founding->list[pair[0]].host, founding->list[pair[0]].port,
                       founding->list[pair[1]].host, founding->list[pair[1]].port);
     }
@@ -207,9 +209,9 @@ static enum founding_decision go_on(const struct founding *founding, struct iden
         agree = answer->phase == IDENTITY_EMPTY || same_id(answer->cluster, identity->cluster);
     }
     if (!agree) {
-        return refuse(text, "a data directory was replaced while the cluster was being founded: "
-                            "bring the old one back. If that can't be and no node's log says "
-                            "'Founded', empty the directories of all nodes and start them again");
+        return refuse(text, "a data directory was replaced during bootstrap: restore the original. "
+                            "If that is impossible and no node has logged 'Bootstrapped', empty "
+                            "the data directories of all nodes and restart them");
     }
     if (all_prepared) return FOUNDING_DONE;
     identity->phase = IDENTITY_PREPARED;
@@ -226,7 +228,7 @@ enum founding_decision founding_decide(const struct founding *founding, struct i
         if (answer->phase == IDENTITY_FOUNDED) return take_over(founding, i, identity, text);
         if (answer->list_hash != list_hash) {
             return refuse(text,
-                          "%s:%u was given another --cluster list: give all nodes the same one",
+                          "%s:%u has a different --cluster list: use the same list on all nodes",
                           founding->list[i].host, founding->list[i].port);
         }
         answered++;
@@ -238,9 +240,9 @@ enum founding_decision founding_decide(const struct founding *founding, struct i
 static const char *what_is_missing(const struct founding *founding, uint32_t position,
                                    const char *problem) {
     if (position == founding->self) return NULL;
-    if (!founding->answered[position]) return problem[0] != '\0' ? problem : "no answer yet";
+    if (!founding->answered[position]) return problem[0] != '\0' ? problem : "no response yet";
     bool promised = founding->answers[position].phase != IDENTITY_EMPTY;
-    return founding->prepared && !promised ? "waits itself: see its log" : NULL;
+    return founding->prepared && !promised ? "also waiting: see its server log" : NULL;
 }
 
 bool founding_describe(const struct founding *founding, const char *const *problems,
@@ -249,12 +251,13 @@ bool founding_describe(const struct founding *founding, const char *const *probl
     for (uint32_t i = 0; i < founding->count; i++) {
         const char *missing = what_is_missing(founding, i, problems[i]);
         if (missing == NULL) continue;
-        buffer_append_format(&line, "%s %s:%u (%s)", line.size > 0 ? "," : "founding waits for",
+        buffer_append_format(&line, "%s %s:%u (%s)",
+                             line.size > 0 ? "," : "bootstrap is waiting for",
                              founding->list[i].host, founding->list[i].port, missing);
     }
     bool waits = line.size > 0;
-    buffer_append_format(&line, "; all nodes of the --cluster list have to run, with the same list "
-                                "and raft-secret, and reach each other's port + 10000");
+    buffer_append_format(&line, "; all nodes in --cluster must be running with the same list and "
+                                "raft-secret, and reach each other's peer port (port + 10000)");
     snprintf(text, FOUNDING_TEXT_SIZE, "%.*s", (int)line.size, line.data);
     buffer_clear(&line);
     return waits;

@@ -87,8 +87,8 @@ const char *describe_other_host(const struct link *link, const char *host,
     struct buffer names = {0};
     tls_describe_names(link->stream.tls, host, &names);
     snprintf(text, FOUNDING_TEXT_SIZE,
-             "shows a certificate that does not name its address (%.*s): give it one that does, or "
-             "all nodes a raft-secret",
+             "presented a certificate that does not match its address (%.*s): issue one that does, "
+             "or set raft-secret on all nodes",
              (int)names.size, names.data);
     buffer_clear(&names);
     return text;
@@ -102,14 +102,14 @@ static const char no_member[] = "is not a member of this cluster";
 static const char *member_problem(const struct peers *peers, const struct hello *hello,
                                   uint32_t expected_id) {
     if (hello->id == 0 || hello->id > RAFT_NODES_MAX) return no_member;
-    if (expected_id != 0 && expected_id != hello->id) return "is another node than was looked for";
+    if (expected_id != 0 && expected_id != hello->id) return "is not the expected node";
     if (hello->id - 1 == peers->self)
-        return "claims to be this node: two processes of one directory";
+        return "claims to be this node: two processes use the same data directory";
     const struct peer *peer = &peers->peer[hello->id - 1];
     if (!peer->used) return no_member;
     if (memcmp(peer->uuid, hello->node, IDENTITY_ID_SIZE) == 0) return NULL;
-    return "has another data directory than the member it claims to be: bring the old one back, "
-           "or " MEND_REPLACE("id");
+    return "has a different data directory than the member it claims to be: restore the original, "
+           "or run " MEND_REPLACE("id");
 }
 
 /* Why the other node cannot be talked to; NULL if it can. */

@@ -54,7 +54,7 @@ bool take_join(struct link *link, struct bytes body) {
     if (is_at_host(link, question.self.host)) {
         peers->handlers.join_asked(peers->handlers.context, &question, &answer);
     } else {
-        static const char refusal[] = "the cluster refuses this node: it ";
+        static const char refusal[] = "the cluster rejected this node: it ";
         char text[FOUNDING_TEXT_SIZE];
         complain_of_accepted(link, describe_other_host(link, question.self.host, text));
         snprintf(answer.text, sizeof(answer.text), "%s%.*s", refusal,
@@ -180,13 +180,14 @@ static void look_at_question(struct link *link, const struct founding_answer *qu
             is_member |= peer->used && memcmp(peer->uuid, question->node, IDENTITY_ID_SIZE) == 0;
         }
         if (!is_member) {
-            complain_of_accepted(link, "wants to found a cluster, and its data directory is not "
-                                       "that of a member of ours: bring the old one back");
+            complain_of_accepted(link, "is trying to bootstrap a cluster, and its data directory "
+                                       "is not that of a member: restore the original directory");
         }
         return; /* Its time runs: one answer is enough for it. */
     }
     if (question->list_hash != peers->guest->list_hash) {
-        complain_of_accepted(link, "was given another --cluster list: give all nodes the same one");
+        complain_of_accepted(link,
+                             "has a different --cluster list: use the same list on all nodes");
     }
     await_question(link);
 }
@@ -241,8 +242,8 @@ void ask_as_guest(struct link *link) {
 static void look_at_joining(struct peers *peers) {
     const struct peer *peer = &peers->peer[0];
     char text[FOUNDING_TEXT_SIZE];
-    snprintf(text, sizeof(text), "waits to be let in by %s:%u: %s", peer->status.host,
-             peer->status.port, peer->problem[0] == '\0' ? "no answer yet" : peer->problem);
+    snprintf(text, sizeof(text), "waiting for admission by %s:%u: %s", peer->status.host,
+             peer->status.port, peer->problem[0] == '\0' ? "no response yet" : peer->problem);
     complain(peers, &peers->guest->missing, text);
 }
 

@@ -265,7 +265,7 @@ static bool begins_with_tls(struct link *link) {
         greet(link, tls_create(context, link->stream.fd));
         return true;
     }
-    complain_of_accepted(link, "speaks TLS, and this node has no certificate: set tls-cert-file, "
+    complain_of_accepted(link, "uses TLS, but this node has no certificate: set tls-cert-file, "
                                "tls-key-file and tls-ca-cert-file");
     link_close(link);
     return true;
@@ -451,8 +451,9 @@ static void on_timer(struct ev_loop *loop, ev_timer *watcher, int events) {
         ask_as_guest(link);
     } else {
         if (!link->accepted) {
-            note_problem(link, link->state == LINK_CONNECTING ? "can't connect: no answer"
-                                                              : "does not answer");
+            note_problem(link, link->state == LINK_CONNECTING
+                                   ? "unreachable: the connection timed out"
+                                   : "does not respond");
         }
         link_close(link); /* it took too long */
     }

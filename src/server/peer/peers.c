@@ -176,8 +176,7 @@ static void on_taken(void *context, int fd) {
 static void on_not_taken(void *context, int reason) {
     struct peers *peers = context;
     char text[FOUNDING_TEXT_SIZE];
-    snprintf(text, sizeof(text), "can't take in a connection of another node: %s",
-             strerror(reason));
+    snprintf(text, sizeof(text), "can't accept a peer connection: %s", strerror(reason));
     complain(peers, &peers->not_accepted, text);
 }
 

@@ -48,11 +48,10 @@ bool aof_import_choose(struct server *server, struct buffer *error) {
     if ((size_t)snprintf(name, size, "%s/%s%s", folder, file, manifest_end) >= size) name[0] = '\0';
     if (!is_filled_file(name)) {
         if (folder[0] != '\0' && has_files(folder)) {
-            buffer_append_format(
-                error,
-                "%s holds Redis's %s without its manifest: bring that back, or move "
-                "%s away, and start again; or choose another --dir",
-                server->directory, folder, folder);
+            buffer_append_format(error,
+                                 "%s contains the Redis AOF %s without its manifest: restore the "
+                                 "manifest or move %s away, then restart; or choose another --dir",
+                                 server->directory, folder, folder);
             return false;
         }
         if (!is_filled_file(file)) return true;
@@ -62,8 +61,8 @@ bool aof_import_choose(struct server *server, struct buffer *error) {
     if (!is_said && has_dump) {
         buffer_append_format(
             error,
-            "%s holds Redis's %s and %s, one of which is old: say appendonly yes to "
-            "begin with the first, appendonly no to begin with the second",
+            "%s contains both %s and %s from Redis, and one may be stale: set appendonly yes to "
+            "import the first, or appendonly no to import the second",
             server->directory, name, dump);
         return false;
     }

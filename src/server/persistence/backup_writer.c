@@ -119,7 +119,7 @@ static bool keep_foreign(struct backup_writer *backup, enum known_dump_kind kind
     bool done = known_dumps_keep(backup->name, &kept);
     if (done)
         log_line(&backup->server->log, LOG_LEVEL_WARNING, "%s, %s, is kept as %s", backup->name,
-                 kind == DUMP_TAKEN ? "which this node began with"
+                 kind == DUMP_TAKEN ? "which this node imported"
                                     : "which this server did not write",
                  kept.data);
     buffer_clear(&kept);
@@ -166,7 +166,7 @@ static bool write_dump(struct backup_writer *backup) {
         return false;
     }
     if (make_copy(backup) && put_in_place(backup)) {
-        log_line(&backup->server->log, LOG_LEVEL_NOTICE, "%s is a copy of it", backup->name);
+        log_line(&backup->server->log, LOG_LEVEL_NOTICE, "Saved the snapshot as %s", backup->name);
         return true;
     }
     int reason = errno;
@@ -179,10 +179,11 @@ static void tell_failure(struct backup_writer *backup) {
     const char *why = strerror(errno);
     backup->error = errno == ENOSPC || errno == EDQUOT ? ERROR_DISK_FULL : ERROR_IO;
     if (errno == ECANCELED) return;
-    if (errno == EEXIST) why = "that name is of the node's own files: choose another dbfilename";
+    if (errno == EEXIST)
+        why = "that name is reserved for the node's own files: choose another dbfilename";
     if (backup->error == ERROR_DISK_FULL)
-        why = "there is no room for a copy of " SNAPSHOT_NAME
-              ": make room, or choose dbfilename " SNAPSHOT_NAME ", which needs none";
+        why = "not enough disk space for a copy of " SNAPSHOT_NAME
+              ": free disk space, or set dbfilename to " SNAPSHOT_NAME ", which needs no copy";
     log_line(&backup->server->log, LOG_LEVEL_WARNING, "Can't write %s/%s: %s",
              backup->server->directory, backup->name, why);
 }

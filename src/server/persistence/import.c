@@ -97,11 +97,11 @@ static bool run(struct import *import, bool (*step)(struct import *import)) {
 static bool fail(struct import *import, const char *what) {
     import->failed = true;
     bool has_node = access("node", F_OK) == 0;
-    buffer_append_format(import->error,
-                         "%s/%s can't be taken over: %s: move it away to start %s, or choose "
-                         "another --dir",
-                         import->server->directory, import->name, what,
-                         has_node ? "with what is here" : "empty");
+    buffer_append_format(
+        import->error,
+        "%s/%s can't be imported: %s: move it away to start %s, or choose another --dir",
+        import->server->directory, import->name, what,
+        has_node ? "with the existing data" : "empty");
     return true;
 }
 
@@ -113,7 +113,7 @@ static bool fail_to_read(struct import *import, const char *path) {
     if (cause == EACCES)
         file_explain_denial(path, import->error);
     else
-        buffer_append_format(import->error, "%s: fix that, and start again", strerror(cause));
+        buffer_append_format(import->error, "%s: fix the cause and restart", strerror(cause));
     return true;
 }
 
@@ -159,12 +159,12 @@ static bool finish_reading(struct import *import) {
     if (rdb_reader_is_of_redis_8(import->reader)) bootstrap_prefer_redis_8(import->server);
     take_digest(import);
     struct rdb_read_statistics statistics = rdb_reader_statistics(import->reader);
-    log_line(&import->server->log, LOG_LEVEL_NOTICE, "%s was read: %llu keys, %llu MiB",
+    log_line(&import->server->log, LOG_LEVEL_NOTICE, "Imported %s: %llu keys, %llu MiB",
              import->name, (unsigned long long)statistics.keys,
              (unsigned long long)((import->size + (1 << 20) - 1) >> 20));
     if (statistics.keys_empty + statistics.keys_expired > 0)
         log_line(&import->server->log, LOG_LEVEL_NOTICE,
-                 "Left out of it, as Redis does: %llu keys without elements, %llu that expired "
+                 "Skipped during the import, as in Redis: %llu empty keys, %llu keys that expired "
                  "before 1970",
                  (unsigned long long)statistics.keys_empty,
                  (unsigned long long)statistics.keys_expired);
@@ -194,7 +194,7 @@ static bool finish_log(struct import *import) {
     if (statistics.has_newer_base) bootstrap_prefer_redis_8(import->server);
     take_digest(import);
     log_line(&import->server->log, LOG_LEVEL_NOTICE,
-             "%s was read: %llu commands ran behind its base, %llu MiB", import->name,
+             "Imported %s: replayed %llu commands after its base, %llu MiB", import->name,
              (unsigned long long)statistics.commands,
              (unsigned long long)((import->size + (1 << 20) - 1) >> 20));
     if (statistics.failed_scripts > 0)
@@ -211,8 +211,8 @@ static const char *part_name(const struct import *import) {
 static bool fail_in_part(struct import *import, const char *what) {
     import->failed = true;
     buffer_append_format(import->error,
-                         "%s/%s can't be taken over: %s; nothing was imported: load the AOF with "
-                         "the server that wrote it, run SAVE, and start with that dump instead",
+                         "%s/%s can't be imported: %s; nothing was imported: load the AOF with the "
+                         "server that wrote it, run SAVE, and start with that dump instead",
                          import->server->directory, part_name(import), what);
     return true;
 }
@@ -220,7 +220,7 @@ static bool fail_in_part(struct import *import, const char *what) {
 static bool fail_torn(struct import *import, uint64_t torn) {
     char what[96];
     uint64_t size = (uint64_t)lseek(import->fd, 0, SEEK_CUR);
-    snprintf(what, sizeof(what), "byte %llu: it ends in the middle of a command",
+    snprintf(what, sizeof(what), "byte %llu: it is truncated in the middle of a command",
              (unsigned long long)(size - torn));
     return fail_in_part(import, what);
 }
@@ -235,7 +235,7 @@ static bool end_part(struct import *import) {
     if (!is_last || !CONFIG_IS_ON(&import->server->config, AOF_LOAD_TRUNCATED))
         return fail_torn(import, torn);
     log_line(&import->server->log, LOG_LEVEL_WARNING,
-             "%s ends in the middle of a command: its last %llu bytes were left out",
+             "%s is truncated in the middle of a command: ignored its last %llu bytes",
              part_name(import), (unsigned long long)torn);
     return false;
 }
@@ -293,7 +293,7 @@ bool import_read(struct server *server, struct buffer *error) {
     import->storages = storages_create(1);
     import->told_us = clock_us();
     if (import->name == server->redis_log) {
-        log_line(&server->log, LOG_LEVEL_NOTICE, "%s is the first state of this new node",
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Importing %s as the initial data of this node",
                  import->name);
         return read_log(import);
     }
@@ -309,7 +309,7 @@ bool import_read(struct server *server, struct buffer *error) {
                                                                   .keeps_configuration = true,
                                                                   .bytes_total = import->size});
     log_line(&server->log, LOG_LEVEL_NOTICE,
-             "%s is the first state of this new node: %llu MiB are read", import->name,
+             "Importing %s as the initial data of this node: %llu MiB to read", import->name,
              (unsigned long long)((import->size + (1 << 20) - 1) >> 20));
     if (!run(import, read_piece)) return false;
     bool restores = import->digest != 0 && strcmp(import->name, RESTORE_NAME) == 0;
@@ -330,9 +330,9 @@ struct import_progress import_progress(const struct import *import) {
 
 static bool fail_writing(struct import *import) {
     import->failed = true;
-    buffer_append_format(import->error,
-                         "can't write %s/" SNAPSHOT_NAME ": %s: make it writable, or make room",
-                         import->server->directory, strerror(errno));
+    buffer_append_format(
+        import->error, "can't write %s/" SNAPSHOT_NAME ": %s: make it writable, or free disk space",
+        import->server->directory, strerror(errno));
     return true;
 }
 

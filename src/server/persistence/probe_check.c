@@ -111,9 +111,9 @@ bool probe_check(struct server *server, uint64_t *foreign_script_index, struct b
     struct probe_record stored, own = own_record(server);
     enum error problem = probe_file_read(&server->identity, &stored);
     if (problem == ERROR_IO) {
-        buffer_append_format(
-            error, "can't read %s/" PROBE_FILE_NAME ": %s: make it readable for this user",
-            server->directory, strerror(errno));
+        buffer_append_format(error,
+                             "can't read %s/" PROBE_FILE_NAME ": %s: make it readable by this user",
+                             server->directory, strerror(errno));
         return false;
     }
     if (problem == ERROR_MALFORMED)
@@ -129,8 +129,7 @@ bool probe_check(struct server *server, uint64_t *foreign_script_index, struct b
     if (memcmp(stored.probes, own.probes, sizeof(own.probes)) == 0) return true;
     if (probe_file_write(&server->identity, &own)) return true;
     if (!is_alike) { /* The file would attribute this build's scripts to the previous one. */
-        buffer_append_format(error,
-                             "can't write %s/" PROBE_FILE_NAME ": %s: make room on that disk",
+        buffer_append_format(error, "can't write %s/" PROBE_FILE_NAME ": %s: free disk space",
                              server->directory, strerror(errno));
         return false;
     }

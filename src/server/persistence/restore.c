@@ -37,7 +37,7 @@ bool restore_is_wanted(const struct server *server) {
 
 static bool fail(const struct server *server, const char *what, struct buffer *error) {
     buffer_append_format(error,
-                         "can't %s in %s: %s: make it writable for this user, or mend that disk",
+                         "can't %s in %s: %s: make it writable by this user, or repair the disk",
                          what, server->directory, strerror(errno));
     return false;
 }
@@ -80,7 +80,7 @@ bool restore_mend(const struct server *server, struct buffer *error) {
     if (!exists(FOLDER_UNDER_WAY)) return true;
     bool done = move_all(server, FOLDER_UNDER_WAY, ".", is_any, &count) &&
                 known_dumps_sync_names() && rmdir(FOLDER_UNDER_WAY) == 0;
-    return done || fail(server, "take back what a restore had moved to " FOLDER_UNDER_WAY, error);
+    return done || fail(server, "roll back an interrupted restore from " FOLDER_UNDER_WAY, error);
 }
 
 /* --- the beginning ------------------------------------------------------------------------------
@@ -100,16 +100,15 @@ static void tell_not_loaded(const struct server *server, const char *name, const
     buffer_append_format(&text, "%s/%s", server->directory, name);
     append_time(&text, name);
     bool is_alone = identity_known(&server->identity).count == 1;
-    buffer_append_format(&text, " is not loaded: this node has data of its own, with all that was "
-                                "written since. ");
+    buffer_append_format(&text, " is not loaded, because this node already has its own data. ");
     if (is_alone)
         buffer_append_format(&text,
-                             "To go back to it, %s " RESTORE_NAME " and start again; what is here "
-                             "now is kept in a folder",
+                             "To restore it, %s " RESTORE_NAME
+                             " and restart; the current data is kept in a subdirectory",
                              way);
     else
-        buffer_append_format(&text, "To go back to it, begin a new cluster: one node of which has "
-                                    "it as dump.rdb in its empty data directory");
+        buffer_append_format(&text, "To restore it, bootstrap a new cluster with this file as "
+                                    "dump.rdb in the empty data directory of one node");
     log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)text.size, text.data);
     buffer_clear(&text);
 }
@@ -125,7 +124,8 @@ static void tell_of_others(const struct server *server) {
                                 CONFIG_STRING(config, APPENDFILENAME)};
     for (size_t i = 0; i < COUNT_OF(logs); i++)
         if (exists(logs[i]))
-            tell_not_loaded(server, logs[i], "have a redis-server load it and SAVE, name its dump");
+            tell_not_loaded(server, logs[i],
+                            "load it with redis-server, run SAVE, rename that dump to");
 }
 
 bool restore_judge(const struct server *server, bool *begins_anew, struct buffer *error) {
@@ -140,11 +140,12 @@ bool restore_judge(const struct server *server, bool *begins_anew, struct buffer
     uint32_t members = identity_known(identity).count;
     *begins_anew = members == 1;
     if (*begins_anew) return true;
-    buffer_append_format(error,
-                         "%s/" RESTORE_NAME " can't be loaded: this is one of the %u nodes of a "
-                         "cluster, which all hold the same: begin a new cluster, one node of which "
-                         "has it as dump.rdb in its empty data directory; or move it away",
-                         server->directory, members);
+    buffer_append_format(
+        error,
+        "%s/" RESTORE_NAME
+        " can't be loaded on one of the %u nodes of a cluster: move it away, or bootstrap a new "
+        "cluster with this file as dump.rdb in the empty data directory of one node",
+        server->directory, members);
     return false;
 }
 
@@ -179,10 +180,10 @@ static bool put_aside(const struct server *server) {
     if (count == 0) return rmdir(FOLDER_UNDER_WAY) == 0;
     if (!known_dumps_sync_names()) return false;
     if (!give_free_name(FOLDER_UNDER_WAY, FOLDER, "", name)) return false;
-    log_line(&server->log, LOG_LEVEL_WARNING,
-             "What this node held until now is kept in %s/%s: remove that when it is needed no "
-             "more",
-             server->directory, name);
+    log_line(
+        &server->log, LOG_LEVEL_WARNING,
+        "The previous data of this node was moved to %s/%s: remove it when you no longer need it",
+        server->directory, name);
     return true;
 }
 
@@ -190,7 +191,7 @@ bool restore_make_room(const struct server *server, struct buffer *error) {
     if (put_aside(server) && rename(RESTORE_NAME, RESTORE_UNDER_WAY) == 0 &&
         known_dumps_sync_names())
         return true;
-    (void)fail(server, "make room for " RESTORE_NAME, error);
+    (void)fail(server, "move the current data aside for " RESTORE_NAME, error);
     return false; /* The next start takes back what was moved. */
 }
 

@@ -83,7 +83,8 @@ static void begin(struct saver *saver) {
     saver->scribe = snapshot_thread_start(writer, &scribe);
     saver->figures.begin_us = clock_us() - saver->began_us;
     if (saver->scribe == NULL) {
-        log_line(&server->log, LOG_LEVEL_WARNING, "Can't save in background: there is no thread");
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Can't save in background: the snapshot thread could not be started");
         replica_snapshot_written(server->replica, ERROR_IO, 0, server_moment(server));
         return;
     }
@@ -130,19 +131,18 @@ static void tell_end(struct saver *saver, const struct replica_snapshot_status *
     figures->last_error = good ? ERROR_NONE : status->last_error;
     if (!good) {
         log_line(log, LOG_LEVEL_WARNING,
-                 "No snapshot was made: %s. The log is kept; another attempt follows",
+                 "Snapshot failed: %s. The Raft log is not compacted; retrying later",
                  error_text(status->last_error));
         if (saver->is_for_save) end_save(saver, status->last_error);
         return;
     }
-    log_line(
-        log, LOG_LEVEL_NOTICE,
-        "Background saving terminated with success: " SNAPSHOT_NAME
-        " up to index %llu: %llu keys, %llu MiB (after %llu ms, of which the loop stood still for "
-        "%llu us at its beginning)",
-        (unsigned long long)status->position.index, (unsigned long long)saver->report.keys,
-        (unsigned long long)(status->size >> 20), (unsigned long long)took_ms,
-        (unsigned long long)figures->begin_us);
+    log_line(log, LOG_LEVEL_NOTICE,
+             "Background saving terminated with success: " SNAPSHOT_NAME
+             " up to index %llu: %llu keys, %llu MiB (after %llu ms; starting it blocked the event "
+             "loop for %llu us)",
+             (unsigned long long)status->position.index, (unsigned long long)saver->report.keys,
+             (unsigned long long)(status->size >> 20), (unsigned long long)took_ms,
+             (unsigned long long)figures->begin_us);
     if (saver->is_for_save)
         backup_writer_begin(saver->dumper, saver->in_background ? figures->last_save_s : 0);
 }

@@ -50,16 +50,16 @@ bool unsynced_begin(const struct server *server, struct buffer *error) {
     bool others_rely_on_it =
         identity->phase == IDENTITY_VOTING && identity_known(identity).count > 1;
     if (others_rely_on_it && may_be_lost(boot, size)) {
-        buffer_append_format(error,
-                             "%s was not synced (raft-fsync no) when its machine went down: what "
-                             "this node confirmed "
-                             "may be lost, so it counts as an empty disk: " MEND_REPLACE("%u"),
-                             server->directory, identity->id);
+        buffer_append_format(
+            error,
+            "%s was not synced (raft-fsync no) when its machine went down, so it may have lost "
+            "acknowledged writes. Replace this node: " MEND_REPLACE("%u"),
+            server->directory, identity->id);
         return false;
     }
     if (CONFIG_IS_ON(&server->config, RAFT_FSYNC)) return true;
     if (write_durably(boot, size)) return true;
-    buffer_append_format(error, "can't write %s/%s: %s: mend that disk", server->directory,
+    buffer_append_format(error, "can't write %s/%s: %s: repair the disk", server->directory,
                          file_name, strerror(errno));
     return false;
 }

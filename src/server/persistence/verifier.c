@@ -19,7 +19,7 @@ static void end(struct verifier *verifier, const struct snapshot_thread_report *
     verifier->scribe = NULL;
     if (report->error == ERROR_NONE)
         log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "Verifying: the state's digest is %016llx (after %llu ms)",
+                 "Verifying: the state digest is %016llx (after %llu ms)",
                  (unsigned long long)report->digest,
                  (unsigned long long)(clock_us() - verifier->began_us) / 1000);
     else

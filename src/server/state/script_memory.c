@@ -16,9 +16,8 @@ static void probe(struct server *server) {
 bool script_memory_open(struct server *server, struct buffer *error) {
     server->script_region = region_reserve();
     if (server->script_region == NULL) {
-        buffer_append_format(error,
-                             "can't reserve address space for scripts: 8 GiB have to be free, of "
-                             "which no memory is taken: raise the limit (ulimit -v, LimitAS)");
+        buffer_append_format(error, "can't reserve 8 GiB of virtual address space (not memory) for "
+                                    "scripts: raise the limit (ulimit -v, LimitAS)");
         return false;
     }
     probe(server);

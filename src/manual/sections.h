@@ -7,157 +7,190 @@
 
 /* clang-format off */
 #define MANUAL_SECTIONS(SECTION, DIRECTIVE)                                                        \
-    SECTION("The cluster")                                                                         \
+    SECTION("Cluster")                                                                             \
     DIRECTIVE(CLUSTER,                                                                             \
-        "The nodes that found a cluster, as host:port separated by commas: the same list on each. "\
-        "It counts for an empty data directory only.")                                             \
+        "The initial members with which a cluster is bootstrapped, as a comma-separated list of "  \
+        "host:port. Use the same list on every node. It applies only if the data directory is "    \
+        "empty.")                                                                                  \
     DIRECTIVE(JOIN,                                                                                \
-        "A member, as host:port, of the running cluster that this node enters. It counts for an "  \
-        "empty data directory only.")                                                              \
+        "The host:port of any member of a running cluster that this node joins. It applies only "  \
+        "if the data directory is empty.")                                                         \
     DIRECTIVE(ANNOUNCE,                                                                            \
-        "The host:port under which the other nodes reach this one, where its own address does "    \
-        "not tell which node of the list it is.")                                                  \
+        "The host:port at which other nodes reach this node. Set it if the node cannot identify "  \
+        "its own entry in the cluster list by its local addresses.")                               \
     DIRECTIVE(ANNOUNCE_AS_MASTER,                                                                  \
-        "With yes this node says that it is a master, whoever leads: for clients that write to "   \
-        "nobody who calls itself a replica. Each node takes writes in any case.")                  \
+        "If yes, the node reports its role as master even when it is a follower, for clients "     \
+        "that refuse to write to a replica. Every node accepts writes regardless.")                \
     DIRECTIVE(RAFT_SECRET,                                                                         \
-        "What nodes prove to each other to know before they talk: the same long, random text on "  \
-        "each. Needed as soon as one address is not the loopback.")                                \
+        "The shared secret with which nodes authenticate each other. Use the same long, random "   \
+        "string on every node. A cluster with any non-loopback address requires it or "            \
+        "tls-cluster.")                                                                            \
     DIRECTIVE(RAFT_PRIORITY,                                                                       \
-        "With 0 this node votes and serves, but leads only where nobody else can.")                \
+        "If 0, the node votes and serves clients, but is the leader only when no other node can "  \
+        "be.")                                                                                     \
     DIRECTIVE(RAFT_READ_MODE,                                                                      \
-        "How reads are made sure to be new: lease, the leader answers at once, which needs clocks "\
-        "that run equally fast; index, a round of heartbeats each time; local, not at all: a "     \
-        "read may be old.")                                                                        \
-    DIRECTIVE(RAFT_HEARTBEAT_INTERVAL, "Milliseconds between two heartbeats of the leader.")       \
+        "How reads are kept linearizable. lease: the leader answers immediately, which requires "  \
+        "clocks that run at the same rate. index: each read waits for a round of heartbeats. "     \
+        "local: there is no check, and reads may be stale.")                                       \
+    DIRECTIVE(RAFT_HEARTBEAT_INTERVAL,                                                             \
+        "The interval between the leader's heartbeats, in milliseconds.")                          \
     DIRECTIVE(RAFT_ELECTION_TIMEOUT,                                                               \
-        "Milliseconds without a heartbeat after which another leader is elected: at least twice "  \
-        "the heartbeat interval, and ten round trips between the nodes.")                          \
+        "The time without a heartbeat after which a new leader is elected, in milliseconds. It "   \
+        "must be at least twice the heartbeat interval, and should be at least ten network round " \
+        "trips.")                                                                                  \
     DIRECTIVE(RAFT_PEER_PROTOCOL,                                                                  \
-        "The newest version of the protocol between nodes that this one speaks.")                  \
-    SECTION("The network")                                                                         \
+        "The highest peer protocol version that this node supports. Holding it at the previous "   \
+        "version keeps a downgrade possible.")                                                     \
+    SECTION("Network")                                                                             \
     DIRECTIVE(BIND,                                                                                \
-        "Addresses to listen on, separated by spaces; one behind a minus sign may be missing. "    \
-        "The port for the other nodes obeys it too.")                                              \
+        "The addresses to listen on, separated by spaces. An address prefixed with a minus sign "  \
+        "is skipped if it is unavailable. It also applies to the peer port.")                      \
     DIRECTIVE(BIND_SOURCE_ADDR,                                                                    \
-        "The address of this machine from which the node connects to other nodes; none: the "      \
+        "The local address for outgoing connections to other nodes. If empty, the operating "      \
         "system chooses.")                                                                         \
     DIRECTIVE(PORT,                                                                                \
-        "The TCP port for clients; 0: none. The nodes of a cluster talk on this port + 10000.")    \
+        "The TCP port for clients, or 0 for none. The peer port of a cluster is this port + "      \
+        "10000.")                                                                                  \
     DIRECTIVE(UNIXSOCKET, "The path of a Unix socket for clients.")                                \
-    DIRECTIVE(UNIXSOCKETPERM, "The access mode of that socket; 0: as the umask leaves it.")        \
-    DIRECTIVE(UNIXSOCKETGROUP, "The group that owns the Unix socket; empty: that of the process.") \
-    DIRECTIVE(TCP_BACKLOG, "How many connections may wait to be accepted.")                        \
-    DIRECTIVE(TCP_KEEPALIVE, "Seconds between two probes of an idle connection; 0: none.")         \
-    DIRECTIVE(TIMEOUT, "Seconds after which an idle client is disconnected; 0: never.")            \
-    SECTION("Encrypted connections")                                                               \
+    DIRECTIVE(UNIXSOCKETPERM,                                                                      \
+        "The permissions of the Unix socket. If 0, the umask determines them.")                    \
+    DIRECTIVE(UNIXSOCKETGROUP,                                                                     \
+        "The group that owns the Unix socket. If empty, it is the group of the process.")          \
+    DIRECTIVE(TCP_BACKLOG, "The maximum number of connections waiting to be accepted.")            \
+    DIRECTIVE(TCP_KEEPALIVE, "The TCP keepalive interval in seconds. 0 disables keepalive.")       \
+    DIRECTIVE(TIMEOUT,                                                                             \
+        "Disconnect a client after it has been idle for this many seconds. 0 disables the "        \
+        "timeout.")                                                                                \
+    SECTION("TLS")                                                                                 \
     DIRECTIVE(TLS_PORT,                                                                            \
-        "The TCP port for clients that speak TLS; 0: none. With port 0 it is the only one, and the "\
-        "nodes of a cluster talk on this port + 10000.")                                           \
+        "The TCP port for TLS clients, or 0 for none. If port is 0, the peer port is this port + " \
+        "10000.")                                                                                  \
     DIRECTIVE(TLS_CERT_FILE,                                                                       \
-        "The server's certificate, and those between it and its authority, as PEM. It is read "    \
-        "again when it changes, at SIGHUP, and when CONFIG SET names it. Only CONFIG SET "         \
-        "replaces a valid certificate by one that has expired or is not valid yet.")               \
-    DIRECTIVE(TLS_KEY_FILE, "Its private key, as PEM.")                                            \
-    DIRECTIVE(TLS_KEY_FILE_PASS, "The password of that file.")                                     \
-    DIRECTIVE(TLS_CA_CERT_FILE, "The authorities that sign clients' certificates, as PEM.")        \
-    DIRECTIVE(TLS_CA_CERT_DIR, "The same as a directory of files that are named by their hashes.") \
+        "The server certificate and any intermediate certificates, in PEM format. The file is "    \
+        "reloaded when it changes, on SIGHUP and on CONFIG SET. Only CONFIG SET replaces a valid " \
+        "certificate with one that has expired or is not yet valid.")                              \
+    DIRECTIVE(TLS_KEY_FILE, "The private key for tls-cert-file, in PEM format.")                   \
+    DIRECTIVE(TLS_KEY_FILE_PASS, "The passphrase of tls-key-file.")                                \
+    DIRECTIVE(TLS_CA_CERT_FILE,                                                                    \
+        "The certificate authorities (CAs) that verify clients and peers, in PEM format.")         \
+    DIRECTIVE(TLS_CA_CERT_DIR,                                                                     \
+        "A directory of CA certificates, named by their hashes as by openssl rehash.")             \
     DIRECTIVE(TLS_AUTH_CLIENTS,                                                                    \
-        "Whether a client has to show a certificate; optional: who shows one needs a valid one.")  \
+        "Whether clients must present a certificate. With optional, a certificate is not "         \
+        "required, but is verified if one is presented.")                                          \
     DIRECTIVE(TLS_AUTH_CLIENTS_USER,                                                               \
-        "With CN a client is the user whose name its certificate has, if there is one, without a " \
-        "password.")                                                                               \
+        "With CN, a client is authenticated without a password as the user named by its "          \
+        "certificate's common name, if that user exists.")                                         \
     DIRECTIVE(TLS_CLUSTER,                                                                         \
-        "Whether this node encrypts the connections that it dials to other nodes. An accepted one "\
-        "is as the other node has begun it.")                                                      \
-    DIRECTIVE(TLS_REPLICATION, "The same as tls-cluster: nodes replicate over these connections.")  \
+        "Whether this node uses TLS for its outgoing connections to other nodes. An incoming "     \
+        "connection uses TLS if the connecting node does.")                                        \
+    DIRECTIVE(TLS_REPLICATION,                                                                     \
+        "Equivalent to tls-cluster, because nodes replicate over the same connections.")           \
     DIRECTIVE(TLS_CLIENT_CERT_FILE,                                                                \
-        "The certificate that this node shows where it dials; empty: tls-cert-file.")              \
-    DIRECTIVE(TLS_CLIENT_KEY_FILE, "Its private key.")                                             \
-    DIRECTIVE(TLS_CLIENT_KEY_FILE_PASS, "The password of that file.")                              \
+        "The certificate that this node presents on outgoing connections. If empty, it uses "      \
+        "tls-cert-file.")                                                                          \
+    DIRECTIVE(TLS_CLIENT_KEY_FILE, "The private key for tls-client-cert-file.")                    \
+    DIRECTIVE(TLS_CLIENT_KEY_FILE_PASS, "The passphrase of tls-client-key-file.")                  \
     DIRECTIVE(TLS_PROTOCOLS,                                                                       \
-        "Which of TLSv1, TLSv1.1, TLSv1.2 and TLSv1.3 are spoken, separated by spaces; empty: the "\
-        "last two.")                                                                               \
-    DIRECTIVE(TLS_CIPHERS, "Ciphers up to TLS 1.2, as ciphers(1) writes them.")                    \
-    DIRECTIVE(TLS_CIPHERSUITES, "Cipher suites of TLS 1.3.")                                       \
-    DIRECTIVE(TLS_PREFER_SERVER_CIPHERS, "Go by the server's order of ciphers, not the client's.") \
-    DIRECTIVE(TLS_DH_PARAMS_FILE, "Parameters for Diffie-Hellman; without them OpenSSL chooses.")  \
-    DIRECTIVE(TLS_SESSION_CACHING, "Let clients that come again take up their session.")           \
-    DIRECTIVE(TLS_SESSION_CACHE_SIZE, "How many sessions are remembered; 0: any number.")          \
-    DIRECTIVE(TLS_SESSION_CACHE_TIMEOUT, "For how many seconds.")                                  \
-    SECTION("Who may come in")                                                                     \
-    DIRECTIVE(REQUIREPASS, "The password of the default user, which clients have to give (AUTH).") \
-    DIRECTIVE(USER, "A user and its rules, as ACL SETUSER has them. Such lines are the first "     \
-        "users of a new cluster; later they have no effect.")                                      \
-    DIRECTIVE(ACLFILE, "A file with such lines in their place. ACL LOAD gives its users to the "   \
-        "cluster, ACL SAVE writes the cluster's there.")                                           \
-    DIRECTIVE(PROTECTED_MODE, "Without a password, serve only clients of this machine.")           \
+        "The enabled protocol versions, separated by spaces: TLSv1, TLSv1.1, TLSv1.2 and "         \
+        "TLSv1.3. If empty, TLSv1.2 and TLSv1.3 are enabled.")                                     \
+    DIRECTIVE(TLS_CIPHERS, "The ciphers for TLS 1.2 and earlier, in the syntax of ciphers(1).")    \
+    DIRECTIVE(TLS_CIPHERSUITES, "The cipher suites for TLS 1.3.")                                  \
+    DIRECTIVE(TLS_PREFER_SERVER_CIPHERS, "Use the server's cipher order instead of the client's.") \
+    DIRECTIVE(TLS_DH_PARAMS_FILE,                                                                  \
+        "A file with Diffie-Hellman parameters. If empty, OpenSSL chooses them.")                  \
+    DIRECTIVE(TLS_SESSION_CACHING, "Allow clients to resume TLS sessions when they reconnect.")    \
+    DIRECTIVE(TLS_SESSION_CACHE_SIZE,                                                              \
+        "The maximum number of cached TLS sessions. 0 means no limit.")                            \
+    DIRECTIVE(TLS_SESSION_CACHE_TIMEOUT, "The lifetime of a cached TLS session, in seconds.")      \
+    SECTION("Authentication and access control")                                                   \
+    DIRECTIVE(REQUIREPASS, "The password of the default user, which clients send with AUTH.")      \
+    DIRECTIVE(USER,                                                                                \
+        "Defines a user, with the syntax of ACL SETUSER. These lines create the initial users "    \
+        "when a cluster is bootstrapped, and have no effect afterwards.")                          \
+    DIRECTIVE(ACLFILE,                                                                             \
+        "A file of user lines, as an alternative to user directives. ACL LOAD replaces the "       \
+        "cluster's users with those in the file, and ACL SAVE writes them to it.")                 \
+    DIRECTIVE(PROTECTED_MODE, "Accept only local clients while the default user has no password.") \
     DIRECTIVE(ADMIN_SOCKET,                                                                        \
-        "Whether there is a socket admin.sock in the data directory, for the server's user alone: "\
-        "whoever opens it needs no password and may do everything.")                               \
-    DIRECTIVE(MAXCLIENTS, "How many clients may be connected.")                                    \
+        "Create the Unix socket admin.sock in the data directory, accessible only to the account " \
+        "that runs the server. Its clients need no password and have all permissions.")            \
+    DIRECTIVE(MAXCLIENTS, "The maximum number of connected clients.")                              \
     DIRECTIVE(UNAUTHENTICATED_TIMEOUT,                                                             \
-        "Seconds that a client may take to give the password; 0: any time.")                       \
-    DIRECTIVE(UNAUTHENTICATED_MAXCLIENTS, "How many clients may be connected without having given "\
-        "the password.")                                                                           \
+        "Disconnect a client that has not authenticated within this many seconds. 0 disables the " \
+        "timeout.")                                                                                \
+    DIRECTIVE(UNAUTHENTICATED_MAXCLIENTS,                                                          \
+        "The maximum number of connected clients that have not authenticated.")                    \
     DIRECTIVE(ENABLE_PROTECTED_CONFIGS,                                                            \
-        "Whether CONFIG SET may change protected directives; local: for clients of this machine.") \
+        "Whether CONFIG SET may change protected directives. With local, only local clients may.") \
     DIRECTIVE(ENABLE_DEBUG_COMMAND,                                                                \
-        "Whether the command DEBUG is there; local: for clients of this machine.")                 \
-    DIRECTIVE(ACLLOG_MAX_LEN, "How many refusals ACL LOG keeps.")                                  \
-    DIRECTIVE(ACL_PUBSUB_DEFAULT, "Which channels a new user may use: all, or none.")              \
-    SECTION("The process")                                                                         \
+        "Whether the DEBUG command is enabled. With local, only local clients may run it.")        \
+    DIRECTIVE(ACLLOG_MAX_LEN, "The maximum number of entries in ACL LOG.")                         \
+    DIRECTIVE(ACL_PUBSUB_DEFAULT, "Whether a new user may access all pub/sub channels or none.")   \
+    SECTION("Process and server log")                                                              \
     DIRECTIVE(DIR,                                                                                 \
-        "The data directory. Relative names in other directives start there. One process at a "    \
-        "time may use it.")                                                                        \
-    DIRECTIVE(DAEMONIZE, "Go into the background.")                                                \
+        "The data directory. Relative paths in other directives are resolved against it. Only "    \
+        "one process can use it at a time.")                                                       \
+    DIRECTIVE(DAEMONIZE, "Run in the background as a daemon.")                                     \
     DIRECTIVE(SUPERVISED,                                                                          \
-        "Who is told that the server is ready; auto: who asks for it in the environment.")         \
-    DIRECTIVE(PIDFILE, "A file for the number of the process.")                                    \
-    DIRECTIVE(LOGLEVEL, "How much the log tells.")                                                 \
-    DIRECTIVE(LOGFILE, "The log's file; none: standard output.")                                   \
-    DIRECTIVE(SYSLOG_ENABLED, "Tell syslog as well.")                                              \
-    DIRECTIVE(SYSLOG_IDENT, "The name in syslog's lines.")                                         \
-    DIRECTIVE(SYSLOG_FACILITY, "The facility of syslog's lines.")                                  \
-    DIRECTIVE(CRASH_LOG_ENABLED, "Say in the log where the process was when a fault ended it.")    \
+        "The service manager to notify when the server is ready. With auto, it is detected from "  \
+        "the environment.")                                                                        \
+    DIRECTIVE(PIDFILE, "The file to which the process ID is written.")                             \
+    DIRECTIVE(LOGLEVEL, "The verbosity of the server log.")                                        \
+    DIRECTIVE(LOGFILE,                                                                             \
+        "The file for the server log. If empty, the server logs to standard output.")              \
+    DIRECTIVE(SYSLOG_ENABLED, "Also log to syslog.")                                               \
+    DIRECTIVE(SYSLOG_IDENT, "The program name in syslog messages.")                                \
+    DIRECTIVE(SYSLOG_FACILITY, "The syslog facility.")                                             \
+    DIRECTIVE(CRASH_LOG_ENABLED, "Log a crash report with a stack trace if the process crashes.")  \
     DIRECTIVE(SHUTDOWN_TIMEOUT,                                                                    \
-        "Seconds that a stop may take to hand over leadership and to answer what was asked.")      \
-    DIRECTIVE(SHUTDOWN_ON_SIGTERM, "With now, SIGTERM ends the process at once.")                  \
-    DIRECTIVE(SHUTDOWN_ON_SIGINT, "With now, SIGINT ends the process at once.")                    \
-    DIRECTIVE(HZ, "How many times a second periodic work is done.")                                \
-    DIRECTIVE(DISABLE_THP, "Do without transparent huge pages.")                                   \
+        "The maximum time, in seconds, that a shutdown waits to transfer leadership and to reply " \
+        "to pending commands.")                                                                    \
+    DIRECTIVE(SHUTDOWN_ON_SIGTERM,                                                                 \
+        "With now, SIGTERM makes the process exit without a graceful shutdown.")                   \
+    DIRECTIVE(SHUTDOWN_ON_SIGINT,                                                                  \
+        "With now, SIGINT makes the process exit without a graceful shutdown.")                    \
+    DIRECTIVE(HZ, "How many times per second periodic tasks run.")                                 \
+    DIRECTIVE(DISABLE_THP, "Disable transparent huge pages for the process.")                      \
     DIRECTIVE(JEMALLOC_BG_THREAD,                                                                  \
-        "Give memory that is not used any more back to the system, by a thread of its own.")       \
-    SECTION("The data")                                                                            \
+        "Return unused memory to the operating system in a background thread.")                    \
+    SECTION("Data, eviction and scripts")                                                          \
     DIRECTIVE(DATABASES,                                                                           \
         "The number of databases. A value above 16 also raises that of an existing cluster.")      \
     DIRECTIVE(REDIS_COMPATIBILITY,                                                                 \
-        "Which Redis to answer like where versions give different replies: 7.0 or 8.")             \
+        "The Redis version whose replies are used where versions differ: 7.0 or 8.")               \
     DIRECTIVE(MAXMEMORY,                                                                           \
-        "How much memory the data may take before keys are evicted, or writes refused. 0: any.")   \
+        "The memory limit for the data. Above it, keys are evicted or writes are rejected. 0 "     \
+        "means no limit.")                                                                         \
     DIRECTIVE(MAXMEMORY_POLICY,                                                                    \
-        "Which keys go then: allkeys- or volatile- (only those with a deadline), followed by lru, " \
-        "lfu or random; volatile-ttl; noeviction.")                                                \
-    DIRECTIVE(MAXMEMORY_SAMPLES, "Among how many keys each is chosen that goes.")                  \
-    DIRECTIVE(LFU_LOG_FACTOR, "With lfu: how slowly the counter of a key's uses grows.")           \
-    DIRECTIVE(LFU_DECAY_TIME, "With lfu: after how many minutes without use it falls by one.")     \
-    DIRECTIVE(PROTO_MAX_BULK_LEN, "The largest size of one argument, and of a string.")            \
+        "The eviction policy: allkeys- or volatile- (only keys with an expiry) followed by lru, "  \
+        "lfu or random; volatile-ttl; or noeviction.")                                             \
+    DIRECTIVE(MAXMEMORY_SAMPLES,                                                                   \
+        "The number of keys that are sampled to choose each key to evict.")                        \
+    DIRECTIVE(LFU_LOG_FACTOR,                                                                      \
+        "The logarithmic factor of the LFU access counter. With a higher value, the counter "      \
+        "grows more slowly.")                                                                      \
+    DIRECTIVE(LFU_DECAY_TIME,                                                                      \
+        "The number of minutes without access after which a key's LFU counter is decremented.")    \
+    DIRECTIVE(PROTO_MAX_BULK_LEN, "The maximum size of a command argument and of a string value.") \
     DIRECTIVE(STREAM_NODE_MAX_BYTES,                                                               \
-        "Streams are kept in blocks of so many bytes, which XTRIM ~ removes whole. 0: no limit.")  \
+        "The maximum size of a stream node, in bytes. XTRIM ~ removes only whole nodes. 0 means "  \
+        "no limit.")                                                                               \
     DIRECTIVE(STREAM_NODE_MAX_ENTRIES,                                                             \
-        "And of so many entries, deleted ones included. 0: no limit.")                             \
+        "The maximum number of entries in a stream node, including deleted ones. 0 means no "      \
+        "limit.")                                                                                  \
     DIRECTIVE(STREAM_IDMP_DURATION,                                                                \
-        "Seconds for which a new stream remembers an idempotent ID of XADD. See XCFGSET.")         \
+        "How many seconds a new stream remembers an idempotent ID of XADD. See XCFGSET.")          \
     DIRECTIVE(STREAM_IDMP_MAXSIZE,                                                                 \
         "How many idempotent IDs a new stream remembers for each producer.")                       \
     DIRECTIVE(HLL_SPARSE_MAX_BYTES,                                                                \
-        "A HyperLogLog becomes dense, 12 KiB, when its short form would be longer than this.")     \
+        "The size above which a sparse HyperLogLog is converted to the dense encoding of 12 KiB.") \
     DIRECTIVE(LUA_BUDGET,                                                                          \
-        "How much work a script may do until its first write, in units of about 2.5 ns of CPU "    \
+        "How much work a script may do before its first write, in units of about 2.5 ns of CPU "   \
         "time. The default is about 5 seconds.")                                                   \
     DIRECTIVE(LUA_WRITE_BUDGET,                                                                    \
-        "How much work a script may do from its first write on. If it is stopped, what it wrote "  \
-        "stays. 0 means 12 times lua-budget, which is about 60 seconds by default.")               \
+        "How much work a script may do after its first write. If it is stopped, its writes are "   \
+        "not rolled back. 0 means 12 times lua-budget, which is about 60 seconds by default.")     \
     DIRECTIVE(COMMAND_BUDGET,                                                                      \
         "How much work one command outside of scripts may do, in the units of lua-budget. A "      \
         "command that needs more fails and changes nothing. The default is about 60 seconds.")     \
@@ -165,85 +198,103 @@
         "A script is stopped when its Lua values, or the arguments or the reply of one call, "     \
         "exceed this size, or when its messages and log lines exceed half of it.")                 \
     DIRECTIVE(LUA_ACCEPT_PROBE,                                                                    \
-        "Lets a build whose Lua computes differently replay the scripts in the Raft log, which "   \
-        "may change the data. The start-up error names the value, which fits only that build.")    \
+        "Allows a build whose Lua computes differently to replay the scripts in the Raft log, "    \
+        "which may change the data. The start-up error gives the value, which is valid only for "  \
+        "that build.")                                                                             \
     DIRECTIVE(NOTIFY_KEYSPACE_EVENTS,                                                              \
-        "Which changes of keys are published as messages. The channels: K __keyspace@db__:key, "   \
-        "E __keyevent@db__:event. The changes: A most of them; g generic, $ strings, l lists, "    \
-        "s sets, h hashes, z sorted sets, t streams, x expired, e evicted; n new, m missed.")      \
-    DIRECTIVE(HASH_MAX_LISTPACK_ENTRIES, "Hashes with more fields take the form for large ones.")  \
-    DIRECTIVE(HASH_MAX_LISTPACK_VALUE, "Hashes with longer values take the form for large ones.")  \
+        "The keyspace notifications to publish. Channels: K __keyspace@db__:key, E "               \
+        "__keyevent@db__:event. Events: g generic, $ strings, l lists, s sets, h hashes, z "       \
+        "sorted sets, t streams, x expired, e evicted, A all of these; n new keys, m key misses, " \
+        "o overwritten, c type changed. S, T, I and V are the channels for changed hash fields.")  \
+    DIRECTIVE(HASH_MAX_LISTPACK_ENTRIES,                                                           \
+        "The maximum number of fields of a hash in the compact encoding.")                         \
+    DIRECTIVE(HASH_MAX_LISTPACK_VALUE,                                                             \
+        "The maximum length of a field or value of a hash in the compact encoding.")               \
     DIRECTIVE(LIST_MAX_LISTPACK_SIZE,                                                              \
-        "The size of a list's pieces: in elements, or -1 to -5 for 4, 8, 16, 32 or 64 KB.")        \
-    DIRECTIVE(SET_MAX_INTSET_ENTRIES, "Larger sets of integers take the form for other sets.")     \
+        "The size of a list's nodes: a number of elements, or -1 to -5 for 4, 8, 16, 32 or 64 "    \
+        "KB.")                                                                                     \
+    DIRECTIVE(SET_MAX_INTSET_ENTRIES,                                                              \
+        "The maximum number of members of a set in the intset encoding.")                          \
     DIRECTIVE(SET_MAX_LISTPACK_ENTRIES,                                                            \
         "With redis-compatibility 8, OBJECT ENCODING reports sets up to this size as listpack.")   \
     DIRECTIVE(SET_MAX_LISTPACK_VALUE,                                                              \
         "The longest member of a set that OBJECT ENCODING reports as listpack, in bytes.")         \
-    DIRECTIVE(ZSET_MAX_LISTPACK_ENTRIES, "Sorted sets with more members take the form for large "  \
-        "ones.")                                                                                   \
-    DIRECTIVE(ZSET_MAX_LISTPACK_VALUE, "Sorted sets with longer members take the form for large "  \
-        "ones.")                                                                                   \
-    SECTION("The disk")                                                                            \
+    DIRECTIVE(ZSET_MAX_LISTPACK_ENTRIES,                                                           \
+        "The maximum number of members of a sorted set in the compact encoding.")                  \
+    DIRECTIVE(ZSET_MAX_LISTPACK_VALUE,                                                             \
+        "The maximum length of a member of a sorted set in the compact encoding.")                 \
+    SECTION("Persistence and log compaction")                                                      \
     DIRECTIVE(APPENDONLY,                                                                          \
-        "The log is always on. An explicit yes lets appendfsync count.")                           \
+        "The Raft log is always enabled. An explicit yes makes appendfsync take effect.")          \
     DIRECTIVE(APPENDFSYNC,                                                                         \
-        "When a write is synced, on a node that is alone and has an explicit appendonly yes; "     \
-        "everywhere else before its reply.")                                                       \
+        "When writes are synced to disk. It applies only to a single node with an explicit "       \
+        "appendonly yes. Otherwise every write is synced before its reply.")                       \
     DIRECTIVE(RAFT_FSYNC,                                                                          \
-        "With no, nothing is synced: a loss of power loses what was acknowledged, and the node's " \
-        "directory then counts as an empty disk.")                                                 \
+        "If no, nothing is synced to disk. A power failure then loses acknowledged writes, and "   \
+        "the node must be replaced as if its disk were empty.")                                    \
     DIRECTIVE(SAVE,                                                                                \
-        "Pairs of seconds and changes after which a snapshot is due. No write depends on it.")     \
+        "Pairs of seconds and numbers of changes that trigger a snapshot. Durability does not "    \
+        "depend on it.")                                                                           \
     DIRECTIVE(DBFILENAME,                                                                          \
-        "The RDB file that a save writes, and that an empty data directory begins with.")          \
+        "The RDB file that a save writes, and that a new node imports at its first start.")        \
     DIRECTIVE(APPENDDIRNAME,                                                                       \
-        "The folder of a Redis's append-only files, which it may begin with as well.")             \
-    DIRECTIVE(APPENDFILENAME, "What these files' names begin with; before 7.0 the one file's.")    \
-    DIRECTIVE(AOF_LOAD_TRUNCATED, "Begin with them also if a crash has torn the last one's end.")  \
+        "The directory of a Redis append-only file (AOF) that a new node imports at its first "    \
+        "start.")                                                                                  \
+    DIRECTIVE(APPENDFILENAME,                                                                      \
+        "The base name of the AOF files to import, or the name of the single file of Redis "       \
+        "before 7.0.")                                                                             \
+    DIRECTIVE(AOF_LOAD_TRUNCATED, "Import an AOF even if its last file is truncated.")             \
     DIRECTIVE(RDBCOMPRESSION, "Compress strings in snapshots.")                                    \
     DIRECTIVE(RAFT_SNAPSHOT_LOG_MIN,                                                               \
-        "How much the log has to grow before a snapshot is due.")                                  \
+        "The minimum growth of the Raft log that triggers a snapshot and log compaction.")         \
     DIRECTIVE(RAFT_SNAPSHOT_LOG_RATIO,                                                             \
-        "The same, as a percentage of the last snapshot: both have to be exceeded.")               \
+        "The minimum growth of the Raft log that triggers a snapshot, as a percentage of the "     \
+        "last snapshot's size. Both this and raft-snapshot-log-min must be exceeded.")             \
     DIRECTIVE(RAFT_SNAPSHOT_REPLAY_TIME,                                                           \
-        "A snapshot is also due when a restart would replay scripts and other expensive commands " \
-        "for this many milliseconds. 0 turns this off.")                                           \
+        "Also take a snapshot when a restart would spend this many milliseconds replaying "        \
+        "scripts and other expensive commands. 0 disables this trigger.")                          \
     DIRECTIVE(RAFT_SNAPSHOT_MEMORY,                                                                \
-        "How much memory a snapshot may take for what changes while it is made.")                  \
-    DIRECTIVE(RAFT_LOG_RETAIN, "How much of the log stays on the disk for nodes that are behind.") \
-    SECTION("Bounds")                                                                              \
+        "The memory that a snapshot may use for data that is modified while it is being written.") \
+    DIRECTIVE(RAFT_LOG_RETAIN,                                                                     \
+        "How much of the Raft log is kept on disk after compaction, for followers that lag "       \
+        "behind.")                                                                                 \
+    SECTION("Limits and timeouts")                                                                 \
     DIRECTIVE(CLIENT_OUTPUT_BUFFER_LIMIT,                                                          \
-        "Per class of clients (normal, replica, pubsub) a hard limit, a soft limit and seconds: a "\
-        "client is disconnected when its unsent replies exceed the first, or the second for so "   \
-        "long. A hard limit of 0 means a quarter of the process's memory, or maxmemory (at least " \
-        "128 MB) if that is less; a soft limit of 0 means none.")                                                                      \
+        "A hard limit, a soft limit and a number of seconds for each client class (normal, "       \
+        "replica, pubsub). A client is disconnected when its output buffer exceeds the hard "      \
+        "limit, or exceeds the soft limit for that many seconds. A hard limit of 0 means a "       \
+        "quarter of the process's memory, or maxmemory (at least 128 MB) if that is less. A soft " \
+        "limit of 0 means none.")                                                                  \
     DIRECTIVE(CLIENT_QUERY_BUFFER_LIMIT,                                                           \
-        "How much of a client's requests may wait before it is disconnected.")                     \
+        "A client is disconnected when its unprocessed requests exceed this size.")                \
     DIRECTIVE(TRACKING_TABLE_MAX_KEYS,                                                             \
-        "How many keys the node remembers for clients that cache them (CLIENT TRACKING); beyond "  \
-        "that it tells them to forget some; 0: no limit.")                                         \
+        "The maximum number of keys that the node tracks for client-side caching (CLIENT "         \
+        "TRACKING). Above it, the node sends invalidations for some keys. 0 means no limit.")      \
     DIRECTIVE(RAFT_OUTPUT_PAUSE,                                                                   \
-        "How much of a client's replies may wait to be sent before its next requests wait, too: "  \
-        "as long as they take less memory than the replies do, then they are answered all the "    \
-        "same.")                                                                                   \
-    DIRECTIVE(RAFT_INFLIGHT_BATCHES, "How many batches of this node's writes may be on their way.")\
-    DIRECTIVE(RAFT_INFLIGHT_BYTES, "How large they may be together.")                              \
+        "When a client's unsent replies exceed this size, the node pauses its further requests. "  \
+        "It executes them anyway once they use more memory than the replies.")                     \
+    DIRECTIVE(RAFT_INFLIGHT_BATCHES,                                                               \
+        "The maximum number of this node's write batches that are in flight.")                     \
+    DIRECTIVE(RAFT_INFLIGHT_BYTES, "The maximum total size of this node's in-flight batches.")     \
     DIRECTIVE(RAFT_UNSEALED_TIMEOUT,                                                               \
-        "Milliseconds that a command waits for a leader before it is refused (CLUSTERDOWN).")      \
+        "How long a command waits for a leader before it fails with CLUSTERDOWN, in "              \
+        "milliseconds.")                                                                           \
     DIRECTIVE(RAFT_GIVE_UP_TIMEOUT,                                                                \
-        "Milliseconds that a write may be on its way before it is withdrawn.")                     \
+        "How long a write may be in flight before the node tries to abort it, in milliseconds.")   \
     DIRECTIVE(RAFT_SEALED_TIMEOUT,                                                                 \
-        "Milliseconds after which a write without an outcome is answered (UNKNOWN).")              \
-    DIRECTIVE(RAFT_LOG_MEMORY, "How much of the log's end is kept in memory.")                     \
-    SECTION("What the server tells about itself")                                                  \
+        "How long a write may have no known outcome before it returns UNKNOWN, in milliseconds.")  \
+    DIRECTIVE(RAFT_LOG_MEMORY, "How much of the most recent Raft log is cached in memory.")        \
+    SECTION("Monitoring")                                                                          \
     DIRECTIVE(SLOWLOG_LOG_SLOWER_THAN,                                                             \
-        "Microseconds from which on a command enters SLOWLOG; -1: none does.")                     \
-    DIRECTIVE(SLOWLOG_MAX_LEN, "How many commands SLOWLOG keeps.")                                 \
-    DIRECTIVE(SLOWLOG_ENTRY_MAX_ARGC, "How many arguments of a command SLOWLOG keeps.")            \
-    DIRECTIVE(SLOWLOG_ENTRY_MAX_STRING_LEN, "How many bytes of an argument SLOWLOG keeps.")        \
+        "Record commands that take at least this many microseconds in SLOWLOG. -1 disables the "   \
+        "slow log.")                                                                               \
+    DIRECTIVE(SLOWLOG_MAX_LEN, "The maximum number of entries in SLOWLOG.")                        \
+    DIRECTIVE(SLOWLOG_ENTRY_MAX_ARGC, "The maximum number of arguments in a SLOWLOG entry.")       \
+    DIRECTIVE(SLOWLOG_ENTRY_MAX_STRING_LEN,                                                        \
+        "The maximum length of an argument in a SLOWLOG entry, in bytes.")                         \
     DIRECTIVE(LATENCY_MONITOR_THRESHOLD,                                                           \
-        "Milliseconds from which on an event enters LATENCY; 0: none does.")                       \
-    DIRECTIVE(LATENCY_TRACKING, "Keep a histogram of each command's times.")                       \
-    DIRECTIVE(LATENCY_TRACKING_INFO_PERCENTILES, "Which percentiles of them INFO shows.")
+        "Record events that take at least this many milliseconds in the latency monitor "          \
+        "(LATENCY). 0 disables it.")                                                               \
+    DIRECTIVE(LATENCY_TRACKING, "Keep a latency histogram for each command.")                      \
+    DIRECTIVE(LATENCY_TRACKING_INFO_PERCENTILES, "The latency percentiles that INFO reports.")
 /* clang-format on */

@@ -141,19 +141,21 @@ static bool write_server_page(const char *path) {
         return false;
     }
     put_section("Description");
-    put("Any Redis client can talk to hamok-server. One process takes the place of a single Redis; "
-        "three or five form a cluster, in which each node takes every command and an acknowledged "
-        "write is on the disks of a majority.\n");
-    put_paragraph("Each directive of the configuration file is an option too: two dashes, its "
-                  "name, its values. Options count after the file. They are described in "
-                  "hamok.conf(5).");
+    put("hamok-server works with any Redis client. A single process replaces a standalone Redis. "
+        "Three or five processes form a Raft cluster, in which every node accepts every command "
+        "and a write is acknowledged only after a majority has it on disk.\n");
+    put_paragraph("Every configuration directive is also a command-line option: two dashes and its "
+                  "name, followed by its values. Options override the configuration file. See "
+                  "hamok.conf(5) for the directives.");
     put_section("Signals");
     put_item("SIGTERM, SIGINT",
-             "Stop: a leader hands over, clients get the answers they wait for. A second one ends "
-             "the process at once.");
+             "Shut down gracefully: a leader transfers leadership, and clients receive their "
+             "pending replies. A second signal makes the process exit immediately.");
+    put_item("SIGHUP", "Reload the TLS certificates and keys.");
     put_section("Exit status");
-    put_item("0", "It was asked to stop.");
-    put_item("1", "It could not start, or not go on: one line on standard error says why.");
+    put_item("0", "The server was shut down on request.");
+    put_item("1", "The server failed to start or had a fatal error. It reports the reason on "
+                  "standard error or in the server log.");
     put_section("See also");
     puts(".BR hamok.conf (5),\n.BR redis\\-cli (1)");
     return true;
@@ -217,13 +219,13 @@ static void put_directive(enum config_id id, const char *summary) {
     put_item(row->name, summary);
     put_values(row);
     if ((row->flags & CONFIG_CLUSTER) != 0)
-        puts("One value for the whole cluster: a file's counts while it is founded.");
+        puts("Cluster setting: the value in the file applies only at bootstrap.");
     if ((row->flags & CONFIG_PROTECTED) != 0)
         puts("Protected: see enable\\-protected\\-configs.");
     else if ((row->flags & CONFIG_MUTABLE) != 0 && (row->flags & CONFIG_AT_START) == 0)
-        puts("CONFIG SET changes it.");
+        puts("Can be changed with CONFIG SET.");
     if (row->alias != NULL) {
-        fputs("Older name: ", stdout);
+        fputs("Alias: ", stdout);
         put(row->alias);
         puts(".");
     }
@@ -276,14 +278,16 @@ static void put_unknown(void (*put_one)(const char *name, const char *reason)) {
 }
 
 static void write_conf_page(void) {
-    put_heading("hamok.conf", 5, "directives of hamok-server");
+    put_heading("hamok.conf", 5, "configuration file of hamok-server");
     put_section("Description");
-    put("The file has redis.conf's form: a directive and its values in each line, lines behind a # "
-        "are comments. A value with spaces stands in quotes. Sizes may end in kb, mb or gb.\n");
-    put_paragraph("include FILE reads another file, or all that match a pattern.");
-    put_paragraph("rename-command COMMAND NAME gives a command another name for this node's "
-                  "clients; with an empty name they have it no more.");
-    put_paragraph("CONFIG GET shows what is in force. CONFIG REWRITE writes it into the file.");
+    put("The file has the format of redis.conf: each line contains a directive and its values, and "
+        "lines that begin with # are comments. Quote values that contain spaces. Sizes may have "
+        "the suffix kb, mb or gb.\n");
+    put_paragraph("include FILE reads another file, or all files that match a pattern.");
+    put_paragraph("rename-command COMMAND NAME renames a command for this node's clients. An empty "
+                  "name disables the command.");
+    put_paragraph(
+        "CONFIG GET shows the values in effect, and CONFIG REWRITE writes them to the file.");
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
         if (lines[i].title != NULL)
             put_section(lines[i].title);
@@ -292,10 +296,11 @@ static void write_conf_page(void) {
     }
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
         if (works(id) && !is_summarized(id)) put_directive(id, NULL);
-    put_section("Accepted, and without effect");
+    put_section("Directives without effect");
     put_reasons(false);
-    put_section("Refused");
-    put("Any other value than the default ends the start, since ignoring it would mislead.\n");
+    put_section("Rejected directives");
+    put("The server fails at start-up if one of these has a value other than its default, because "
+        "ignoring it would be misleading.\n");
     put_reasons(true);
     put_unknown(put_item);
     put_section("See also");
@@ -328,7 +333,7 @@ static int check(void) {
     int missing = 0;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         if (!works(id) || is_summarized(id)) continue;
-        printf("%s: src/manual/sections.h does not say what it is for\n", config_rows[id].name);
+        printf("%s: no description in src/manual/sections.h\n", config_rows[id].name);
         missing++;
     }
     printf("%d of %d directives lack a summary\n", missing, (int)CONFIG_ROW_COUNT);

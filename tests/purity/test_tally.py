@@ -164,7 +164,7 @@ class Tally(unittest.TestCase):
             status, said = run_tally("end", run)
         self.assertEqual(said.splitlines()[-1], "%d passed, %d failed" % counts)
         self.assertEqual(status, 1 if counts[1] else 0)
-        self.assertEqual(sorted(re.findall(r"^shaky: (.*) failed, and", said, re.M)), shaky)
+        self.assertEqual(sorted(re.findall(r"^flaky: (.*) failed, and", said, re.M)), shaky)
         self.assertEqual({name: len(self.project.runs(name)) for name in runs}, runs)
         for name in shaky:
             self.assertIn(f"run 1 of {name.split(':')[-1]}\n", said)  # its log

@@ -274,7 +274,7 @@ Test(server, refuses_a_directory_of_others, .fini = end) {
     snprintf(other, sizeof(other), "%s/node", cluster->nodes[1].directory);
     cr_assert_eq(rename(other, own), 0);
     cr_expect_eq(run_to_end(0, NULL, text, sizeof(text)), 1);
-    cr_expect_not_null(strstr(text, "belongs to another cluster or node: bring back"), "%s", text);
+    cr_expect_not_null(strstr(text, "belongs to another cluster or node: restore"), "%s", text);
 }
 
 static bool pid_file_is_written(const char *path) {

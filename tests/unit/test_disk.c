@@ -413,7 +413,7 @@ Test(disk, is_locked_against_another_process_and_names_it) {
     place_init(&place);
     char said[500], expected[100];
     hear_refusal(&place, false, said, sizeof(said));
-    snprintf(expected, sizeof(expected), "is in use by process %d;", (int)getpid());
+    snprintf(expected, sizeof(expected), "is in use by process %d:", (int)getpid());
     cr_expect_neq(strstr(said, expected), NULL, "%s", said);
     place_clear(&place);
 }

@@ -73,8 +73,8 @@ static void refuses(struct tls_settings settings, const char *expected) {
     } while (0)
 
 Test(tls, names_the_directive_that_is_wrong) {
-    REFUSES("tls-cert-file is needed", settings.certificate = "");
-    REFUSES("tls-key-file is needed", settings.key = NULL);
+    REFUSES("tls-cert-file is required", settings.certificate = "");
+    REFUSES("tls-key-file is required", settings.key = NULL);
     REFUSES("tls-cert-file", settings.certificate = file("none"));
     REFUSES("No such file", settings.certificate = file("none"));
     REFUSES("tls-cert-file", settings.certificate = file("broken"));

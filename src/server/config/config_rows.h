@@ -181,7 +181,7 @@
     X(STREAM_NODE_MAX_BYTES, "stream-node-max-bytes", NULL, "4096",                                \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                       \
     X(STREAM_NODE_MAX_ENTRIES, "stream-node-max-entries", NULL, "100",                             \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                          \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
     X(STREAM_IDMP_DURATION, "stream-idmp-duration", NULL, "100",                                   \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, 86400))                          \
     X(STREAM_IDMP_MAXSIZE, "stream-idmp-maxsize", NULL, "100",                                     \

@@ -131,7 +131,7 @@ static void tell_end(struct saver *saver, const struct replica_snapshot_status *
     figures->last_error = good ? ERROR_NONE : status->last_error;
     if (!good) {
         log_line(log, LOG_LEVEL_WARNING,
-                 "Snapshot failed: %s. The Raft log is not compacted; retrying later",
+                 "Snapshot not saved: %s. The Raft log is not compacted; retrying later",
                  error_text(status->last_error));
         if (saver->is_for_save) end_save(saver, status->last_error);
         return;

@@ -907,7 +907,8 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
     case WAITING_NOISE:
         fine = dialogue_is_null(value) || dialogue_is_status(value, "OK") ||
                dialogue_certainly_not(value) || value->type == REPLY_BULK ||
-               value->type == REPLY_INTEGER || dialogue_is_error(value, "ERR 'raft") ||
+               value->type == REPLY_INTEGER || is_refused_for_level(value) ||
+               dialogue_is_error(value, "ERR 'raft") ||
                dialogue_is_error(value, "ERR Function not found");
         break;
     case WAITING_SINGLE:

@@ -275,6 +275,7 @@ static bool was_so(const struct right *right, bool grants, uint64_t from, uint64
 
 static bool is_refused(const struct reply_value *value) {
     return dialogue_is_error(value, "NOPERM") ||
+           dialogue_is_error(value, "ERR ACL failure in script") ||
            dialogue_is_error(value, "ERR The user executing the script");
 }
 

@@ -4,6 +4,7 @@
 #include "storages/generic/dump_commands.h"
 #include "storages/generic/eviction.h"
 #include "storages/generic/keys.h"
+#include "storages/generic/metadata_commands.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/generic/sort_commands.h"
 #include "storages/generic/user_commands.h"
@@ -41,6 +42,7 @@ static const struct command_family *const families[] = {
     &conditional_family,
     &dump_family,
     &emitter_family,
+    &metadata_family,
     &geo_family,
     &geo_search_family,
     &hyperloglog_family,

@@ -68,6 +68,15 @@ void raft_beat_soon(struct raft *raft) {
     if (raft->heartbeat_due_us > raft->now_us) raft->heartbeat_due_us = raft->now_us;
 }
 
+static struct entry create_first_entry(const struct raft *raft) {
+    struct entry entry = raft_create_entry(ENTRY_NOOP, (struct bytes){0});
+    struct entry_header header;
+    entry_header_read(entry.image, &header);
+    header.origin = raft->config.id;
+    entry_header_write(entry.image, &header);
+    return entry;
+}
+
 void raft_lead(struct raft *raft) {
     raft->role = RAFT_LEADER;
     raft->leader = raft->config.id;
@@ -86,7 +95,7 @@ void raft_lead(struct raft *raft) {
     }
     raft_count_answers(raft);
     /* Only an entry of its own term tells a leader what is committed (Raft 5.4.2, 8). */
-    raft_append_own(raft, raft_create_entry(ENTRY_NOOP, (struct bytes){0}));
+    raft_append_own(raft, create_first_entry(raft));
     beat(raft);
 }
 

@@ -30,9 +30,10 @@
 enum { ENTRY_HEADER_SIZE = 80, ENTRY_FORMAT = 1 };
 
 enum entry_type {
-    ENTRY_NOOP = 1, /* a new leader's first entry; empty body */
-    ENTRY_DATA,     /* the replica's own; body opaque to Raft */
-    ENTRY_CONFIG,   /* membership: members.h */
+    ENTRY_NOOP =
+        1,        /* a new leader's first entry; empty body; origin: its id (0 before version 9) */
+    ENTRY_DATA,   /* the replica's own; body opaque to Raft */
+    ENTRY_CONFIG, /* membership: members.h */
 };
 
 /* The fields of a header, decoded. */

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "src/replica/consensus/deferral.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/session/exec_conditions.h"
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
@@ -58,6 +59,7 @@ struct apply {
     struct session *group_session;
     struct reply group_reply;
     uint64_t group_began_ns;
+    struct command_record group_guard; /* count is 0 until it has been applied */
     bool group_waits_for_guard, group_is_guarded, group_is_skipped;
     bool has_skips;  /* the log has decided something about this entry */
     bool is_tracked; /* what the session's record, or its group, reads is noted */
@@ -179,6 +181,11 @@ static void observe_exec(struct apply *apply) {
                               .name_case = apply->name_case,
                               .count = COUNT_OF(args),
                               .db = apply->group_session->db};
+    if (apply->group_guard.count > 0) {
+        struct request with_conditions = exec_of_guard(replica, &apply->group_guard);
+        request.args = with_conditions.args;
+        request.count = with_conditions.count;
+    }
     replica_observe_request(replica, apply->group_session, &request, 0, &apply->group_began_ns);
     apply->began_ns = 0;
 }
@@ -206,11 +213,14 @@ static void apply_guard(struct apply *apply, const struct command_record *record
     struct bytes *args = replica_args(replica, record->count);
     command_record_arguments(record, args);
     apply->group_waits_for_guard = false;
-    apply->group_is_skipped = !guard_holds(replica->storages, args, record->count);
-    if (apply->group_is_skipped)
+    apply->group_guard = *record;
+    apply->group_is_skipped = true;
+    if (!guard_holds(replica->storages, args, record->count)) {
         reply_null_array(reply);
-    else
+    } else if (exec_conditions_hold(replica, record, apply->group_session, reply)) {
+        apply->group_is_skipped = false;
         reply_array(reply, apply->group_left);
+    }
 }
 
 static void apply_in_group(struct apply *apply, const struct command_record *record) {
@@ -357,6 +367,7 @@ static void apply_record(struct apply *apply, const struct command_record *recor
         apply->group_is_guarded = (record->flags & RECORD_GUARDED) != 0;
         apply->group_waits_for_guard = apply->group_is_guarded && !omitted;
         apply->group_is_skipped = omitted;
+        apply->group_guard.count = 0;
         if (!apply->group_is_guarded && !omitted) reply_array(&reply, record->count);
         apply->group_left = record->count;
         apply->group_session = session;
@@ -367,6 +378,7 @@ static void apply_record(struct apply *apply, const struct command_record *recor
     }
     if (record->id == RECORD_CLIENT_GONE) {
         storages_remove_client(replica->storages, apply->header.origin, record->client);
+        if (apply->outbox->count > 0) replica_deliver(replica);
     } else if (record->id != RECORD_CANCELLED && !omitted) {
         const struct command *command = command_by_id(replica->config.registry, record->id);
         apply->marker->running = apply->ordinal + 1;
@@ -581,6 +593,7 @@ static void apply_config(struct replica *replica, const char *image) {
     enum error error = members_decode(entry_body(image), &members);
     CHECK(error == ERROR_NONE); /* entry_validate() has been there. */
     replica_apply_members(replica, &members);
+    replica_announce_members(replica, &members);
 }
 
 static void apply_entry(struct replica *replica, const char *image) {
@@ -596,6 +609,7 @@ static void apply_entry(struct replica *replica, const char *image) {
                      (int64_t)(is_local ? replica->now.wall_ms : header.stamp_ms));
     replica->time.present_told_us = 0;
     if (replica->origin != 0) replica_follow_stamp(replica, header.stamp_ms, false);
+    if (header.type == ENTRY_NOOP) replica_announce_leader(replica, &header);
     if (header.type == ENTRY_CONFIG) apply_config(replica, image);
     if (header.type != ENTRY_DATA) return;
     if (header.semantics > 1) {

@@ -1,6 +1,7 @@
 replica_sources = files(
   'apply.c',
   'clients.c',
+  'cluster/announcements.c',
   'cluster/changes.c',
   'cluster/eviction_poll.c',
   'cluster/liveness.c',
@@ -29,6 +30,7 @@ replica_sources = files(
   'session/blocked.c',
   'session/client_pause.c',
   'session/deliveries.c',
+  'session/exec_conditions.c',
   'session/intake.c',
   'session/memory_admission.c',
   'session/multi.c',

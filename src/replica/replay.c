@@ -15,8 +15,7 @@ struct replay {
 static void start_from(struct replica *replica, struct snapshot_load *load) {
     struct applied_state state = applied_state_of_load(load);
     storages_destroy(replica->storages);
-    replica->storages = state.storages;
-    storages_lend_region(replica->storages, replica->config.script_region);
+    replica_set_storages(replica, state.storages);
     replica->origins = state.origins;
     replica->applied_index = state.position.index;
     replica->applied_term = state.position.term;

@@ -75,8 +75,7 @@ struct replica *replica_create(const struct replica_config *config, struct repli
     replica->now = replica->first = moment;
     replica->time.wall_ms = moment.wall_ms;
     replica->time.wall_us = moment.now_us;
-    replica->storages = storages_create(config->hash_seed);
-    storages_lend_region(replica->storages, config->script_region);
+    replica_set_storages(replica, storages_create(config->hash_seed));
     replica->sessions = table_create(session_key, config->hash_seed);
     replica->tracking.keys.hash_seed = config->hash_seed;
     replica->tracking.broadcasts.hash_seed = config->hash_seed;

@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "storages/command/command_docs.h"
+#include "storages/command/exec_condition.h"
+#include "storages/command/levels.h"
 
 /* --- commands -----------------------------------------------------------------------------------
  */
@@ -82,11 +84,25 @@ static bool allows_found(const struct selector *selector, const struct command_r
     return allows;
 }
 
+/* Each of EXEC's conditions reveals something about its key. */
+static bool allows_conditions(const struct selector *selector, const struct acl_request *judged,
+                              uint32_t *at) {
+    struct exec_condition condition;
+    for (uint32_t next = 1; exec_condition_next(judged->args, judged->count, &next, &condition);) {
+        *at = condition.key_at;
+        if (!patterns_match(&selector->keys, KEY_READ, judged->args[*at])) return false;
+    }
+    return true;
+}
+
 static bool allows_keys(const struct selector *selector, const struct rights *rights,
                         const struct acl_request *judged, uint32_t *at) {
     const struct command_rights *row = &rights->of[judged->command->id];
     const struct command_keys *keys = &judged->command->keys;
-    if (selector->all_keys || !row->has_keys) return true;
+    if (selector->all_keys) return true;
+    if (UNLIKELY(judged->command->takes_conditions) && rights->level >= LEVEL_OF_REDIS_8)
+        return allows_conditions(selector, judged, at);
+    if (!row->has_keys) return true;
     bool is_plain = keys->numkeys_at == 0 && keys->behind == NULL && keys->list_behind == NULL &&
                     keys->all_behind == NULL;
     return is_plain ? allows_range(selector, row, judged, at)
@@ -111,8 +127,10 @@ static bool allows_channels(const struct selector *selector, const struct rights
     enum command_channels channels = rights->of[judged->command->id].channels;
     if (LIKELY(channels == CHANNELS_NONE)) return true;
     /* redis.acl_check_cmd() may leave the channel out. */
-    uint32_t end = channels == CHANNELS_FIRST && judged->count > 2 ? 2 : judged->count;
-    for (uint32_t i = 1; i < end; i++) {
+    uint32_t first = channels == CHANNELS_SECOND ? 2 : 1;
+    bool is_single = channels == CHANNELS_FIRST || channels == CHANNELS_SECOND;
+    uint32_t end = is_single && judged->count > first ? first + 1 : judged->count;
+    for (uint32_t i = first; i < end; i++) {
         *at = i;
         if (!allows_channel(selector, judged->args[i], channels == CHANNELS_PATTERNS)) return false;
     }

@@ -74,9 +74,13 @@ static enum command_channels channels_of(const char *name) {
         const char *name;
         enum command_channels channels;
     } rows[] = {
-        {"publish", CHANNELS_FIRST},       {"spublish", CHANNELS_FIRST},
-        {"subscribe", CHANNELS_EACH},      {"ssubscribe", CHANNELS_EACH},
+        {"publish", CHANNELS_FIRST},
+        {"spublish", CHANNELS_FIRST},
+        {"subscribe", CHANNELS_EACH},
+        {"ssubscribe", CHANNELS_EACH},
         {"psubscribe", CHANNELS_PATTERNS},
+        {"pubsub|setmeta", CHANNELS_SECOND},
+        {"pubsub|subscribers", CHANNELS_SECOND},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         if (strcmp(rows[i].name, name) == 0) return rows[i].channels;

@@ -21,7 +21,13 @@ enum key_access { KEY_READ = 1 << 0, KEY_WRITE = 1 << 1 };
 static const uint8_t KEY_ALL = KEY_READ | KEY_WRITE;
 
 /* Which arguments are channels that a user needs a right for. */
-enum command_channels { CHANNELS_NONE, CHANNELS_FIRST, CHANNELS_EACH, CHANNELS_PATTERNS };
+enum command_channels {
+    CHANNELS_NONE,
+    CHANNELS_FIRST,
+    CHANNELS_EACH,
+    CHANNELS_PATTERNS,
+    CHANNELS_SECOND, /* the one after a subcommand */
+};
 
 struct command_rights {
     const char *name;    /* NULL: no command has this number */

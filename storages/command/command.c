@@ -250,7 +250,8 @@ const char *command_rename(struct command_registry *registry, struct bytes old, 
 bool command_arity_fits(const struct command *command, uint32_t count) {
     if (command->arity < 0) return count >= (uint32_t)-command->arity;
     uint32_t least = (uint32_t)command->arity;
-    return count >= least && count <= least + command->newer_arguments;
+    return count >= least &&
+           (count <= least + command->newer_arguments || command->takes_conditions);
 }
 
 static bool is_listed(const char *words, struct bytes wanted) {

@@ -169,6 +169,8 @@ struct command {
     int arity;             /* as in Redis: the name counts; negative means at least */
     /* With a positive arity: how many more arguments it accepts from LEVEL_OF_REDIS_8 on. */
     uint8_t newer_arguments;
+    /* EXEC: from LEVEL_OF_REDIS_8 on it accepts conditions on keys (exec_condition.h). */
+    bool takes_conditions;
     enum command_place place;
     /* LOG only: the words, one of which among its arguments makes it write; "" if it reads, and at
      * most finds something to be stored (command_call.to_be_logged); NULL if it always may write.
@@ -247,7 +249,8 @@ void command_reply_unknown_name(struct bytes name, struct reply *reply);
 bool command_arity_fits(const struct command *command, uint32_t count);
 /* Whether the count fits only from LEVEL_OF_REDIS_8 on: see `newer_arguments`. */
 static inline bool command_arity_is_newer(const struct command *command, uint32_t count) {
-    return UNLIKELY(command->newer_arguments > 0) && count > (uint32_t)command->arity;
+    bool has_newer = command->newer_arguments > 0 || command->takes_conditions;
+    return UNLIKELY(has_newer) && count > (uint32_t)command->arity;
 }
 /* Whether a command with COMMAND_BLOCKING may block with these arguments: see `waits_with`. */
 bool command_may_block(const struct command *command, const struct bytes *args, uint32_t count);

@@ -1,5 +1,6 @@
 storages_sources += files(
   'command.c',
   'command_docs.c',
+  'exec_condition.c',
   'sample.c',
 )

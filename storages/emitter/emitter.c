@@ -17,10 +17,12 @@ struct bytes subscriber_key(const void *entry) {
     return bytes_of(&subscriber->id, sizeof(subscriber->id));
 }
 
-struct emitter *emitter_create(uint64_t *rolling_digest, uint64_t hash_seed) {
+struct emitter *emitter_create(uint64_t *rolling_digest, uint64_t hash_seed,
+                               struct emitter_observer observer) {
     struct emitter *emitter = memory_allocate_zeroed(sizeof(*emitter));
     emitter->rolling_digest = rolling_digest;
     emitter->hash_seed = hash_seed;
+    emitter->observer = observer;
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
         emitter->topics[kind] = table_create(topic_key, hash_seed);
     emitter->subscribers = table_create(subscriber_key, hash_seed);
@@ -49,6 +51,7 @@ struct subscriber *subscriber_open(struct emitter *emitter, struct subscriber_id
     if (subscriber != NULL) return subscriber;
     subscriber = memory_allocate(sizeof(*subscriber));
     subscriber->id = id;
+    subscriber->metadata = NULL;
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
         subscriber->topics[kind] = table_create(topic_key, emitter->hash_seed);
     (void)table_add(emitter->subscribers, subscriber);
@@ -61,6 +64,7 @@ static void topic_release(struct topic *topic) {
 }
 
 static void subscriber_release(struct subscriber *subscriber) {
+    metadata_clear(subscriber);
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
         table_destroy(subscriber->topics[kind]);
     memory_release(subscriber);
@@ -89,6 +93,11 @@ static void note_change(struct emitter *emitter, struct subscriber_id id, enum t
     value = hash_chain(value, (uint64_t)kind * 2 + added);
     value = hash_chain(value, hash_bytes(name, 0));
     *emitter->rolling_digest = hash_chain(*emitter->rolling_digest, value);
+    if (kind != TOPIC_CHANNEL) return;
+    struct subscription_event event = {.type = added ? SUBSCRIPTION_ADDED : SUBSCRIPTION_REMOVED,
+                                       .subscriber = id,
+                                       .channel = name};
+    emitter->observer.notify(emitter->observer.storages, &event);
 }
 
 void emitter_subscribe(struct emitter *emitter, struct subscriber_id id, enum topic_kind kind,
@@ -104,6 +113,7 @@ void emitter_subscribe(struct emitter *emitter, struct subscriber_id id, enum to
 static void topic_leave(struct emitter *emitter, enum topic_kind kind, struct topic *topic,
                         struct subscriber *subscriber) {
     note_change(emitter, subscriber->id, kind, topic_key(topic), false);
+    if (kind == TOPIC_CHANNEL) metadata_store(emitter, subscriber, topic, BYTES(""));
     take_out(topic->subscribers, subscriber_key(subscriber));
     take_out(subscriber->topics[kind], topic_key(topic));
     if (table_size(topic->subscribers) > 0) return;
@@ -176,6 +186,15 @@ static uint64_t topics_digest(const struct table *topics, uint64_t chain) {
     return chain;
 }
 
+/* Leaves the chain unchanged without metadata, so that older snapshots keep their digests. */
+static uint64_t metadata_digest(const struct subscriber *subscriber, uint64_t chain) {
+    if (subscriber->metadata == NULL) return chain;
+    const struct table *channels = subscriber->topics[TOPIC_CHANNEL];
+    for (uint32_t i = 0; i < table_size(channels); i++)
+        chain = hash_chain(chain, hash_bytes(metadata_get(subscriber, table_at(channels, i)), 0));
+    return chain;
+}
+
 uint64_t emitter_digest(const struct emitter *emitter) {
     uint64_t chain = table_size(emitter->subscribers);
     for (uint32_t i = 0; i < table_size(emitter->subscribers); i++) {
@@ -186,6 +205,7 @@ uint64_t emitter_digest(const struct emitter *emitter) {
             for (uint32_t k = 0; k < table_size(topics); k++)
                 chain = hash_chain(chain, hash_bytes(topic_key(table_at(topics, k)), 0));
         }
+        chain = metadata_digest(subscriber, chain);
     }
     chain = topics_digest(emitter->topics[TOPIC_CHANNEL], chain);
     chain = topics_digest(emitter->topics[TOPIC_PATTERN], chain);
@@ -201,6 +221,7 @@ void emitter_check(const struct emitter *emitter) {
     for (uint32_t i = 0; i < table_size(emitter->subscribers); i++) {
         const struct subscriber *subscriber = table_at(emitter->subscribers, i);
         CHECK(subscriber_count_all(subscriber) > 0);
+        metadata_check(subscriber);
         for (int kind = 0; kind < TOPIC_KINDS; kind++) {
             const struct table *topics = subscriber->topics[kind];
             subscriptions[kind] += table_size(topics);
@@ -225,4 +246,13 @@ void emitter_check(const struct emitter *emitter) {
 
 uint32_t emitter_topics(const struct emitter *emitter, enum topic_kind kind) {
     return table_size(emitter->topics[kind]);
+}
+
+void emitter_lend_origins(struct emitter *emitter, struct origin_lookup lookup) {
+    emitter->origin_lookup = lookup;
+}
+
+uint32_t emitter_node_of(const struct emitter *emitter, uint64_t origin) {
+    const struct origin_lookup *lookup = &emitter->origin_lookup;
+    return lookup->node_of == NULL ? 0 : lookup->node_of(lookup->origins, origin);
 }

@@ -30,3 +30,12 @@ struct subscribing {
     bool ends;
 };
 struct subscribing emitter_subscribing(const struct command *command);
+
+/* The replica keeps the table of origins, which is replicated too, and lends this lookup. */
+struct origin_lookup {
+    uint32_t (*node_of)(const void *origins, uint64_t origin);
+    const void *origins;
+};
+void emitter_lend_origins(struct emitter *emitter, struct origin_lookup lookup);
+/* The id of the node that a subscriber is connected to; 0 if no lookup was lent. */
+uint32_t emitter_node_of(const struct emitter *emitter, uint64_t origin);

@@ -1,6 +1,6 @@
 /* emitter_internal.h: the emitter's life, for the storages as a whole; then its inside, shared by
- * the files that make it up: emitter.c (who listens to what), emitter_saved.c (the same as bytes)
- * and emitter_commands.c. */
+ * the files that make it up: emitter.c (who listens to what), metadata.c, emitter_saved.c (the same
+ * as bytes) and emitter_commands.c. */
 #pragma once
 
 #include "base/table.h"
@@ -8,8 +8,27 @@
 
 extern const struct command_family emitter_family;
 
+struct subscriber_id {
+    uint64_t origin, client;
+};
+
+/* A change to a subscription to a channel, other than a pattern or a sharded channel. */
+struct subscription_event {
+    enum { SUBSCRIPTION_ADDED, SUBSCRIPTION_REMOVED, SUBSCRIPTION_UPDATED } type;
+    struct subscriber_id subscriber;
+    struct bytes channel;
+    struct bytes metadata; /* UPDATED: the new value */
+};
+
+/* `notify` may read the emitter, but not change it. Loading a snapshot does not call it. */
+struct emitter_observer {
+    void (*notify)(struct storages *storages, const struct subscription_event *event);
+    struct storages *storages;
+};
+
 /* Every change of a subscription is mixed into *rolling_digest, which must outlive the emitter. */
-struct emitter *emitter_create(uint64_t *rolling_digest, uint64_t hash_seed);
+struct emitter *emitter_create(uint64_t *rolling_digest, uint64_t hash_seed,
+                               struct emitter_observer observer);
 void emitter_destroy(struct emitter *emitter);
 /* Everything, in array order. */
 uint64_t emitter_digest(const struct emitter *emitter);
@@ -30,10 +49,6 @@ bool emitter_load_end(const struct emitter *emitter) MUST_USE;
 
 /* --- the inside ---------------------------------------------------------------------------- */
 
-struct subscriber_id {
-    uint64_t origin, client;
-};
-
 struct topic {
     struct table *subscribers; /* by id */
     size_t size;
@@ -43,11 +58,14 @@ struct topic {
 struct subscriber {
     struct subscriber_id id;
     struct table *topics[TOPIC_KINDS]; /* by name */
+    struct table *metadata;            /* by channel name (metadata.c); NULL if there is none */
 };
 
 struct emitter {
     uint64_t *rolling_digest; /* lent */
     uint64_t hash_seed;
+    struct emitter_observer observer;
+    struct origin_lookup origin_lookup;
     struct table *topics[TOPIC_KINDS]; /* by name */
     struct table *subscribers;
 };
@@ -70,3 +88,21 @@ void emitter_subscribe(struct emitter *emitter, struct subscriber_id id, enum to
 /* The subscriber listens to the topic; either may be gone afterwards. */
 void emitter_unsubscribe(struct emitter *emitter, struct subscriber *subscriber,
                          enum topic_kind kind, struct topic *topic);
+
+/* --- metadata.c ------------------------------------------------------------------------------- */
+
+enum { METADATA_BYTES_MAX = 4096 };
+
+/* Empty until it is set. The bytes are valid until the subscription changes. */
+struct bytes metadata_get(const struct subscriber *subscriber, const struct topic *channel);
+/* Copies the value; an empty value frees the old one. The subscriber must subscribe to the channel.
+ * Neither digests nor announces the change: see emitter_set_metadata(). */
+void metadata_store(const struct emitter *emitter, struct subscriber *subscriber,
+                    const struct topic *channel, struct bytes value);
+void metadata_clear(struct subscriber *subscriber);
+/* An upper estimate of the memory for one value, equal on all nodes. */
+uint64_t metadata_logical_size(struct bytes value);
+void metadata_check(const struct subscriber *subscriber);
+
+void emitter_set_metadata(struct emitter *emitter, struct subscriber *subscriber,
+                          const struct topic *channel, struct bytes value);

@@ -3,11 +3,19 @@
  *   T kind, size of the name (u32), the name    a topic, in the order of its table
  *   S origin, client (u64)                      a subscriber, likewise
  *   L kind, topic's position (u32)              what the last subscriber listens to, in its order
- *   M kind, topic's, subscriber's position      who listens to a topic, in the topic's order */
+ *   M kind, topic's, subscriber's position      who listens to a topic, in the topic's order
+ *   D kind, topic's, subscriber's position,     a subscription's metadata, unless it is empty; from
+ *     size of the value (u32), the value        feature level 9 on */
 #include "storages/emitter/emitter_internal.h"
 
-/* First the topics of each kind, then the subscribers, then who listens to the topics. */
-enum { SAVE_SUBSCRIBERS = TOPIC_KINDS, SAVE_MEMBERS, SAVE_PHASES = SAVE_MEMBERS + TOPIC_KINDS };
+/* First the topics of each kind, then the subscribers, then who listens to the topics, then the
+ * metadata. */
+enum {
+    SAVE_SUBSCRIBERS = TOPIC_KINDS,
+    SAVE_MEMBERS,
+    SAVE_METADATA = SAVE_MEMBERS + TOPIC_KINDS,
+    SAVE_PHASES,
+};
 
 static void save_topic(const struct topic *topic, int kind, struct buffer *out) {
     buffer_append_byte(out, 'T');
@@ -51,10 +59,25 @@ static bool save_member(const struct emitter *emitter, int kind, const struct to
     return true;
 }
 
+static bool save_metadata(const struct emitter *emitter, const struct subscriber *subscriber,
+                          uint32_t next, struct buffer *out) {
+    const struct table *channels = subscriber->topics[TOPIC_CHANNEL];
+    if (subscriber->metadata == NULL || next == table_size(channels)) return false;
+    const struct topic *channel = table_at(channels, next);
+    struct bytes value = metadata_get(subscriber, channel);
+    if (value.size == 0) return true;
+    save_link(emitter, 'D', TOPIC_CHANNEL, channel, out);
+    buffer_append_u32(out, table_find(emitter->subscribers, subscriber_key(subscriber)));
+    buffer_append_u32(out, (uint32_t)value.size);
+    buffer_append_bytes(out, value);
+    return true;
+}
+
 /* The entry `at` of the phase's table, or part `next` of it; false when it has no such part. */
 static bool save_part(const struct emitter *emitter, unsigned phase, const void *entry,
                       uint32_t next, struct buffer *out) {
     if (phase == SAVE_SUBSCRIBERS) return save_subscriber(emitter, entry, next, out);
+    if (phase == SAVE_METADATA) return save_metadata(emitter, entry, next, out);
     if (phase >= SAVE_MEMBERS)
         return save_member(emitter, (int)phase - SAVE_MEMBERS, entry, next, out);
     if (next == 0) save_topic(entry, (int)phase, out);
@@ -62,7 +85,7 @@ static bool save_part(const struct emitter *emitter, unsigned phase, const void 
 }
 
 static const struct table *save_table(const struct emitter *emitter, unsigned phase) {
-    if (phase == SAVE_SUBSCRIBERS) return emitter->subscribers;
+    if (phase == SAVE_SUBSCRIBERS || phase == SAVE_METADATA) return emitter->subscribers;
     return emitter->topics[phase < SAVE_SUBSCRIBERS ? phase : phase - SAVE_MEMBERS];
 }
 
@@ -139,6 +162,19 @@ static bool load_member(struct emitter *emitter, int kind, struct bytes *rest) {
     return load_into(topic->subscribers, subscriber_key(subscriber), subscriber);
 }
 
+static bool load_metadata(struct emitter *emitter, struct bytes *rest) {
+    const struct topic *channel = load_entry(emitter->topics[TOPIC_CHANNEL], rest);
+    struct subscriber *subscriber = load_entry(emitter->subscribers, rest);
+    struct bytes size, value;
+    if (channel == NULL || subscriber == NULL) return false;
+    if (!take_bytes(rest, 4, &size) || !take_bytes(rest, load_u32(size.data), &value)) return false;
+    if (value.size == 0 || value.size > METADATA_BYTES_MAX) return false;
+    if (table_get(subscriber->topics[TOPIC_CHANNEL], topic_key(channel)) != channel) return false;
+    if (metadata_get(subscriber, channel).size > 0) return false;
+    metadata_store(emitter, subscriber, channel, value);
+    return true;
+}
+
 bool emitter_load(struct emitter *emitter, struct bytes piece) {
     while (piece.size > 0) {
         struct bytes tag, kind;
@@ -157,6 +193,9 @@ bool emitter_load(struct emitter *emitter, struct bytes piece) {
             break;
         case 'M':
             good = load_member(emitter, kind.data[0], &piece);
+            break;
+        case 'D':
+            good = kind.data[0] == TOPIC_CHANNEL && load_metadata(emitter, &piece);
             break;
         default:
             good = false;

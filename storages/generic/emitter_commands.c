@@ -144,7 +144,9 @@ static void run_pubsub_numpat(struct command_call *call) {
 }
 
 static void run_pubsub_help(struct command_call *call) {
-    static const char *const lines[] = {
+    /* Under redis-compatibility 7.0 the text stays that of Redis 7.0. */
+    bool lists_metadata = storages_replies_as_redis_8(call->storages);
+    const char *const lines[] = {
         "CHANNELS [<pattern>]",
         "    Return the currently active channels matching a <pattern> (default: '*').",
         "NUMPAT",
@@ -156,6 +158,10 @@ static void run_pubsub_help(struct command_call *call) {
         "    Return the currently active shard level channels matching a <pattern> (default: '*').",
         "SHARDNUMSUB [<shardchannel> ...]",
         "    Return the number of subscribers for the specified shard level channel(s)",
+        lists_metadata ? "SETMETA <channel> <value> [IFEQ <old>]" : NULL,
+        "    Attach a value to this connection's subscription to <channel>.",
+        "SUBSCRIBERS <channel>",
+        "    Return the node, client id and metadata of each subscriber of <channel>.",
         NULL,
     };
     command_reply_help(call, lines);

@@ -3,6 +3,7 @@ storages_sources += files(
   'emitter_commands.c',
   'eviction.c',
   'keys.c',
+  'metadata_commands.c',
   'object_encoding.c',
   'pause_commands.c',
   'settings_commands.c',

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/keyspace/events.h"
+#include "storages/keyspace/publish.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/structures/field_names.h"
@@ -91,7 +92,8 @@ struct storages *storages_create_with(const struct storages_catalog *catalog, ui
     storages->no_keys = storages_create_table(storages);
     for (unsigned db = storages->databases_allocated; db < STORAGES_DATABASES_MAX; db++)
         storages->databases[db].table = storages->no_keys;
-    storages->emitter = emitter_create(&storages->rolling_digest, hash_seed);
+    struct emitter_observer observer = {event_channel_publish_subscription, storages};
+    storages->emitter = emitter_create(&storages->rolling_digest, hash_seed, observer);
     storages->waiters = waiters_create(storages);
     storages->followers = waiters_create(storages);
     return storages;

@@ -280,6 +280,7 @@ const struct cost_case command_cases[] = {
     {"pubsub numpat"},
     {"pubsub shardchannels"},
     {"pubsub shardnumsub channel"},
+    {"pubsub subscribers channel"},
     {"pubsub help"},
     {"ping"},
     {"echo v"},

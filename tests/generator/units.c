@@ -94,7 +94,10 @@ static void flush_as_transaction(struct generator *generator, struct commands *c
                                  struct unit *unit) {
     write_template(generator, "multi|multi|multi|watch {key} {anykey};multi", unit);
     flush(commands, unit);
-    write_template(generator, "exec", unit);
+    const char *conditional = "exec xx {key}|exec nx {anykey}|exec ifne {anykey} {d}|"
+                              "exec ifeq {key} {d}|exec ifne {key} {binary} xx {anykey} nx {key}|"
+                              "exec ifeq {key}";
+    write_template(generator, generator_one_in(generator, 6) ? conditional : "exec", unit);
 }
 
 /* Replaces the commands with `call`, a call of a runner (programs.h) that runs them. */
@@ -168,6 +171,8 @@ struct unit unit_generate(struct generator *generator, const struct unit_plan *p
     if (!generator_one_in(generator, 4)) flush(&commands, &unit);
     if (!plan->rebuilds) add_neighbors(generator, &commands, &unit);
     add_prelude(generator, plan->prelude, &commands);
+    if (strcmp(plan->command->name, "pubsub|setmeta") == 0)
+        template_commands(generator, "subscribe c0 c1", &commands);
     unit.names_sample = add_call(generator, plan->command, plan->style, &commands, &unit);
     unit.call_hash = words_hash(&commands.at[commands.count - 1]);
     if (plan->is_greedy)

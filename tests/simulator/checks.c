@@ -375,6 +375,8 @@ static void check_committed(struct world *world, struct node *node) {
             *committed = (struct committed){term, hash, raft_term(raft)};
             check_durable(world, &node->members, index, term);
             check_electable(world, index, term);
+            presence_note_committed(world, hash == 0 ? NULL : entry.image,
+                                    row_of(checks, term)->leader);
             continue;
         }
         bool same = committed->term == term &&

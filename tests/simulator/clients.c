@@ -161,6 +161,7 @@ struct clients *clients_create(struct world *world) {
     jobs_create(world);
     streams_create(world);
     publishing_create(world);
+    presence_create(world);
     uint64_t busiest = world_below(world, world_chance(world, 300) ? 10 : 4); /* some are quiet */
     for (uint32_t i = 0; i < clients->count; i++) {
         struct client *client = &clients->at[i];
@@ -261,6 +262,10 @@ struct connection *clients_readable(struct world *world, uint32_t node) {
     return NULL;
 }
 
+bool clients_follows_events(const struct world *world, uint32_t client) {
+    return world->clients->at[client].listens && presence_has_client(world, client);
+}
+
 bool clients_caches(const struct world *world, uint32_t client) {
     return world->clients->at[client].caches;
 }
@@ -350,6 +355,7 @@ static void lose_connection(struct world *world, uint32_t index, bool by_client)
     client->connection = NULL;
     counting_client_lost(world, index);
     if (client->listens) publishing_client_lost(world, index);
+    presence_client_lost(world, index);
     if (client->caches) caching_client_lost(world, index);
     if (client->is_guest) granting_client_lost(world, index);
 }
@@ -710,7 +716,10 @@ static void pipeline(struct world *world, uint32_t index) {
     struct client *client = &clients->at[index];
     struct buffer out = {0};
     if (client->listens && !clients->asking_all) {
-        publishing_listen(world, index, &out);
+        if (presence_has_client(world, index))
+            presence_ask(world, index, &out);
+        else
+            publishing_listen(world, index, &out);
         if (out.size > 0) send_to_node(world, client, &out);
         buffer_clear(&out);
         return;
@@ -832,6 +841,10 @@ static bool read_results(struct history_operation *operation, enum waiting_for w
 static void take_news(struct world *world, uint32_t index, const struct reply_value *value) {
     if (value->type == REPLY_ERROR) {
         disconnect(world, index);
+    } else if (presence_has_client(world, index)) {
+        if (!presence_take(world, index, value))
+            world_violation(world, "c%u gets an event or a list of subscribers that is wrong",
+                            index);
     } else if (!publishing_hear(world, index, value)) {
         world_violation(world, "c%u hears something that it does not listen to", index);
     }

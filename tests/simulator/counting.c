@@ -1,6 +1,9 @@
 /* counting.c: counters that clients raise by WATCH, GET, MULTI, SET, EXEC. What was answered with a
  * result has been done, what was answered with nil or an error has not: so in the end each counter
- * is as high as its successes, and at most as much higher as there were EXECs without an answer. */
+ * is as high as its successes, and at most as much higher as there were EXECs without an answer.
+ *
+ * Half of the clients use EXEC IFEQ or EXEC NX instead of WATCH. There, nil is correct only if the
+ * counter has grown beyond the value that the client read. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -9,7 +12,7 @@
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/world.h"
 
-enum { COUNTERS = 3 };
+enum { COUNTERS = 3, LINE_SIZE = 96 };
 
 enum stage {
     STAGE_IDLE,
@@ -23,6 +26,7 @@ enum stage {
 struct counting {
     uint32_t per_mille;
     uint64_t done[COUNTERS], unknown[COUNTERS];
+    uint64_t least[COUNTERS]; /* that failed conditions imply */
     struct {
         enum stage stage;
         uint32_t counter;
@@ -52,6 +56,22 @@ bool counting_is_open(const struct world *world, uint32_t client) {
     return world->counting->at[client].stage != STAGE_IDLE;
 }
 
+static bool uses_conditions(const struct world *world, uint32_t client) {
+    return world->peer_protocol >= LEVEL_OF_REDIS_8 && (world->options->seed + client) % 2 == 0;
+}
+
+static void format_exec(const struct world *world, uint32_t client, char exec[static LINE_SIZE]) {
+    uint32_t counter = world->counting->at[client].counter;
+    unsigned long long value = world->counting->at[client].value;
+    if (!uses_conditions(world, client))
+        snprintf(exec, LINE_SIZE, "EXEC");
+    else if (value == 0)
+        snprintf(exec, LINE_SIZE, "EXEC NX w%u", counter);
+    else
+        snprintf(exec, LINE_SIZE, "EXEC XX w%u IFEQ w%u %llu IFNE w%u 0", counter, counter, value,
+                 counter);
+}
+
 static uint32_t write_all(struct buffer *out, const char *const *lines, uint32_t count) {
     for (uint32_t i = 0; i < count; i++)
         dialogue_write(out, lines[i]);
@@ -65,14 +85,15 @@ void counting_give_up(struct world *world, uint32_t client) {
 
 uint32_t counting_ask(struct world *world, uint32_t client, struct buffer *out) {
     struct counting *counting = world->counting;
-    char first[64], second[64];
+    char first[LINE_SIZE], second[LINE_SIZE];
     uint32_t counter = counting->at[client].counter;
     switch (counting->at[client].stage) {
     case STAGE_KNOWS:
         snprintf(first, sizeof(first), "SET w%u %llu", counter,
                  (unsigned long long)counting->at[client].value + 1);
         counting->at[client].stage = STAGE_WRITES;
-        return write_all(out, (const char *const[]){"MULTI", first, "EXEC"}, 3);
+        format_exec(world, client, second);
+        return write_all(out, (const char *const[]){"MULTI", first, second}, 3);
     case STAGE_IGNORES:
         counting->at[client].stage = STAGE_FORGETS;
         return write_all(out, (const char *const[]){"UNWATCH"}, 1);
@@ -85,13 +106,20 @@ uint32_t counting_ask(struct world *world, uint32_t client, struct buffer *out) 
     counting->at[client].is_lost = false;
     snprintf(first, sizeof(first), "WATCH w%u", counter);
     snprintf(second, sizeof(second), "GET w%u", counter);
+    if (uses_conditions(world, client)) return write_all(out, (const char *const[]){second}, 1);
     return write_all(out, (const char *const[]){first, second}, 2);
 }
 
 static bool take_exec(struct world *world, uint32_t client, const struct reply_value *value) {
     struct counting *counting = world->counting;
     counting->at[client].stage = STAGE_IDLE;
+    uint64_t *least = &counting->least[counting->at[client].counter];
+    if (uses_conditions(world, client) && dialogue_is_null(value)) {
+        if (*least <= counting->at[client].value) *least = counting->at[client].value + 1;
+        world->result->figures.exec_conditions_failed++;
+    }
     if (dialogue_is_null(value) || dialogue_certainly_not(value)) return true;
+    world->result->figures.exec_conditions_held += uses_conditions(world, client);
     counting->done[counting->at[client].counter]++;
     world->result->figures.counted++;
     return value->type == REPLY_ARRAY && value->count == 1 && !counting->at[client].is_lost;
@@ -144,6 +172,11 @@ void counting_judge(struct world *world) {
     const struct counting *counting = world->counting;
     for (uint32_t i = 0; i < COUNTERS; i++) {
         uint64_t value = read_counter(world, i);
+        if (value < counting->least[i]) {
+            world_violation(world, "w%u is %llu, but an EXEC that required this value returned nil",
+                            i, (unsigned long long)value);
+            return;
+        }
         if (value >= counting->done[i] && value <= counting->done[i] + counting->unknown[i])
             continue;
         world_violation(world,

@@ -240,6 +240,8 @@ static void read_client(struct world *world, struct node *node, struct connectio
             replica_client_open(node->replica, connection, node_moment(world, node));
         if (clients_caches(world, connection->client))
             caching_begin(node->replica, connection->session);
+        if (clients_follows_events(world, connection->client))
+            presence_begin(world, connection->client, connection->session);
     }
     size_t size = connection->arrived.size;
     if (size > 1 && world_chance(world, 100)) size = world_between(world, 1, size);

@@ -354,6 +354,7 @@ static void tear_down(struct world *world) {
     jobs_destroy(world);
     streams_destroy(world);
     publishing_destroy(world);
+    presence_destroy(world);
     checks_destroy(world->checks);
     command_registry_destroy(world->registry);
 }

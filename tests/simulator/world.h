@@ -11,8 +11,8 @@
  *   damage.c   what befalls the files of a process that is down, or of one that runs
  *   members.c  the operator: adds, removes and replaces nodes
  *   clients.c  what clients ask, and the history of what they were told; beside it more
- *              workloads: appending.c, caching.c, counting.c, granting.c, jobs.c, publishing.c,
- *              streams.c
+ *              workloads: appending.c, caching.c, counting.c, granting.c, jobs.c, presence.c,
+ *              publishing.c, streams.c
  *   crashing.c commands that kill the node that applies them
  *   checks.c   what must hold after each step
  *
@@ -121,6 +121,8 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(entries_followed)                                                                            \
     X(evictions_asked)                                                                             \
     X(counted)                                                                                     \
+    X(exec_conditions_held)                                                                        \
+    X(exec_conditions_failed)                                                                      \
     X(cached)                                                                                      \
     X(invalidated)                                                                                 \
     X(rights_changed)                                                                              \
@@ -129,6 +131,10 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(transactions)                                                                                \
     X(messages_published)                                                                          \
     X(messages_heard)                                                                              \
+    X(subscription_events)                                                                         \
+    X(rosters_compared)                                                                            \
+    X(leader_events)                                                                               \
+    X(member_events)                                                                               \
     X(apply_crashes)                                                                               \
     X(skips_automatic)                                                                             \
     X(skips_forced)                                                                                \
@@ -367,6 +373,7 @@ struct world {
     struct jobs *jobs;
     struct streams *streams;
     struct publishing *publishing;
+    struct presence *presence;
     struct checks *checks;
     uint64_t log_ms; /* the latest stamp of an entry that any node has ever applied */
 };
@@ -481,6 +488,7 @@ struct connection *clients_readable(struct world *world, uint32_t node);
 void clients_output(struct world *world, struct session *session);
 /* Where a client is, or goes next. */
 bool clients_caches(const struct world *world, uint32_t client);
+bool clients_follows_events(const struct world *world, uint32_t client);
 uint32_t clients_node_of(const struct world *world, uint32_t client);
 /* The node has closed it. */
 void clients_forget(struct world *world, struct connection *connection);
@@ -636,6 +644,19 @@ bool publishing_hear(struct world *world, uint32_t client, const struct reply_va
 void publishing_connection_ends(struct world *world, uint32_t client);
 void publishing_client_lost(struct world *world, uint32_t client);
 void publishing_judge(struct world *world);
+
+/* presence.c: some listeners follow subscription, leader and member events instead */
+void presence_create(struct world *world);
+void presence_destroy(struct world *world);
+bool presence_has_client(const struct world *world, uint32_t client); /* if it is a listener */
+void presence_begin(struct world *world, uint32_t client, struct session *session);
+void presence_ask(struct world *world, uint32_t client, struct buffer *out);
+/* A reply or a push; false if it is wrong. */
+bool presence_take(struct world *world, uint32_t client, const struct reply_value *value);
+void presence_client_lost(struct world *world, uint32_t client);
+/* Called once for each entry, in log order. `image` is NULL if it has left memory. `leader`: of
+ * the entry's term. */
+void presence_note_committed(struct world *world, const char *image, uint32_t leader);
 
 /* checks.c */
 struct checks *checks_create(void);

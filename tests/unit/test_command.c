@@ -455,6 +455,8 @@ static const struct {
     {612, "spublish"},
     {613, "pubsub|shardchannels"},
     {614, "pubsub|shardnumsub"},
+    {615, "pubsub|setmeta"},
+    {616, "pubsub|subscribers"},
     {650, "command"},
     {651, "command|count"},
     {652, "command|list"},

@@ -73,6 +73,29 @@ Test(rights, are_judged_where_a_write_is_applied) {
     exchange(operating, "GET a\r\n", "$1\r\n1\r\n");
 }
 
+#define DISCARDED_FOR_KEY                                                                          \
+    "+OK\r\n-EXECABORT Transaction discarded because of: NOPERM this user has no permissions to "  \
+    "access one of the keys used as arguments\r\n"
+
+Test(rights, conditions_of_exec_need_read_permission) {
+    exchange(operating, "RAFT USER worker resetchannels %R~r %W~w\r\n", "+OK\r\n");
+    exchange(working, "MULTI\r\nEXEC IFEQ a 1 IFNE r b NX r\r\n", "+OK\r\n*0\r\n");
+    exchange(working, "MULTI\r\nEXEC XX a IFNE w a\r\n", DISCARDED_FOR_KEY);
+    exchange(working, "MULTI\r\nEXEC NX b\r\n", DISCARDED_FOR_KEY);
+}
+
+Test(rights, conditions_of_exec_are_checked_again_in_the_apply) {
+    exchange(operating, "RAFT USER worker resetchannels ~b\r\n", "+OK\r\n");
+    exchange(working, "MULTI\r\nSET a 2\r\n", "+OK\r\n+QUEUED\r\n");
+    replica_box_run(&box, 1000 * 1000);
+    box_client_send(&box, operating, "RAFT USER worker resetchannels resetkeys ~a\r\n");
+    box_client_send(&box, working, "EXEC NX b\r\n");
+    cr_expect(box_client_expect(&box, operating, "+OK\r\n"));
+    cr_expect(
+        box_client_expect(&box, working, NO_MORE "no permission to touch the specified keys\r\n"));
+    exchange(operating, "GET a\r\n", "$1\r\n1\r\n");
+}
+
 Test(rights, are_judged_when_queued_and_in_exec) {
     exchange(working, "MULTI\r\nSET b 1\r\nEXEC\r\n",
              "+OK\r\n" NO_KEY "-EXECABORT Transaction discarded because of previous errors.\r\n");

@@ -18,6 +18,12 @@ struct step {
 #define NIL "*-1\r\n"
 #define EXEC(who, reply)                                                                           \
     { who, "MULTI\r\nSET mine 1\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n" reply }
+#define EXEC_IF(conditions, reply)                                                                 \
+    { 'a', "MULTI\r\nSET mine 1\r\nEXEC " conditions "\r\n", "+OK\r\n+QUEUED\r\n" reply }
+#define WRONG_TYPE "-" REPLY_WRONG_TYPE "\r\n"
+#define BAD_ARGUMENTS                                                                              \
+    "-EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' "           \
+    "command\r\n"
 #define DONE "*1\r\n+OK\r\n"
 
 static const struct {
@@ -101,6 +107,57 @@ static const struct {
        "+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n$1\r\n1\r\n+OK\r\n"},
       {'a', "WATCH k\r\nSET k 1\r\nMULTI\r\nSELECT 2\r\nEXEC\r\nGET k\r\n",
        "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n" NIL "$1\r\n1\r\n"}}},
+    {"conditions that fail",
+     {{'b', "MSET k 1 l two\r\n", "+OK\r\n"},
+      EXEC_IF("IFEQ k 2", NIL),
+      EXEC_IF("IFEQ k 01", NIL),
+      EXEC_IF("IFEQ none \"\"", NIL),
+      EXEC_IF("IFNE l two", NIL),
+      EXEC_IF("NX k", NIL),
+      EXEC_IF("XX none", NIL),
+      EXEC_IF("IFEQ k 1 XX l IFEQ l 2", NIL),
+      {'a', "EXISTS mine\r\n", ":0\r\n"},
+      EXEC('a', DONE)}},
+    {"conditions that hold, evaluated before the commands",
+     {{'b', "MSET k 1 l two nx xx\r\n", "+OK\r\n"},
+      EXEC_IF("NX mine", DONE),
+      EXEC_IF("ifeq k 1 IfEq l two", DONE),
+      EXEC_IF("IFNE k 2 IFNE none 1 XX k NX none", DONE),
+      EXEC_IF("XX nx IFEQ nx xx", DONE)}},
+    {"only comparisons need a string, and the first failure decides",
+     {{'b', "RPUSH list 1\r\n", ":1\r\n"},
+      EXEC_IF("IFEQ list 1", WRONG_TYPE),
+      EXEC_IF("IFNE list 1 XX none", WRONG_TYPE),
+      EXEC_IF("XX none IFEQ list 1", NIL),
+      EXEC_IF("NX list", NIL),
+      EXEC_IF("XX list NX mine", DONE)}},
+    {"malformed conditions discard the transaction",
+     {EXEC_IF("k", BAD_ARGUMENTS),
+      EXEC_IF("IFEQ k", BAD_ARGUMENTS),
+      EXEC_IF("NX k l", BAD_ARGUMENTS),
+      EXEC_IF("NX k XX", BAD_ARGUMENTS),
+      EXEC_IF("IFDEQ k 0123456789abcdef", BAD_ARGUMENTS),
+      {'a', "EXEC NX k\r\nEXISTS mine\r\n", "-ERR EXEC without MULTI\r\n:0\r\n"}}},
+    {"conditions with WATCH: both must hold, and either way the watch ends",
+     {{'a', "SET k 1\r\nWATCH k\r\n", "+OK\r\n+OK\r\n"},
+      EXEC_IF("IFEQ k 1", DONE),
+      {'a', "WATCH k other\r\n", "+OK\r\n"},
+      EXEC_IF("IFEQ k 2", NIL),
+      {'a', "WATCH k\r\nSET k 1\r\nMULTI\r\nEXEC IFEQ k 1\r\n", "+OK\r\n+OK\r\n+OK\r\n" NIL},
+      EXEC_IF("IFEQ k 1", DONE)}},
+    {"conditions on empty and read-only transactions, behind a pipelined write",
+     {{'a', "MULTI\r\nEXEC NX k\r\nMULTI\r\nEXEC XX k\r\n", "+OK\r\n*0\r\n+OK\r\n" NIL},
+      {'a', "SET k 1\r\nMULTI\r\nGET k\r\nEXEC IFEQ k 1\r\nMULTI\r\nGET k\r\nEXEC NX k\r\n",
+       "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\n1\r\n+OK\r\n+QUEUED\r\n" NIL}}},
+    {"conditions use the database selected before the transaction",
+     {{'a', "SELECT 1\r\nSET k 1\r\nMULTI\r\nSELECT 2\r\nEXEC NX k\r\nEXISTS k\r\n",
+       "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n" NIL ":1\r\n"},
+      {'a', "MULTI\r\nSELECT 2\r\nEXEC XX k\r\nEXISTS k\r\n", "+OK\r\n+QUEUED\r\n" DONE ":0\r\n"}}},
+    {"an expired key is absent for conditions",
+     {{'b', "SET k 1 PX 50\r\n", "+OK\r\n"},
+      {' ', "51", NULL},
+      EXEC_IF("IFEQ k 1", NIL),
+      EXEC_IF("NX k", DONE)}},
 };
 
 static struct replica_box box;
@@ -279,4 +336,43 @@ Test(watch, a_watch_that_was_refused_is_lost, .fini = end) {
     send(client, "MULTI\r\nSET mine 1\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n" NIL);
     send(client, "MULTI\r\nSET mine 1\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n" DONE);
     box_client_close(&box, client);
+}
+
+Test(watch, conditions_get_the_old_error_below_level_9, .fini = end) {
+    replica_box_init(&box, 3);
+    box.protocol = LEVEL_OF_PARITY;
+    struct box_client *client = replica_box_client(&box, replica_box_start(&box));
+    send(client, "MULTI\r\nSET mine 1\r\nEXEC NX k\r\nEXISTS mine\r\n",
+         "+OK\r\n+QUEUED\r\n" BAD_ARGUMENTS ":0\r\n");
+    box_client_close(&box, client);
+}
+
+Test(watch, conditions_are_refused_while_the_log_is_read, .fini = end) {
+    begin(1);
+    replica_box_kill(&box, 1);
+    replica_box_boot(&box, 1);
+    struct box_client *client = replica_box_client(&box, 1);
+    send(client, "MULTI\r\nEXEC NX k\r\n",
+         "+OK\r\n-EXECABORT Transaction discarded because of: LOADING Hamok is loading its log "
+         "from the disk\r\n");
+    box_client_close(&box, client);
+}
+
+#define WITH_WORDS(count) BYTES("\0\0\0\0\0\0\0\0" count "\0\0\0")
+
+Test(watch, a_guard_with_malformed_conditions_is_refused) {
+    const struct {
+        struct bytes args[4];
+        uint32_t count;
+        bool is_sound;
+    } guards[] = {
+        {{WITH_WORDS("\2"), BYTES("nx"), BYTES("")}, 3, true},
+        {{WITH_WORDS("\2"), BYTES("\0\0k"), BYTES("nx"), BYTES("k")}, 4, true},
+        {{WITH_WORDS("\2"), BYTES("k"), BYTES("nx"), BYTES("k")}, 4, false},
+        {{WITH_WORDS("\0"), BYTES("\0\0k")}, 2, false},
+        {{WITH_WORDS("\3"), BYTES("nx"), BYTES("k")}, 3, false},
+        {{WITH_WORDS("\2"), BYTES("ifeq"), BYTES("k")}, 3, false},
+    };
+    for (size_t i = 0; i < COUNT_OF(guards); i++)
+        cr_expect_eq(guard_is_sound(guards[i].args, guards[i].count), guards[i].is_sound, "%zu", i);
 }

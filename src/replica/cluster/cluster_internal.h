@@ -3,6 +3,10 @@
 
 #include "src/replica/session/session_internal.h"
 
+/* --- announcements.c -------------------------------------------------------------------------- */
+void replica_announce_leader(struct replica *replica, const struct entry_header *first_entry);
+void replica_announce_members(struct replica *replica, const struct members *members);
+
 /* --- liveness.c ------------------------------------------------------------------------------- */
 /* Leader: says whom it hears, if clients wait, and whose clients are given up. Without a leader for
  * as long a node gives up its own. */

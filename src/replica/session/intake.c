@@ -7,6 +7,7 @@
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
+#include "storages/command/exec_condition.h"
 #include "storages/generic/eviction.h"
 #include "storages/keyspace/settings.h"
 
@@ -220,10 +221,6 @@ static void refuse_unresolved(struct replica *replica, struct session *session,
                               struct request *request) {
     const struct command_registry *registry = session->names;
     request->command = command_lookup(registry, request->args, request->count);
-    if (request->command != NULL && request->command->id == ID_EXEC) {
-        refuse(replica, session, request, "ERR wrong number of arguments for 'exec' command");
-        return;
-    }
     if (request->command != NULL) observe_refusal(replica, session, request->command);
     struct immediate immediate = immediate_begin(replica, session, request->silent);
     if (bytes_equal_ignoring_case(request->args[0], BYTES("post")) ||
@@ -247,12 +244,18 @@ static const char *why_refused(struct replica *replica, struct session *session,
                                const struct request *request) {
     const struct command *command = request->command;
     session->is_stopped = false;
+    bool has_conditions = UNLIKELY(command->takes_conditions) && request->count > 1;
+    if (has_conditions && !exec_conditions_are_valid(request->args, request->count))
+        return "ERR wrong number of arguments for 'exec' command";
     const char *text = session_why_forbidden(replica, session, request);
     if (LIKELY(text == NULL)) text = session_admission(replica, session, command);
     if (text == NULL && (command->flags & COMMAND_SCRIPTED) != 0)
         text = session_look_at_memory(replica, session);
     if (text != NULL || session_is_out_of_context(session, command)) return text;
-    text = replica_closed_to(replica, command);
+    /* Unlike EXEC itself, conditions need the data. */
+    text = replica_closed_to(replica, has_conditions
+                                          ? command_find(replica->config.registry, BYTES("exists"))
+                                          : command);
     bool is_new = text == NULL && request_level(request) > storages_level(replica->storages);
     /* Which level the log has come to is known when it is read. */
     bool is_logged = command->place == COMMAND_LOG || command->place == COMMAND_SESSION;

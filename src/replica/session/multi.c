@@ -183,13 +183,19 @@ static void append_literal(struct replica *replica, struct session *session,
     buffer_clear(&text);
 }
 
-static void append_guard(struct replica *replica, const struct session *session) {
+static void append_guard(struct replica *replica, const struct session *session,
+                         const struct request *exec) {
     struct buffer text = {0};
     struct bytes *args;
     struct command_record fields = {.id = RECORD_GUARD,
                                     .flags = (uint8_t)(session->protocol | RECORD_IN_GROUP),
                                     .client = session->id};
-    fields.count = guard_write(session, replica->storages, &args, &text);
+    struct guard_conditions conditions = {exec->args + 1, exec->count - 1};
+    if (conditions.count > 0) {
+        fields.db = exec->db;
+        fields.user = session->user;
+    }
+    fields.count = guard_write(session, replica->storages, conditions, &args, &text);
     batch_append(replica->open, &fields, args, NULL);
     memory_release(args);
     buffer_clear(&text);
@@ -205,14 +211,15 @@ static void plan_database(const struct replica *replica, struct session *session
     if (selects) session->db = (uint8_t)db;
 }
 
-/* If a watched key was touched nothing of the group may have been done, on this node either, and
+/* If the guard fails nothing of the group may have been done, on this node either, and
  * what the client sent behind it must find that: so it waits where it matters. */
-static void append_guarded(struct replica *replica, struct session *session) {
+static void append_guarded(struct replica *replica, struct session *session,
+                           const struct request *exec) {
     uint8_t db = session->db;
     bool matters = false;
     struct bytes rest = buffer_bytes(&session->multi);
     struct queued queued;
-    append_guard(replica, session);
+    append_guard(replica, session, exec);
     while (multi_next(replica, session, &rest, &queued)) {
         const struct request *request = &queued.request;
         if (queued.is_local) {
@@ -242,7 +249,7 @@ static void track_group(struct session *session, bool was_on) {
 
 static void append_group(struct replica *replica, struct session *session,
                          const struct request *exec) {
-    bool is_guarded = session_watches(session), was_on = session->tracking != 0;
+    bool is_guarded = session_watches(session) || exec->count > 1, was_on = session->tracking != 0;
     struct command_record group = {
         .id = RECORD_EXEC,
         .flags = (uint8_t)(session->protocol | RECORD_GROUP | (exec->silent ? RECORD_SILENT : 0) |
@@ -256,7 +263,7 @@ static void append_group(struct replica *replica, struct session *session,
     if (UNLIKELY(exec->is_tracked)) session_track_last(session);
     batch_append(replica_open_batch(replica), &group, NULL, session);
     if (is_guarded) {
-        append_guarded(replica, session);
+        append_guarded(replica, session, exec);
         return;
     }
     struct bytes rest = buffer_bytes(&session->multi);
@@ -305,8 +312,8 @@ static bool take_exec(struct replica *replica, struct session *session,
                       const struct request *exec) {
     if (!session->in_multi || session->multi_failed) return false;
     bool is_watched = session_watches(session);
-    if (is_watched ? session_watch_is_lost(replica, session) : session->multi_count == 0)
-        return false;
+    bool is_empty = session->multi_count == 0 && exec->count == 1;
+    if (is_watched ? session_watch_is_lost(replica, session) : is_empty) return false;
     if (UNLIKELY(subscriptions_are_early(replica)))
         run_early(replica, session, exec->silent);
     else
@@ -411,6 +418,7 @@ static const struct command multi_commands[] = {
      .name = "exec",
      .run = run_nothing,
      .arity = 1,
+     .takes_conditions = true,
      .place = COMMAND_SESSION,
      .flags = COMMAND_NOSCRIPT | COMMAND_LOADING | COMMAND_STALE | COMMAND_SKIP_SLOWLOG,
      .categories = "slow transaction",

@@ -53,8 +53,7 @@ static void begin_without(struct replica *replica) {
     snapshots_release_buffers(snapshots);
     snapshots->size = snapshots->check = snapshots->asked = snapshots->fed = 0;
     storages_destroy(replica->storages);
-    replica->storages = storages_create(replica->config.hash_seed);
-    storages_lend_region(replica->storages, replica->config.script_region);
+    replica_set_storages(replica, storages_create(replica->config.hash_seed));
     replica_lose_tracked(replica);
     replica->time.present_told_us = 0;
     origins_clear(&replica->origins);

@@ -30,8 +30,7 @@ void replica_replace_state(struct replica *replica, struct applied_state state) 
     struct storages *old = replica->storages;
     replica->is_unloaded = false;
     replica->reload.retry_us = 0;
-    replica->storages = state.storages;
-    storages_lend_region(replica->storages, replica->config.script_region);
+    replica_set_storages(replica, state.storages);
     replica->time.present_told_us = 0;
     *storages_statistics(replica->storages) = *storages_statistics(old);
     storages_take_followers(replica->storages, old);

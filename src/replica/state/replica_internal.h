@@ -620,6 +620,8 @@ void replica_fail(struct replica *replica, const char *format, ...) PRINTF_LIKE(
 struct bytes *replica_args(struct replica *replica, uint32_t count);
 /* An origin is closed (origins.h): its sessions with it. The context is the replica. */
 void replica_release_origin(void *context, uint64_t id);
+/* Takes ownership, and lends them the script region and the origins. Does not free the old ones. */
+void replica_set_storages(struct replica *replica, struct storages *storages);
 extern const char replica_removed_text[]; /* the error for commands of a removed node */
 /* Of checksums in the file and in packets. */
 uint64_t replica_halt_key(const struct replica *replica);

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
+#include "storages/scripts/scripts.h"
 
 enum {
     ARGS_KEPT = 4096, /* room for arguments from one turn to the next */
@@ -116,6 +117,19 @@ const struct members *replica_members(const struct replica *replica) {
 void replica_release_origin(void *context, uint64_t id) {
     struct replica *replica = context;
     storages_remove_origin(replica->storages, id);
+}
+
+/* An origin that is being closed is still found while its subscribers are removed. */
+static uint32_t node_of_origin(const void *origins, uint64_t id) {
+    const struct origin *origin = origins_find(origins, id);
+    return origin == NULL ? 0 : origin->node;
+}
+
+void replica_set_storages(struct replica *replica, struct storages *storages) {
+    replica->storages = storages;
+    storages_lend_region(storages, replica->config.script_region);
+    emitter_lend_origins(storages_emitter(storages),
+                         (struct origin_lookup){node_of_origin, &replica->origins});
 }
 
 uint64_t replica_halt_key(const struct replica *replica) {

@@ -4,8 +4,10 @@
 
 #include "base/memory.h"
 #include "src/replica/state/session.h"
+#include "storages/command/exec_condition.h"
 
 enum { BUCKETS_MIN = 64, GUARD_HEAD = 2 /* database, flags */ };
+enum { GUARD_FIRST_SIZE = 8, GUARD_FIRST_SIZE_WITH_CONDITIONS = 12 }; /* of args[0] */
 enum guard_flag { GUARD_WAS_THERE = 1, GUARD_HAD_EXPIRED = 2 };
 
 void watches_clear(struct watches *watches) {
@@ -119,9 +121,11 @@ void watches_remove(struct watches *watches, struct session *session, const stru
  */
 
 uint32_t guard_write(const struct session *session, const struct storages *storages,
-                     struct bytes **args, struct buffer *text) {
+                     struct guard_conditions conditions, struct bytes **args, struct buffer *text) {
     uint32_t count = 1;
     buffer_append_u64(text, storages_touches(storages)->count);
+    if (conditions.count > 0) buffer_append_u32(text, conditions.count);
+    size_t first_size = text->size;
     for (const struct watch *watch = session->watches; watch != NULL; watch = watch->next) {
         const struct watched_key *watched = &watch->watched;
         buffer_append_byte(text, (char)watched->db);
@@ -130,27 +134,37 @@ uint32_t guard_write(const struct session *session, const struct storages *stora
         buffer_append_bytes(text, watched->key);
         count++;
     }
-    *args = memory_allocate(count * sizeof(**args));
-    (*args)[0] = bytes_of(text->data, 8);
-    const char *at = text->data + 8;
+    *args = memory_allocate((count + conditions.count) * sizeof(**args));
+    (*args)[0] = bytes_of(text->data, first_size);
+    const char *at = text->data + first_size;
     uint32_t i = 1;
     for (const struct watch *watch = session->watches; watch != NULL; watch = watch->next) {
         (*args)[i] = bytes_of(at, GUARD_HEAD + watch->watched.key.size);
         at += (*args)[i++].size;
     }
+    for (uint32_t k = 0; k < conditions.count; k++)
+        (*args)[count++] = conditions.words[k];
     return count;
 }
 
 bool guard_is_sound(const struct bytes *args, uint32_t count) {
-    if (count < 2 || args[0].size != 8) return false;
-    for (uint32_t i = 1; i < count; i++)
+    if (count < 2) return false;
+    uint32_t words = guard_condition_words(args);
+    if (words >= count || (words == 0 && args[0].size != GUARD_FIRST_SIZE)) return false;
+    for (uint32_t i = 1; i < count - words; i++)
         if (args[i].size < GUARD_HEAD) return false;
-    return true;
+    return exec_conditions_are_valid(args + (count - words - 1), words + 1);
+}
+
+uint32_t guard_condition_words(const struct bytes *args) {
+    if (args[0].size != GUARD_FIRST_SIZE_WITH_CONDITIONS) return 0;
+    return load_u32(args[0].data + GUARD_FIRST_SIZE);
 }
 
 bool guard_holds(const struct storages *storages, const struct bytes *args, uint32_t count) {
     uint64_t since = load_u64(args[0].data);
-    for (uint32_t i = 1; i < count; i++) {
+    uint32_t keys_end = count - guard_condition_words(args);
+    for (uint32_t i = 1; i < keys_end; i++) {
         uint8_t db = (uint8_t)args[i].data[0], flags = (uint8_t)args[i].data[1];
         struct bytes key = bytes_slice(args[i], GUARD_HEAD, SIZE_MAX);
         struct watched_key watched = {.hash = watch_ring_hash(db, key),

@@ -37,10 +37,17 @@ void watches_add(struct watches *watches, const struct storages *storages, struc
 void watches_remove(struct watches *watches, struct session *session, const struct watch *until);
 
 /* The guard: its arguments as a record of the log has them. args[0] is how many touches there had
- * been, each other one a watched key. `args` belongs to the caller to release, with *text, in which
- * they lie. */
+ * been (u64), each other one a watched key. If EXEC has conditions, their words follow the keys,
+ * and args[0] ends with the number of these words (u32). `args` belongs to the caller to release,
+ * with *text; it points into *text and into `conditions`. */
+struct guard_conditions {
+    const struct bytes *words;
+    uint32_t count;
+};
 uint32_t guard_write(const struct session *session, const struct storages *storages,
-                     struct bytes **args, struct buffer *text);
+                     struct guard_conditions conditions, struct bytes **args, struct buffer *text);
 bool guard_is_sound(const struct bytes *args, uint32_t count);
-/* None of the keys was touched since. */
+/* How many of a sound guard's last arguments are the words of conditions. */
+uint32_t guard_condition_words(const struct bytes *args);
+/* None of the watched keys was touched since. */
 bool guard_holds(const struct storages *storages, const struct bytes *args, uint32_t count);

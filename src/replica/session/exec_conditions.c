@@ -1,0 +1,44 @@
+/* exec_conditions.c: see exec_conditions.h. */
+#include "src/replica/session/exec_conditions.h"
+
+#include "src/replica/session/rights.h"
+#include "storages/command/exec_condition.h"
+#include "storages/record/string_condition.h"
+
+struct request exec_of_guard(struct replica *replica, const struct command_record *guard) {
+    struct bytes *args = replica_args(replica, guard->count);
+    command_record_arguments(guard, args);
+    uint32_t count = 1 + guard_condition_words(args);
+    args += guard->count - count;
+    args[0] = BYTES("exec");
+    return (struct request){.command = command_by_id(replica->config.registry, ID_EXEC),
+                            .args = args,
+                            .count = count,
+                            .db = guard->db};
+}
+
+static enum condition_result evaluate(struct command_call *call, struct exec_condition condition) {
+    const struct item *item = keyspace_find_silently(call, call->args[condition.key_at]);
+    if (condition.comparison == COMPARISON_NONE)
+        return (item != NULL) == condition.must_exist ? CONDITION_TRUE : CONDITION_FALSE;
+    struct string_condition comparison = {condition.comparison, call->args[condition.key_at + 1]};
+    return string_condition_evaluate(call->storages, comparison, item);
+}
+
+bool exec_conditions_hold(struct replica *replica, const struct command_record *guard,
+                          struct session *session, struct reply *reply) {
+    struct request exec = exec_of_guard(replica, guard);
+    if (exec.count == 1) return true;
+    exec.in_group = true; /* A refusal says that the rules have changed since EXEC was parsed. */
+    if (!replica_allows(replica, guard->user, session, &exec, reply)) return false;
+
+    struct command_call call = replica_call(replica, guard->client, &exec, reply);
+    enum condition_result result = CONDITION_TRUE;
+    struct exec_condition condition;
+    uint32_t at = 1;
+    while (result == CONDITION_TRUE && exec_condition_next(exec.args, exec.count, &at, &condition))
+        result = evaluate(&call, condition);
+    if (result == CONDITION_FALSE) reply_null_array(reply);
+    if (result == CONDITION_WRONG_TYPE) reply_error(reply, REPLY_WRONG_TYPE);
+    return result == CONDITION_TRUE;
+}

@@ -15,6 +15,7 @@
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/control.h"
+#include "src/server/export/convert_dump.h"
 #include "src/server/export/export.h"
 #include "src/server/export/export_options.h"
 #include "src/server/os/crash.h"
@@ -35,6 +36,7 @@ static int print_help(void) {
            "       hamok-server - (read the configuration from standard input)\n"
            "       hamok-server --dir DIR --export FILE [--until UNIX-TIME | --until-index N]\n"
            "                    [--skip INDEX[:RECORD],...]\n"
+           "       hamok-server --convert-dump IN OUT --for valkey|redis-7.0\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
            "Examples:\n"
@@ -207,6 +209,8 @@ int main(int count, char **arguments) {
         if (strcmp(option, "-v") == 0 || strcmp(option, "--version") == 0) return print_version();
         if (strcmp(option, "-h") == 0 || strcmp(option, "--help") == 0) return print_help();
     }
+    if (convert_dump_is_requested(count - 1, arguments + 1))
+        return convert_dump_main(count - 1, arguments + 1);
     if (export_is_requested(count - 1, arguments + 1)) return export_main(count - 1, arguments + 1);
     for (int i = 1; i < count; i++) {
         const char *refused = refused_option(arguments[i]);

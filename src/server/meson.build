@@ -107,6 +107,7 @@ server_sources = files(
   'disk/known_dumps.c',
   'disk/own_files.c',
   'disk/paced_writer.c',
+  'export/convert_dump.c',
   'export/export.c',
   'export/export_file.c',
   'export/export_options.c',

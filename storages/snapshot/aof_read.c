@@ -122,13 +122,15 @@ static bool may_have_failed_in_redis(const struct command *command, struct bytes
 }
 
 /* Redis has admitted the command. Its own proto-max-bulk-len is unknown here, and it does not limit
- * the memory of scripts. */
-static void run_without_size_limit(struct command_call *call) {
+ * the memory of scripts. Some stream commands have other effects in Redis 8. */
+static void run_as_in_redis(const struct aof_reader *reader, struct command_call *call) {
     struct storages_settings *settings = storages_settings(call->storages);
     int64_t limit = settings->proto_max_bulk_len, lua_memory = settings->lua_memory;
     settings->proto_max_bulk_len = INT64_MAX;
     settings->lua_memory = LUA_MEMORY_MAX;
+    if (reader->statistics.has_newer_base) settings->redis_compatibility = COMPATIBILITY_REDIS_8;
     storages_run(call);
+    settings->redis_compatibility = COMPATIBILITY_REDIS_7_0;
     settings->proto_max_bulk_len = limit;
     settings->lua_memory = lua_memory;
 }
@@ -181,7 +183,7 @@ static bool run(struct aof_reader *reader, struct logged_command *logged) {
     };
     call.present_ms = call.now_ms;
     int64_t earliest_ms = storages_next_deadline_ms(reader->storages);
-    run_without_size_limit(&call);
+    run_as_in_redis(reader, &call);
     if (has_set_ttl(&call, earliest_ms))
         return fail_command(reader, logged, BYTES("it sets a TTL whose start was not logged"));
     reader->statistics.commands += 1;

@@ -1,6 +1,7 @@
 storages_sources += files(
   'aof_read.c',
   'aof_rewrite.c',
+  'rdb_convert.c',
   'rdb_encoder.c',
   'rdb_file.c',
   'rdb_head.c',

@@ -8,6 +8,9 @@
 
 /* --- the head: all that is not in a database -------------------------------------------------- */
 
+/* The magic and the version, with which a head begins. */
+void rdb_put_header(struct rdb_output *output, unsigned version);
+
 struct rdb_head; /* Opaque. */
 
 /* Storages and options are lent until rdb_head_destroy(). */

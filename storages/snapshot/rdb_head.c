@@ -35,6 +35,14 @@ static void begin_digest(struct rdb_output *output, uint64_t digest) {
     rdb_put_part(output, digest_part, bytes_of(&digest, sizeof(digest)), &(uint64_t){0});
 }
 
+void rdb_put_header(struct rdb_output *output, unsigned version) {
+    char header[RDB_HEADER_SIZE + 1];
+    int size = snprintf(header, sizeof(header),
+                        version == RDB_VERSION_VALKEY ? "VALKEY%03u" : "REDIS%04u", version);
+    CHECK(size == RDB_HEADER_SIZE);
+    rdb_put_raw(output, header, RDB_HEADER_SIZE);
+}
+
 /* --- sections: each call is a step and tells whether it was the last -------------------------- */
 
 /* Behind the fields that are looked for at the beginning of a file. */
@@ -72,9 +80,7 @@ static bool put_head(struct rdb_head *head, struct rdb_output *output) {
         return false;
     }
     const struct storages *storages = head->storages;
-    char magic[RDB_HEADER_SIZE + 1];
-    snprintf(magic, sizeof(magic), "REDIS%04u", rdb_file_version(storages));
-    rdb_put_raw(output, magic, RDB_HEADER_SIZE);
+    rdb_put_header(output, rdb_file_version(storages));
     rdb_put_aux(output, BYTES("redis-ver"), options->redis_version);
     rdb_put_aux_number(output, "redis-bits", 64);
     rdb_put_aux_number(output, "ctime", options->created_s);

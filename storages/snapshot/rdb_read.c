@@ -263,6 +263,11 @@ static enum rdb_progress put_item(struct rdb_reader *reader, struct item *item) 
         item_expiry(item)->deadline_ms = deadline_as_kept(reader);
         item_expiry(item)->is_date = reader->is_date;
     }
+    if (reader->options.visit != NULL) {
+        reader->options.visit(reader->options.context, reader->db, item);
+        keyspace_release(reader->storages, item);
+        return next_key(reader);
+    }
     if (reader->options.mode == RDB_LITERAL) mix_item(reader, item);
     if (reader->waiting_count == WAITING_MAX && put_oldest(reader) != RDB_GO_ON) {
         keyspace_release(reader->storages, item);

@@ -22,6 +22,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 
+struct item;
 struct storages;
 
 enum rdb_mode { RDB_LITERAL, RDB_IMPORT };
@@ -34,6 +35,9 @@ struct rdb_read_options {
     bool goes_on;         /* something else stands behind the end: rdb_reader_rest() */
     /* RDB_IMPORT: our AUX fields for the level, users and settings are kept as pairs. */
     bool keeps_configuration;
+    /* RDB_IMPORT, optional: is lent each key in turn, and the storages keep none. */
+    void (*visit)(void *context, uint8_t db, const struct item *item);
+    void *context;
 };
 
 struct rdb_reader; /* Opaque. */

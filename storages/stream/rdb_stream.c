@@ -295,11 +295,11 @@ static void *create(const struct rdb_loader *loader, uint64_t count) {
 
 /* Whether to keep active times and large delivery counts, which only the replies of Redis 8 show.
  * Under redis-compatibility 7.0, RESTORE drops them as it did at level 8. An import of the newest
- * types keeps them, because it selects the setting only afterwards. */
+ * formats keeps them, because it selects the setting only afterwards. */
 static bool keeps_redis_8_state(const struct rdb_loader *loader) {
     bool is_file = !loader->input->is_limited;
     return loader->literal || storages_replies_as_redis_8(loader->storages) ||
-           (is_file && loader->form->type >= RDB_STREAM_4);
+           (is_file && loader->source.version > RDB_VERSION_FIELD_EXPIRY);
 }
 
 static struct stream_id decode_id(const char *at) {

@@ -142,6 +142,9 @@ test('compare', find_program('../../scripts/compare'), args: ['--server', hamok_
 test('aof_import', find_program('test-aof-import'), suite: ['corpus', 'once', 'full'], timeout: 300,
   args: [hamok_server], priority: 1)
 
+# The recorded files of Redis 8 and Valkey 9, and --convert-dump.
+test('migration', find_program('../migration/test-files'), suite: 'corpus', timeout: 300, args: [hamok_server])
+
 # Our RDB files and Debian's redis-server's, each loaded by the other.
 rdb_tool = executable('rdb_tool', 'rdb_tool.c', include_directories: root, dependencies: [storages,
   meson.get_compiler('c').find_library('jemalloc', required: false)])

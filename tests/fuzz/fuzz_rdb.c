@@ -2,8 +2,8 @@
  * that it accepts are whole, and saved and loaded literally they are the same again.
  *
  * The first byte: bit 0 for RDB_LITERAL; bit 1 for bytes that are the middle of a file, whose head,
- * end and checksum are put around them; bit 2 for a single value, as RESTORE is given it. The
- * second: the size of the pieces. */
+ * end and checksum are put around them; bit 2 for a single value, as RESTORE is given it; bit 3
+ * for Valkey's format in these two cases. The second: the size of the pieces. */
 #include <stdlib.h>
 
 #include "base/buffer.h"
@@ -12,12 +12,14 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_format.h"
+#include "storages/snapshot/rdb_convert.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { LITERAL = 1, MIDDLE = 2, SINGLE = 4 };
+enum { LITERAL = 1, MIDDLE = 2, SINGLE = 4, VALKEY = 8 };
 
 struct outcome {
     struct storages *storages;
@@ -62,10 +64,25 @@ static void check_saved(const struct storages *storages) {
     buffer_clear(&file);
 }
 
+/* What an import accepts can be converted, and the result can be imported. */
+static void check_converted(struct bytes file, enum rdb_target target) {
+    struct storages *scratch = storages_create(1);
+    struct buffer out = {0};
+    struct rdb_converter *converter = rdb_converter_create(
+        &(struct rdb_convert_options){.target = target, .now_ms = 1000, .storages = scratch});
+    CHECK(rdb_converter_feed(converter, file, &out) && rdb_converter_end(converter, &out));
+    struct outcome again = load(buffer_bytes(&out), RDB_IMPORT, out.size);
+    CHECK(again.error == ERROR_NONE);
+    storages_destroy(again.storages);
+    rdb_converter_destroy(converter);
+    storages_destroy(scratch);
+    buffer_clear(&out);
+}
+
 /* A whole file around its middle. */
-static void put_around(struct buffer *file, struct bytes middle) {
+static void put_around(struct buffer *file, struct bytes middle, bool is_valkey) {
     struct crc64 crc;
-    buffer_append_format(file, "REDIS0010");
+    buffer_append_format(file, is_valkey ? "VALKEY080" : "REDIS0014");
     buffer_append_bytes(file, middle);
     buffer_append_byte(file, (char)0xff);
     crc64_init(&crc);
@@ -74,9 +91,12 @@ static void put_around(struct buffer *file, struct bytes middle) {
 }
 
 /* A value that is accepted is whole, and equal to what its own dump gives. */
-static void read_single(struct bytes bytes) {
+static void read_single(struct bytes bytes, bool is_valkey) {
     struct storages *storages = storages_create(1);
-    struct item *item = rdb_read_value(storages, BYTES("k"), bytes), *again;
+    struct rdb_source source = {is_valkey ? RDB_VERSION_VALKEY : RDB_VERSION_NEWEST, LEVEL_NEWEST};
+    struct item *item = rdb_read_value_within(storages, source, BYTES("k"), bytes, UINT64_MAX,
+                                              &(bool){false}),
+                *again;
     if (item != NULL) {
         struct buffer dump = {0};
         rdb_write_value(storages, item, &dump);
@@ -94,13 +114,13 @@ static void read_single(struct bytes bytes) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (size < 2) return 0;
     if (data[0] & SINGLE) {
-        read_single(bytes_of(data + 2, size - 2));
+        read_single(bytes_of(data + 2, size - 2), (data[0] & VALKEY) != 0);
         return 0;
     }
     enum rdb_mode mode = data[0] & LITERAL ? RDB_LITERAL : RDB_IMPORT;
     struct buffer file = {0};
     if (data[0] & MIDDLE)
-        put_around(&file, bytes_of(data + 2, size - 2));
+        put_around(&file, bytes_of(data + 2, size - 2), (data[0] & VALKEY) != 0);
     else
         buffer_append(&file, data + 2, size - 2);
 
@@ -111,6 +131,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         storages_check(whole.storages);
         CHECK(storages_digest(whole.storages) == storages_digest(cut.storages));
         check_saved(whole.storages);
+        if (mode == RDB_IMPORT)
+            check_converted(buffer_bytes(&file),
+                            data[1] % 2 == 0 ? RDB_FOR_VALKEY : RDB_FOR_REDIS_7_0);
     }
     storages_destroy(whole.storages);
     storages_destroy(cut.storages);

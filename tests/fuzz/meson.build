@@ -29,7 +29,7 @@ fuzz_targets = {
   'rdb': [storages, ['base/lzf.c', 'storages/rdb/rdb_codec.c', 'storages/rdb/rdb_input.c',
     'storages/map/rdb_map.c', 'storages/map/rdb_map_deadlines.c', 'storages/rdb/rdb_packed.c', 'storages/queue/rdb_queue.c', 'storages/snapshot/rdb_read.c',
     'storages/record/rdb_record.c', 'storages/set/rdb_set.c', 'storages/sorted_set/rdb_sorted_set.c',
-    'storages/stream/rdb_stream_extras.c', 'storages/stream/idmp.c',
+    'storages/stream/rdb_stream_extras.c', 'storages/stream/idmp.c', 'storages/snapshot/rdb_convert.c',
     'storages/stream/rdb_stream.c', 'storages/rdb/rdb_validate.c', 'storages/stream/stream_block.c']],
   'reply': [resp, ['resp/parse_reply.c']],
   'request': [resp, ['resp/request.c']],

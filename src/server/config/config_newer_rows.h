@@ -40,6 +40,8 @@
     X(EXTENDED_REDIS_COMPATIBILITY, "extended-redis-compatibility", NULL, "no",                    \
       CONFIG_NEWER | CONFIG_MUTABLE, "the server always identifies itself as Redis",               \
       CONFIG_YES_NO)                                                                               \
+    X(EVENTS_PER_IO_THREAD, "events-per-io-thread", NULL, "",                                      \
+      CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_THREADS, CONFIG_ANY_TEXT)                       \
     /* server log and slow log */                                                                  \
     X(LOG_FORMAT, "log-format", NULL, "legacy",                                                    \
       CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_LOG_FORMAT, CONFIG_CHOICE_OF(log_format))           \
@@ -89,6 +91,8 @@
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                       \
     X(REPLICA_FULL_SYNC_BUFFER_LIMIT, "replica-full-sync-buffer-limit", NULL, "0",                 \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_MEMORY_OF(0, INT64_MAX))      \
+    X(REPL_RDB_CHANNEL, "repl-rdb-channel", NULL, "yes",                                           \
+      CONFIG_HIDDEN | CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                      \
     /* Redis Cluster */                                                                            \
     X(CLUSTER_ANNOUNCE_CLIENT_IPV4, "cluster-announce-client-ipv4", NULL, "",                      \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_ANY_TEXT)                         \

@@ -225,7 +225,7 @@
       CONFIG_MUTABLE, CONFIG_NOTE_SCRIPTS, CONFIG_INTEGER_OF(0, INT64_MAX))                        \
     X(LUA_REPLICATE_COMMANDS, "lua-replicate-commands", NULL, "",                                  \
       CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_SCRIPTS, CONFIG_ANY_TEXT)                       \
-    X(LUA_ENABLE_DEPRECATED_API, "lua-enable-deprecated-api", NULL, "no",                          \
+    X(LUA_ENABLE_DEPRECATED_API, "lua-enable-deprecated-api", "lua-enable-insecure-api", "no",     \
       CONFIG_HIDDEN, CONFIG_NOTE_SCRIPTS, CONFIG_YES_NO)                                           \
     X(SLOWLOG_LOG_SLOWER_THAN, "slowlog-log-slower-than", NULL, "10000",                           \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(-1, INT64_MAX))                                      \

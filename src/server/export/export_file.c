@@ -44,7 +44,7 @@ static bool is_same_file(const char *one, const char *other) {
 bool export_file_prepare(struct export_file *file, const char *name, const char *data_directory,
                          struct buffer *error) {
     if (!resolve(file, name)) return refuse(name, strerror(errno), error);
-    if (is_same_file(file->directory, data_directory))
+    if (data_directory != NULL && is_same_file(file->directory, data_directory))
         return refuse(name, "an export never changes the data directory: choose a path outside it",
                       error);
     struct stat status;
@@ -53,7 +53,8 @@ bool export_file_prepare(struct export_file *file, const char *name, const char 
     return access(file->directory, W_OK | X_OK) == 0 || refuse(name, strerror(errno), error);
 }
 
-static bool write_rdb(int fd, const struct storages *storages) {
+static bool write_rdb(int fd, const void *storages, struct buffer *error) {
+    (void)error;
     struct rdb_write_options options = {.redis_version = BYTES(REDIS_VERSION),
                                         .created_s = time(NULL),
                                         .used_memory = memory_used(),
@@ -80,18 +81,23 @@ static bool sync_directory(const char *path) {
     return close(fd) == 0 && is_synced;
 }
 
-bool export_file_write(const struct export_file *file, const struct storages *storages,
-                       struct buffer *error) {
+bool export_file_replace(const struct export_file *file, export_producer *produce,
+                         const void *context, struct buffer *error) {
     char temporary[PATH_MAX + sizeof(TEMPORARY_SUFFIX)];
     snprintf(temporary, sizeof(temporary), "%s" TEMPORARY_SUFFIX, file->path);
     int fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0) return refuse(file->path, strerror(errno), error);
-    bool is_done = write_rdb(fd, storages) && fsync(fd) == 0 &&
+    bool is_done = produce(fd, context, error) && fsync(fd) == 0 &&
                    rename(temporary, file->path) == 0 && sync_directory(file->directory);
     if (!is_done) {
-        (void)refuse(file->path, strerror(errno), error);
+        if (error->size == 0) (void)refuse(file->path, strerror(errno), error);
         unlink(temporary);
     }
     close(fd);
     return is_done;
+}
+
+bool export_file_write(const struct export_file *file, const struct storages *storages,
+                       struct buffer *error) {
+    return export_file_replace(file, write_rdb, storages, error);
 }

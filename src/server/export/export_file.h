@@ -1,5 +1,6 @@
-/* export_file.h: the RDB file that an export writes. It appears under its name only when it is
- * complete and synced, and only its owner can read it, because it contains password hashes. */
+/* export_file.h: the RDB file that an export or a conversion writes. It appears under its name only
+ * when it is complete and synced, and only its owner can read it, because it contains password
+ * hashes. */
 #pragma once
 
 #include <limits.h>
@@ -14,9 +15,15 @@ struct export_file {
 };
 
 /* Resolves `name` and checks, before the slow part begins, that it can be written and lies outside
- * `data_directory`. False, with the reason in `error`, otherwise. */
+ * `data_directory`, which may be NULL. False, with the reason in `error`, otherwise. */
 bool export_file_prepare(struct export_file *file, const char *name, const char *data_directory,
                          struct buffer *error) MUST_USE;
+/* Writes the contents to `fd`. On failure it returns false, and either sets errno or appends the
+ * reason to `error`. */
+typedef bool export_producer(int fd, const void *context, struct buffer *error);
 /* Replaces an existing file. False, with the reason in `error`, on failure. */
+bool export_file_replace(const struct export_file *file, export_producer *produce,
+                         const void *context, struct buffer *error) MUST_USE;
+/* The same with a dump of the storages. */
 bool export_file_write(const struct export_file *file, const struct storages *storages,
                        struct buffer *error) MUST_USE;

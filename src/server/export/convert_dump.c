@@ -1,0 +1,140 @@
+/* convert_dump.c: see convert_dump.h. */
+#include "src/server/export/convert_dump.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "src/server/export/export_file.h"
+#include "src/server/os/clock.h"
+#include "src/server/os/open_file.h"
+#include "src/server/peer/identity.h"
+#include "storages/keyspace/storages.h"
+#include "storages/snapshot/rdb_convert.h"
+
+#define OPTION "--convert-dump"
+
+enum { PIECE_SIZE = 1 << 20 };
+
+static const struct target {
+    const char *option, *server;
+    enum rdb_target format;
+} targets[] = {
+    {"valkey", "Valkey 9", RDB_FOR_VALKEY},
+    {"redis-7.0", "Redis 7.0", RDB_FOR_REDIS_7_0},
+};
+
+struct conversion {
+    const char *input, *output;
+    const struct target *target;
+    int fd; /* of the input */
+    struct storages *storages;
+    struct rdb_converter *converter;
+};
+
+bool convert_dump_is_requested(int count, char **arguments) {
+    for (int i = 0; i < count; i++)
+        if (strcmp(arguments[i], OPTION) == 0) return true;
+    return false;
+}
+
+static bool parse(struct conversion *conversion, int count, char **arguments,
+                  struct buffer *error) {
+    bool has_form =
+        count == 5 && strcmp(arguments[0], OPTION) == 0 && strcmp(arguments[3], "--for") == 0;
+    for (size_t i = 0; has_form && i < COUNT_OF(targets); i++) {
+        if (strcmp(arguments[4], targets[i].option) != 0) continue;
+        conversion->input = arguments[1];
+        conversion->output = arguments[2];
+        conversion->target = &targets[i];
+        return true;
+    }
+    buffer_append_format(error, "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0");
+    return false;
+}
+
+static bool fail_to_read(const struct conversion *conversion, struct buffer *error) {
+    buffer_append_format(error, "can't read %s: %s", conversion->input, strerror(errno));
+    return false;
+}
+
+/* Appends the output for the next piece of the input. */
+static bool convert_piece(const struct conversion *conversion, char *piece, struct buffer *out,
+                          bool *is_last, struct buffer *error) {
+    struct rdb_converter *converter = conversion->converter;
+    ssize_t size = read(conversion->fd, piece, PIECE_SIZE);
+    if (size < 0) return errno == EINTR || fail_to_read(conversion, error);
+    *is_last = size == 0;
+    if (*is_last ? rdb_converter_end(converter, out)
+                 : rdb_converter_feed(converter, bytes_of(piece, (size_t)size), out))
+        return true;
+    buffer_append_format(error, "can't convert %s: %s", conversion->input,
+                         rdb_converter_error(converter));
+    return false;
+}
+
+static bool produce(int fd, const void *conversion, struct buffer *error) {
+    char *piece = memory_allocate(PIECE_SIZE);
+    struct buffer out = {0};
+    bool is_good = true;
+    for (bool is_last = false; is_good && !is_last; out.size = 0)
+        is_good = convert_piece(conversion, piece, &out, &is_last, error) &&
+                  write_all(fd, buffer_bytes(&out));
+    int reason = errno;
+    buffer_clear(&out);
+    memory_release(piece);
+    errno = reason;
+    return is_good;
+}
+
+static bool run(struct conversion *conversion, struct buffer *error) {
+    struct export_file file;
+    char input[PATH_MAX];
+    conversion->fd = open(conversion->input, O_RDONLY | O_CLOEXEC);
+    if (conversion->fd < 0) return fail_to_read(conversion, error);
+    if (!export_file_prepare(&file, conversion->output, NULL, error)) return false;
+    if (realpath(conversion->input, input) != NULL && strcmp(input, file.path) == 0) {
+        buffer_append_format(error, "IN and OUT are the same file: choose another name for OUT");
+        return false;
+    }
+    uint64_t hash_seed;
+    entropy_fill(&hash_seed, sizeof(hash_seed));
+    conversion->storages = storages_create(hash_seed);
+    conversion->converter =
+        rdb_converter_create(&(struct rdb_convert_options){.target = conversion->target->format,
+                                                           .now_ms = (int64_t)wall_clock_ms(),
+                                                           .storages = conversion->storages});
+    return export_file_replace(&file, produce, conversion, error);
+}
+
+static void print_result(const struct conversion *conversion) {
+    struct rdb_convert_statistics statistics = rdb_converter_statistics(conversion->converter);
+    const char *server = conversion->target->server;
+    printf("Wrote %llu keys to %s for %s.\n", (unsigned long long)statistics.keys,
+           conversion->output, server);
+    if (statistics.field_expiries > 0)
+        printf("Dropped the expiry of %llu hash fields: %s keeps them until they are deleted.\n",
+               (unsigned long long)statistics.field_expiries, server);
+    if (statistics.reduced_streams > 0)
+        printf("%llu streams use idempotent XADD or XNACK, which %s lacks: it ignores their IDMP "
+               "records, and shows NACKed entries under a consumer with an empty name.\n",
+               (unsigned long long)statistics.reduced_streams, server);
+}
+
+int convert_dump_main(int count, char **arguments) {
+    struct conversion conversion = {.fd = -1};
+    struct buffer error = {0};
+    bool is_done = parse(&conversion, count, arguments, &error) && run(&conversion, &error);
+    if (is_done)
+        print_result(&conversion);
+    else
+        fprintf(stderr, "hamok-server: %.*s\n", (int)error.size, error.data);
+    rdb_converter_destroy(conversion.converter);
+    storages_destroy(conversion.storages);
+    if (conversion.fd >= 0) close(conversion.fd);
+    buffer_clear(&error);
+    return is_done ? 0 : 1;
+}

@@ -1,0 +1,170 @@
+/* rdb_convert.c: see rdb_convert.h. Both targets load the types of RDB 10, so each value is written
+ * by its own codec, except for hashes with field expiry. */
+#include "storages/snapshot/rdb_convert.h"
+
+#include "base/memory.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/map/map.h"
+#include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_dump.h"
+#include "storages/rdb/rdb_format.h"
+#include "storages/snapshot/rdb_file.h"
+#include "storages/snapshot/rdb_read.h"
+
+struct rdb_converter {
+    struct rdb_convert_options options;
+    struct rdb_reader *reader;
+    struct rdb_output *output;
+    bool has_header;
+    int selected_db; /* in the output; -1: none yet */
+    struct rdb_convert_statistics statistics;
+};
+
+/* The output borrows a long string until it is drained. */
+static void drain(struct rdb_output *output) {
+    while (rdb_output_rest(output))
+        continue;
+}
+
+static void put_string(struct rdb_output *output, struct bytes string) {
+    rdb_put_string(output, string);
+    drain(output);
+}
+
+static void put_key(struct rdb_converter *converter, uint8_t db, const struct item *item,
+                    uint8_t type) {
+    struct rdb_output *output = converter->output;
+    if (converter->selected_db != db) {
+        rdb_put_byte(output, RDB_SELECT);
+        rdb_put_length(output, db);
+        converter->selected_db = db;
+    }
+    if (item->flags & ITEM_DEADLINE) {
+        int64_t deadline_ms = item_deadline(item).at_ms;
+        rdb_put_byte(output, RDB_DEADLINE_MS);
+        rdb_put_raw(output, &deadline_ms, sizeof(deadline_ms));
+    }
+    rdb_put_byte(output, type);
+    put_string(output, item_key_span(item));
+    converter->statistics.keys++;
+}
+
+/* --- hashes with field expiry ----------------------------------------------------------------- */
+
+/* Skips expired fields: without their expiry they would come back to life. *deadline_ms is -1 for a
+ * field that has none. */
+static bool next_live_field(const struct rdb_converter *converter, struct map_walk *walk,
+                            struct map_pair *pair, int64_t *deadline_ms) {
+    while (map_walk_next(walk, pair)) {
+        *deadline_ms = map_walk_deadline(walk).at_ms;
+        if (*deadline_ms < 0 || *deadline_ms > converter->options.now_ms) return true;
+    }
+    return false;
+}
+
+static void put_expiring_hash(struct rdb_converter *converter, uint8_t db,
+                              const struct item *item) {
+    struct rdb_output *output = converter->output;
+    bool keeps_expiry = converter->options.target == RDB_FOR_VALKEY;
+    struct map_pair pair;
+    int64_t deadline_ms;
+    uint64_t count = 0;
+    struct map_walk walk = map_walk(rdb_value_of(item));
+    while (next_live_field(converter, &walk, &pair, &deadline_ms))
+        count++;
+    if (count == 0) return;
+
+    put_key(converter, db, item, keeps_expiry ? RDB_VALKEY_HASH_DEADLINES : RDB_HASH);
+    rdb_put_length(output, count);
+    walk = map_walk(rdb_value_of(item));
+    while (next_live_field(converter, &walk, &pair, &deadline_ms)) {
+        put_string(output, pair.field);
+        put_string(output, pair.value);
+        if (keeps_expiry)
+            rdb_put_raw(output, &deadline_ms, sizeof(deadline_ms));
+        else if (deadline_ms >= 0)
+            converter->statistics.field_expiries++;
+    }
+}
+
+/* --- the file --------------------------------------------------------------------------------- */
+
+static bool is_newer_stream(const struct rdb_converter *converter, const struct rdb_codec *codec,
+                            const void *value) {
+    if (codec->type != ITEM_STREAM) return false;
+    enum rdb_type exact_type = codec->payload_form_of(converter->options.storages, value);
+    return exact_type == RDB_STREAM_4 || exact_type == RDB_STREAM_5;
+}
+
+static void convert_key(void *context, uint8_t db, const struct item *item) {
+    struct rdb_converter *converter = context;
+    const struct rdb_codec *codec = rdb_codec_of(converter->options.storages, item_type_of(item));
+    const void *value = rdb_value_of(item);
+    enum rdb_type type = codec->form_of(value);
+    if (type == RDB_HASH_DEADLINES) {
+        put_expiring_hash(converter, db, item);
+        return;
+    }
+    CHECK(rdb_version_of_type((uint8_t)type) == RDB_VERSION);
+    if (is_newer_stream(converter, codec, value)) converter->statistics.reduced_streams++;
+    put_key(converter, db, item, (uint8_t)type);
+    struct rdb_walk walk = {0};
+    for (bool is_last = false; !is_last; drain(converter->output))
+        is_last = codec->write(converter->output, value, &walk);
+}
+
+struct rdb_converter *rdb_converter_create(const struct rdb_convert_options *options) {
+    struct rdb_converter *converter = memory_allocate_zeroed(sizeof(*converter));
+    converter->options = *options;
+    converter->selected_db = -1;
+    converter->output = rdb_output_create(true);
+    converter->reader = rdb_reader_create(&(struct rdb_read_options){.storages = options->storages,
+                                                                     .mode = RDB_IMPORT,
+                                                                     .now_ms = options->now_ms,
+                                                                     .visit = convert_key,
+                                                                     .context = converter});
+    return converter;
+}
+
+void rdb_converter_destroy(struct rdb_converter *converter) {
+    if (converter == NULL) return;
+    rdb_reader_destroy(converter->reader);
+    rdb_output_destroy(converter->output);
+    memory_release(converter);
+}
+
+static void put_header(struct rdb_converter *converter) {
+    bool is_valkey = converter->options.target == RDB_FOR_VALKEY;
+    rdb_put_header(converter->output, is_valkey ? RDB_VERSION_VALKEY : RDB_VERSION);
+    converter->has_header = true;
+}
+
+bool rdb_converter_feed(struct rdb_converter *converter, struct bytes bytes, struct buffer *out) {
+    rdb_begin_piece(converter->output, out);
+    if (!converter->has_header) put_header(converter);
+    enum error error = rdb_reader_feed(converter->reader, bytes);
+    rdb_end_piece(converter->output);
+    while (storages_free_some(converter->options.storages, UINT32_MAX))
+        continue;
+    return error == ERROR_NONE;
+}
+
+/* The libraries come last, because only now are all of them known. */
+bool rdb_converter_end(struct rdb_converter *converter, struct buffer *out) {
+    if (rdb_reader_end(converter->reader) != ERROR_NONE) return false;
+    rdb_begin_piece(converter->output, out);
+    dump_write_libraries(&converter->options.storages->libraries, out);
+    rdb_put_byte(converter->output, RDB_EOF);
+    rdb_end_piece(converter->output);
+    buffer_append_u64(out, converter->output->crc.sum);
+    return true;
+}
+
+const char *rdb_converter_error(const struct rdb_converter *converter) {
+    return rdb_reader_error(converter->reader);
+}
+
+struct rdb_convert_statistics rdb_converter_statistics(const struct rdb_converter *converter) {
+    return converter->statistics;
+}

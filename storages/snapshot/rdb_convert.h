@@ -1,0 +1,40 @@
+/* rdb_convert.h: rewrites any RDB file that we can import into one that Valkey or Redis 7.0 loads.
+ *
+ * Valkey refuses Redis's type for hashes with field expiry, and Redis 7.0 has no field expiry. The
+ * input is converted key by key, so memory depends on the largest value and not on the file. Keys,
+ * their expiry and function libraries are kept. Users, settings and eviction data are not.
+ *
+ * Pure. */
+#pragma once
+
+#include "base/buffer.h"
+
+struct storages;
+
+enum rdb_target { RDB_FOR_VALKEY, RDB_FOR_REDIS_7_0 };
+
+struct rdb_convert_options {
+    enum rdb_target target;
+    int64_t now_ms;            /* wall time: keys and fields that expired by then are left out */
+    struct storages *storages; /* empty; scratch space, lent until rdb_converter_destroy() */
+};
+
+struct rdb_converter; /* Opaque. */
+
+struct rdb_converter *rdb_converter_create(const struct rdb_convert_options *options);
+void rdb_converter_destroy(struct rdb_converter *converter); /* NULL is allowed. */
+
+/* Takes the next bytes of the input and appends to `out`. After false, rdb_converter_error() has
+ * the reason and the offset, and the output must be discarded. */
+bool rdb_converter_feed(struct rdb_converter *converter, struct bytes bytes,
+                        struct buffer *out) MUST_USE;
+/* The input has ended: appends the rest of the output. */
+bool rdb_converter_end(struct rdb_converter *converter, struct buffer *out) MUST_USE;
+const char *rdb_converter_error(const struct rdb_converter *converter);
+
+struct rdb_convert_statistics {
+    uint64_t keys;            /* written */
+    uint64_t field_expiries;  /* dropped: these fields never expire in the output */
+    uint64_t reduced_streams; /* their IDMP data or NACK state is unknown to the target */
+};
+struct rdb_convert_statistics rdb_converter_statistics(const struct rdb_converter *converter);

@@ -1,5 +1,5 @@
-/* aof_rewrite.c: see aof_rewrite.h. Each function follows its command's grammar, because a key, a
- * field or a value may be spelled like an option. */
+/* aof_rewrite.c: see aof_rewrite.h. It follows the commands' grammar, because a key, a field or a
+ * value may be spelled like an option. */
 #include "storages/snapshot/aof_rewrite.h"
 
 static bool is(struct bytes arg, const char *word) {
@@ -34,36 +34,6 @@ static uint32_t rewrite_trim(struct bytes *args, uint32_t count) {
     return count;
 }
 
-/* The comparisons of Valkey 8.1 and Redis 8.4. The values of the other options are numbers. */
-static uint32_t rewrite_set(struct bytes *args, uint32_t count) {
-    for (uint32_t at = 3; at + 1 < count;) {
-        if (is(args[at], "ifeq") || is(args[at], "ifne") || is(args[at], "ifdeq") ||
-            is(args[at], "ifdne"))
-            count = drop(args, count, at, 2);
-        else
-            at += 1;
-    }
-    return count;
-}
-
-/* Redis 8.4 logs DELEX as DEL only if it has a condition. */
-static uint32_t rewrite_delex(struct bytes *args, uint32_t count) {
-    if (count == 2) args[0] = BYTES("DEL");
-    return count;
-}
-
-static const struct {
-    const char *name;
-    uint32_t (*rewrite)(struct bytes *args, uint32_t count);
-} rewrites[] = {
-    {"set", rewrite_set},
-    {"xadd", rewrite_trim},
-    {"xtrim", rewrite_trim},
-    {"delex", rewrite_delex},
-};
-
 uint32_t aof_rewrite(struct bytes *args, uint32_t count) {
-    for (size_t i = 0; i < COUNT_OF(rewrites); i++)
-        if (is(args[0], rewrites[i].name)) return rewrites[i].rewrite(args, count);
-    return count;
+    return is(args[0], "xadd") || is(args[0], "xtrim") ? rewrite_trim(args, count) : count;
 }

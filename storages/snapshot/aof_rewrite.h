@@ -1,8 +1,7 @@
 /* aof_rewrite.h: translates commands that only an AOF contains into commands that clients may send.
  *
- * Redis logs some commands in a form that it refuses from clients, and newer servers log options
- * that Redis 7.0 lacks. The importer translates them, so that replies to clients stay as they are.
- * A logged command has succeeded, so its conditions need not be checked again.
+ * Redis logs XADD and XTRIM in a form that it refuses from clients. The importer translates them,
+ * so that replies to clients stay as they are. All other commands run as they were logged.
  *
  * Pure. */
 #pragma once

@@ -110,14 +110,8 @@ Test(aof, logged_forms_become_client_commands) {
         {"XTRIM s MINID = 1-1 LIMIT 0", "XTRIM s MINID = 1-1"},
         {"XTRIM s MAXLEN = 1 DELREF", NULL},
         {"XTRIM s MAXLEN =", NULL},
-        {"SET k v IFEQ old", "SET k v"},
-        {"SET k v PXAT 5 ifne ifeq KEEPTTL", "SET k v PXAT 5 KEEPTTL"},
-        {"SET k v IFDEQ 01ab", "SET k v"},
-        {"SET k v IFDNE 01ab", "SET k v"},
-        {"SET ifeq ifeq PXAT 5", NULL},
-        {"SET k v IFEQ", NULL},
+        {"SET k limit IFEQ limit", NULL},
         {"HSETEX h KEEPTTL FIELDS 1 f 1.5", NULL},
-        {"DELEX k", "DEL k"},
     };
     static const struct request_limits limits = {.args_max = REQUEST_ARGS_MAX};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

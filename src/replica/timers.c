@@ -1,5 +1,6 @@
 /* timers.c: ticks, the end of an event-loop iteration, and the time of the next tick. */
 #include "src/replica/node_internal.h"
+#include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/waiters.h"
 
 enum {
@@ -12,9 +13,12 @@ enum {
 
 /* When the leader has to move log time, if nothing else does. */
 static int64_t next_tick_ms(const struct replica *replica) {
-    if (UNLIKELY(replica->expires_lazily))
-        return waiters_next_deadline_ms(storages_waiters(replica->storages));
-    return storages_next_deadline_ms(replica->storages);
+    int64_t next_ms = storages_next_deadline_ms(replica->storages);
+    if (LIKELY(!replica->expires_lazily)) return next_ms;
+    /* DEBUG SET-ACTIVE-EXPIRE 0 holds back keys only. During a pause, next_ms omits fields too. */
+    int64_t wait_ms = waiters_next_deadline_ms(storages_waiters(replica->storages));
+    int64_t field_ms = field_schedule_next_ms(replica->storages);
+    return field_ms >= next_ms && field_ms < wait_ms ? field_ms : wait_ms;
 }
 
 static void tend_ticks(struct replica *replica) {

@@ -94,10 +94,13 @@ void rdb_load_field_deadline(struct rdb_loader *loader, uint32_t position, int64
     if (loader->literal) {
         struct loaded_deadline loaded = {position, wall_ms};
         buffer_append(&loader->deadlines, &loaded, sizeof(loaded));
-    } else if (wall_ms <= loader->now_ms || wall_ms < 1) {
+        return;
+    }
+    if (wall_ms < 1) wall_ms = 1;
+    if (wall_ms > FIELD_DEADLINE_MAX_MS) wall_ms = FIELD_DEADLINE_MAX_MS;
+    if (wall_ms <= loader->now_ms) {
         if (map_at(map, position, &pair)) (void)map_delete(map, pair.field, false);
     } else {
-        if (wall_ms > FIELD_DEADLINE_MAX_MS) wall_ms = FIELD_DEADLINE_MAX_MS;
         map_set_deadline_at(map, position, (struct deadline){wall_ms, true});
     }
 }

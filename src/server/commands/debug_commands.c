@@ -249,7 +249,7 @@ static void run_help(struct command_call *call) {
         "    End this process as a crash would.",
         "SET-ACTIVE-EXPIRE <0|1>",
         "    0: while this node leads, keys that are due stay until a read meets them or",
-        "    something is written.",
+        "    something is written. Hash fields still expire on time.",
         "SET-DISABLE-DENY-SCRIPTS <0|1>",
         "    Changes nothing: scripts may call DEBUG PROTOCOL, and no other command that",
         "    belongs to a node.",

@@ -246,8 +246,11 @@ void extended_map_check(const struct map *map) {
 
 /* --- for the keyspace ------------------------------------------------------------------------- */
 
-/* The effort to expire a field, relative to a key. In a packed map it grows with the size. */
-enum { FIELD_EFFORT = 3, PACKED_FIELDS_PER_EFFORT = 8 };
+/* Efforts in units of the expiry budget, chosen so that a tick takes about 2 ms of CPU time. A
+ * field of a packed map takes more as the map grows. The map's share covers rescheduling it, or
+ * deleting its key. */
+enum { MAP_EFFORT = 10, TABLE_FIELD_EFFORT = 8, PACKED_FIELD_EFFORT = 3 };
+enum { PACKED_FIELDS_PER_EFFORT = 8 };
 
 static void spend(uint64_t *budget, uint64_t effort) {
     *budget -= effort < *budget ? effort : *budget;
@@ -266,7 +269,7 @@ static uint32_t expire_packed(struct map *map, struct deadline until, uint64_t *
         struct map_pair pair;
         if (!is_due(map_deadline_at(map, position), until) || !map_at(map, position, &pair))
             continue;
-        spend(budget, FIELD_EFFORT + map_size(map) / PACKED_FIELDS_PER_EFFORT);
+        spend(budget, PACKED_FIELD_EFFORT + map_size(map) / PACKED_FIELDS_PER_EFFORT);
         subkeys_add(names, pair.field);
         remove_code(map, position);
         count += map_delete(map_pairs(map), pair.field, false);
@@ -281,7 +284,7 @@ static uint32_t expire_table(struct map *map, struct deadline until, uint64_t *b
     while (*budget > 0 && heap->count > 0) {
         struct deadline_entry first = deadline_heap_at(heap, 0);
         if (deadline_of_rank(first.rank) > until.at_ms) break;
-        spend(budget, FIELD_EFFORT);
+        spend(budget, TABLE_FIELD_EFFORT);
         subkeys_add(names, field_at(first.place));
         count += extended_map_delete(map, field_at(first.place), false);
     }
@@ -294,6 +297,7 @@ static struct expired_fields class_expire(void *value, struct deadline until, ui
     uint32_t count = map_is_packed(map) ? expire_packed(map, until, budget, names)
                                         : expire_table(map, until, budget, names);
     CHECK(count > 0);
+    spend(budget, MAP_EFFORT);
     return (struct expired_fields){count, map_size(map) == 0};
 }
 

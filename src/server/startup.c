@@ -125,6 +125,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.observer = observer_hooks();
     wanted.forbidden = acl_log_forbidden;
     wanted.log_in = commands_log_in_certified;
+    wanted.review_login = client_review_login;
     wanted.awaits_snapshot = server->identity.initial != 0;
     wanted.is_unfounded = !identity_is_founded(&server->identity) || import_is_wanted(server) ||
                           server->import != NULL;

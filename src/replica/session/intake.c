@@ -5,6 +5,7 @@
  * at the bounds of backpressure.c, and goes on when they are met again. */
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
+#include "src/replica/session/provisional_login.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
 #include "storages/command/exec_condition.h"
@@ -61,6 +62,7 @@ static void run_at_once(struct replica *replica, struct session *session,
     struct immediate immediate = immediate_begin(replica, session, request->silent);
     struct command_call call = replica_call(replica, session->id, request, &immediate.reply);
     call.session = session;
+    call.is_alone = login_is_provisional(replica, session);
     uint64_t began_ns = observe_begin(replica);
     request->command->run(&call);
     immediate_end(replica, session, &immediate);
@@ -71,6 +73,12 @@ static void run_at_once(struct replica *replica, struct session *session,
     }
     replica_observe_request(replica, session, request, immediate.reply.errors, &began_ns);
     if (call.instead == NULL) return;
+    if (call.is_alone) {
+        immediate = immediate_begin(replica, session, request->silent);
+        reply_error(&immediate.reply, replica_cut_off_text);
+        immediate_end(replica, session, &immediate);
+        return;
+    }
     struct request instead = *request;
     instead.command = call.instead;
     instead.args = call.instead_args;
@@ -256,6 +264,8 @@ static const char *why_refused(struct replica *replica, struct session *session,
     text = replica_closed_to(replica, has_conditions
                                           ? command_find(replica->config.registry, BYTES("exists"))
                                           : command);
+    if (text == NULL && login_is_provisional(replica, session))
+        text = provisional_login_refusal(replica, session, command);
     bool is_new = text == NULL && request_level(request) > storages_level(replica->storages);
     /* Which level the log has come to is known when it is read. */
     bool is_logged = command->place == COMMAND_LOG || command->place == COMMAND_SESSION;

@@ -2,6 +2,7 @@
 #include "src/replica/session/rights.h"
 
 #include "base/table.h"
+#include "src/replica/session/provisional_login.h"
 #include "storages/keyspace/compatibility.h"
 
 /* --- texts --------------------------------------------------------------------------------------
@@ -141,6 +142,7 @@ void replica_session_log_in(struct replica *replica, struct session *session, ui
     session->user = user;
     session->authenticated = true;
     session->awaits_user = false;
+    session->login_barrier = 0;
     bind(replica, session);
 }
 
@@ -148,6 +150,7 @@ void replica_note_users(struct replica *replica) {
     const struct users *users = storages_users(replica->storages);
     for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
         struct session *session = table_at(replica->sessions, i);
+        if (login_is_provisional(replica, session)) provisional_login_review(replica, session);
         /* Above the last number: no account, or one that this node's log has not come to yet. */
         if (!users_may_bind(users, session->user) || session->user > users->last_number) continue;
         const struct user *user =

@@ -185,6 +185,9 @@ struct replica_config {
     /* Logs in a session that awaits its user. Below LEVEL_OF_USERS, and until the log is read,
      * users are not known: then it is asked again. */
     void (*log_in)(struct session *session, bool users_are_known);
+    /* Users changed before replica_session_confirm_login() was complete. The driver clears
+     * `authenticated`, or ends the session, if it would no longer admit the client. */
+    void (*review_login)(struct session *session);
 };
 /* In place of an error text: the command waits, and the question is asked again later. */
 extern const char session_not_yet[];
@@ -630,6 +633,8 @@ const struct command_family *replica_family(void);
 
 /* The session is this user's from now on (storages/acl/users.h). */
 void replica_session_log_in(struct replica *replica, struct session *session, uint32_t user);
+/* The client was admitted without credentials: see session/provisional_login.h. */
+void replica_session_confirm_login(struct replica *replica, struct session *session);
 
 /* RESET: leaves MULTI, unsubscribes from all, back to RESP2 and database 0. */
 void replica_session_reset(struct replica *replica, struct session *session);

@@ -449,6 +449,11 @@ static void reject(struct server *server, struct stream *stream, const char *tex
     stream_close(stream);
 }
 
+static bool is_kept_out_by_protected_mode(const struct server *server, bool is_local) {
+    return CONFIG_IS_ON(&server->config, PROTECTED_MODE) && !is_local &&
+           !server_has_password(server);
+}
+
 /* NULL, or what a client that may not stay is told. */
 static const char *why_rejected(const struct server *server, bool is_local) {
     bool has_password = server_has_password(server);
@@ -456,9 +461,7 @@ static const char *why_rejected(const struct server *server, bool is_local) {
     if (has_password && server->unauthenticated_count >=
                             (uint64_t)CONFIG_NUMBER(&server->config, UNAUTHENTICATED_MAXCLIENTS))
         return "-ERR max number of unauthenticated clients reached\r\n";
-    if (CONFIG_IS_ON(&server->config, PROTECTED_MODE) && !has_password && !is_local)
-        return protected_mode_text;
-    return NULL;
+    return is_kept_out_by_protected_mode(server, is_local) ? protected_mode_text : NULL;
 }
 
 /* Its certificate may say who it is. */
@@ -480,8 +483,22 @@ void client_log_in(struct client *client) {
     if (is_certified(client)) {
         session->authenticated = true; /* nothing is done before that is found out */
         session_await_user(session);
+    } else if (!is_operator) {
+        replica_session_confirm_login(server->replica, session);
     }
     if (is_operator) session->names = server->registry; /* renamed commands, too */
+}
+
+void client_review_login(struct session *session) {
+    struct client *client = session->owner;
+    struct server *server = client->server;
+    session->authenticated = session->authenticated && server_lets_in(server);
+    client_note_authentication(client);
+    if (session->ending != SESSION_STAYS || !is_kept_out_by_protected_mode(server, client->is_local))
+        return;
+    server->statistics.connections_rejected++;
+    replica_client_push(server->replica, session, bytes_of_text(protected_mode_text));
+    session->ending = SESSION_ENDS_AFTER_OUTPUT;
 }
 
 bool client_is_in(struct client *client) {

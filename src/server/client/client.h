@@ -49,6 +49,8 @@ void client_list_destroy(struct client_list *list); /* NULL is allowed. */
 void client_accept(struct server *server, struct stream stream, enum client_door door);
 /* As whoever it is without a word from it: whom its door lets in, or the default user. */
 void client_log_in(struct client *client);
+/* replica_config.review_login */
+void client_review_login(struct session *session);
 /* It has logged in; or the default user needs no password any more. */
 bool client_is_in(struct client *client);
 void client_close_later(struct client *client);

@@ -1,0 +1,50 @@
+/* provisional_login.c: see provisional_login.h. */
+#include "src/replica/session/provisional_login.h"
+
+void replica_session_confirm_login(struct replica *replica, struct session *session) {
+    bool has_lease =
+        replica->config.read_mode != REPLICA_READ_LOCAL && replica_may_read_at_once(replica);
+    session->login_barrier = has_lease ? 0 : replica_barrier_begin(replica);
+    session->login_us = replica->now.now_us;
+}
+
+/* These commands fail without a leader anyway. */
+static bool needs_leader(const struct replica *replica, const struct session *session,
+                         const struct command *command) {
+    if (command->place == COMMAND_READ) return replica->config.read_mode != REPLICA_READ_LOCAL;
+    if (command->id == ID_EXEC) return session->in_multi;
+    return command->place == COMMAND_LOG || (command->flags & COMMAND_WRITE) != 0;
+}
+
+/* ACL SETUSER and CONFIG SET find out only when they run whether they need the log. */
+static bool may_need_leader(const struct command *command) {
+    return command->place == COMMAND_SESSION && (command->flags & COMMAND_ADMIN) != 0;
+}
+
+const char *provisional_login_refusal(struct replica *replica, const struct session *session,
+                                      const struct command *command) {
+    /* What such a node still allows is local to it. */
+    if (replica->state != REPLICA_RUNNING || replica->is_removed || replica_is_halted(replica))
+        return NULL;
+    bool is_cut_off = replica->known_leader == 0 && replica_is_cut_off(replica);
+    if (needs_leader(replica, session, command)) {
+        uint64_t waited_us = replica->now.now_us - session->last_active_us;
+        if (!is_cut_off && waited_us < replica->config.unsealed_wait_us) return session_not_yet;
+        replica->statistics.clusterdown_replies++;
+        return replica_cut_off_text;
+    }
+    /* Operators must be able to inspect and stop a node that cannot catch up. */
+    bool is_worth_waiting = replica->known_leader != 0 || (may_need_leader(command) && !is_cut_off);
+    bool is_in_time = replica->now.now_us - session->login_us < replica->config.raft.election_us;
+    return is_worth_waiting && is_in_time ? session_not_yet : NULL;
+}
+
+void provisional_login_review(struct replica *replica, struct session *session) {
+    bool was_authenticated = session->authenticated;
+    replica->config.review_login(session);
+    /* It must not go on receiving what it asked for while the login was provisional. */
+    bool receives = session->subscriptions > 0 || session->monitors || session->tracking != 0;
+    if (was_authenticated && !session->authenticated && receives)
+        session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    if (session->ending != SESSION_STAYS) session_mark_dirty(replica, session);
+}

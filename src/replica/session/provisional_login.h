@@ -1,0 +1,23 @@
+/* provisional_login.h: connections that are admitted without a password on a node that may lag.
+ *
+ * The driver admits a connection by the users that its node has applied, and may miss a password
+ * that another node has already acknowledged. The login therefore stays provisional until a barrier
+ * that began with it has passed. Until then, every change of users makes the driver review it
+ * (replica_config.review_login), and the client's commands wait. Afterwards it is final, so an
+ * established connection stays authenticated and pays nothing. */
+#pragma once
+
+#include "src/replica/session/session_internal.h"
+
+/* Whether the login is provisional. Makes it final if its barrier has passed. */
+static inline bool login_is_provisional(const struct replica *replica, struct session *session) {
+    if (LIKELY(session->login_barrier == 0)) return false;
+    if (replica_barrier_is_passed(replica, session->login_barrier)) session->login_barrier = 0;
+    return session->login_barrier != 0;
+}
+
+/* For a provisional login: NULL if the command may run anyway, session_not_yet, or an error. */
+const char *provisional_login_refusal(struct replica *replica, const struct session *session,
+                                      const struct command *command);
+/* Users have changed. Requires a provisional login. */
+void provisional_login_review(struct replica *replica, struct session *session);

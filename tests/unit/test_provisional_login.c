@@ -1,0 +1,96 @@
+/* Connections without a password on a follower that has not yet applied a new password. */
+#include <criterion/criterion.h>
+
+#include "storages/acl/users.h"
+#include "tests/unit/replica_box.h"
+
+#define NOAUTH "NOAUTH Authentication required."
+#define NO_LEADER "-CLUSTERDOWN no leader is known to this node: not executed\r\n"
+
+static struct replica_box box;
+static struct box_client *admin, *guest;
+static uint32_t follower;
+
+static const char *admit(struct session *session, const struct command *command) {
+    (void)command;
+    return session->authenticated ? NULL : NOAUTH;
+}
+
+/* In these tests the only change of users closes the default user. */
+static void review_login(struct session *session) {
+    session->authenticated = false;
+}
+
+static void configure(struct replica_config *config) {
+    config->admit = admit;
+    config->review_login = review_login;
+}
+
+static void exchange(struct box_client *client, const char *request, const char *expected) {
+    box_client_send(&box, client, request);
+    cr_expect(box_client_expect(&box, client, expected), "%s", request);
+}
+
+static void begin(void) {
+    replica_box_init(&box, 3);
+    box.configure = configure;
+    uint32_t leader = replica_box_start(&box);
+    follower = leader % 3 + 1;
+    admin = replica_box_client(&box, leader);
+    replica_box_run(&box, 1000 * 1000);
+}
+
+static void end(void) {
+    box_client_close(&box, admin);
+    box_client_close(&box, guest);
+    replica_box_clear(&box);
+}
+
+static void connect_guest(uint32_t node) {
+    guest = replica_box_client(&box, node);
+    replica_session_confirm_login(box.replicas[node], guest->session);
+}
+
+static void close_default_user(void) {
+    exchange(admin, "RAFT USER default allchannels resetpass\r\n", "+OK\r\n");
+}
+
+TestSuite(provisional_login, .init = begin, .fini = end);
+
+Test(provisional_login, is_revoked_by_a_change_that_was_acknowledged_before) {
+    box.starved[follower] = true;
+    close_default_user();
+    connect_guest(follower);
+    box_client_send(&box, guest, "SET a 1\r\nDBSIZE\r\nMULTI\r\n");
+    replica_box_run(&box, 100 * 1000);
+    cr_expect_eq(guest->replies.size, 0);
+    box.starved[follower] = false;
+    cr_expect(box_client_expect(&box, guest, "-" NOAUTH "\r\n-" NOAUTH "\r\n-" NOAUTH "\r\n"));
+    exchange(admin, "DBSIZE\r\n", ":0\r\n");
+}
+
+Test(provisional_login, becomes_final_without_a_command) {
+    connect_guest(follower);
+    replica_box_run(&box, 10 * 1000);
+    close_default_user();
+    exchange(guest, "SET a 1\r\nDBSIZE\r\n", "+OK\r\n:1\r\n");
+}
+
+Test(provisional_login, is_final_at_once_on_a_leader_with_a_lease) {
+    connect_guest(admin->node);
+    cr_expect_eq(guest->session->login_barrier, 0);
+}
+
+Test(provisional_login, allows_only_local_commands_on_a_partitioned_node) {
+    box.cut[follower] = true;
+    close_default_user();
+    replica_box_run(&box, 2 * 1000 * 1000);
+    connect_guest(follower);
+    exchange(guest, "UNWATCH\r\n", "+OK\r\n");
+    box_client_send(&box, guest, "SET a 1\r\n");
+    replica_box_run(&box, 6 * 1000 * 1000);
+    cr_expect(box_client_expect(&box, guest, NO_LEADER));
+    box.cut[follower] = false;
+    replica_box_run(&box, 2 * 1000 * 1000);
+    exchange(guest, "UNWATCH\r\n", "-" NOAUTH "\r\n");
+}

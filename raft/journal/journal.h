@@ -217,6 +217,9 @@ void journal_use_cells(struct journal *journal);
 void journal_set_sync(struct journal *journal, enum journal_sync sync);
 /* All that was written while it was not synced always has been synced since. */
 bool journal_is_synced(const struct journal *journal);
+/* The number of the last record that was written, and of the last one that was synced. */
+uint64_t journal_written_number(const struct journal *journal);
+uint64_t journal_synced_number(const struct journal *journal);
 
 /* A clean stop: whatever is queued, then a last mark; CLOSED when done. Nothing may be persisted
  * afterwards. */

@@ -434,6 +434,14 @@ void journal_set_sync(struct journal *journal, enum journal_sync sync) {
     journal->config.sync = sync;
 }
 
+uint64_t journal_written_number(const struct journal *journal) {
+    return journal->writer.written_number;
+}
+
+uint64_t journal_synced_number(const struct journal *journal) {
+    return journal->writer.synced_number;
+}
+
 bool journal_is_synced(const struct journal *journal) {
     const struct journal_writer *writer = &journal->writer;
     if (journal->config.sync != JOURNAL_SYNC_ALWAYS) return false;

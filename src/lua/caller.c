@@ -12,6 +12,7 @@
 #include "base/number.h"
 #include "src/lua/script_info.h"
 #include "storages/acl/users.h"
+#include "storages/command/wait_arguments.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/costs.h"
@@ -141,16 +142,13 @@ static void run_help(struct caller *caller, const struct bytes *args, uint32_t c
 static void run_wait(struct caller *caller, const struct bytes *args, uint32_t count,
                      struct reply *reply) {
     (void)caller;
-    (void)count;
-    int64_t replicas, timeout_ms;
-    if (!number_parse_i64(args[1], &replicas))
-        reply_error(reply, REPLY_NOT_INTEGER);
-    else if (!number_parse_i64(args[2], &timeout_ms))
-        reply_error(reply, "ERR timeout is not an integer or out of range");
-    else if (timeout_ms < 0)
-        reply_error(reply, "ERR timeout is negative");
-    else
+    struct wait_arguments wanted;
+    if (!wait_arguments_parse(args, count, reply, &wanted)) return;
+    if (wanted.counts_syncs) {
+        reply_array(reply, 2);
         reply_integer(reply, 0);
+    }
+    reply_integer(reply, 0);
 }
 
 static const struct own_command {
@@ -167,6 +165,7 @@ static const struct own_command {
     {"info", run_info, LEVEL_OF_PARITY},
     {"object|help", run_help, LEVEL_OF_PARITY},
     {"wait", run_wait, LEVEL_OF_REDIS_8},
+    {"waitaof", run_wait, LEVEL_OF_REDIS_8},
 };
 
 static const struct own_command *find_own(const struct caller *caller,
@@ -329,6 +328,7 @@ static void run_command(struct caller *caller, const struct command *command,
         .in_group = true, /* the atomic unit is the program's */
         .in_script = true,
         .is_imported = outer->is_imported,
+        .no_touch = outer->no_touch,
         .registry = outer->registry,
     };
     run_counted(caller, &call);

@@ -292,6 +292,12 @@
     DIRECTIVE(SLOWLOG_ENTRY_MAX_ARGC, "The maximum number of arguments in a SLOWLOG entry.")       \
     DIRECTIVE(SLOWLOG_ENTRY_MAX_STRING_LEN,                                                        \
         "The maximum length of an argument in a SLOWLOG entry, in bytes.")                         \
+    DIRECTIVE(COMMANDLOG_REQUEST_LARGER_THAN,                                                      \
+        "Record requests of more than this many bytes in COMMANDLOG. -1 disables that log.")       \
+    DIRECTIVE(COMMANDLOG_REQUEST_MAX_LEN, "The maximum number of large requests in COMMANDLOG.")   \
+    DIRECTIVE(COMMANDLOG_REPLY_LARGER_THAN,                                                        \
+        "Record replies of more than this many bytes in COMMANDLOG. -1 disables that log.")        \
+    DIRECTIVE(COMMANDLOG_REPLY_MAX_LEN, "The maximum number of large replies in COMMANDLOG.")      \
     DIRECTIVE(LATENCY_MONITOR_THRESHOLD,                                                           \
         "Record events that take at least this many milliseconds in the latency monitor "          \
         "(LATENCY). 0 disables it.")                                                               \

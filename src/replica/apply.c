@@ -118,7 +118,8 @@ static bool run_record(struct apply *apply, const struct command_record *record,
                               .name_case = name_case_of_record(apply, session, in_group),
                               .count = record->count + 1,
                               .db = record->db,
-                              .in_group = in_group};
+                              .in_group = in_group,
+                              .no_touch = (record->flags & RECORD_NO_TOUCH) != 0};
     bool is_free = (replica->config.planted & REPLICA_PLANTED_JUDGE_ONCE) != 0;
     if (UNLIKELY(!is_free && !replica_allows(replica, record->user, session, &request, reply)))
         return note_refusal(apply, command, session);
@@ -145,7 +146,7 @@ static bool run_record(struct apply *apply, const struct command_record *record,
     struct replica_witness witness;
     if (UNLIKELY((command->flags & COMMAND_SCRIPTED) != 0))
         replica_lend_witness(replica, session, &call, request.name_case, apply->began_ns, &witness);
-    uint32_t errors_before = reply->errors;
+    struct reply_extent before = reply_extent(reply);
     uint64_t digest_before = storages_rolling_digest(replica->storages);
     if (UNLIKELY(session != NULL && session->tracking != 0))
         run_tracked(apply, session, &call);
@@ -153,6 +154,7 @@ static bool run_record(struct apply *apply, const struct command_record *record,
         storages_run(&call);
     if (UNLIKELY(call.unblocks != UNBLOCK_NOT))
         reply_integer(reply, replica_unblock(replica, call.unblocked_client, call.unblocks));
+    struct reply_extent added = reply_since(reply, before); /* deliveries share the output */
     replica->statistics.commands_applied++;
     replica->statistics.commands_changing +=
         (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0 && !call.only_ran &&
@@ -167,8 +169,7 @@ static bool run_record(struct apply *apply, const struct command_record *record,
         apply->began_ns = 0;
         return true;
     }
-    replica_observe_request(replica, session, &request, reply->errors - errors_before,
-                            &apply->began_ns);
+    replica_observe_request(replica, session, &request, added, &apply->began_ns);
     return !call.is_parked;
 }
 
@@ -186,7 +187,8 @@ static void observe_exec(struct apply *apply) {
         request.args = with_conditions.args;
         request.count = with_conditions.count;
     }
-    replica_observe_request(replica, apply->group_session, &request, 0, &apply->group_began_ns);
+    replica_observe_request(replica, apply->group_session, &request, (struct reply_extent){0},
+                            &apply->group_began_ns);
     apply->began_ns = 0;
 }
 

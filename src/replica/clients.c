@@ -37,6 +37,7 @@ void replica_client_received(struct replica *replica, struct session *session, s
     CHECK(size <= session->input.capacity - session->input.size);
     session->input.size += size;
     session->input_bytes += size;
+    if (session->input.size > session->input_peak) session->input_peak = session->input.size;
     session->last_active_us = replica->now.now_us;
     replica->statistics.input_bytes += size;
     replica->turn_had_input = true;
@@ -114,6 +115,7 @@ void replica_session_reset(struct replica *replica, struct session *session) {
     session_forget_plans(session);
     session->protocol = 2;
     session->db = 0;
+    session->no_touch = false;
     session->reply_mode = SESSION_REPLY_ON;
     buffer_clear(&session->name);
 }

@@ -49,6 +49,8 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return replica_receive_full(replica, from, body);
     case PACKET_THROTTLE:
         return disk_space_receive_rate(replica, from, body);
+    case PACKET_UNSYNCED:
+        return replica_receive_unsynced(replica, from, body);
     case PACKET_CHANGE:
         return replica_accept_change(replica, from, body);
     case PACKET_CHANGED:
@@ -120,6 +122,7 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
     if (!up || was_up || replica->state != REPLICA_RUNNING) return;
     replica_receiver_linked(replica, peer);
     replica_tell_clock(replica, peer);
+    replica_tell_unsynced(replica, peer);
     /* What was on its way over an older connection may be lost. */
     struct raft_event event = {.type = RAFT_EVENT_CONNECTED, .node = peer};
     replica_raft_step(replica, &event);

@@ -7,6 +7,7 @@ replica_sources = files(
   'cluster/liveness.c',
   'consensus/deferral.c',
   'consensus/disk_full.c',
+  'consensus/durability.c',
   'consensus/forward.c',
   'consensus/leader.c',
   'consensus/level.c',

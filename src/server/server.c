@@ -402,9 +402,18 @@ static void on_signal(struct ev_loop *loop, struct ev_signal *watcher, int event
     const struct config *config = &server->config;
     const char *how = interrupts ? CONFIG_STRING(config, SHUTDOWN_ON_SIGINT)
                                  : CONFIG_STRING(config, SHUTDOWN_ON_SIGTERM);
-    log_line(&server->log, LOG_LEVEL_WARNING, "Received %s, shutting down...",
-             interrupts ? "SIGINT" : "SIGTERM");
-    server_stop(server, strstr(how, "now") != NULL);
+    struct stop_options options = {.now = strstr(how, "now") != NULL,
+                                   .safe = strstr(how, "safe") != NULL,
+                                   .force = strstr(how, "force") != NULL};
+    const char *name = interrupts ? "SIGINT" : "SIGTERM";
+    const char *reason = server_why_not_stop(server, options);
+    if (reason != NULL) {
+        log_line(&server->log, LOG_LEVEL_WARNING, "Not shutting down on %s: %s", name, reason);
+        return;
+    }
+    options.failover = strstr(how, "failover") != NULL; /* as far as possible */
+    log_line(&server->log, LOG_LEVEL_WARNING, "Received %s, shutting down...", name);
+    server_stop(server, options);
 }
 
 /* Elsewhere it means: read your files again. */

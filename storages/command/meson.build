@@ -3,4 +3,5 @@ storages_sources += files(
   'command_docs.c',
   'exec_condition.c',
   'sample.c',
+  'wait_arguments.c',
 )

@@ -42,12 +42,17 @@ static void run_del(struct command_call *call) {
     reply_integer(call->reply, deleted);
 }
 
-/* EXISTS and TOUCH: no access time is kept. */
 static void run_exists(struct command_call *call) {
     int64_t found = 0;
     for (uint32_t i = 1; i < call->count; i++)
         found += keyspace_find(call, call->args[i]) != NULL;
     reply_integer(call->reply, found);
+}
+
+/* It counts as a use even under CLIENT NO-TOUCH. */
+static void run_touch(struct command_call *call) {
+    call->no_touch = false;
+    run_exists(call);
 }
 
 static const char *type_name(const struct storages *storages, const struct item *item) {
@@ -689,7 +694,7 @@ static const struct command commands[] = {
      .summary = "Return a random key from the keyspace"},
     {.id = 109,
      .name = "touch",
-     .run = run_exists,
+     .run = run_touch,
      .arity = -2,
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,

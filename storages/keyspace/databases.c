@@ -93,7 +93,8 @@ static inline struct item *find(struct command_call *call, struct bytes key, boo
         return forecast_find_original(call, key);
     if (item != NULL && !keyspace_item_is_live(call, item)) item = NULL;
     if (may_change && item != NULL) table_touch(table, position);
-    if (item != NULL && !call->command->looks_only) key_usage_note(&call->storages->access, item);
+    if (item != NULL && !call->command->looks_only && !call->no_touch)
+        key_usage_note(&call->storages->access, item);
     if (call->command->place == COMMAND_READ || call->only_reads) {
         statistics->keyspace_hits += item != NULL;
         statistics->keyspace_misses += item == NULL;
@@ -416,7 +417,7 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
         events_tell_overwritten(storages, call->db, key, item_type_of(item), ITEM_RECORD);
     }
     mix_change(storages, CHANGE_REPLACE, call->db, position);
-    key_usage_note(&storages->access, item);
+    if (LIKELY(!call->no_touch)) key_usage_note(&storages->access, item);
     if (item_type_of(item) == ITEM_RECORD) {
         if (item->flags & ITEM_DEADLINE && (expired || !keep_deadline)) {
             drop_from_deadlines(database, item);

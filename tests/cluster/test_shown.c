@@ -743,6 +743,7 @@ Test(shown, tells_what_clients_wait_for, .init = begin, .fini = end) {
         {"SSUBSCRIBE a b", " flags=P "},
         {"SSUBSCRIBE a b", " ssub=2 "},
         {"CLIENT NO-EVICT on", " flags=e "},
+        {"CLIENT NO-TOUCH on", " flags=T "},
         {"CLIENT TRACKING on BCAST", " flags=tB "},
         {"FOO", " cmd=NULL "},
         {"SELECT 3", " db=3 "},

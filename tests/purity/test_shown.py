@@ -67,7 +67,7 @@ def client_fields(code):
 
 
 def client_flags(code):
-    body = code[code.index("static void append_flags("):]
+    body = code[code.index("void client_append_flags("):]
     return re.findall(r"'([A-Za-z])'", body[:body.index("\n}\n")])
 
 

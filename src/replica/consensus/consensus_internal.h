@@ -18,6 +18,11 @@ void replica_note_unfit(struct replica *replica);
 void replica_tend_full(struct replica *replica);
 enum error replica_receive_full(struct replica *replica, uint32_t from, struct bytes body) MUST_USE;
 
+/* --- durability.c ----------------------------------------------------------------------------- */
+/* Sends nothing if this node syncs its log. */
+void replica_tell_unsynced(struct replica *replica, uint32_t peer);
+enum error replica_receive_unsynced(struct replica *replica, uint32_t from, struct bytes body);
+
 /* --- forward.c -------------------------------------------------------------------------------- */
 bool replica_is_full(const struct replica *replica);
 /* The error for a write that found no room on the leader's disk. */

@@ -26,6 +26,7 @@ void replica_write_busy(struct buffer *packet, const struct replica_presence *pr
 uint32_t replica_packet_protocol(const struct replica_packet *packet) {
     const char *head = packet->head.data;
     if (head[0] == PACKET_RAFT) return load_u32(head + 1) > RAFT_SNAPSHOT ? 3 : 2;
+    if (head[0] == PACKET_UNSYNCED) return LEVEL_OF_REDIS_8;
     if (head[0] == PACKET_THROTTLE) return LEVEL_OF_LIMITS;
     if (head[0] >= PACKET_HALT) return LEVEL_OF_SKIPS;
     if (head[0] >= PACKET_USES_ASK) return PROTOCOL_OF_USES;

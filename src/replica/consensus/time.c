@@ -181,8 +181,10 @@ void replica_tend_clock(struct replica *replica) {
     const struct members *members = raft_members(replica->raft);
     replica->time.clock_told_us = replica->now.now_us;
     hear_own_clock(replica);
-    for (uint32_t i = 0; i < members->count; i++)
+    for (uint32_t i = 0; i < members->count; i++) {
         replica_tell_clock(replica, members->at[i].id);
+        replica_tell_unsynced(replica, members->at[i].id);
+    }
     if (replica->leading) move_wall_time(replica);
 }
 

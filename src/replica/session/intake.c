@@ -33,7 +33,7 @@ void session_write(struct replica *replica, struct session *session,
         .user = session->user,
         .count = request->count - 1,
     };
-    fields.flags |= session_memory_flag(session, request->command);
+    fields.flags |= session_memory_flag(session, request->command) | request_touch_flag(request);
     session_push_write(replica, session, request);
     if (UNLIKELY(request->is_tracked)) session_track_last(session);
     /* What was sent behind a command that may have no answer for long must not overtake it. */
@@ -64,14 +64,16 @@ static void run_at_once(struct replica *replica, struct session *session,
     call.session = session;
     call.is_alone = login_is_provisional(replica, session);
     uint64_t began_ns = observe_begin(replica);
+    struct reply_extent before = reply_extent(&immediate.reply);
     request->command->run(&call);
+    struct reply_extent added = reply_since(&immediate.reply, before);
     immediate_end(replica, session, &immediate);
     CHECK(!call.later || request->command->waits);
     if (UNLIKELY(call.later)) {
         wait_in_line(replica, session, request);
         return;
     }
-    replica_observe_request(replica, session, request, immediate.reply.errors, &began_ns);
+    replica_observe_request(replica, session, request, added, &began_ns);
     if (call.instead == NULL) return;
     if (call.is_alone) {
         immediate = immediate_begin(replica, session, request->silent);
@@ -373,6 +375,7 @@ static bool route(struct replica *replica, struct session *session, const struct
         .count = count,
         .db = session->db,
         .protocol = session->protocol,
+        .no_touch = session->no_touch,
     };
     session->last_command = request.command;
     const char *text = request.command == NULL ? NULL : why_refused(replica, session, &request);

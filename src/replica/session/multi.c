@@ -117,6 +117,7 @@ static bool multi_next(const struct replica *replica, const struct session *sess
                     .count = record.count + 1,
                     .db = session->db,
                     .protocol = session->protocol,
+                    .no_touch = session->no_touch,
                     .in_group = true},
         .args = args,
         .is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL,
@@ -135,7 +136,7 @@ static void append_record(struct replica *replica, struct session *session,
         .user = session->user,
         .count = request->count - 1,
     };
-    fields.flags |= session_memory_flag(session, request->command);
+    fields.flags |= session_memory_flag(session, request->command) | request_touch_flag(request);
     batch_append(replica->open, &fields, request->args + 1, NULL);
 }
 
@@ -380,9 +381,11 @@ void multi_take(struct replica *replica, struct session *session, const struct r
     }
     uint64_t began_ns = observe_begin(replica);
     struct immediate immediate = immediate_begin(replica, session, request->silent);
+    struct reply_extent before = reply_extent(&immediate.reply);
     answer(replica, session, id, &immediate.reply);
+    struct reply_extent added = reply_since(&immediate.reply, before);
     immediate_end(replica, session, &immediate);
-    replica_observe_request(replica, session, request, immediate.reply.errors, &began_ns);
+    replica_observe_request(replica, session, request, added, &began_ns);
 }
 
 /* --- rows --------------------------------------------------------------------------------------

@@ -136,7 +136,7 @@ void session_wait_with(struct replica *replica, struct session *session, struct 
     struct command_record fields = {
         .id = request->command->id,
         .db = request->db,
-        .flags = request->protocol,
+        .flags = request->protocol | request_touch_flag(request),
         .client = session->id,
         .count = request->count - 1,
     };
@@ -248,13 +248,13 @@ void session_run_call(struct replica *replica, struct command_call *call, uint64
                               .name_case = name_case,
                               .count = call->count,
                               .db = call->db};
-    uint32_t errors_before = call->reply->errors;
+    struct reply_extent before = reply_extent(call->reply);
     uint64_t began_ns = observe_begin(replica);
     if (own == NULL)
         call->command->run(call);
     else
         subscriptions_run_early(replica, call, own);
-    replica_observe_request(replica, call->session, &request, call->reply->errors - errors_before,
+    replica_observe_request(replica, call->session, &request, reply_since(call->reply, before),
                             &began_ns);
 }
 
@@ -320,6 +320,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
             return false;
         }
     }
+    struct reply_extent added = reply_since(&reply, (struct reply_extent){.bytes = before});
     session_end_reply(replica, session, &reply);
     if (UNLIKELY(call.notes_reads)) storages_note_reads(&call, command);
     if (UNLIKELY(call.letters > 0)) replica_deliver(replica);
@@ -334,7 +335,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
         session_write(replica, session, &silent);
         return true;
     }
-    replica_observe_request(replica, session, request, reply.errors, &began_ns);
+    replica_observe_request(replica, session, request, added, &began_ns);
     return true;
 }
 
@@ -353,6 +354,7 @@ static bool session_run_first(struct replica *replica, struct session *session,
         .protocol = record.flags & RECORD_PROTOCOL,
         .silent = pending->silent,
         .is_tracked = pending->is_tracked,
+        .no_touch = (record.flags & RECORD_NO_TOUCH) != 0,
     };
     CHECK(request.command != NULL);
     /* The scratch for arguments belongs to the apply that we may be inside of. */

@@ -29,8 +29,26 @@ void replica_lend_witness(const struct replica *replica, struct session *session
                           struct command_call *call, uint64_t name_case, uint64_t began_ns,
                           struct replica_witness *witness);
 
+/* The errors and bytes that a reply has so far, or that a command has added to it. */
+struct reply_extent {
+    uint32_t errors;
+    size_t bytes;
+};
+
+static inline struct reply_extent reply_extent(const struct reply *reply) {
+    return (struct reply_extent){reply->errors, reply->out == NULL ? 0 : reply->out->size};
+}
+
+/* A reply that has overflowed, or was switched off meanwhile, counts as empty. */
+static inline struct reply_extent reply_since(const struct reply *reply,
+                                              struct reply_extent before) {
+    struct reply_extent now = reply_extent(reply);
+    return (struct reply_extent){now.errors - before.errors,
+                                 now.bytes > before.bytes ? now.bytes - before.bytes : 0};
+}
+
 static inline void replica_observe_request(const struct replica *replica, struct session *session,
-                                           const struct request *request, uint32_t errors,
+                                           const struct request *request, struct reply_extent reply,
                                            uint64_t *began_ns) {
     if (replica->config.observer == NULL) return;
     struct replica_observed observed = {.command = request->command,
@@ -38,7 +56,8 @@ static inline void replica_observe_request(const struct replica *replica, struct
                                         .args = request->args,
                                         .count = request->count,
                                         .db = request->db,
-                                        .errors = errors};
+                                        .errors = reply.errors,
+                                        .reply_bytes = reply.bytes};
     replica_observe(replica, session, &observed, began_ns);
 }
 
@@ -248,6 +267,11 @@ static inline uint8_t session_memory_flag(const struct session *session,
                                           const struct command *command) {
     bool matters = UNLIKELY(session->is_out_of_memory) && (command->flags & COMMAND_SCRIPTED) != 0;
     return matters ? RECORD_OUT_OF_MEMORY : 0;
+}
+
+/* Key usage is not replicated state, so an older member merely counts the write as a use. */
+static inline uint8_t request_touch_flag(const struct request *request) {
+    return UNLIKELY(request->no_touch) ? RECORD_NO_TOUCH : 0;
 }
 
 const char *replica_why_closed(const struct replica *replica, const struct command *command);

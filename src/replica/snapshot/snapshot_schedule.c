@@ -98,6 +98,13 @@ bool replica_snapshot_is_due(const struct replica *replica) {
 void replica_snapshot_ask(struct replica *replica) {
     replica->snapshots.asked_for = true;
     replica->snapshots.asked_barrier = 0;
+    replica->snapshots.ask_count++;
+}
+
+void replica_snapshot_withdraw(struct replica *replica) {
+    struct snapshots *snapshots = &replica->snapshots;
+    if (snapshots->ask_count > 0) snapshots->ask_count--;
+    snapshots->asked_for = snapshots->ask_count > 0;
 }
 
 void replica_snapshots_turn_end(struct replica *replica) {

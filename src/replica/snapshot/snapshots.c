@@ -113,6 +113,9 @@ struct snapshot_writer *replica_snapshot_begin(struct replica *replica,
     snapshots->next_is_received = false;
     snapshots->is_out_of_step = snapshots->asked_for;
     snapshots->asked_for = false;
+    snapshots->has_one_reason =
+        snapshots->ask_count == 1 && !snapshots->is_wanted && !snapshots->is_unsure;
+    snapshots->ask_count = 0;
     snapshots->next = (struct raft_position){replica->applied_index, replica->applied_term,
                                              replica->applied_hash};
     snapshots->next_bytes = snapshots->log_bytes;
@@ -151,6 +154,12 @@ void replica_snapshot_put_off(struct replica *replica) {
     snapshots->phase = REPLICA_SNAPSHOT_IDLE;
     snapshots->is_wanted = true;
     snapshots->retry_us = 0;
+}
+
+void replica_snapshot_abandon(struct replica *replica) {
+    bool is_wanted = replica->snapshots.is_wanted || !replica->snapshots.has_one_reason;
+    replica_snapshot_put_off(replica);
+    replica->snapshots.is_wanted = is_wanted;
 }
 
 /* Head and end: one byte more than there should be shows that nothing follows. */

@@ -37,6 +37,8 @@ enum command_record_flag {
     /* Not lost with its batch: CLIENT_GONE, if earlier batches know the client; what this node
      * gives back of its own accord. */
     RECORD_OWED = 1 << 5,
+    /* CLIENT NO-TOUCH. It shares a bit: only commands have it, and only EXEC has a guard. */
+    RECORD_NO_TOUCH = RECORD_GUARDED,
 };
 
 /* What a data entry is to the replica: the low byte of the header's flags. */

@@ -80,9 +80,10 @@ struct replica_observed {
     uint64_t name_case; /* how the client typed the name, if args has the row's: name_case.h */
     uint32_t count;
     uint8_t db;
-    bool in_script;   /* a script has called it */
-    uint32_t errors;  /* error replies among its reply */
-    uint64_t took_ns; /* running it: not waiting for the log, not reading or writing sockets */
+    bool in_script;     /* a script has called it */
+    uint32_t errors;    /* error replies among its reply */
+    size_t reply_bytes; /* 0 if the reply is not sent, or comes later */
+    uint64_t took_ns;   /* running it: not waiting for the log, not reading or writing sockets */
 };
 
 /* Who looks on while commands run (slow log, statistics, MONITOR). Nothing that it does or returns
@@ -429,6 +430,8 @@ struct replica_snapshot_status replica_snapshot_status(const struct replica *rep
 /* One is wanted however small the log is: with everything that was committed before it was asked
  * for, unless no leader can be asked for an election time-out. */
 void replica_snapshot_ask(struct replica *replica);
+/* Takes back one such request whose snapshot has not begun. */
+void replica_snapshot_withdraw(struct replica *replica);
 bool replica_snapshot_is_due(const struct replica *replica);
 /* Requires that one is due, or: a running node that has applied something, in phase IDLE. */
 struct snapshot_writer *replica_snapshot_begin(struct replica *replica,
@@ -439,6 +442,8 @@ bool replica_snapshot_may_begin(const struct replica *replica);
 bool replica_snapshot_is_late(const struct replica *replica);
 /* The one under way is not written on: another one is due at once. */
 void replica_snapshot_put_off(struct replica *replica);
+/* The same after one request was cancelled: another one follows only if it has another reason. */
+void replica_snapshot_abandon(struct replica *replica);
 /* Nothing is applied while it is held. */
 void replica_hold(struct replica *replica, bool is_held);
 /* The file is written and durable, or it is not: DISK_FULL, IO, …. */
@@ -482,6 +487,12 @@ void replica_operation_forget(struct replica *replica, uint64_t number);
  * committed before it was begun is applied here. */
 uint64_t replica_barrier_begin(struct replica *replica);
 bool replica_barrier_is_passed(const struct replica *replica, uint64_t barrier);
+
+/* Whether this node has synced its log up to `index`. Keep *ticket, 0 at first, between calls, so
+ * that later writes are not waited for. */
+bool replica_has_synced(const struct replica *replica, uint64_t index, uint64_t *ticket);
+/* The nodes, as bits 1 << id, that sync an entry before they acknowledge it. */
+uint32_t replica_syncing_peers(const struct replica *replica);
 
 /* --- the full digest (SAFETY 23) ---------------------------------------------------------------
  */

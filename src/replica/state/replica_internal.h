@@ -122,6 +122,8 @@ struct snapshots {
     uint64_t snapshot_bytes;       /* of log_bytes the snapshot covers */
     uint64_t log_us;               /* the time that applying the entries has taken so far */
     uint64_t snapshot_us, next_us; /* log_us when the present and the next snapshot began */
+    uint32_t ask_count;            /* replica_snapshot_ask() since the last one began */
+    bool has_one_reason;           /* the one under way: a single request, and nothing else */
     bool asked_for;                /* by an operator: at once, but */
     uint64_t asked_barrier;  /* with all that was committed then: behind this one (0: not begun), */
     uint64_t asked_until_us; /* or without it from then on, where no leader answers */
@@ -363,6 +365,7 @@ struct read_indexes {
     uint32_t granted_count, granted_capacity;
     uint64_t leader_stamp_ms; /* the leader's present time with the newest granted read */
     uint64_t barrier_context; /* the newest barrier's */
+    uint64_t oldest_login_barrier, oldest_login_us; /* provisional_login.c */
 };
 
 /* disk_full.c (SAFETY 15) */
@@ -507,6 +510,7 @@ struct replica {
     uint32_t keen_nodes;   /* likewise: want to hear of every commit at once */
     uint32_t turned_away;  /* leader: bits of nodes whose batches it could not take just then */
     bool link_up[RAFT_NODES_MAX + 1];
+    uint64_t unsynced_until_us[RAFT_NODES_MAX + 1]; /* durability.c; 0: that peer syncs */
     uint32_t speaks[RAFT_NODES_MAX + 1]; /* the peer protocol's version; 0: not heard of */
     struct eviction_poll eviction_poll;
 
@@ -556,6 +560,7 @@ struct request {
     bool in_group;
     bool is_tracked; /* what it reads is noted (tracking.h), if it reads */
     bool is_trial;   /* command_call.is_trial */
+    bool no_touch;   /* command_call.no_touch */
 };
 
 static inline uint64_t request_name_case(const struct request *request) {
@@ -572,6 +577,7 @@ static inline struct command_call replica_call(const struct replica *replica, ui
         .args = request->args,
         .count = request->count,
         .db = request->db,
+        .no_touch = request->no_touch,
         .reply = reply,
         .now_ms = now_ms,
         .present_ms = now_ms,
@@ -605,6 +611,7 @@ enum packet_kind {
     PACKET_HALT = 50, /* how far the sender has applied, and where it is halted (halt_decision.c) */
     PACKET_SKIPS,     /* committed decisions about entries that follow (skips.h) */
     PACKET_THROTTLE = 60, /* the write rate that the sender's disk can take (disk_space.c) */
+    PACKET_UNSYNCED = 70, /* the sender acknowledges entries without a sync (durability.c) */
 };
 
 enum { PACKET_FORWARD_HEAD = 8 };

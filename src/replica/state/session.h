@@ -72,6 +72,7 @@ struct session {
     uint8_t db;
     uint32_t user; /* its number: storages/acl/users.h */
     bool authenticated;
+    bool no_touch;      /* CLIENT NO-TOUCH */
     bool is_bound;      /* (replica) rules say what its user may do: rights.h */
     bool awaits_user;   /* who it is, is found out before its next command is judged: as by AUTH */
     uint8_t reply_mode; /* enum session_reply_mode */
@@ -119,6 +120,7 @@ struct session {
     const struct command *last_command;
     uint64_t commands_processed, opened_us, last_active_us;
     uint64_t input_bytes, output_bytes;
+    size_t input_peak; /* the largest size that the query buffer has had */
 
     /* Life and lists (replica). A closed session lives on while batches refer to it. */
     uint32_t references;

@@ -494,7 +494,8 @@ void client_review_login(struct session *session) {
     struct server *server = client->server;
     session->authenticated = session->authenticated && server_lets_in(server);
     client_note_authentication(client);
-    if (session->ending != SESSION_STAYS || !is_kept_out_by_protected_mode(server, client->is_local))
+    if (session->ending != SESSION_STAYS ||
+        !is_kept_out_by_protected_mode(server, client->is_local))
         return;
     server->statistics.connections_rejected++;
     replica_client_push(server->replica, session, bytes_of_text(protected_mode_text));
@@ -625,7 +626,7 @@ uint64_t clients_commands_processed(const struct server *server) {
 
 /* --- CLIENT LIST ----------------------------------------------------------------------------- */
 
-static void append_flags(const struct client *client, struct buffer *out) {
+void client_append_flags(const struct client *client, struct buffer *out) {
     const struct session *session = client->session;
     size_t before = out->size;
     if (client->session->monitors) buffer_append_byte(out, 'O');
@@ -641,6 +642,7 @@ static void append_flags(const struct client *client, struct buffer *out) {
     if (client->closing) buffer_append_byte(out, 'A');
     if (client->door != DOOR_PORT) buffer_append_byte(out, 'U');
     if (client->no_evict) buffer_append_byte(out, 'e');
+    if (session->no_touch) buffer_append_byte(out, 'T');
     if (out->size == before) buffer_append_byte(out, 'N');
 }
 
@@ -671,7 +673,7 @@ void client_describe(const struct client *client, struct buffer *out) {
                          (int)session->name.size, session->name.data,
                          (unsigned long long)((now_us - client->opened_us) / 1000000),
                          (unsigned long long)((now_us - client->active_us) / 1000000));
-    append_flags(client, out);
+    client_append_flags(client, out);
     buffer_append_format(out, " db=%u sub=%u psub=%u ssub=%u multi=%d", session->db,
                          session_subscriptions(session, TOPIC_CHANNEL),
                          session_subscriptions(session, TOPIC_PATTERN),

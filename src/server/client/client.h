@@ -30,6 +30,7 @@ struct client {
     bool input_ended;     /* the client has sent all it will: closed when it is answered */
     bool closing;
     bool no_evict;
+    bool follows_redirects; /* CLIENT CAPA redirect */
 };
 
 static inline struct session *call_session(const struct command_call *call) {
@@ -74,6 +75,8 @@ enum config_client_class client_class(const struct client *client);
 /* "127.0.0.1:1234", "[::1]:1234", "/path:0"; "?:0" if unknown. */
 void client_peer_address(const struct client *client, char text[CLIENT_ADDRESS_SIZE]);
 void client_own_address(const struct client *client, char text[CLIENT_ADDRESS_SIZE]);
+/* The letters of the `flags` field of CLIENT LIST. */
+void client_append_flags(const struct client *client, struct buffer *out);
 /* The line of CLIENT LIST, without its end. */
 void client_describe(const struct client *client, struct buffer *out);
 /* Begins or ends to show it all commands (MONITOR). */

@@ -1,5 +1,6 @@
 /* client_commands.c: CLIENT …: looking at connections, naming and ending them. */
 #include "base/number.h"
+#include "src/server/commands/client_filter.h"
 #include "src/server/commands/commands.h"
 #include "storages/keyspace/waiters.h"
 
@@ -76,44 +77,34 @@ static void run_reply(struct command_call *call) {
     }
 }
 
-/* There is no eviction of clients: the mark is shown in CLIENT LIST and protects from nothing. */
-static void run_no_evict(struct command_call *call) {
+static void set_switch(struct command_call *call, bool *setting) {
     bool on = command_option(call, 2, "ON");
     if (!on && !command_option(call, 2, "OFF")) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
         return;
     }
-    call_client(call)->no_evict = on;
+    *setting = on;
     reply_ok(call->reply);
 }
 
-/* --- LIST and KILL: the same filters --------------------------------------------------------- */
-
-enum client_type { TYPE_ANY, TYPE_NORMAL, TYPE_MASTER, TYPE_REPLICA, TYPE_PUBSUB };
-
-static bool read_type(struct command_call *call, struct bytes name, enum client_type *type) {
-    static const struct {
-        const char *name;
-        enum client_type type;
-    } types[] = {{"normal", TYPE_NORMAL},
-                 {"slave", TYPE_REPLICA},
-                 {"replica", TYPE_REPLICA},
-                 {"pubsub", TYPE_PUBSUB},
-                 {"master", TYPE_MASTER}};
-    for (size_t i = 0; i < COUNT_OF(types); i++) {
-        if (!bytes_equal_ignoring_case(name, bytes_of_text(types[i].name))) continue;
-        *type = types[i].type;
-        return true;
-    }
-    reply_error_format(call->reply, "ERR Unknown client type '%.*s'", (int)name.size, name.data);
-    return false;
+/* There is no eviction of clients: the mark is shown in CLIENT LIST and protects from nothing. */
+static void run_no_evict(struct command_call *call) {
+    set_switch(call, &call_client(call)->no_evict);
 }
 
-static bool has_type(const struct client *client, enum client_type type) {
-    /* Peers are no clients, so there is none of type master or replica. */
-    bool is_pubsub = client_class(client) == CONFIG_CLASS_PUBSUB;
-    return type == TYPE_ANY || type == (is_pubsub ? TYPE_PUBSUB : TYPE_NORMAL);
+static void run_no_touch(struct command_call *call) {
+    set_switch(call, &call_session(call)->no_touch);
 }
+
+/* Unknown capabilities are ignored. Every node serves every command, so no client is ever
+ * redirected, and the capability matters only to the CAPA filter. */
+static void run_capa(struct command_call *call) {
+    for (uint32_t i = 2; i < call->count; i++)
+        call_client(call)->follows_redirects |= command_option(call, i, "redirect");
+    reply_ok(call->reply);
+}
+
+/* --- LIST and KILL --------------------------------------------------------------------------- */
 
 static struct client *find_client(const struct server *server, uint64_t id) {
     struct client *client = server->clients;
@@ -140,98 +131,35 @@ static bool list_ids(struct command_call *call, struct buffer *text) {
     return true;
 }
 
-static bool list_type(struct command_call *call, struct buffer *text) {
-    enum client_type type = TYPE_ANY;
-    if (call->count == 4 && !read_type(call, call->args[3], &type)) return false;
+static bool list_matching(struct command_call *call, struct buffer *text) {
+    struct client_filter filter = {0};
+    if (!client_filter_parse(call, &filter)) return false;
     for (const struct client *client = call_server(call)->clients; client != NULL;
          client = client->next)
-        if (has_type(client, type)) append_line(client, text);
+        if (client_filter_matches(&filter, client, call_client(call))) append_line(client, text);
     return true;
+}
+
+/* Without other filters, ID lists the clients in the order of its arguments, as in Redis. */
+static bool has_only_ids(const struct command_call *call) {
+    for (uint32_t i = 3; i < call->count; i++)
+        if (client_filter_is_keyword(call->args[i])) return false;
+    return call->count > 3 && command_option(call, 2, "ID");
 }
 
 static void run_list(struct command_call *call) {
     struct buffer text = {0};
-    bool by_type = call->count == 4 && command_option(call, 2, "TYPE");
-    bool by_id = call->count > 3 && command_option(call, 2, "ID");
-    bool done = false;
-    if (call->count == 2 || by_type)
-        done = list_type(call, &text);
-    else if (by_id)
-        done = list_ids(call, &text);
-    else
-        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+    bool done = has_only_ids(call) ? list_ids(call, &text) : list_matching(call, &text);
     if (done) reply_verbatim(call->reply, "txt", buffer_bytes(&text));
     buffer_clear(&text);
 }
 
-struct kill_filter {
-    uint64_t id; /* 0: any */
-    enum client_type type;
-    struct bytes address, own_address; /* size 0: any */
-    bool skip_me;
-};
-
-static bool read_kill_option(struct command_call *call, uint32_t at, struct kill_filter *filter) {
-    struct bytes value = call->args[at + 1];
-    if (command_option(call, at, "ID")) {
-        int64_t id;
-        if (!number_parse_i64(value, &id) || id < 1) {
-            reply_error(call->reply, "ERR client-id should be greater than 0");
-            return false;
-        }
-        filter->id = (uint64_t)id;
-        return true;
-    }
-    if (command_option(call, at, "TYPE")) return read_type(call, value, &filter->type);
-    if (command_option(call, at, "ADDR")) {
-        filter->address = value;
-        return true;
-    }
-    if (command_option(call, at, "LADDR")) {
-        filter->own_address = value;
-        return true;
-    }
-    if (command_option(call, at, "USER")) {
-        if (bytes_equal(value, BYTES("default"))) return true;
-        reply_error_format(call->reply, "ERR No such user '%.*s'", (int)value.size, value.data);
-        return false;
-    }
-    bool is_skip = command_option(call, at, "SKIPME");
-    if (is_skip && bytes_equal_ignoring_case(value, BYTES("yes"))) {
-        filter->skip_me = true;
-    } else if (is_skip && bytes_equal_ignoring_case(value, BYTES("no"))) {
-        filter->skip_me = false;
-    } else {
-        reply_error(call->reply, REPLY_SYNTAX_ERROR);
-        return false;
-    }
-    return true;
-}
-
-static bool address_matches(struct bytes wanted, const struct client *client, bool own) {
-    char text[CLIENT_ADDRESS_SIZE];
-    if (wanted.size == 0) return true;
-    if (own)
-        client_own_address(client, text);
-    else
-        client_peer_address(client, text);
-    return bytes_equal(wanted, bytes_of_text(text));
-}
-
-static bool matches(const struct kill_filter *filter, const struct client *client,
-                    const struct client *me) {
-    if (client->closing || (filter->skip_me && client == me)) return false;
-    if (filter->id != 0 && client->session->id != filter->id) return false;
-    return has_type(client, filter->type) && address_matches(filter->address, client, false) &&
-           address_matches(filter->own_address, client, true);
-}
-
-static uint64_t kill_matching(struct command_call *call, const struct kill_filter *filter) {
+static uint64_t kill_matching(struct command_call *call, const struct client_filter *filter) {
     struct client *me = call_client(call);
     uint64_t count = 0;
     for (struct client *client = call_server(call)->clients; client != NULL;
          client = client->next) {
-        if (!matches(filter, client, me)) continue;
+        if (client->closing || !client_filter_matches(filter, client, me)) continue;
         count++;
         if (client == me) /* the reply leaves first */
             client->session->ending = SESSION_ENDS_AFTER_OUTPUT;
@@ -242,24 +170,19 @@ static uint64_t kill_matching(struct command_call *call, const struct kill_filte
 }
 
 static void run_kill(struct command_call *call) {
-    struct kill_filter filter = {.skip_me = true};
-    if (call->count == 3) { /* the old form: one address, oneself included */
-        filter.address = call->args[2];
-        filter.skip_me = false;
-        if (filter.address.size > 0 && kill_matching(call, &filter) > 0)
-            reply_ok(call->reply);
-        else
-            reply_error(call->reply, "ERR No such client");
+    bool is_old_form = call->count == 3; /* one address, which may be the caller's */
+    struct client_filter filter = {.skips_caller = !is_old_form};
+    if (!is_old_form) {
+        if (client_filter_parse(call, &filter))
+            reply_integer(call->reply, (int64_t)kill_matching(call, &filter));
         return;
     }
-    uint32_t at = 2;
-    for (; at + 1 < call->count; at += 2)
-        if (!read_kill_option(call, at, &filter)) return;
-    if (at < call->count) {
-        reply_error(call->reply, REPLY_SYNTAX_ERROR);
-        return;
-    }
-    reply_integer(call->reply, (int64_t)kill_matching(call, &filter));
+    filter.required[CLIENT_FIELD_ADDR] =
+        (struct client_condition){.values = &call->args[2], .count = 1};
+    if (kill_matching(call, &filter) > 0)
+        reply_ok(call->reply);
+    else
+        reply_error(call->reply, "ERR No such client");
 }
 
 static void run_help(struct command_call *call) {
@@ -288,12 +211,19 @@ static void run_help(struct command_call *call) {
         "      Kill connections authenticated by <username>.",
         "    * SKIPME (YES|NO)",
         "      Skip killing current connection (default: yes).",
+        "    * ID <id> [<id> ...], IP <ip>, NAME <name>, LIB-NAME <name>, LIB-VER <version>,",
+        "      DB <index>, FLAGS <letters>, CAPA <letters>",
+        "      Match on that property. Prefix one of these, or ADDR, LADDR, TYPE or USER,",
+        "      with NOT- to exclude its matches.",
+        "    * MAXAGE <seconds>, IDLE <seconds>",
+        "      Match connections that have been open, or idle, for at least that long.",
         "LIST [options ...]",
         "    Return information about client connections. Options:",
         "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
         "      Return clients of specified type.",
         "    * ID <id> [<id> ...]",
         "      Return the clients with these IDs.",
+        "    * Any other option of KILL. SKIPME is NO by default.",
         "UNPAUSE",
         "    Stop the current client pause, resuming traffic.",
         "PAUSE <timeout> [WRITE|ALL]",
@@ -313,6 +243,10 @@ static void run_help(struct command_call *call) {
         "    Say which client library this connection comes from.",
         "NO-EVICT (ON|OFF)",
         "    Protect current client connection from eviction.",
+        "NO-TOUCH (ON|OFF)",
+        "    While on, only TOUCH counts as a use of a key for LRU and LFU eviction.",
+        "CAPA <capability> [<capability> ...]",
+        "    Declare what this client supports. The only known capability is REDIRECT.",
     };
     commands_reply_help(call, lines, COUNT_OF(lines));
 }
@@ -321,6 +255,16 @@ static void run_help(struct command_call *call) {
  */
 
 #define CLIENT_FLAGS (COMMAND_NOSCRIPT | COMMAND_LOADING | COMMAND_STALE)
+
+/* The filters that both LIST and KILL have gained since Redis 7.0. */
+#define NEWER_FILTERS                                                                              \
+    "i:maxage=MAXAGE@7.4.0? i:idle=IDLE@9.0.0? s:ip=IP@9.0.0? s:name=NAME@9.0.0? "                 \
+    "s:lib-name=LIB-NAME@9.0.0? s:lib-ver=LIB-VER@9.0.0? i:db=DB@9.0.0? s:flags=FLAGS@9.0.0? "     \
+    "s:capa=CAPA@9.0.0? i:not-id=NOT-ID@9.0.0?* s:not-type=NOT-TYPE@9.0.0? "                       \
+    "s:not-user=NOT-USER@9.0.0? s:not-addr=NOT-ADDR@9.0.0? s:not-laddr=NOT-LADDR@9.0.0? "          \
+    "s:not-ip=NOT-IP@9.0.0? s:not-name=NOT-NAME@9.0.0? s:not-lib-name=NOT-LIB-NAME@9.0.0? "        \
+    "s:not-lib-ver=NOT-LIB-VER@9.0.0? i:not-db=NOT-DB@9.0.0? s:not-flags=NOT-FLAGS@9.0.0? "        \
+    "s:not-capa=NOT-CAPA@9.0.0?"
 
 static const struct command client_commands[] = {
     {.id = 720,
@@ -368,7 +312,9 @@ static const struct command client_commands[] = {
      .complexity = "O(N) where N is the number of client connections",
      .summary = "Get the list of client connections",
      .arguments = "o:normal_master_replica_pubsub=TYPE@5.0.0?(t:normal=NORMAL t:master=MASTER "
-                  "t:replica=REPLICA t:pubsub=PUBSUB) b:id=ID@6.2.0?(i:client-id*)"},
+                  "t:replica=REPLICA t:pubsub=PUBSUB) b:id=ID@6.2.0?(i:client-id*) "
+                  "s:username=USER@8.1.0? s:addr=ADDR@8.1.0? s:laddr=LADDR@8.1.0? "
+                  "s:yes/no=SKIPME@8.1.0? " NEWER_FILTERS},
     {.id = 724,
      .name = "client|setname",
      .run = run_setname,
@@ -417,7 +363,7 @@ static const struct command client_commands[] = {
      .arguments = "o:filter(s:ip:port!2.8.12 o:new-format*(i:client-id=ID@2.8.12? "
                   "o:normal_master_slave_pubsub=TYPE@2.8.12?(t:normal=NORMAL t:master=MASTER@3.2.0 "
                   "t:slave=SLAVE t:replica=REPLICA@5.0.0 t:pubsub=PUBSUB) s:username=USER? "
-                  "s:ip:port=ADDR? s:ip:port=LADDR@6.2.0? s:yes/no=SKIPME?))"},
+                  "s:ip:port=ADDR? s:ip:port=LADDR@6.2.0? s:yes/no=SKIPME? " NEWER_FILTERS "))"},
     {.id = 728,
      .name = "client|reply",
      .run = run_reply,
@@ -442,6 +388,32 @@ static const struct command client_commands[] = {
      .complexity = "O(1)",
      .summary = "Set client eviction mode for the current connection",
      .arguments = "o:enabled(t:on=ON t:off=OFF)"},
+    {.id = 740,
+     .name = "client|no-touch",
+     .run = run_no_touch,
+     .arity = 3,
+     .place = COMMAND_SESSION,
+     .script_level = LEVEL_OF_REDIS_8,
+     .flags = CLIENT_FLAGS,
+     .categories = "connection",
+     .group = "connection",
+     .since = "7.2.0",
+     .complexity = "O(1)",
+     .summary = "Keep this connection's commands out of the LRU and LFU statistics of keys",
+     .arguments = "o:enabled(t:on=ON t:off=OFF)"},
+    {.id = 741,
+     .name = "client|capa",
+     .run = run_capa,
+     .arity = -3,
+     .place = COMMAND_SESSION,
+     .script_level = LEVEL_OF_REDIS_8,
+     .flags = CLIENT_FLAGS | COMMAND_ALLOW_BUSY | COMMAND_IGNORES_PAUSE,
+     .categories = "connection",
+     .group = "connection",
+     .since = "8.0.0",
+     .complexity = "O(N) where N is the number of capabilities",
+     .summary = "Declare the capabilities of this connection's client",
+     .arguments = "s:capability*"},
     {.id = 730,
      .name = "client|help",
      .run = run_help,

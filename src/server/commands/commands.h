@@ -2,8 +2,8 @@
  *
  * Their rows are SESSION (they touch the client's session, as soon as they are parsed) or LOCAL
  * (in their turn among the client's replies). Ids: connection 700-719, CLIENT 720-749, CONFIG
- * 750-769, server 770-799, SLOWLOG, LATENCY and MONITOR 800-819, ACL 820-839, BGSAVE and kin
- * 840-849, MIGRATE 850, MEMORY and MODULE 860-869; RAFT 672-679, about members 680-689. */
+ * 750-769, server 770-799, SLOWLOG, COMMANDLOG, LATENCY and MONITOR 800-819, ACL 820-839, BGSAVE
+ * and kin 840-849, MIGRATE 850, MEMORY and MODULE 860-869; RAFT 672-679, about members 680-689. */
 #pragma once
 
 #include "src/server/client/client.h"
@@ -16,6 +16,8 @@ const struct command_family *config_family(void);
 const struct command_family *server_family(void);
 const struct command_family *debug_family(void);
 const struct command_family *observer_family(void);
+const struct command_family *command_log_family(void);
+const struct command_family *wait_family(void);
 const struct command_family *acl_family(void);
 const struct command_family *shard_family(void);
 const struct command_family *save_family(void);
@@ -51,6 +53,9 @@ void commands_reply_help(struct command_call *call, const char *const *lines, ui
 
 /* A name for a connection or library: printable ASCII without spaces. */
 bool commands_is_plain_name(struct bytes name);
+
+/* Of the subcommands of SLOWLOG, COMMANDLOG and LATENCY. */
+#define COMMANDS_LOG_FLAGS (COMMAND_ADMIN | COMMAND_LOADING | COMMAND_STALE)
 
 /* What the rows of RAFT's subcommands share, but for those that the log runs. */
 #define COMMANDS_RAFT_ROW .place = COMMAND_LOCAL, .group = "server", .since = "7.0.0"

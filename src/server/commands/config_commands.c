@@ -53,15 +53,17 @@ static void refresh(struct server *server) {
 static void run_get(struct command_call *call) {
     refresh(call_server(call));
     uint32_t hidden = CONFIG_HIDDEN;
-    if (!CONFIG_IS_ON(&call_server(call)->config, REDIS_COMPATIBILITY)) hidden |= CONFIG_NEWER;
+    if (!CONFIG_IS_ON(&call_server(call)->config, REDIS_COMPATIBILITY))
+        hidden |= CONFIG_NEWER | CONFIG_NEWER_ALIAS;
     uint64_t count = 0;
     size_t mark = reply_deferred_open(call->reply);
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const char *const names[] = {config_rows[id].name, config_rows[id].alias};
-        bool is_hidden = (config_rows[id].flags & hidden) != 0;
+        const uint32_t hiding[] = {hidden & ~(uint32_t)CONFIG_NEWER_ALIAS, hidden};
         if ((config_rows[id].flags & CONFIG_FILE_ONLY) != 0) continue;
         for (size_t i = 0; i < COUNT_OF(names); i++) {
             struct bytes shown;
+            bool is_hidden = (config_rows[id].flags & hiding[i]) != 0;
             if (names[i] == NULL || !matches_any(call, names[i], is_hidden, &shown)) continue;
             reply_pair(call, id, shown);
             count++;

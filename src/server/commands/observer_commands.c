@@ -1,4 +1,4 @@
-/* observer_commands.c: SLOWLOG, LATENCY and MONITOR: what this node's commands cost, and which ones
+/* observer_commands.c: LATENCY and MONITOR: what this node's commands cost, and which ones
  * there are. Each node tells of its own clients. */
 #include "base/number.h"
 #include "src/server/commands/commands.h"
@@ -6,62 +6,6 @@
 
 static struct observer *call_observer(const struct command_call *call) {
     return call_server(call)->observer;
-}
-
-/* --- SLOWLOG ---------------------------------------------------------------------------------- */
-
-static void reply_slow(struct reply *reply, const struct slow_command *slow) {
-    reply_array(reply, 6);
-    reply_integer(reply, (int64_t)slow->id);
-    reply_integer(reply, (int64_t)slow->time_s);
-    reply_integer(reply, (int64_t)slow->took_us);
-    reply_array(reply, slow->count);
-    for (uint32_t i = 0; i < slow->count; i++)
-        reply_bulk(reply, buffer_bytes(&slow->args[i]));
-    reply_bulk(reply, buffer_bytes(&slow->address));
-    reply_bulk(reply, buffer_bytes(&slow->name));
-}
-
-static void run_slowlog_get(struct command_call *call) {
-    int64_t wanted = 10;
-    if (call->count > 3) {
-        command_refuse_arguments(call);
-        return;
-    }
-    if (call->count == 3 && (!number_parse_i64(call->args[2], &wanted) || wanted < -1)) {
-        reply_error(call->reply, "ERR count should be greater than or equal to -1");
-        return;
-    }
-    size_t mark = reply_deferred_open(call->reply);
-    int64_t count = 0;
-    const struct slow_command *slow = observer_slow_commands(call_observer(call));
-    for (; slow != NULL && (wanted == -1 || count < wanted); slow = slow->older, count++)
-        reply_slow(call->reply, slow);
-    reply_deferred_array(call->reply, mark, (uint64_t)count);
-}
-
-static void run_slowlog_len(struct command_call *call) {
-    reply_integer(call->reply, (int64_t)observer_slow_count(call_observer(call)));
-}
-
-static void run_slowlog_reset(struct command_call *call) {
-    observer_forget_slow(call_observer(call));
-    reply_ok(call->reply);
-}
-
-static void run_slowlog_help(struct command_call *call) {
-    static const char *const lines[] = {
-        "GET [<count>]",
-        "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
-        "    Entries are made of:",
-        "    id, timestamp, time in microseconds, arguments array, client IP and port,",
-        "    client name",
-        "LEN",
-        "    Return the length of the slowlog.",
-        "RESET",
-        "    Reset the slowlog.",
-    };
-    commands_reply_help(call, lines, COUNT_OF(lines));
 }
 
 /* --- LATENCY ---------------------------------------------------------------------------------- */
@@ -267,64 +211,10 @@ static void run_monitor(struct command_call *call) {
 /* --- rows ---------------------------------------------------------------------------------------
  */
 
-#define LOG_FLAGS (COMMAND_ADMIN | COMMAND_LOADING | COMMAND_STALE)
-#define LATENCY_FLAGS (LOG_FLAGS | COMMAND_NOSCRIPT)
+#define LATENCY_FLAGS (COMMANDS_LOG_FLAGS | COMMAND_NOSCRIPT)
 #define LATENCY_TIPS "nondeterministic_output request_policy:all_nodes response_policy:special"
 
 static const struct command observer_commands[] = {
-    {.id = 800,
-     .name = "slowlog",
-     .run = command_run_container,
-     .arity = -2,
-     .place = COMMAND_LOCAL,
-     .group = "server",
-     .since = "2.2.12",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for slow log commands"},
-    {.id = 801,
-     .name = "slowlog|get",
-     .run = run_slowlog_get,
-     .arity = -2,
-     .place = COMMAND_LOCAL,
-     .flags = LOG_FLAGS,
-     .tips = "request_policy:all_nodes nondeterministic_output",
-     .group = "server",
-     .since = "2.2.12",
-     .complexity = "O(N) where N is the number of entries returned",
-     .summary = "Get the slow log's entries",
-     .arguments = "i:count?"},
-    {.id = 802,
-     .name = "slowlog|len",
-     .run = run_slowlog_len,
-     .arity = 2,
-     .place = COMMAND_LOCAL,
-     .flags = LOG_FLAGS,
-     .tips = "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
-     .group = "server",
-     .since = "2.2.12",
-     .complexity = "O(1)",
-     .summary = "Get the slow log's length"},
-    {.id = 803,
-     .name = "slowlog|reset",
-     .run = run_slowlog_reset,
-     .arity = 2,
-     .place = COMMAND_LOCAL,
-     .flags = LOG_FLAGS,
-     .tips = "request_policy:all_nodes response_policy:all_succeeded",
-     .group = "server",
-     .since = "2.2.12",
-     .complexity = "O(N) where N is the number of entries in the slowlog",
-     .summary = "Clear all entries from the slow log"},
-    {.id = 804,
-     .name = "slowlog|help",
-     .run = run_slowlog_help,
-     .arity = 2,
-     .place = COMMAND_LOCAL,
-     .flags = COMMAND_LOADING | COMMAND_STALE,
-     .group = "server",
-     .since = "6.2.0",
-     .complexity = "O(1)",
-     .summary = "Show helpful text about the different subcommands"},
     {.id = 805,
      .name = "latency",
      .run = command_run_container,

@@ -18,7 +18,9 @@ void registry_fill(struct command_registry *registry) {
     command_registry_add(registry, tracking_family());
     command_registry_add(registry, config_family());
     command_registry_add(registry, server_family());
+    command_registry_add(registry, wait_family());
     command_registry_add(registry, debug_family());
+    command_registry_add(registry, command_log_family());
     command_registry_add(registry, observer_family());
     command_registry_add(registry, acl_family());
     command_registry_add(registry, shard_family());

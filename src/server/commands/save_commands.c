@@ -12,7 +12,26 @@ static bool refuse_if_saving(struct command_call *call) {
     return is_saving;
 }
 
+static void cancel_save(struct command_call *call) {
+    switch (saver_cancel(call_server(call)->saver)) {
+    case SAVER_NOTHING_TO_CANCEL:
+        reply_error(call->reply, "ERR Background saving is currently not in progress or scheduled");
+        break;
+    case SAVER_CANCELLED_SCHEDULED:
+        reply_simple(call->reply, call->in_group ? "Scheduled background saving cancelled"
+                                                 : "Background saving cancelled");
+        break;
+    case SAVER_CANCELLED_RUNNING:
+        reply_simple(call->reply, "Background saving cancelled");
+        break;
+    }
+}
+
 static void run_bgsave(struct command_call *call) {
+    if (call->count == 2 && command_option(call, 1, "CANCEL")) {
+        cancel_save(call);
+        return;
+    }
     if (call->count > 2 || (call->count == 2 && !command_option(call, 1, "SCHEDULE"))) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
         return;
@@ -73,7 +92,7 @@ static const struct command save_commands[] = {
      .since = "1.0.0",
      .complexity = "O(1)",
      .summary = "Asynchronously save the dataset to disk",
-     .arguments = "t:schedule=SCHEDULE@3.2.2?"},
+     .arguments = "t:schedule=SCHEDULE@3.2.2? t:cancel=CANCEL@8.1.0?"},
     {.id = 841,
      .name = "save",
      .run = run_save,

@@ -1,7 +1,6 @@
-/* server_commands.c: INFO, ROLE, TIME, WAIT, SHUTDOWN and LOLWUT. */
+/* server_commands.c: INFO, ROLE, TIME, SHUTDOWN and LOLWUT. */
 #include <time.h>
 
-#include "base/number.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/control/stop.h"
@@ -19,7 +18,7 @@ static void run_info(struct command_call *call) {
     buffer_clear(&text);
 }
 
-/* --- ROLE and WAIT --------------------------------------------------------------------------- */
+/* --- ROLE ------------------------------------------------------------------------------------ */
 
 static void reply_master_role(struct command_call *call, const struct server *server) {
     struct raft_peer_status peers[RAFT_NODES_MAX];
@@ -59,49 +58,6 @@ static void run_role(struct command_call *call) {
     reply_integer(call->reply, (int64_t)replica_applied_index(server->replica));
 }
 
-/* How many other nodes hold the log up to this index on their disks. A write that was answered is
- * on a majority; that is all that a follower knows. */
-static int64_t count_holders(const struct server *server, uint64_t index) {
-    const struct raft *raft = replica_raft(server->replica);
-    if (raft == NULL) return 0;
-    int voters = __builtin_popcount(members_voters(raft_members(raft)));
-    if (raft_role(raft) != RAFT_LEADER) return voters / 2;
-    struct raft_peer_status peers[RAFT_NODES_MAX];
-    uint32_t count = raft_peers(raft, peers, RAFT_NODES_MAX);
-    int64_t holders = 0;
-    for (uint32_t i = 0; i < count; i++)
-        holders += peers[i].id != server->identity.id && peers[i].match_index >= index;
-    return holders;
-}
-
-static void run_wait(struct command_call *call) {
-    int64_t wanted, timeout_ms;
-    if (!command_integer(call, 1, &wanted)) return;
-    if (!number_parse_i64(call->args[2], &timeout_ms)) {
-        reply_error(call->reply, "ERR timeout is not an integer or out of range");
-        return;
-    }
-    if (timeout_ms < 0) {
-        reply_error(call->reply, "ERR timeout is negative");
-        return;
-    }
-    /* The client's writes before this one are applied here: up to where it waits is fixed now. */
-    struct server *server = call_server(call);
-    struct session *session = call->session;
-    if (session->wait_index == 0) session->wait_index = replica_applied_index(server->replica);
-    int64_t holders = count_holders(server, session->wait_index);
-    bool in_time = timeout_ms == 0 || call->waited_us < (uint64_t)timeout_ms * 1000;
-    uint8_t unblocked = session->unblocked;
-    call->later = holders < wanted && in_time && unblocked == UNBLOCK_NOT && !call->in_group;
-    if (call->later) return;
-    session->wait_index = 0;
-    session->unblocked = UNBLOCK_NOT;
-    if (unblocked == UNBLOCK_WITH_ERROR)
-        reply_error(call->reply, REPLY_UNBLOCKED);
-    else
-        reply_integer(call->reply, holders);
-}
-
 /* --- the others ------------------------------------------------------------------------------ */
 
 static void run_time(struct command_call *call) {
@@ -113,13 +69,13 @@ static void run_time(struct command_call *call) {
 }
 
 /* Its client hears of it by the end of its connection, or when somebody aborts it. */
-static void begin_shutdown(struct command_call *call, bool now) {
+static void begin_shutdown(struct command_call *call, struct stop_options options) {
     struct server *server = call_server(call);
     struct session *session = call->session;
     if (session->wait_number == 0) {
         session->wait_number = 1;
         log_line(&server->log, LOG_LEVEL_WARNING, "User requested shutdown...");
-        server_stop(server, now);
+        server_stop(server, options);
     }
     call->later = server->stop_phase != STOP_NONE;
     if (call->later) return;
@@ -154,13 +110,25 @@ static bool is_held_by_save(struct command_call *call, bool force) {
     return true;
 }
 
+/* Checked before anything is saved or stopped. True after an error reply. */
+static bool refuse_shutdown(struct command_call *call, struct stop_options options) {
+    const struct session *session = call->session;
+    bool has_begun = session->wait_number != 0 || session->wait_save != 0;
+    const char *reason = has_begun ? NULL : server_why_not_stop(call_server(call), options);
+    if (reason != NULL) reply_error_format(call->reply, "ERR %s", reason);
+    return reason != NULL;
+}
+
 static void run_shutdown(struct command_call *call) {
-    bool save = false, nosave = false, now = false, force = false, abort = false;
+    bool save = false, nosave = false, abort = false;
+    struct stop_options options = {0};
     const struct {
         const char *word;
         bool *seen;
-    } words[] = {
-        {"SAVE", &save}, {"NOSAVE", &nosave}, {"NOW", &now}, {"FORCE", &force}, {"ABORT", &abort}};
+    } words[] = {{"SAVE", &save},         {"NOSAVE", &nosave},
+                 {"NOW", &options.now},   {"FORCE", &options.force},
+                 {"SAFE", &options.safe}, {"FAILOVER", &options.failover},
+                 {"ABORT", &abort}};
     uint32_t known = 0;
     for (uint32_t i = 1; i < call->count; i++)
         for (size_t w = 0; w < COUNT_OF(words); w++)
@@ -168,7 +136,8 @@ static void run_shutdown(struct command_call *call) {
                 *words[w].seen = true;
                 known++;
             }
-    bool mixed = (save && nosave) || (abort && (save || nosave || now || force));
+    bool has_option = options.now || options.force || options.safe || options.failover;
+    bool mixed = (save && nosave) || (abort && (save || nosave || has_option));
     if (known != call->count - 1 || mixed) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
     } else if (abort && call_server(call)->stop_phase == STOP_NONE) {
@@ -178,8 +147,8 @@ static void run_shutdown(struct command_call *call) {
         reply_ok(call->reply);
     } else if (abort) {
         reply_error(call->reply, "ERR This shutdown is too far on to be aborted.");
-    } else if (!save || !is_held_by_save(call, force)) {
-        begin_shutdown(call, now);
+    } else if (!refuse_shutdown(call, options) && !(save && is_held_by_save(call, options.force))) {
+        begin_shutdown(call, options);
     }
 }
 
@@ -252,7 +221,8 @@ static const struct command server_commands[] = {
                    "saving data, otherwise O(1)",
      .summary = "Synchronously save the dataset to disk and then shut down the server",
      .arguments = "o:nosave_save?(t:nosave=NOSAVE t:save=SAVE) t:now=NOW@7.0.0? "
-                  "t:force=FORCE@7.0.0? t:abort=ABORT@7.0.0?"},
+                  "t:force=FORCE@7.0.0? t:abort=ABORT@7.0.0? t:safe=SAFE@9.0.0? "
+                  "t:failover=FAILOVER@9.0.0?"},
     {.id = 774,
      .name = "lolwut",
      .run = run_lolwut,
@@ -263,22 +233,6 @@ static const struct command server_commands[] = {
      .since = "5.0.0",
      .summary = "Display some computer art and the Redis version",
      .arguments = "i:version=VERSION?"},
-    {.id = 775,
-     .name = "wait",
-     .run = run_wait,
-     .arity = 3,
-     .place = COMMAND_LOCAL,
-     .waits = true,
-     .flags = COMMAND_NOSCRIPT,
-     .categories = "connection",
-     .tips = "request_policy:all_shards response_policy:agg_min",
-     .group = "generic",
-     .since = "3.0.0",
-     .complexity = "O(1)",
-     .summary =
-         "Wait for the synchronous replication of all the write commands sent in the context "
-         "of the current connection",
-     .arguments = "i:numreplicas i:timeout"},
 };
 
 const struct command_family *server_family(void) {

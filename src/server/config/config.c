@@ -128,7 +128,8 @@ static const char *config_list_percentiles(const struct bytes *arguments, uint32
 static const char *config_list_shutdown(const struct bytes *arguments, uint32_t count,
                                         struct bytes before, struct buffer *text) {
     (void)before;
-    static const char *const words[] = {"default", "save", "nosave", "now", "force"};
+    static const char *const words[] = {"default", "save", "nosave",  "now",
+                                        "force",   "safe", "failover"};
     uint32_t known = 0;
     for (size_t w = 0; w < COUNT_OF(words); w++) {
         bool given = false;

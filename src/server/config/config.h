@@ -38,6 +38,7 @@ enum config_flag {
     CONFIG_CUT = 1 << 10, /* who asks for more than the maximum gets the maximum, and is told */
     CONFIG_CONTENTS = 1 << 11, /* names a file: the same name again means what it holds by now */
     CONFIG_NEWER = 1 << 12,    /* not in Redis 7.0: CONFIG_HIDDEN unless redis-compatibility is 8 */
+    CONFIG_NEWER_ALIAS = 1 << 13, /* the same, for its alias only */
 };
 
 enum config_sync { CONFIG_SYNC_EACH_SECOND, CONFIG_SYNC_ALWAYS, CONFIG_SYNC_NEVER };

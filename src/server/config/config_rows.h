@@ -227,10 +227,18 @@
       CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_SCRIPTS, CONFIG_ANY_TEXT)                       \
     X(LUA_ENABLE_DEPRECATED_API, "lua-enable-deprecated-api", "lua-enable-insecure-api", "no",     \
       CONFIG_HIDDEN, CONFIG_NOTE_SCRIPTS, CONFIG_YES_NO)                                           \
-    X(SLOWLOG_LOG_SLOWER_THAN, "slowlog-log-slower-than", NULL, "10000",                           \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(-1, INT64_MAX))                                      \
-    X(SLOWLOG_MAX_LEN, "slowlog-max-len", NULL, "128",                                             \
-      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                                       \
+    X(SLOWLOG_LOG_SLOWER_THAN, "slowlog-log-slower-than", "commandlog-execution-slower-than",      \
+      "10000", CONFIG_MUTABLE | CONFIG_NEWER_ALIAS, NULL, CONFIG_INTEGER_OF(-1, INT64_MAX))        \
+    X(SLOWLOG_MAX_LEN, "slowlog-max-len", "commandlog-slow-execution-max-len", "128",              \
+      CONFIG_MUTABLE | CONFIG_NEWER_ALIAS, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                  \
+    X(COMMANDLOG_REQUEST_LARGER_THAN, "commandlog-request-larger-than", NULL, "1048576",           \
+      CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(-1, INT64_MAX))                       \
+    X(COMMANDLOG_REQUEST_MAX_LEN, "commandlog-large-request-max-len", NULL, "128",                 \
+      CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                        \
+    X(COMMANDLOG_REPLY_LARGER_THAN, "commandlog-reply-larger-than", NULL, "1048576",               \
+      CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(-1, INT64_MAX))                       \
+    X(COMMANDLOG_REPLY_MAX_LEN, "commandlog-large-reply-max-len", NULL, "128",                     \
+      CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                        \
     X(LATENCY_MONITOR_THRESHOLD, "latency-monitor-threshold", NULL, "0",                           \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                                       \
     X(LATENCY_TRACKING, "latency-tracking", NULL, "yes",                                           \

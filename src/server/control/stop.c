@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
+#include "src/server/cluster/node_figures.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/control.h"
 
@@ -12,6 +13,7 @@ enum { HAND_OVER_ELECTIONS = 3 };
 
 struct stop {
     uint64_t since_us, deadline_us;
+    bool skips_draining;
 };
 
 struct stop *stop_create(void) {
@@ -38,17 +40,57 @@ static bool own_term_is_committed(const struct raft *raft) {
     return raft_term_at(raft, raft_commit_index(raft)) == raft_term(raft);
 }
 
+static uint64_t hand_over_us(const struct server *server) {
+    return HAND_OVER_ELECTIONS * replica_timing(server->replica).election_us;
+}
+
 /* Nothing more can come of waiting. */
 static bool has_handed_over(const struct server *server, uint64_t now_us) {
     struct raft *raft = replica_raft(server->replica);
     if (!runs(server) || raft_members(raft)->count < 2) return true;
-    uint64_t wait_us = HAND_OVER_ELECTIONS * replica_timing(server->replica).election_us;
-    if (now_us - server->stop->since_us >= wait_us) return true;
+    if (now_us - server->stop->since_us >= hand_over_us(server)) return true;
     if (raft_role(raft) != RAFT_LEADER) return raft_leader(raft) != 0;
     struct raft_status status;
     raft_get_status(raft, &status);
     bool was_told = (status.unfit & RAFT_UNFIT_STOPS) != 0 && own_term_is_committed(raft);
     return was_told && status.transfer_target == 0; /* There is nobody, or it was given up. */
+}
+
+/* --- SAFE and FAILOVER ----------------------------------------------------------------------- */
+
+struct voter_count {
+    uint32_t all, reachable_others;
+    bool includes_self, self_leads;
+};
+
+/* A follower exchanges no heartbeats with other followers, so it goes by its connections. */
+static struct voter_count count_voters(const struct server *server) {
+    struct node_figures nodes[RAFT_NODES_MAX];
+    struct voter_count voters = {0};
+    uint64_t election_us = replica_timing(server->replica).election_us;
+    for (uint32_t i = node_figures_list(server, nodes); i-- > 0;) {
+        const struct node_figures *node = &nodes[i];
+        if (node->standing != RAFT_VOTER) continue;
+        bool is_silent = node->is_followed && node->silent_us >= election_us;
+        voters.all++;
+        voters.reachable_others += !node->is_self && node->is_connected && !is_silent;
+        voters.includes_self |= node->is_self;
+        voters.self_leads |= node->is_self && node->is_leader;
+    }
+    return voters;
+}
+
+const char *server_why_not_stop(const struct server *server, struct stop_options options) {
+    if (options.force || (!options.safe && !options.failover)) return NULL;
+    struct voter_count voters = count_voters(server);
+    if (!voters.includes_self) return NULL;
+    if (voters.all == 1)
+        return options.failover ? "SHUTDOWN FAILOVER is only supported in cluster mode." : NULL;
+    if (options.safe && voters.reachable_others <= voters.all / 2)
+        return "the other reachable voters are not a majority: start them, or add FORCE";
+    if (options.failover && voters.self_leads && voters.reachable_others == 0)
+        return "no other voter is reachable to take over: start one, or add FORCE";
+    return NULL;
 }
 
 /* --- draining ----------------------------------------------------------------------------------
@@ -104,7 +146,7 @@ static void begin_closing(struct server *server) {
     replica_stop(server->replica, server_moment(server));
 }
 
-void server_stop(struct server *server, bool now) {
+void server_stop(struct server *server, struct stop_options options) {
     if (server->stop_phase != STOP_NONE) { /* asked twice: at once */
         if (server->stop_phase != STOP_CLOSING) begin_closing(server);
         server->stop_now = true;
@@ -112,10 +154,12 @@ void server_stop(struct server *server, bool now) {
     }
     daemon_notify(&server->config, &server->log, "STOPPING=1\n");
     uint64_t timeout_us = (uint64_t)CONFIG_NUMBER(&server->config, SHUTDOWN_TIMEOUT) * 1000000;
-    if (now || timeout_us == 0 || !runs(server)) {
+    server->stop->skips_draining = options.now || timeout_us == 0;
+    if ((server->stop->skips_draining && !options.failover) || !runs(server)) {
         begin_closing(server);
         return;
     }
+    if (server->stop->skips_draining) timeout_us = hand_over_us(server);
     server->stop_phase = STOP_HANDING_OVER;
     server->stop->since_us = clock_us();
     server->stop->deadline_us = server->stop->since_us + timeout_us;
@@ -134,9 +178,13 @@ bool server_tend_stop(struct server *server) {
     if (phase == STOP_NONE || phase == STOP_CLOSING) return false;
     uint64_t now_us = clock_us();
     bool is_over = now_us >= server->stop->deadline_us;
-    if (phase == STOP_HANDING_OVER && (is_over || has_handed_over(server, now_us)))
-        begin_draining(server);
-    if (server->stop_phase != STOP_DRAINING) return false;
+    if (phase == STOP_HANDING_OVER && (is_over || has_handed_over(server, now_us))) {
+        if (server->stop->skips_draining)
+            begin_closing(server);
+        else
+            begin_draining(server);
+    }
+    if (server->stop_phase != STOP_DRAINING) return server->stop_phase != phase;
     uint64_t owed = server->client_count;
     close_answered(server, now_us);
     bool has_closed = server->client_count < owed;

@@ -14,8 +14,18 @@
 struct stop *stop_create(void);
 void stop_destroy(struct stop *stop); /* NULL is allowed. */
 
-/* `now`: straight to CLOSING. Asked twice: the end at once. */
-void server_stop(struct server *server, bool now);
+/* The options of SHUTDOWN, shutdown-on-sigterm and shutdown-on-sigint. */
+struct stop_options {
+    bool now;      /* straight to CLOSING */
+    bool failover; /* HANDING_OVER comes first, even with `now` or without a shutdown-timeout */
+    bool safe;     /* only if the other voters are a majority */
+    bool force;    /* server_why_not_stop() finds no reason */
+};
+
+/* NULL, or why `safe` or `failover` forbids the stop. */
+const char *server_why_not_stop(const struct server *server, struct stop_options options);
+/* Asked twice: the end at once. */
+void server_stop(struct server *server, struct stop_options options);
 /* SHUTDOWN ABORT: serves on. False if that is not possible, or no stop is under way. */
 bool server_serve_on(struct server *server);
 /* At the end of each turn. True: something has come of it, and another turn should follow. */

@@ -1,5 +1,5 @@
 /* observer.c: see observer.h. The hot path is observer_ran(): a few additions to memory of the
- * command's own, and two comparisons. */
+ * command's own, and a few comparisons. */
 #include "src/server/monitor/observer.h"
 
 #include <time.h>
@@ -11,8 +11,7 @@
 
 struct observer {
     struct command_figures figures[COMMAND_IDS];
-    struct slow_command *slow; /* newest first */
-    uint64_t slow_count, next_slow_id;
+    struct command_log logs[COMMAND_LOG_KINDS];
     struct latency_samples latencies[LATENCY_EVENTS];
     struct buffer script; /* for monitors: the script that runs, and what it has called */
     struct buffer name;   /* scratch space of shown_name() */
@@ -30,7 +29,8 @@ struct observer *observer_create(void) {
 void observer_destroy(struct observer *observer) {
     if (observer == NULL) return;
     observer_reset(observer);
-    observer_forget_slow(observer);
+    for (enum command_log_kind kind = 0; kind < COMMAND_LOG_KINDS; kind++)
+        command_log_trim(&observer->logs[kind], 0);
     buffer_clear(&observer->script);
     buffer_clear(&observer->name);
     memory_release(observer);
@@ -117,41 +117,15 @@ static struct bytes shown_argument(struct server *server, const struct replica_o
     return arg;
 }
 
-/* --- the slow log ------------------------------------------------------------------------------
- */
+/* --- the command logs ------------------------------------------------------------------------- */
 
-static void slow_command_destroy(struct slow_command *slow) {
-    for (uint32_t i = 0; i < slow->count; i++)
-        buffer_clear(&slow->args[i]);
-    memory_release(slow->args);
-    buffer_clear(&slow->address);
-    buffer_clear(&slow->name);
-    memory_release(slow);
-}
-
-static void keep_slow(struct observer *observer, uint64_t count) {
-    struct slow_command **at = &observer->slow;
-    for (uint64_t i = 0; i < count && *at != NULL; i++)
-        at = &(*at)->older;
-    while (*at != NULL) {
-        struct slow_command *slow = *at;
-        *at = slow->older;
-        slow_command_destroy(slow);
-        observer->slow_count--;
-    }
-}
-
-static void copy_arguments(struct server *server, struct slow_command *slow,
+static void copy_arguments(struct server *server, struct logged_command *entry,
                            const struct replica_observed *observed) {
-    uint32_t args_max = (uint32_t)CONFIG_NUMBER(&server->config, SLOWLOG_ENTRY_MAX_ARGC);
     size_t size_max = (size_t)CONFIG_NUMBER(&server->config, SLOWLOG_ENTRY_MAX_STRING_LEN);
-    bool cut = observed->count > args_max;
-    slow->count = cut ? args_max : observed->count;
-    slow->args = memory_allocate_zeroed(slow->count * sizeof(*slow->args));
-    for (uint32_t i = 0; i < slow->count; i++) {
-        struct buffer *out = &slow->args[i];
-        if (cut && i == args_max - 1) {
-            buffer_append_format(out, "... (%u more arguments)", observed->count - args_max + 1);
+    for (uint32_t i = 0; i < entry->count; i++) {
+        struct buffer *out = &entry->args[i];
+        if (observed->count > entry->count && i == entry->count - 1) {
+            buffer_append_format(out, "... (%u more arguments)", observed->count - i);
             continue;
         }
         struct bytes arg = shown_argument(server, observed, i);
@@ -161,34 +135,72 @@ static void copy_arguments(struct server *server, struct slow_command *slow,
     }
 }
 
-static void note_slow(struct server *server, const struct session *session,
-                      const struct replica_observed *observed) {
-    struct observer *observer = server->observer;
-    struct slow_command *slow = memory_allocate_zeroed(sizeof(*slow));
+static int64_t length_max(const struct config *config, enum command_log_kind kind) {
+    if (kind == COMMAND_LOG_REQUEST) return CONFIG_NUMBER(config, COMMANDLOG_REQUEST_MAX_LEN);
+    if (kind == COMMAND_LOG_REPLY) return CONFIG_NUMBER(config, COMMANDLOG_REPLY_MAX_LEN);
+    return CONFIG_NUMBER(config, SLOWLOG_MAX_LEN);
+}
+
+static void log_command(const struct session *session, const struct replica_observed *observed,
+                        enum command_log_kind kind, uint64_t value) {
+    if ((observed->command->flags & COMMAND_SKIP_SLOWLOG) != 0) return;
+    struct server *server = session->server;
+    struct command_log *log = &server->observer->logs[kind];
+    uint32_t args_max = (uint32_t)CONFIG_NUMBER(&server->config, SLOWLOG_ENTRY_MAX_ARGC);
+    struct logged_command *entry =
+        command_log_add(log, observed->count < args_max ? observed->count : args_max);
     char address[CLIENT_ADDRESS_SIZE];
-    slow->id = observer->next_slow_id++;
-    slow->took_us = observed->took_ns / 1000;
-    slow->time_s = wall_clock_ms() / 1000;
-    copy_arguments(server, slow, observed);
+    entry->value = value;
+    entry->time_s = wall_clock_ms() / 1000;
+    copy_arguments(server, entry, observed);
     client_peer_address(session->owner, address);
-    buffer_append_bytes(&slow->address, bytes_of_text(address));
-    buffer_append_bytes(&slow->name, buffer_bytes(&session->name));
-    slow->older = observer->slow;
-    observer->slow = slow;
-    observer->slow_count++;
-    keep_slow(observer, (uint64_t)CONFIG_NUMBER(&server->config, SLOWLOG_MAX_LEN));
+    buffer_append_bytes(&entry->address, bytes_of_text(address));
+    buffer_append_bytes(&entry->name, buffer_bytes(&session->name));
+    command_log_trim(log, (uint64_t)length_max(&server->config, kind));
 }
 
-const struct slow_command *observer_slow_commands(const struct observer *observer) {
-    return observer->slow;
+/* The size of a RESP header such as "$12\r\n". */
+static uint64_t header_size(uint64_t number) {
+    uint64_t size = sizeof("$0\r\n") - 1;
+    for (; number >= 10; number /= 10)
+        size++;
+    return size;
 }
 
-uint64_t observer_slow_count(const struct observer *observer) {
-    return observer->slow_count;
+/* As a RESP array. A queued command no longer has the bytes that its client sent. */
+static uint64_t request_size(struct server *server, const struct replica_observed *observed) {
+    uint64_t size = header_size(observed->count);
+    for (uint32_t i = 0; i < observed->count; i++) {
+        size_t length = (i == 0 ? called_name(server->registry, observed) : observed->args[i]).size;
+        size += header_size(length) + length + sizeof("\r\n") - 1;
+    }
+    return size;
 }
 
-void observer_forget_slow(struct observer *observer) {
-    keep_slow(observer, 0);
+/* A limit of -1 converts to a size that nothing reaches. */
+static void log_if_large(const struct session *session, const struct replica_observed *observed) {
+    struct server *server = session->server;
+    if (observed->in_script) return; /* no client sent it or receives its reply */
+    uint64_t size = request_size(server, observed);
+    if (size > (uint64_t)CONFIG_NUMBER(&server->config, COMMANDLOG_REQUEST_LARGER_THAN))
+        log_command(session, observed, COMMAND_LOG_REQUEST, size);
+    size = observed->reply_bytes;
+    if (size > (uint64_t)CONFIG_NUMBER(&server->config, COMMANDLOG_REPLY_LARGER_THAN))
+        log_command(session, observed, COMMAND_LOG_REPLY, size);
+}
+
+/* The hot path does not size the request: it is no larger than the largest query buffer that its
+ * client has had. */
+static bool may_be_large(const struct session *session, const struct replica_observed *observed) {
+    const struct config *config = &((const struct server *)session->server)->config;
+    enum { FRAMING_MAX = 16 }; /* what RESP adds to an argument of an inline command */
+    uint64_t request_max = session->input_peak + (observed->count + UINT64_C(1)) * FRAMING_MAX;
+    return request_max > (uint64_t)CONFIG_NUMBER(config, COMMANDLOG_REQUEST_LARGER_THAN) ||
+           observed->reply_bytes > (uint64_t)CONFIG_NUMBER(config, COMMANDLOG_REPLY_LARGER_THAN);
+}
+
+struct command_log *observer_command_log(struct observer *observer, enum command_log_kind kind) {
+    return &observer->logs[kind];
 }
 
 /* --- latency events ----------------------------------------------------------------------------
@@ -291,8 +303,7 @@ static void note_seldom(struct server *server, struct session *session,
     uint64_t slower_us = (uint64_t)CONFIG_NUMBER(config, SLOWLOG_LOG_SLOWER_THAN);
     int64_t threshold_ms = CONFIG_NUMBER(config, LATENCY_MONITOR_THRESHOLD);
     uint64_t took_us = observed->took_ns / 1000, took_ms = took_us / 1000;
-    bool is_slow = took_us >= slower_us;
-    if (is_slow && (flags & COMMAND_SKIP_SLOWLOG) == 0) note_slow(server, session, observed);
+    if (took_us >= slower_us) log_command(session, observed, COMMAND_LOG_SLOW, took_us);
     if (threshold_ms > 0 && took_ms >= (uint64_t)threshold_ms)
         note_latency(observer_latencies(server->observer, flags & COMMAND_FAST
                                                               ? LATENCY_FAST_COMMAND
@@ -320,6 +331,7 @@ static void observer_ran(struct session *session, const struct replica_observed 
     if (UNLIKELY(is_slow || server->monitor_count > 0 ||
                  CONFIG_NUMBER(&server->config, LATENCY_MONITOR_THRESHOLD) > 0))
         note_seldom(server, session, observed);
+    if (UNLIKELY(may_be_large(session, observed))) log_if_large(session, observed);
 }
 
 static void observer_refused(struct session *session, const struct command *command) {

@@ -1,6 +1,7 @@
 /* observer.h: what this node's commands cost: counts, times and errors of each row for INFO's
- * Commandstats and Latencystats and for LATENCY; the slow log; MONITOR's feed. Told by the replica
- * of every command that it carries out for a client of this node (replica.h, replica_observer).
+ * Commandstats and Latencystats and for LATENCY; the command logs; MONITOR's feed. Told by the
+ * replica of every command that it carries out for a client of this node (replica.h,
+ * replica_observer).
  *
  * Times are those of running a command, on this node: a write's wait for the disk and the other
  * nodes is no part of them, as Redis's do not contain what it does after the command.
@@ -10,6 +11,7 @@
 
 #include "base/histogram.h"
 #include "src/replica/state/replica.h"
+#include "src/server/monitor/command_log.h"
 
 struct server;
 struct observer;
@@ -31,18 +33,7 @@ const struct command_figures *observer_figures(const struct observer *observer,
                                                const struct command *command);
 void observer_reset(struct observer *observer);
 
-/* Slow commands, newest first. */
-struct slow_command {
-    uint64_t id, took_us;
-    uint64_t time_s; /* wall clock, when it ended */
-    struct buffer *args;
-    uint32_t count;
-    struct buffer address, name; /* the client's */
-    struct slow_command *older;
-};
-const struct slow_command *observer_slow_commands(const struct observer *observer);
-uint64_t observer_slow_count(const struct observer *observer);
-void observer_forget_slow(struct observer *observer);
+struct command_log *observer_command_log(struct observer *observer, enum command_log_kind kind);
 
 /* Latency events (latency-monitor-threshold): at most one sample a second, the worst of it. */
 enum latency_event { LATENCY_COMMAND, LATENCY_FAST_COMMAND, LATENCY_EVENTS };

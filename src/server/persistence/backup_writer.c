@@ -33,7 +33,7 @@ struct backup_writer {
     struct ev_async watcher;
     pthread_t thread;
     bool is_busy, has_thread;
-    _Atomic bool gives_up;
+    _Atomic bool gives_up, is_cancelled;
 
     /* The thread's while it is busy. */
     char *name; /* owned: CONFIG SET may change the directive meanwhile */
@@ -126,6 +126,13 @@ static bool keep_foreign(struct backup_writer *backup, enum known_dump_kind kind
     return done;
 }
 
+/* False, with ECANCELED, after backup_writer_cancel(). */
+static bool is_still_wanted(const struct backup_writer *backup) {
+    if (!atomic_load(&backup->is_cancelled)) return true;
+    errno = ECANCELED;
+    return false;
+}
+
 /* The copy takes the name. */
 static bool put_in_place(struct backup_writer *backup) {
     struct known_dump dump;
@@ -165,7 +172,7 @@ static bool write_dump(struct backup_writer *backup) {
         errno = EEXIST; /* and has to */
         return false;
     }
-    if (make_copy(backup) && put_in_place(backup)) {
+    if (make_copy(backup) && is_still_wanted(backup) && put_in_place(backup)) {
         log_line(&backup->server->log, LOG_LEVEL_NOTICE, "Saved the snapshot as %s", backup->name);
         return true;
     }
@@ -178,7 +185,10 @@ static bool write_dump(struct backup_writer *backup) {
 static void tell_failure(struct backup_writer *backup) {
     const char *why = strerror(errno);
     backup->error = errno == ENOSPC || errno == EDQUOT ? ERROR_DISK_FULL : ERROR_IO;
-    if (errno == ECANCELED) return;
+    if (errno == ECANCELED) {
+        backup->error = ERROR_CANCELLED;
+        return;
+    }
     if (errno == EEXIST)
         why = "that name is reserved for the node's own files: choose another dbfilename";
     if (backup->error == ERROR_DISK_FULL)
@@ -213,6 +223,8 @@ void backup_writer_begin(struct backup_writer *backup, uint64_t after_s) {
     const char *name = CONFIG_STRING(&backup->server->config, DBFILENAME);
     CHECK(!backup->is_busy);
     backup->is_busy = true;
+    atomic_store(&backup->gives_up, false);
+    atomic_store(&backup->is_cancelled, false);
     backup->after_s = after_s;
     backup->saved_s = 0;
     backup->error = ERROR_NONE;
@@ -225,6 +237,11 @@ void backup_writer_begin(struct backup_writer *backup, uint64_t after_s) {
     if (backup->has_thread) return;
     tell_failure(backup);
     ev_async_send(backup->server->loop, &backup->watcher);
+}
+
+void backup_writer_cancel(struct backup_writer *backup) {
+    atomic_store(&backup->is_cancelled, true);
+    atomic_store(&backup->gives_up, true);
 }
 
 bool backup_writer_is_busy(const struct backup_writer *backup) {

@@ -25,6 +25,8 @@ void backup_writer_destroy(struct backup_writer *backup);
 /* after_s: saved_s is to be another second than this one, since scripts wait for LASTSAVE to
  * change; 0: any. One at a time. */
 void backup_writer_begin(struct backup_writer *backup, uint64_t after_s);
+/* `ended` gets ERROR_CANCELLED, unless the new dump is already in place. */
+void backup_writer_cancel(struct backup_writer *backup);
 bool backup_writer_is_busy(const struct backup_writer *backup);
 
 /* When what is there now was written, since 1970; 0: nothing is there. */

@@ -19,6 +19,7 @@ struct saver {
     char name[DISK_NAME_SIZE];
     struct snapshot_thread_report report; /* of the last one */
     bool is_put_off;                      /* the one under way: another one follows at once */
+    bool is_abandoned;                    /* the one under way: its save was cancelled */
     bool was_put_off;                     /* the one before: so this one is not */
     uint64_t began_us;
     uint64_t changes;     /* so far when it began */
@@ -28,6 +29,7 @@ struct saver {
     struct backup_writer *dumper;
     bool is_saving;      /* a save was asked for, and has not ended */
     bool in_background;  /* likewise, by BGSAVE */
+    bool is_awaited;     /* likewise, by SAVE or SHUTDOWN */
     bool is_for_save;    /* the snapshot under way: it began after that */
     uint64_t counted_us; /* since when the save directive counts */
     uint64_t failed_us;  /* when the last save failed; its points pause */
@@ -43,6 +45,11 @@ static void end_writing(struct saver *saver) {
     const struct snapshot_thread_report *report = &saver->report;
     snapshot_thread_destroy(saver->scribe);
     saver->scribe = NULL;
+    if (saver->is_abandoned) {
+        saver->is_abandoned = saver->is_put_off = false;
+        replica_snapshot_abandon(server->replica);
+        return;
+    }
     if (saver->is_put_off) {
         saver->is_put_off = false;
         replica_snapshot_put_off(server->replica);
@@ -111,8 +118,20 @@ static void end_save(struct saver *saver, enum error error) {
     }
 }
 
+/* The points of the save directive count from here, or the save would begin again at once. */
+static void forget_save(struct saver *saver) {
+    saver->is_saving = saver->is_for_save = false;
+    saver->figures.began_ms = 0;
+    saver->counted_us = clock_us();
+    log_line(&saver->server->log, LOG_LEVEL_NOTICE, "Background saving cancelled");
+}
+
 static void on_dumped(void *context, enum error error, uint64_t saved_s) {
     struct saver *saver = context;
+    if (error == ERROR_CANCELLED) {
+        forget_save(saver);
+        return;
+    }
     if (error == ERROR_NONE) saver->figures.last_save_s = saved_s;
     end_save(saver, error);
 }
@@ -209,7 +228,25 @@ void saver_save(struct saver *saver, bool in_background) {
     CHECK(!saver->is_saving);
     saver->is_saving = true;
     saver->in_background = in_background;
+    saver->is_awaited = !in_background;
     replica_snapshot_ask(saver->server->replica);
+}
+
+enum saver_cancellation saver_cancel(struct saver *saver) {
+    if (!saver->is_saving || saver->is_awaited) return SAVER_NOTHING_TO_CANCEL;
+    if (backup_writer_is_busy(saver->dumper)) {
+        backup_writer_cancel(saver->dumper); /* on_dumped() follows */
+        return SAVER_CANCELLED_RUNNING;
+    }
+    bool has_begun = saver->is_for_save;
+    if (!has_begun) {
+        replica_snapshot_withdraw(saver->server->replica);
+    } else if (saver->scribe != NULL) {
+        saver->is_abandoned = true;
+        snapshot_thread_give_up(saver->scribe);
+    }
+    forget_save(saver);
+    return has_begun ? SAVER_CANCELLED_RUNNING : SAVER_CANCELLED_SCHEDULED;
 }
 
 /* After a failure Redis's pause; after several longer ones, since each takes a whole snapshot. */
@@ -238,6 +275,7 @@ void saver_cron(struct saver *saver) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "%llu changes in %llu seconds. Saving...",
                  (unsigned long long)wanted, (unsigned long long)after_s);
         saver_save(saver, false);
+        saver->is_awaited = false;
         return;
     }
 }

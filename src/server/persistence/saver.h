@@ -40,6 +40,14 @@ bool saver_rewrites_next(const struct saver *saver);
  * second. */
 void saver_save(struct saver *saver, bool in_background);
 
+enum saver_cancellation {
+    SAVER_NOTHING_TO_CANCEL,
+    SAVER_CANCELLED_SCHEDULED,
+    SAVER_CANCELLED_RUNNING
+};
+/* Cancels a save that no client waits for. That is not a failure, and the previous dump stays. */
+enum saver_cancellation saver_cancel(struct saver *saver);
+
 struct saver_figures {
     uint64_t started;     /* so far */
     uint64_t begin_us;    /* how long the beginning of the last one held the loop */

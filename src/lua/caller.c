@@ -219,7 +219,8 @@ static bool may_write(const struct command *command) {
 static enum acl_verdict judge(const struct caller *caller, const struct command *command,
                               const struct bytes *args, uint32_t count) {
     const struct command_call *outer = caller->outer;
-    struct acl_request judged = {command, args, count};
+    struct acl_request judged = {
+        .command = command, .args = args, .count = count, .db = caller->db};
     return storages_judge(outer->storages, outer->registry, outer->user, &judged, NULL);
 }
 
@@ -235,7 +236,8 @@ static const char *const forbidden[] = {
 static const char *denial_text(const struct caller *caller, const struct command *command,
                                enum acl_verdict verdict, char text[ACL_VERDICT_TEXT_SIZE]) {
     const struct command_call *outer = caller->outer;
-    if (!storages_replies_as_redis_8(outer->storages)) return forbidden[verdict];
+    if (!storages_replies_as_redis_8(outer->storages) && verdict != VERDICT_NO_DATABASE)
+        return forbidden[verdict];
     char room[ACL_VERDICT_TEXT_SIZE];
     const char *denial = compatibility_denial(outer->storages, outer->user, verdict, command, room);
     (void)snprintf(text, ACL_VERDICT_TEXT_SIZE, "ERR ACL failure in script: %.*s",

@@ -3,9 +3,61 @@
 
 #include <stdio.h>
 
+#include "base/number.h"
 #include "storages/command/command_docs.h"
 #include "storages/command/exec_condition.h"
 #include "storages/command/levels.h"
+
+/* --- databases ------------------------------------------------------------------------------- */
+
+/* An argument that names no database is left to the command, which refuses it. */
+static bool allows_named(const struct database_rules *rules, const struct acl_request *judged,
+                         uint32_t position, uint32_t *at) {
+    int64_t db;
+    bool names_one = position < judged->count && number_parse_i64(judged->args[position], &db) &&
+                     db >= 0 && db < judged->databases;
+    if (!names_one || database_rules_allow(rules, (uint8_t)db)) return true;
+    *at = position;
+    return false;
+}
+
+static bool allows_copy_targets(const struct database_rules *rules,
+                                const struct acl_request *judged, uint32_t *at) {
+    for (uint32_t i = 3; i < judged->count; i++)
+        if (bytes_equal_ignoring_case(judged->args[i], BYTES("db")) &&
+            !allows_named(rules, judged, i + 1, at))
+            return false;
+    return true;
+}
+
+static bool allows_all_databases(const struct database_rules *rules, uint32_t databases) {
+    for (uint32_t db = 0; db < databases; db++)
+        if (!database_rules_allow(rules, (uint8_t)db)) return false;
+    return true;
+}
+
+static bool allows_databases(const struct database_rules *rules, const struct rights *rights,
+                             const struct acl_request *judged, uint32_t *at) {
+    if (LIKELY(!rules->is_restricted)) return true;
+    bool allows_selected = database_rules_allow(rules, judged->db);
+    switch ((enum command_databases)rights->of[judged->command->id].databases) {
+    case DATABASES_NONE:
+        return true;
+    case DATABASES_SELECTED:
+        return allows_selected;
+    case DATABASES_NAMED:
+        return allows_named(rules, judged, 1, at) && allows_named(rules, judged, 2, at);
+    case DATABASES_OF_MOVE:
+        return allows_selected && allows_named(rules, judged, 2, at);
+    case DATABASES_OF_COPY:
+        return allows_selected && allows_copy_targets(rules, judged, at);
+    case DATABASES_OF_EXEC:
+        return allows_selected || judged->count == 1;
+    case DATABASES_ALL:
+        return allows_all_databases(rules, judged->databases);
+    }
+    return false;
+}
 
 /* --- commands -----------------------------------------------------------------------------------
  */
@@ -139,6 +191,7 @@ static bool allows_channels(const struct selector *selector, const struct rights
 
 const char *acl_verdict_text(enum acl_verdict verdict, const struct command *command,
                              char room[ACL_VERDICT_TEXT_SIZE]) {
+    if (verdict == VERDICT_NO_DATABASE) return "NOPERM No permissions to access database";
     if (verdict == VERDICT_NO_KEY)
         return "NOPERM this user has no permissions to access one of the keys used as arguments";
     if (verdict == VERDICT_NO_CHANNEL)
@@ -154,6 +207,7 @@ const char *acl_verdict_text(enum acl_verdict verdict, const struct command *com
 
 static enum acl_verdict selector_judge(const struct selector *selector, const struct rights *rights,
                                        const struct acl_request *judged, uint32_t *at) {
+    if (!allows_databases(&selector->databases, rights, judged, at)) return VERDICT_NO_DATABASE;
     if (!allows_command(selector, rights, judged)) return VERDICT_NO_COMMAND;
     if (!allows_keys(selector, rights, judged, at)) return VERDICT_NO_KEY;
     if (!allows_channels(selector, rights, judged, at)) return VERDICT_NO_CHANNEL;
@@ -162,7 +216,7 @@ static enum acl_verdict selector_judge(const struct selector *selector, const st
 
 enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
                            const struct acl_request *judged, uint32_t *at) {
-    enum acl_verdict told = VERDICT_NO_COMMAND;
+    enum acl_verdict told = VERDICT_NO_DATABASE;
     uint32_t told_at = 0;
     for (uint32_t i = 0; i < user->selector_count; i++) {
         uint32_t found_at = 0;

@@ -7,6 +7,7 @@
 /* The later, the more is told of why: as in Redis. */
 enum acl_verdict {
     VERDICT_ALLOWED,
+    VERDICT_NO_DATABASE,
     VERDICT_NO_COMMAND,
     VERDICT_NO_KEY,
     VERDICT_NO_CHANNEL,
@@ -22,9 +23,12 @@ struct acl_request {
     const struct command *command;
     const struct bytes *args;
     uint32_t count;
+    uint8_t db;         /* the selected database */
+    uint32_t databases; /* how many there are; storages_judge() sets it */
 };
 
-/* `at`, if not NULL: the argument that a key or channel was refused for. */
+/* `at`, if not NULL: the argument that a key, channel or database was refused for; 0 if no argument
+ * names the database. */
 enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
                            const struct acl_request *judged, uint32_t *at);
 /* Whether it may run the command and read each key there is: SORT's BY and GET find keys that no

@@ -87,6 +87,23 @@ static enum command_channels channels_of(const char *name) {
     return CHANNELS_NONE;
 }
 
+/* Requires the row's keys and categories. */
+static enum command_databases databases_of(const struct command_rights *row,
+                                           const struct command *command) {
+    static const struct {
+        const char *name;
+        enum command_databases databases;
+    } special[] = {
+        {"select", DATABASES_NAMED}, {"swapdb", DATABASES_NAMED}, {"move", DATABASES_OF_MOVE},
+        {"copy", DATABASES_OF_COPY}, {"flushall", DATABASES_ALL}, {"exec", DATABASES_OF_EXEC},
+    };
+    for (size_t i = 0; i < COUNT_OF(special); i++)
+        if (strcmp(special[i].name, command->name) == 0) return special[i].databases;
+    uint32_t on_data = rights_category(BYTES("keyspace")) | rights_category(BYTES("read")) |
+                       rights_category(BYTES("write"));
+    return row->has_keys || (row->categories & on_data) != 0 ? DATABASES_SELECTED : DATABASES_NONE;
+}
+
 /* --- the array ----------------------------------------------------------------------------------
  */
 
@@ -99,6 +116,7 @@ static void note_row(struct rights *rights, const struct command *command) {
     row->is_open = (command->flags & COMMAND_NO_AUTH) != 0;
     row->channels = (uint8_t)channels_of(command->name);
     note_keys(row, command);
+    row->databases = (uint8_t)databases_of(row, command);
     row->comparison_reads = row->key_varies && rights->level >= LEVEL_OF_REDIS_8;
     row->takes_fifeq = strcmp(command->name, "hsetex") == 0; /* HGETDEL always reads. */
 }

@@ -29,6 +29,17 @@ enum command_channels {
     CHANNELS_SECOND, /* the one after a subcommand */
 };
 
+/* The databases that a command needs permission for. */
+enum command_databases {
+    DATABASES_NONE,
+    DATABASES_SELECTED,
+    DATABASES_NAMED,   /* SELECT, SWAPDB: those in its arguments */
+    DATABASES_OF_MOVE, /* the selected one, and the one in its last argument */
+    DATABASES_OF_COPY, /* the selected one, and those after DB */
+    DATABASES_ALL,
+    DATABASES_OF_EXEC, /* the selected one, if it has conditions */
+};
+
 struct command_rights {
     const char *name;    /* NULL: no command has this number */
     uint32_t categories; /* a bit for each, in the order of command_category_names() */
@@ -44,6 +55,7 @@ struct command_rights {
     bool splits;           /* one row for all subcommands, which rules may name: rights_number() */
     bool has_parts;        /* it is the container of others */
     uint8_t channels;
+    uint8_t databases; /* enum command_databases */
 };
 
 /* A bit for each number. */

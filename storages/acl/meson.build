@@ -2,6 +2,7 @@ storages_sources += files(
   'acl_check.c',
   'command_rights.c',
   'command_rules.c',
+  'database_rules.c',
   'foreign_commands.c',
   'user.c',
   'users.c',

@@ -3,6 +3,7 @@
 
 #include "base/glob.h"
 #include "base/memory.h"
+#include "storages/command/levels.h"
 
 /* --- patterns -----------------------------------------------------------------------------------
  */
@@ -110,7 +111,9 @@ static void selector_clear(struct selector *selector) {
 }
 
 static void selector_copy(struct selector *selector, const struct selector *from) {
-    *selector = (struct selector){.all_keys = from->all_keys, .all_channels = from->all_channels};
+    *selector = (struct selector){.all_keys = from->all_keys,
+                                  .all_channels = from->all_channels,
+                                  .databases = from->databases};
     buffer_append_bytes(&selector->keys, buffer_bytes(&from->keys));
     buffer_append_bytes(&selector->channels, buffer_bytes(&from->channels));
     command_rules_copy(&selector->commands, &from->commands);
@@ -183,6 +186,7 @@ enum complaint {
     NO_DIGEST,
     SECOND_ARGUMENT,
     TOO_MANY,
+    NO_SUCH_DATABASE,
 };
 
 static const char *const complaints[] = {
@@ -199,6 +203,7 @@ static const char *const complaints[] = {
                   "hexadecimal characters",
     [SECOND_ARGUMENT] = "Allowing first-arg of a subcommand is not supported",
     [TOO_MANY] = "Too many rules on commands",
+    [NO_SUCH_DATABASE] = "The provided database ID is out of range",
 };
 
 static enum complaint of_rule(enum rule_error error) {
@@ -257,6 +262,13 @@ static void set_channels(struct selector *selector, bool all) {
     offset_index_clear(&selector->channel_index);
 }
 
+static enum complaint set_databases(struct selector *selector, struct bytes rule) {
+    static const enum complaint of[] = {[DATABASE_RULE_IS_GOOD] = NO_COMPLAINT,
+                                        [DATABASE_RULE_IS_MALFORMED] = SYNTAX,
+                                        [DATABASE_RULE_IS_OUT_OF_RANGE] = NO_SUCH_DATABASE};
+    return of[database_rules_set(&selector->databases, rule)];
+}
+
 static enum complaint selector_change(struct selector *selector, const struct user_rules *by,
                                       struct bytes rule) {
     if (is_word(rule, "allkeys") || is_word(rule, "~*")) {
@@ -277,6 +289,8 @@ static enum complaint selector_change(struct selector *selector, const struct us
         return add_channels(selector, rule);
     } else if (rule.data[0] == '+' || rule.data[0] == '-') {
         return of_rule(command_rules_add(&selector->commands, by->rights, rule));
+    } else if (by->rights->level >= LEVEL_OF_REDIS_8 && database_rules_is_rule(rule)) {
+        return set_databases(selector, rule);
     } else {
         return SYNTAX;
     }
@@ -544,6 +558,14 @@ void selector_print_channels(const struct selector *selector, struct buffer *out
         print_patterns(&selector->channels, false, out);
 }
 
+/* Nothing for `alldbs`: Redis can read such a user, and its saved text and digest are those of
+ * earlier releases. */
+static void print_databases(const struct selector *selector, struct buffer *out) {
+    if (!selector->databases.is_restricted) return;
+    database_rules_print(&selector->databases, out);
+    buffer_append_byte(out, ' ');
+}
+
 static void print_selector(const struct selector *selector, struct buffer *out) {
     size_t before = out->size;
     selector_print_keys(selector, out);
@@ -552,6 +574,7 @@ static void print_selector(const struct selector *selector, struct buffer *out) 
     before = out->size;
     selector_print_channels(selector, out);
     if (out->size > before) buffer_append_byte(out, ' ');
+    print_databases(selector, out);
     command_rules_print(&selector->commands, out);
 }
 
@@ -630,6 +653,7 @@ static void save_selector(const struct selector *selector, struct buffer *out) {
     if (selector->all_channels) buffer_append_bytes(out, BYTES("&* "));
     save_patterns(&selector->keys, NULL, out);
     save_patterns(&selector->channels, "&", out);
+    print_databases(selector, out);
     command_rules_print(&selector->commands, out);
     buffer_append_byte(out, ' ');
 }
@@ -663,6 +687,7 @@ static bool load_word(struct user *user, const struct user_rules *by, struct byt
         return command_rules_load(&selector->commands, by->rights, word) == RULE_IS_GOOD;
     if (first == '~' || first == '%' || first == '&')
         return selector_change(selector, by, word) == NO_COMPLAINT;
+    if (database_rules_is_rule(word)) return set_databases(selector, word) == NO_COMPLAINT;
     return set_flags(user, word) ||
            (first == '#' && add_password(user, bytes_slice(word, 1, SIZE_MAX)) == NO_COMPLAINT);
 }

@@ -1,6 +1,6 @@
 /* user.h: one user: how it logs in, and what it may do, as ACL SETUSER says it.
  *
- * A user may do what one of its selectors allows: the commands, the keys and the channels of a
+ * A user may do what one of its selectors allows: the databases, commands, keys and channels of a
  * command have to be among those of the same one. The first selector is the user's own; others came
  * in parentheses.
  *
@@ -12,6 +12,7 @@
 
 #include "base/offset_index.h"
 #include "storages/acl/command_rules.h"
+#include "storages/acl/database_rules.h"
 
 enum { PASSWORD_SIZE = 64 };
 
@@ -44,6 +45,7 @@ struct selector {
     bool all_keys, all_channels;
     struct buffer keys, channels; /* patterns */
     struct command_rules commands;
+    struct database_rules databases;
     struct offset_index key_index, channel_index; /* find duplicates while patterns are added */
 };
 
@@ -84,7 +86,7 @@ const char *user_add_rule(struct user *user, const struct user_rules *by, struct
 static inline bool user_is_free(const struct user *user) {
     const struct selector *own = &user->selectors[0];
     return own->all_keys && own->all_channels && own->commands.allows_all &&
-           own->commands.text.size == 0;
+           own->commands.text.size == 0 && !own->databases.is_restricted;
 }
 
 /* Whether this digest of a password, PASSWORD_SIZE digits, lets somebody in. Takes as long

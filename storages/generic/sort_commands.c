@@ -57,7 +57,8 @@ static const char *find_star(struct bytes pattern) {
 
 /* No argument names the keys that patterns lead to. False after an error reply. */
 static bool may_read_all(struct command_call *call, const char *option) {
-    struct acl_request judged = {call->command, call->args, call->count};
+    struct acl_request judged = {
+        .command = call->command, .args = call->args, .count = call->count, .db = call->db};
     if (storages_reads_every_key(call->storages, call->registry, call->user, &judged)) return true;
     reply_error_format(call->reply,
                        "ERR %s option of SORT denied due to insufficient ACL permissions.", option);

@@ -63,6 +63,13 @@ static uint64_t cost_of_judging(const struct account *account, const struct acl_
     return names * ((account->text.size - FREE_BYTES) / BYTES_PER_UNIT);
 }
 
+static struct acl_request with_databases(const struct storages *storages,
+                                         const struct acl_request *judged) {
+    struct acl_request request = *judged;
+    request.databases = (uint32_t)storages->settings.databases;
+    return request;
+}
+
 enum acl_verdict storages_judge(struct storages *storages, const struct command_registry *registry,
                                 uint32_t number, const struct acl_request *judged, uint32_t *at) {
     if (LIKELY(!users_may_bind(&storages->users, number)) || number == USER_OPERATOR)
@@ -71,7 +78,8 @@ enum acl_verdict storages_judge(struct storages *storages, const struct command_
     if (user == NULL) return VERDICT_NO_COMMAND;
     storages->work.done += cost_of_judging(storages->users.recent, judged);
     if (user_is_free(user)) return VERDICT_ALLOWED;
-    return acl_check(user, storages->users.rights, judged, at);
+    struct acl_request request = with_databases(storages, judged);
+    return acl_check(user, storages->users.rights, &request, at);
 }
 
 bool storages_reads_every_key(struct storages *storages, const struct command_registry *registry,

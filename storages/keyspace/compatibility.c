@@ -29,7 +29,8 @@ const char *compatibility_denial(const struct storages *storages, uint32_t user,
                                  enum acl_verdict verdict, const struct command *command,
                                  char room[ACL_VERDICT_TEXT_SIZE]) {
     enum { SHOWN_NAME_MAX = ACL_VERDICT_TEXT_SIZE / 2 };
-    if (!storages_replies_as_redis_8(storages)) return acl_verdict_text(verdict, command, room);
+    if (!storages_replies_as_redis_8(storages) || verdict == VERDICT_NO_DATABASE)
+        return acl_verdict_text(verdict, command, room);
     if (verdict == VERDICT_NO_KEY) return "NOPERM No permissions to access a key";
     if (verdict == VERDICT_NO_CHANNEL) return "NOPERM No permissions to access a channel";
     struct bytes name = bytes_slice(storages_user_name(storages, user), 0, SHOWN_NAME_MAX);

@@ -420,7 +420,8 @@ static void judge_all(struct waiters *waiters, const struct command_registry *re
         next = waiter->next;
         if (!users_may_bind(storages_users(waiters->storages), waiter->user)) continue;
         struct bytes *args = take_arguments(waiter);
-        struct acl_request judged = {waiter->command, args, waiter->count + 1};
+        struct acl_request judged = {
+            .command = waiter->command, .args = args, .count = waiter->count + 1, .db = waiter->db};
         enum acl_verdict verdict =
             storages_judge(waiters->storages, registry, waiter->user, &judged, NULL);
         memory_release(args);

@@ -66,7 +66,8 @@ static void set_all(struct storages *storages, const struct rights *rights, stru
 
 static void judge_all(struct storages *storages, const struct command_registry *registry) {
     struct bytes args[] = {BYTES("sort"), BYTES("a"), BYTES("store"), BYTES("b")};
-    struct acl_request judged = {command_lookup(registry, args, 4), args, 4};
+    struct acl_request judged = {
+        .command = command_lookup(registry, args, 4), .args = args, .count = 4};
     const struct users *users = storages_users(storages);
     for (uint32_t i = 0; i < users_count(users); i++) {
         uint32_t number = users_at(users, i)->number, at = 0;

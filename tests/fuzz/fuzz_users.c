@@ -44,7 +44,8 @@ static void check_saved(const struct user *user, const struct rights *rights) {
 
 static void judge(const struct user *user, const struct rights *rights, const struct bytes *args,
                   uint32_t count) {
-    struct acl_request judged = {command_lookup(rights->registry, args, count), args, count};
+    struct acl_request judged = {
+        .command = command_lookup(rights->registry, args, count), .args = args, .count = count};
     uint32_t at = 0;
     if (judged.command == NULL || !command_arity_fits(judged.command, count)) return;
     enum acl_verdict verdict = acl_check(user, rights, &judged, &at);

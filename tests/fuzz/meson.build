@@ -36,7 +36,7 @@ fuzz_targets = {
   'script': [engine, ['src/lua/engine.c', 'src/lua/loading.c', 'src/lua/vm/current_run.c',
     'src/lua/vm/values.c']],
   'users': [storages, ['storages/acl/command_rights.c', 'storages/acl/command_rules.c', 'storages/acl/user.c',
-    'storages/acl/acl_check.c']],
+    'storages/acl/acl_check.c', 'storages/acl/database_rules.c']],
   'skips': [replica, ['src/replica/state/skips.c']],
   'snapshot_packets': [replica, ['src/replica/snapshot/snapshot_receive.c', 'src/replica/snapshot/snapshot_resume.c',
     'src/replica/snapshot/snapshot_send.c']],

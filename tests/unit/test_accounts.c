@@ -66,7 +66,8 @@ static struct storages *begin(struct fixture *fixture) {
 static enum acl_verdict judge(struct fixture *fixture, uint32_t number, const char *name,
                               const char *key) {
     struct bytes args[] = {bytes_of_text(name), bytes_of_text(key)};
-    struct acl_request judged = {command_lookup(fixture_registry(fixture), args, 2), args, 2};
+    struct acl_request judged = {
+        .command = command_lookup(fixture_registry(fixture), args, 2), .args = args, .count = 2};
     return storages_judge(fixture_storages(fixture), fixture_registry(fixture), number, &judged,
                           NULL);
 }

@@ -401,7 +401,8 @@ static void expect_verdict(const struct user *user, const char *rules, const cha
     struct bytes args[WORDS_MAX];
     struct buffer found = {0};
     uint32_t at = 0, count = split(command, ' ', args);
-    struct acl_request judged = {command_lookup(registry, args, count), args, count};
+    struct acl_request judged = {
+        .command = command_lookup(registry, args, count), .args = args, .count = count};
     cr_assert_not_null(judged.command, "%s", command);
     enum acl_verdict verdict = acl_check(user, rights, &judged, &at);
     print_verdict(verdict, args[at], &found);
@@ -429,7 +430,8 @@ Test(users, patterns_match_whatever_the_size) {
         cr_assert(user_change(&user, &by, rules, COUNT_OF(rules), &complaint));
         for (size_t k = 0; k < COUNT_OF(keys); k++) {
             struct bytes args[] = {BYTES("get"), bytes_of_text(keys[k])};
-            struct acl_request judged = {command_lookup(registry, args, 2), args, 2};
+            struct acl_request judged = {
+                .command = command_lookup(registry, args, 2), .args = args, .count = 2};
             bool matches = glob_match(bytes_of_text(patterns[i]), args[1], false);
             cr_expect_eq(acl_check(&user, rights, &judged, NULL),
                          matches ? VERDICT_ALLOWED : VERDICT_NO_KEY, "%s: %s", patterns[i],
@@ -507,7 +509,8 @@ static void expect_equal_verdicts(const struct user *user, const struct user *ot
     for (uint32_t i = 0; i < count; i++) {
         struct bytes args[WORDS_MAX];
         uint32_t words = split(commands[i], ' ', args), at = 0, other_at = 0;
-        struct acl_request judged = {command_lookup(registry, args, words), args, words};
+        struct acl_request judged = {
+            .command = command_lookup(registry, args, words), .args = args, .count = words};
         enum acl_verdict verdict = acl_check(user, rights, &judged, &at);
         cr_assert_eq(acl_check(other, rights, &judged, &other_at), verdict, "%s: %s", text,
                      commands[i]);
@@ -558,7 +561,8 @@ static enum acl_verdict verdict_at_level(uint32_t level, const char *rules, cons
     struct user user;
     cr_assert(make(&user, rules, &complaint));
     uint32_t count = split(command, ' ', args);
-    struct acl_request judged = {command_lookup(registry, args, count), args, count};
+    struct acl_request judged = {
+        .command = command_lookup(registry, args, count), .args = args, .count = count};
     enum acl_verdict verdict = acl_check(&user, of_level, &judged, NULL);
     user_clear(&user);
     rights_destroy(of_level);

@@ -14,7 +14,7 @@ enum { LITERALS_UNTIL_BYTES = 256 << 20 };
  */
 
 void multi_forget(struct session *session) {
-    session->in_multi = session->multi_failed = false;
+    session->in_multi = session->multi_failed = session->multi_selects = false;
     session->multi_count = 0;
     buffer_clear(&session->multi);
 }
@@ -23,6 +23,17 @@ void multi_forget(struct session *session) {
 static void multi_end(struct replica *replica, struct session *session) {
     if (session->in_multi && session_watches(session)) session_unwatch(replica, session);
     multi_forget(session);
+}
+
+/* True if the request selects a database for the later commands of its transaction. */
+static bool plan_database(const struct replica *replica, const struct request *request,
+                          uint8_t *selected) {
+    int64_t db;
+    bool selects = (request->command->flags & COMMAND_SELECTS) != 0 &&
+                   number_parse_i64(request->args[1], &db) && db >= 0 &&
+                   db < storages_settings(replica->storages)->databases;
+    if (selects) *selected = (uint8_t)db;
+    return selects;
 }
 
 void multi_queue(struct replica *replica, struct session *session, const struct request *request) {
@@ -38,6 +49,7 @@ void multi_queue(struct replica *replica, struct session *session, const struct 
         command_record_write(buffer_reserve(&session->multi, size), &fields, request->args + 1);
         session->multi.size += size;
         session->multi_count++;
+        session->multi_selects |= plan_database(replica, request, &session->multi_db);
         reply_simple(&immediate.reply, "QUEUED");
     }
     immediate_end(replica, session, &immediate);
@@ -202,16 +214,6 @@ static void append_guard(struct replica *replica, const struct session *session,
     buffer_clear(&text);
 }
 
-/* What the group's later commands will find selected, if it is done. */
-static void plan_database(const struct replica *replica, struct session *session,
-                          const struct request *request) {
-    int64_t db;
-    bool selects = (request->command->flags & COMMAND_SELECTS) != 0 &&
-                   number_parse_i64(request->args[1], &db) && db >= 0 &&
-                   db < storages_settings(replica->storages)->databases;
-    if (selects) session->db = (uint8_t)db;
-}
-
 /* If the guard fails nothing of the group may have been done, on this node either, and
  * what the client sent behind it must find that: so it waits where it matters. */
 static void append_guarded(struct replica *replica, struct session *session,
@@ -228,7 +230,7 @@ static void append_guarded(struct replica *replica, struct session *session,
                 .id = RECORD_OWN, .flags = RECORD_IN_GROUP, .client = session->id};
             session_keep_own(session, request);
             batch_append(replica->open, &fields, NULL, NULL);
-            plan_database(replica, session, request);
+            (void)plan_database(replica, request, &session->db);
         } else {
             append_record(replica, session, request);
         }

@@ -15,6 +15,7 @@ static const char *refusal_text(struct replica *replica, uint32_t user,
 }
 
 static const char *const group_reasons[] = {
+    [VERDICT_NO_DATABASE] = "no permission",
     [VERDICT_NO_COMMAND] = "no permission to execute the command or subcommand",
     [VERDICT_NO_KEY] = "no permission to touch the specified keys",
     [VERDICT_NO_CHANNEL] = "no permission to access one of the channels used as arguments",
@@ -42,7 +43,10 @@ struct finding {
 
 static struct finding judge(const struct replica *replica, uint32_t user,
                             const struct request *request) {
-    struct acl_request judged = {request->command, request->args, request->count};
+    struct acl_request judged = {.command = request->command,
+                                 .args = request->args,
+                                 .count = request->count,
+                                 .db = request->db};
     struct finding finding = {.verdict = VERDICT_ALLOWED};
     if (user != RECORD_OF_NOBODY)
         finding.verdict =
@@ -53,7 +57,8 @@ static struct finding judge(const struct replica *replica, uint32_t user,
 static void tell(const struct replica *replica, struct session *session,
                  const struct request *request, struct finding finding,
                  enum replica_context context) {
-    bool is_command = finding.verdict == VERDICT_NO_COMMAND;
+    bool is_command = finding.verdict == VERDICT_NO_COMMAND ||
+                      (finding.verdict == VERDICT_NO_DATABASE && finding.at == 0);
     struct replica_forbidden forbidden = {
         .verdict = finding.verdict,
         .context = context,
@@ -76,7 +81,8 @@ bool replica_refuses(struct replica *replica, uint32_t user, struct session *ses
 
 void replica_note_refused_call(const struct replica *replica, struct session *session,
                                const struct command_call *call) {
-    struct request request = {.command = call->command, .args = call->args, .count = call->count};
+    struct request request = {
+        .command = call->command, .args = call->args, .count = call->count, .db = call->db};
     if (!users_may_bind(storages_users(replica->storages), session->user)) return;
     struct finding finding = judge(replica, session->user, &request);
     if (finding.verdict != VERDICT_ALLOWED)
@@ -116,7 +122,9 @@ const char *session_forbids(struct replica *replica, struct session *session,
     }
     bool is_judged_later = request->command->place == COMMAND_READ && !session->in_multi;
     if (!session->is_bound || is_judged_later) return NULL;
-    struct finding finding = judge(replica, session->user, request);
+    struct request planned = *request;
+    if (session->multi_selects && request->command->id != ID_EXEC) planned.db = session->multi_db;
+    struct finding finding = judge(replica, session->user, &planned);
     if (LIKELY(finding.verdict == VERDICT_ALLOWED)) return NULL;
     bool is_early = (replica->config.planted & REPLICA_PLANTED_FORBID_EARLY) != 0;
     if (!is_early && session_is_outdated(replica, session)) return session_not_yet;

@@ -90,6 +90,8 @@ struct session {
 
     /* MULTI: (replica) */
     bool in_multi, multi_failed;
+    bool multi_selects; /* a SELECT is queued: later commands will run in multi_db */
+    uint8_t multi_db;
     uint32_t multi_count;
     struct buffer multi; /* encoded commands, see batch.h; the client field holds the name's case */
     struct buffer group_cases; /* u64 name_case of each command of the transaction being applied */

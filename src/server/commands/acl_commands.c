@@ -115,7 +115,10 @@ static void reply_part(struct reply *reply, const char *name, struct buffer *tex
     text->size = 0;
 }
 
-enum { SELECTOR_PARTS = 3 };
+/* `databases` appears only if it restricts something, so other users look as they do in Redis. */
+static uint64_t selector_parts(const struct selector *selector) {
+    return selector->databases.is_restricted ? 4 : 3;
+}
 
 static void reply_selector(struct reply *reply, const struct selector *selector) {
     struct buffer text = {0};
@@ -125,6 +128,11 @@ static void reply_selector(struct reply *reply, const struct selector *selector)
     reply_part(reply, "keys", &text);
     selector_print_channels(selector, &text);
     reply_part(reply, "channels", &text);
+    if (selector->databases.is_restricted) {
+        database_rules_print(&selector->databases, &text);
+        if (bytes_equal(buffer_bytes(&text), BYTES("resetdbs"))) text.size = 0;
+        reply_part(reply, "databases", &text);
+    }
     buffer_clear(&text);
 }
 
@@ -142,7 +150,7 @@ static void run_getuser(struct command_call *call) {
         reply_null(reply);
         return;
     }
-    reply_map(reply, 3 + SELECTOR_PARTS);
+    reply_map(reply, 3 + selector_parts(&user.selectors[0]));
     reply_flags(reply, shown_flags(call, user.flags));
     reply_bulk_text(reply, "passwords");
     reply_array(reply, user.passwords.size / PASSWORD_SIZE);
@@ -152,7 +160,7 @@ static void run_getuser(struct command_call *call) {
     reply_bulk_text(reply, "selectors");
     reply_array(reply, user.selector_count - 1);
     for (uint32_t i = 1; i < user.selector_count; i++) {
-        reply_map(reply, SELECTOR_PARTS);
+        reply_map(reply, selector_parts(&user.selectors[i]));
         reply_selector(reply, &user.selectors[i]);
     }
     user_clear(&user);
@@ -218,6 +226,9 @@ static void reply_verdict(struct command_call *call, const struct acl_request *j
     if (verdict == VERDICT_NO_COMMAND)
         buffer_append_format(&text, " has no permissions to run the '%s' command",
                              judged->command->name);
+    else if (verdict == VERDICT_NO_DATABASE)
+        buffer_append_format(&text, " has no permissions to access database %.*s",
+                             (int)judged->args[at].size, judged->args[at].data);
     else
         buffer_append_format(&text, " has no permissions to access the '%.*s' %s",
                              (int)judged->args[at].size, judged->args[at].data, kinds[verdict]);
@@ -226,7 +237,11 @@ static void reply_verdict(struct command_call *call, const struct acl_request *j
 }
 
 static void run_dryrun(struct command_call *call) {
-    struct acl_request judged = {.args = call->args + 3, .count = call->count - 3};
+    struct acl_request judged = {.args = call->args + 3,
+                                 .count = call->count - 3,
+                                 .db = call->db,
+                                 .databases =
+                                     (uint32_t)storages_settings(call->storages)->databases};
     struct user user;
     uint32_t at = 0;
     judged.command = command_lookup(command_names(call->registry), judged.args, judged.count);

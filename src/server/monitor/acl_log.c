@@ -96,7 +96,8 @@ static const char *const contexts[] = {
     [CONTEXT_TOP_LEVEL] = "toplevel", [CONTEXT_MULTI] = "multi", [CONTEXT_SCRIPT] = "lua"};
 
 void acl_log_forbidden(struct session *session, const struct replica_forbidden *forbidden) {
-    static const enum refusal_reason reasons[] = {[VERDICT_NO_COMMAND] = REFUSAL_COMMAND,
+    static const enum refusal_reason reasons[] = {[VERDICT_NO_DATABASE] = REFUSAL_DATABASE,
+                                                  [VERDICT_NO_COMMAND] = REFUSAL_COMMAND,
                                                   [VERDICT_NO_KEY] = REFUSAL_KEY,
                                                   [VERDICT_NO_CHANNEL] = REFUSAL_CHANNEL};
     const struct server *server = session->server;
@@ -131,7 +132,8 @@ static const char *const reason_names[REFUSAL_REASONS] = {[REFUSAL_AUTH] = "auth
                                                           [REFUSAL_COMMAND] = "command",
                                                           [REFUSAL_KEY] = "key",
                                                           [REFUSAL_CHANNEL] = "channel",
-                                                          [REFUSAL_CERTIFICATE] = "tls-cert"};
+                                                          [REFUSAL_CERTIFICATE] = "tls-cert",
+                                                          [REFUSAL_DATABASE] = "database"};
 
 static void reply_number(struct reply *reply, const char *name, uint64_t number) {
     reply_bulk_text(reply, name);

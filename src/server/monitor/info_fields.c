@@ -482,6 +482,7 @@ DEFINE_NUMBER(refused_commands, STATISTIC(refusals[REFUSAL_COMMAND]))
 DEFINE_NUMBER(refused_keys, STATISTIC(refusals[REFUSAL_KEY]))
 DEFINE_NUMBER(refused_certificates, STATISTIC(refusals[REFUSAL_CERTIFICATE]))
 DEFINE_NUMBER(refused_channels, STATISTIC(refusals[REFUSAL_CHANNEL]))
+DEFINE_NUMBER(refused_databases, STATISTIC(refusals[REFUSAL_DATABASE]))
 DEFINE_NUMBER(commands_processed, clients_commands_processed(facts->server))
 DEFINE_NUMBER(operations_per_second, rate_of(&facts->server->command_rate))
 DEFINE_NUMBER(error_replies, facts->replica->error_replies - facts->server->errors_before)
@@ -558,6 +559,7 @@ static const struct info_field stats_fields[] = {
     NUMBER("acl_access_denied_key", refused_keys),
     NUMBER("acl_access_denied_channel", refused_channels),
     NUMBER("acl_access_denied_tls_cert", refused_certificates),
+    NUMBER("acl_access_denied_db", refused_databases),
 };
 
 /* --- Replication ----------------------------------------------------------------------------- */

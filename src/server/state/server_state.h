@@ -64,6 +64,7 @@ enum refusal_reason {
     REFUSAL_KEY,
     REFUSAL_CHANNEL,
     REFUSAL_CERTIFICATE,
+    REFUSAL_DATABASE,
     REFUSAL_REASONS
 };
 

@@ -102,7 +102,7 @@ test('doors', find_program('test-doors'), suite: ['cluster', 'users'], timeout: 
 test('secrets', find_program('test-secrets'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('logins', find_program('test-logins'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('user_files', find_program('test-user-files'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
-foreach name : ['databases', 'typed-names', 'stream-pipelines']
+foreach name : ['databases', 'server-options', 'typed-names', 'stream-pipelines']
   test(name.underscorify(), find_program('test-' + name), suite: 'cluster', timeout: 200, args: [hamok_server])
 endforeach
 test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])

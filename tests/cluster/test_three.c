@@ -412,6 +412,9 @@ Test(three, a_node_at_its_bound_stops_reading_and_refuses_nothing) {
         int other = 3 - leader - node;
         int fd = connect_port(cluster->nodes[node].port);
         cr_assert(fd >= 0);
+        char pong[sizeof("+PONG\r\n") - 1]; /* its login is confirmed while the leader answers */
+        cr_assert_eq(send(fd, "PING\r\n", 6, MSG_NOSIGNAL), 6);
+        cr_assert_eq(recv(fd, pong, sizeof(pong), MSG_WAITALL), (ssize_t)sizeof(pong));
         (void)node_signal(cluster, other, SIGSTOP);
         (void)node_signal(cluster, leader, SIGSTOP);
         /* It shows what is on its way, below the bound and at it. */

@@ -1,6 +1,7 @@
 /* Users as replicated state: made, changed and deleted by entries of the log, and the same in
  * files. What their rules mean: test_users.c. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "storages/acl/users.h"
 #include "tests/unit/storages_fixture.h"
@@ -96,6 +97,45 @@ Test(accounts, bind_from_the_entry_that_changes_them) {
     cr_expect_eq(judge(fixture, USER_DEFAULT, "get", "b"), VERDICT_NO_COMMAND);
     cr_expect_eq(judge(fixture, USER_DEFAULT, "del", "b"), VERDICT_ALLOWED);
     cr_expect_eq(judge(fixture, USER_OPERATOR, "get", "b"), VERDICT_ALLOWED);
+    fixture_destroy(fixture);
+}
+
+Test(accounts, get_database_rules_from_level_9_on) {
+    static const struct fixture_case cases[] = {
+        {"%level 8", NULL},
+        {"RAFT USER a resetchannels db=1",
+         "-ERR Error in ACL SETUSER modifier 'db=1': Syntax error"},
+        {"RAFT USER a resetchannels (alldbs)",
+         "-ERR Error in ACL SETUSER modifier '(alldbs)': Syntax error"},
+        {"RAFT USERS all resetchannels \"a resetdbs\"", "-ERR Syntax error"},
+        {"%level 9", NULL},
+        {"RAFT USER a resetchannels db=1 (alldbs)", "+OK"},
+        {"RAFT USERS all resetchannels \"a resetdbs\"", "+OK"},
+    };
+    RUN_CASES(cases);
+}
+
+/* The text is replicated state, and enters the digest. */
+Test(accounts, store_database_rules_only_if_they_restrict) {
+    static const struct {
+        const char *rules, *text;
+    } cases[] = {
+        {"db=255,3,256,3", "off db=3,255 -@all "},
+        {"db=1 db=2", "off db=2 -@all "},
+        {"db=256", "off resetdbs -@all "},
+        {"(db=1) alldbs", "off -@all ( db=1 -@all ) "},
+        {"db=1 reset", "off sanitize-payload -@all "},
+    };
+    struct fixture *fixture = fixture_create();
+    (void)fixture_run(fixture, "%level 9");
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        char line[100];
+        (void)snprintf(line, sizeof(line), "RAFT USER a resetchannels %s", cases[i].rules);
+        (void)fixture_run(fixture, line);
+        const struct account *account = storages_find_user(fixture_storages(fixture), BYTES("a"));
+        cr_expect(bytes_equal(buffer_bytes(&account->text), bytes_of_text(cases[i].text)),
+                  "%s: %.*s", cases[i].rules, (int)account->text.size, account->text.data);
+    }
     fixture_destroy(fixture);
 }
 

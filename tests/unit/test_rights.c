@@ -96,6 +96,43 @@ Test(rights, conditions_of_exec_are_checked_again_in_the_apply) {
     exchange(operating, "GET a\r\n", "$1\r\n1\r\n");
 }
 
+#define NO_DATABASE "-NOPERM No permissions to access database\r\n"
+
+Test(rights, on_databases_are_checked_where_a_write_is_applied) {
+    box_client_send(&box, operating, "RAFT USER worker resetchannels db=1\r\n");
+    box_client_send(&box, working, "SET a 2\r\n");
+    cr_expect(box_client_expect(&box, operating, "+OK\r\n"));
+    cr_expect(box_client_expect(&box, working, NO_DATABASE));
+    exchange(operating, "GET a\r\n", "$1\r\n1\r\n");
+}
+
+Test(rights, on_databases_cover_the_source_and_every_target) {
+    exchange(operating, "RAFT USER worker resetchannels db=1\r\n", "+OK\r\n");
+    exchange(working, "MOVE a 1\r\nCOPY a a DB 1\r\n", NO_DATABASE NO_DATABASE);
+    exchange(operating, "RAFT USER worker resetchannels db=0,1\r\n", "+OK\r\n");
+    exchange(working, "COPY a a REPLACE DB 2\r\nCOPY a a DB 1 DB 2\r\nCOPY a a REPLACE DB 1\r\n",
+             NO_DATABASE NO_DATABASE ":1\r\n");
+}
+
+Test(rights, on_databases_cover_the_conditions_of_exec) {
+    exchange(operating, "RAFT USER worker resetchannels db=1\r\n", "+OK\r\n");
+    exchange(working, "MULTI\r\nEXEC\r\n", "+OK\r\n*0\r\n");
+    exchange(working, "MULTI\r\nEXEC IFEQ a 1\r\n",
+             "+OK\r\n-EXECABORT Transaction discarded because of: NOPERM No permissions to access "
+             "database\r\n");
+}
+
+Test(rights, on_databases_unblock_a_client_that_loses_them) {
+    working->session->db = 1;
+    box_client_send(&box, working, "BLPOP a 0\r\n");
+    replica_box_run(&box, 100 * 1000);
+    exchange(operating, "RAFT USER worker resetchannels db=1\r\n", "+OK\r\n");
+    replica_box_run(&box, 100 * 1000);
+    cr_expect(working->session->is_parked);
+    exchange(operating, "RAFT USER worker resetchannels db=0\r\n", "+OK\r\n");
+    cr_expect(box_client_expect(&box, working, NO_DATABASE));
+}
+
 Test(rights, are_judged_when_queued_and_in_exec) {
     exchange(working, "MULTI\r\nSET b 1\r\nEXEC\r\n",
              "+OK\r\n" NO_KEY "-EXECABORT Transaction discarded because of previous errors.\r\n");

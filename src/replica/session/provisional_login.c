@@ -1,11 +1,19 @@
 /* provisional_login.c: see provisional_login.h. */
 #include "src/replica/session/provisional_login.h"
 
+/* How long node-local commands wait for a node that cannot confirm logins. */
+enum { LOCAL_WAIT_US = 500 * 1000 };
+
 void replica_session_confirm_login(struct replica *replica, struct session *session) {
     bool has_lease =
         replica->config.read_mode != REPLICA_READ_LOCAL && replica_may_read_at_once(replica);
     session->login_barrier = has_lease ? 0 : replica_barrier_begin(replica);
-    session->login_us = replica->now.now_us;
+    /* Only the first clients of such a node wait, not each one that monitors it. */
+    if (replica_barrier_is_passed(replica, replica->reads.oldest_login_barrier)) {
+        replica->reads.oldest_login_barrier = session->login_barrier;
+        replica->reads.oldest_login_us = replica->now.now_us;
+    }
+    session->login_us = replica->reads.oldest_login_us;
 }
 
 /* These commands fail without a leader anyway. */
@@ -35,7 +43,7 @@ const char *provisional_login_refusal(struct replica *replica, const struct sess
     }
     /* Operators must be able to inspect and stop a node that cannot catch up. */
     bool is_worth_waiting = replica->known_leader != 0 || (may_need_leader(command) && !is_cut_off);
-    bool is_in_time = replica->now.now_us - session->login_us < replica->config.raft.election_us;
+    bool is_in_time = replica->now.now_us - session->login_us < LOCAL_WAIT_US;
     return is_worth_waiting && is_in_time ? session_not_yet : NULL;
 }
 

@@ -3,7 +3,10 @@
 #include "storages/record/conditional_commands.h"
 
 #include "base/number.h"
+#include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/work.h"
 #include "storages/record/record_value.h"
 #include "storages/record/set_options.h"
 #include "storages/record/string_condition.h"
@@ -95,6 +98,14 @@ static bool may_set_all(struct command_call *call, uint32_t end, unsigned option
     return true;
 }
 
+/* cost_of_keys() covers only one key of a command that is told their number. */
+static void count_work(struct command_call *call, uint32_t end, unsigned options) {
+    uint64_t per_key = cost_of_table_lookup(storages_db_size(call->storages, call->db));
+    if (options & (SET_NX | SET_XX)) per_key *= 2;
+    if (options & SET_DEADLINE) per_key += COST_INSERT;
+    work_add(call->storages, (end - FIRST_PAIR) / 2 * per_key);
+}
+
 static void run_msetex(struct command_call *call) {
     enum { ALLOWED = SET_NX | SET_XX | SET_KEEPTTL | SET_DEADLINE };
     uint32_t end;
@@ -103,6 +114,7 @@ static void run_msetex(struct command_call *call) {
     if (!parse_pairs_end(call, &end) || !set_options_parse(call, end, ALLOWED, &request) ||
         !set_options_deadline(call, &request, &deadline))
         return;
+    count_work(call, end, request.options);
     if (!may_set_all(call, end, request.options)) {
         reply_integer(call->reply, 0);
         return;

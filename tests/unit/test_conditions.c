@@ -2,6 +2,8 @@
  * behavior that the corpus cannot compare with a real server. */
 #include <criterion/criterion.h>
 
+#include "storages/keyspace/costs.h"
+#include "storages/keyspace/work.h"
 #include "tests/unit/storages_fixture.h"
 
 #define SYNTAX_ERROR "-ERR syntax error"
@@ -99,5 +101,24 @@ Test(conditions, a_polygon_search_stays_within_the_work_budget) {
     const char *reply = fixture_run_args(fixture, args, COUNT_OF(args));
     cr_expect(strstr(reply, "command-budget") != NULL, "%s", reply);
     cr_expect_str_eq(fixture_run(fixture, "ZCARD d"), ":1");
+    fixture_destroy(fixture);
+}
+
+static uint64_t work_of(struct fixture *fixture, const char *line) {
+    uint64_t before = work_done(fixture_storages(fixture));
+    cr_expect_str_eq(fixture_run(fixture, line), ":1", "%s", line);
+    return work_done(fixture_storages(fixture)) - before;
+}
+
+Test(conditions, msetex_counts_work_for_every_key) {
+    enum { KEYS = 4 };
+    struct fixture *fixture = fixture_create();
+    (void)fixture_run(fixture, "%level 9");
+    (void)fixture_run(fixture, "MSET a 1 b 1 c 1 d 1");
+    uint64_t lookups = KEYS * cost_of_table_lookup(KEYS);
+    uint64_t plain = work_of(fixture, "MSETEX 4 a 2 b 2 c 2 d 2");
+    cr_expect_geq(plain, lookups);
+    cr_expect_geq(work_of(fixture, "MSETEX 4 a 3 b 3 c 3 d 3 XX"), plain + lookups);
+    cr_expect_geq(work_of(fixture, "MSETEX 4 a 4 b 4 c 4 d 4 EX 9"), plain + KEYS);
     fixture_destroy(fixture);
 }

@@ -11,7 +11,7 @@
                                (major) << 16 | (minor) << 8 | (patch)})
 
 struct reported_version compatibility_version(bool as_redis_8) {
-    return as_redis_8 ? VERSION(7, 2, 0) : VERSION(7, 0, 15);
+    return as_redis_8 ? VERSION(8, 6, 0) : VERSION(7, 0, 15);
 }
 
 const char *compatibility_version_text(const struct storages *storages) {

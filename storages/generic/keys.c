@@ -98,10 +98,10 @@ static void run_scan(struct command_call *call) {
     for (uint32_t i = range.start; i > range.end; i--) {
         const struct item *item = table_at(table, i - 1);
         if (item == NULL || !scan_matches(&request, item_key(item))) continue;
+        if (!keyspace_item_is_live(call, item)) continue; /* before TYPE, as in Redis */
         if (request.has_type && !bytes_equal_ignoring_case(
                                     request.type, bytes_of_text(type_name(call->storages, item))))
             continue;
-        if (!keyspace_item_is_live(call, item)) continue;
         reply_bulk(call->reply, item_key(item));
         count++;
     }

@@ -75,6 +75,7 @@ uint64_t storages_expire(struct storages *storages, uint64_t max) {
             break;
         keyspace_expire_item(storages, db, item);
     }
+    storages->statistics.expired_keys_active += expired;
     expired += field_schedule_expire(storages, max - expired);
     storages_unit_end(storages);
     return expired;

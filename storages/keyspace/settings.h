@@ -53,6 +53,7 @@ enum { LUA_WRITE_BUDGET_FACTOR = 12 };
 
 struct storages_statistics { /* node-local, outside digest: INFO */
     uint64_t keyspace_hits, keyspace_misses, expired_keys, evicted_keys;
+    uint64_t expired_keys_active; /* those that no command had named */
     uint64_t expired_fields;
     uint64_t expired_fields_active; /* those that no command had named */
     uint64_t freed_later; /* values that could not be freed at once, and keys of whole databases */

@@ -489,6 +489,7 @@ DEFINE_NUMBER(error_replies, facts->replica->error_replies - facts->server->erro
 DEFINE_NUMBER(expired_fields, facts->storages->expired_fields)
 DEFINE_NUMBER(expired_fields_active, facts->storages->expired_fields_active)
 DEFINE_NUMBER(expired_keys, facts->storages->expired_keys)
+DEFINE_NUMBER(expired_keys_active, facts->storages->expired_keys_active)
 DEFINE_NUMBER(evicted_keys, facts->storages->evicted_keys)
 DEFINE_NUMBER(keyspace_hits, facts->storages->keyspace_hits)
 DEFINE_NUMBER(keyspace_misses, facts->storages->keyspace_misses)
@@ -529,6 +530,7 @@ static const struct info_field stats_fields[] = {
     CONSTANT("sync_partial_ok", "0", "no replica of Redis's kind is served"),
     CONSTANT("sync_partial_err", "0", "no replica of Redis's kind is served"),
     NUMBER("expired_keys", expired_keys),
+    NUMBER("expired_keys_active", expired_keys_active),
     NUMBER("expired_subkeys", expired_fields),
     NUMBER("expired_subkeys_active", expired_fields_active),
     NUMBER("expired_fields", expired_fields),

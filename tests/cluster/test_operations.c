@@ -288,14 +288,17 @@ static bool has_setting(int node, const char *directive, const char *value) {
     return equal;
 }
 
-/* The log's part will lie in the socket of a leader that never reads it. Gives the node that asks.
- */
-static int begin_unheard(const char *const *options) {
-    cluster = cluster_create_running(3, options);
-    int leader = cluster_leader(cluster);
-    (void)node_signal(cluster, leader, SIGSTOP);
-    (void)node_signal(cluster, (leader + 2) % 3, SIGSTOP);
-    return (leader + 1) % 3;
+/* Returns once the node has confirmed the login with its leader. */
+static redisContext *connect_confirmed(int node) {
+    redisContext *client = node_connect(cluster, node);
+    cr_assert_eq(ask_integer(client, "DBSIZE"), 0);
+    return client;
+}
+
+/* From now on, what this follower forwards lies in the socket of a leader that never reads it. */
+static void begin_unheard(int node) {
+    (void)node_signal(cluster, (node + 2) % 3, SIGSTOP);
+    (void)node_signal(cluster, (node + 1) % 3, SIGSTOP);
 }
 
 static void end_unheard(int node) {
@@ -303,8 +306,7 @@ static void end_unheard(int node) {
     (void)node_signal(cluster, (node + 1) % 3, SIGCONT);
 }
 
-static redisContext *send_to(int node, const char *command) {
-    redisContext *client = node_connect(cluster, node);
+static redisContext *send_on(redisContext *client, const char *command) {
     redisAppendCommand(client, command);
     int written = 0;
     while (!written)
@@ -313,10 +315,12 @@ static redisContext *send_to(int node, const char *command) {
 }
 
 Test(operations, settings_of_a_node_and_of_the_cluster_change_together_or_not, .fini = end) {
-    int node =
-        begin_unheard(OPTIONS("--raft-give-up-timeout", "300", "--raft-election-timeout", "2000"));
-    redisContext *client =
-        send_to(node, "CONFIG SET hz 20 maxmemory-policy allkeys-lru timeout 99");
+    cluster = cluster_create_running(
+        3, OPTIONS("--raft-give-up-timeout", "300", "--raft-election-timeout", "2000"));
+    int node = (cluster_leader(cluster) + 1) % 3;
+    redisContext *client = connect_confirmed(node);
+    begin_unheard(node);
+    send_on(client, "CONFIG SET hz 20 maxmemory-policy allkeys-lru timeout 99");
     AWAIT(node_info(cluster, node, "raft_batches_given_up") == 1);
     redisContext *other = node_connect(cluster, node);
     cr_expect(ask_is(other, "OK", "CONFIG SET timeout 77"), "somebody else's change");
@@ -336,10 +340,13 @@ Test(operations, settings_of_a_node_and_of_the_cluster_change_together_or_not, .
 }
 
 Test(operations, settings_of_a_node_are_undone_where_nobody_knows_of_the_others, .fini = end) {
-    int node =
-        begin_unheard(OPTIONS("--raft-sealed-timeout", "3000", "--raft-election-timeout", "2000"));
-    redisContext *client = send_to(node, "CONFIG SET hz 20 maxmemory-policy allkeys-lru");
-    redisContext *leaving = send_to(node, "CONFIG SET timeout 99 requirepass secret");
+    cluster = cluster_create_running(
+        3, OPTIONS("--raft-sealed-timeout", "3000", "--raft-election-timeout", "2000"));
+    int node = (cluster_leader(cluster) + 1) % 3;
+    redisContext *client = connect_confirmed(node), *leaving = connect_confirmed(node);
+    begin_unheard(node);
+    send_on(client, "CONFIG SET hz 20 maxmemory-policy allkeys-lru");
+    send_on(leaving, "CONFIG SET timeout 99 requirepass secret");
     AWAIT(has_setting(node, "timeout", "99"));
     redisFree(leaving);
     redisReply *reply = NULL;
@@ -364,7 +371,7 @@ Test(operations, settings_change_together_after_a_long_turn, .init = begin, .fin
              "CONFIG SET tls-cert-file %s tls-key-file /dev/null "
              "tls-ca-cert-file /dev/null maxmemory-policy allkeys-lru",
              path);
-    redisContext *client = send_to(node, command);
+    redisContext *client = send_on(node_connect(cluster, node), command);
     AWAIT((fd = open(path, O_WRONLY | O_NONBLOCK | O_CLOEXEC)) >= 0); /* The node reads it. */
     AWAIT(node_info(cluster, other, "raft_busy_heard") > heard);
     cr_assert_eq(unlink(path), 0); /* It is not read again. */
@@ -669,7 +676,7 @@ Test(operations, a_shutdown_is_aborted_while_it_hands_over, .fini = end) {
 Test(operations, a_stop_without_a_majority_is_bounded, .fini = end) {
     cluster = cluster_create_running(3, OPTIONS("--shutdown-timeout", "1"));
     int node = cluster_follower(cluster);
-    int fd = connect_port(cluster->nodes[node].port);
+    int fd = redisFreeKeepFd(connect_confirmed(node));
     for (int i = 0; i < 3; i++)
         if (i != node) node_signal(cluster, i, SIGKILL);
     cr_assert_eq(write(fd, "SET a 1\r\n", 9), 9);

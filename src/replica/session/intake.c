@@ -56,8 +56,9 @@ static void wait_in_line(struct replica *replica, struct session *session,
     session_pump(replica, session);
 }
 
-/* Runs a SESSION command now. */
-static void run_at_once(struct replica *replica, struct session *session,
+/* Runs a SESSION command now. False: it needs the log, has done nothing, and has to wait until its
+ * client's login is final. */
+static bool run_at_once(struct replica *replica, struct session *session,
                         const struct request *request) {
     struct immediate immediate = immediate_begin(replica, session, request->silent);
     struct command_call call = replica_call(replica, session->id, request, &immediate.reply);
@@ -66,26 +67,27 @@ static void run_at_once(struct replica *replica, struct session *session,
     uint64_t began_ns = observe_begin(replica);
     struct reply_extent before = reply_extent(&immediate.reply);
     request->command->run(&call);
+    if (UNLIKELY(call.is_alone) && call.instead != NULL) {
+        const char *text = provisional_login_await(replica, session);
+        if (text == session_not_yet) return false;
+        reply_error(&immediate.reply, text);
+        call.instead = NULL;
+    }
     struct reply_extent added = reply_since(&immediate.reply, before);
     immediate_end(replica, session, &immediate);
     CHECK(!call.later || request->command->waits);
     if (UNLIKELY(call.later)) {
         wait_in_line(replica, session, request);
-        return;
+        return true;
     }
     replica_observe_request(replica, session, request, added, &began_ns);
-    if (call.instead == NULL) return;
-    if (call.is_alone) {
-        immediate = immediate_begin(replica, session, request->silent);
-        reply_error(&immediate.reply, replica_cut_off_text);
-        immediate_end(replica, session, &immediate);
-        return;
-    }
+    if (call.instead == NULL) return true;
     struct request instead = *request;
     instead.command = call.instead;
     instead.args = call.instead_args;
     instead.count = call.instead_count;
     session_write(replica, session, &instead);
+    return true;
 }
 
 static void cancel_in(struct batch *batch, struct session *session) {
@@ -331,23 +333,24 @@ static enum command_place place_of(const struct replica *replica, const struct s
     return command_place_of(command, replica->storages, request->args, request->count);
 }
 
-static void carry_out(struct replica *replica, struct session *session,
+/* False: see run_at_once(). */
+static bool carry_out(struct replica *replica, struct session *session,
                       const struct request *request) {
     const struct command *command = request->command;
     if (is_multi_command(session, command->id)) {
         multi_take(replica, session, request);
-        return;
+        return true;
     }
     if (session->in_multi && !(command->flags & COMMAND_NOT_QUEUED)) {
         multi_queue(replica, session, request);
-        return;
+        return true;
     }
     session_plan(replica, session, request);
     bool is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
     if (UNLIKELY(replica->state < REPLICA_RUNNING) && !is_local &&
         subscriptions_are_early(replica)) {
         run_early(replica, session, request);
-        return;
+        return true;
     }
     switch (place_of(replica, session, request)) {
     case COMMAND_LOG:
@@ -357,12 +360,12 @@ static void carry_out(struct replica *replica, struct session *session,
         session_read(replica, session, request);
         break;
     case COMMAND_SESSION:
-        run_at_once(replica, session, request);
-        break;
+        return run_at_once(replica, session, request);
     case COMMAND_LOCAL:
         take_local(replica, session, request);
         break;
     }
+    return true;
 }
 
 /* False: nothing was done, and the same is to be asked again. */
@@ -380,6 +383,7 @@ static bool route(struct replica *replica, struct session *session, const struct
     session->last_command = request.command;
     const char *text = request.command == NULL ? NULL : why_refused(replica, session, &request);
     if (UNLIKELY(text == session_not_yet)) return false;
+    uint8_t reply_mode = session->reply_mode;
     request.silent = take_silence(session);
     if (UNLIKELY(session->tracking != 0))
         request.is_tracked = session_choose_tracking(session, request.command);
@@ -389,12 +393,15 @@ static bool route(struct replica *replica, struct session *session, const struct
         return true;
     }
     if (request.silent && is_never_silent(session, &request)) request.silent = false;
-    if (text != NULL)
+    if (text != NULL) {
         refuse(replica, session, &request, text);
-    else if (session_is_out_of_context(session, request.command))
+    } else if (session_is_out_of_context(session, request.command)) {
         refuse_subscribed(replica, session, &request);
-    else
-        carry_out(replica, session, &request);
+    } else if (UNLIKELY(!carry_out(replica, session, &request))) {
+        session->reply_mode = reply_mode;
+        session->commands_processed--;
+        return false;
+    }
     return true;
 }
 

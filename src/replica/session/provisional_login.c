@@ -24,9 +24,12 @@ static bool needs_leader(const struct replica *replica, const struct session *se
     return command->place == COMMAND_LOG || (command->flags & COMMAND_WRITE) != 0;
 }
 
-/* ACL SETUSER and CONFIG SET find out only when they run whether they need the log. */
-static bool may_need_leader(const struct command *command) {
-    return command->place == COMMAND_SESSION && (command->flags & COMMAND_ADMIN) != 0;
+const char *provisional_login_await(struct replica *replica, const struct session *session) {
+    bool is_cut_off = replica->known_leader == 0 && replica_is_cut_off(replica);
+    uint64_t waited_us = replica->now.now_us - session->last_active_us;
+    if (!is_cut_off && waited_us < replica->config.unsealed_wait_us) return session_not_yet;
+    replica->statistics.clusterdown_replies++;
+    return replica_cut_off_text;
 }
 
 const char *provisional_login_refusal(struct replica *replica, const struct session *session,
@@ -34,17 +37,10 @@ const char *provisional_login_refusal(struct replica *replica, const struct sess
     /* What such a node still allows is local to it. */
     if (replica->state != REPLICA_RUNNING || replica->is_removed || replica_is_halted(replica))
         return NULL;
-    bool is_cut_off = replica->known_leader == 0 && replica_is_cut_off(replica);
-    if (needs_leader(replica, session, command)) {
-        uint64_t waited_us = replica->now.now_us - session->last_active_us;
-        if (!is_cut_off && waited_us < replica->config.unsealed_wait_us) return session_not_yet;
-        replica->statistics.clusterdown_replies++;
-        return replica_cut_off_text;
-    }
+    if (needs_leader(replica, session, command)) return provisional_login_await(replica, session);
     /* Operators must be able to inspect and stop a node that cannot catch up. */
-    bool is_worth_waiting = replica->known_leader != 0 || (may_need_leader(command) && !is_cut_off);
     bool is_in_time = replica->now.now_us - session->login_us < LOCAL_WAIT_US;
-    return is_worth_waiting && is_in_time ? session_not_yet : NULL;
+    return replica->known_leader != 0 && is_in_time ? session_not_yet : NULL;
 }
 
 void provisional_login_review(struct replica *replica, struct session *session) {

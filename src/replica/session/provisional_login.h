@@ -19,5 +19,7 @@ static inline bool login_is_provisional(const struct replica *replica, struct se
 /* For a provisional login: NULL if the command may run anyway, session_not_yet, or an error. */
 const char *provisional_login_refusal(struct replica *replica, const struct session *session,
                                       const struct command *command);
+/* The same for a command that turns out to need the log when it runs. Never NULL. */
+const char *provisional_login_await(struct replica *replica, const struct session *session);
 /* Users have changed. Requires a provisional login. */
 void provisional_login_review(struct replica *replica, struct session *session);

@@ -147,9 +147,11 @@
         "The maximum time, in seconds, that a shutdown waits to transfer leadership and to reply " \
         "to pending commands.")                                                                    \
     DIRECTIVE(SHUTDOWN_ON_SIGTERM,                                                                 \
-        "With now, SIGTERM makes the process exit without a graceful shutdown.")                   \
+        "With now, SIGTERM makes the process exit without a graceful shutdown. The flags safe "    \
+        "and failover act like the SHUTDOWN options of the same names.")                           \
     DIRECTIVE(SHUTDOWN_ON_SIGINT,                                                                  \
-        "With now, SIGINT makes the process exit without a graceful shutdown.")                    \
+        "With now, SIGINT makes the process exit without a graceful shutdown. The flags safe "     \
+        "and failover act like the SHUTDOWN options of the same names.")                           \
     DIRECTIVE(HZ, "How many times per second periodic tasks run.")                                 \
     DIRECTIVE(DISABLE_THP, "Disable transparent huge pages for the process.")                      \
     DIRECTIVE(JEMALLOC_BG_THREAD,                                                                  \

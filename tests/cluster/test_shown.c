@@ -488,6 +488,34 @@ Test(shown, describes_a_client_at_work, .init = begin, .fini = end) {
     close(fd);
 }
 
+Test(shown, describes_a_client_as_redis_8_does, .init = begin, .fini = end) {
+    cr_assert(ask_is(client, "OK", "CONFIG SET redis-compatibility 8"));
+    fill(1, 1 << 20);
+    int fd = connect_port(cluster->nodes[0].port);
+    static const char begins[] = "CLIENT SETNAME it\r\nWATCH a b\r\n", get[] = "GET fill:0\r\n";
+    cr_assert_eq(send(fd, begins, strlen(begins), MSG_NOSIGNAL), (ssize_t)strlen(begins));
+    AWAIT(line_has("it", " watch=2 "));
+    AWAIT(client_number("it", " tot-net-out=") == 2 * (long long)strlen("+OK\r\n"));
+    cr_expect_eq(client_number("it", " tot-net-in="), (long long)strlen(begins));
+    cr_expect_eq(client_number("it", " tot-cmds="), 2);
+    cr_expect(line_has("it", " io-thread=0 "));
+
+    for (int i = 0; i < 30; i++)
+        cr_assert_eq(send(fd, get, strlen(get), MSG_NOSIGNAL), (ssize_t)strlen(get));
+    AWAIT(client_number("it", " omem-unshared=") > 0);
+    cr_expect(line_has("it", " omem-shared=0 "));
+    close(fd);
+}
+
+Test(shown, counts_expired_keys_and_fields, .init = begin, .fini = end) {
+    static const char *const counters[] = {"expired_fields", "expired_subkeys",
+                                           "expired_subkeys_active"};
+    cr_assert(ask_is(client, "OK", "SET key value PX 1"));
+    freeReplyObject(ask(client, "HSETEX hash PX 1 FIELDS 2 a 1 b 2"));
+    AWAIT(number("expired_keys_active") == 1);
+    for (size_t i = 0; i < COUNT_OF(counters); i++) AWAIT(number(counters[i]) == 2);
+}
+
 Test(shown, flags_a_client_that_goes, .init = begin, .fini = end) {
     redisContext *victim = node_connect(cluster, 0);
     cr_assert(ask_is(victim, "OK", "CLIENT SETNAME victim"));

@@ -250,6 +250,7 @@ Test(number, takes_and_prints_long_doubles_as_incrbyfloat) {
 /* The corpus compares the digits and the layout with Redis 8. */
 Test(number, the_shortest_form_reads_back_equal) {
     enum { SAMPLES = 50000, POWERS = 2047 };
+    int checked = 0;
     struct random random;
     random_init(&random, 1);
     for (uint64_t i = 0; i < SAMPLES; i++) {
@@ -261,5 +262,7 @@ Test(number, the_shortest_form_reads_back_equal) {
         struct bytes printed = bytes_of(text, shortest_double_print(text, value));
         if (!number_parse_double(printed, &read) || read != value)
             cr_assert_fail("%a: %.*s", value, (int)printed.size, printed.data);
+        checked++;
     }
+    cr_expect_gt(checked, SAMPLES * 9 / 10);
 }

@@ -13,6 +13,7 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
+#include "storages/record/bit_operation.h"
 #include "storages/record/record.h"
 
 /* The string under the key, empty if absent; false after WRONGTYPE. */
@@ -264,11 +265,6 @@ static void run_bitpos(struct command_call *call) {
 
 /* --- BITOP ---------------------------------------------------------------------------------- */
 
-/* With the sources X, Y1, Y2 and so on, the newer operations set the bits that are
- *     DIFF    in X and in no Y       DIFF1   in some Y and not in X
- *     ANDOR   in X and in some Y     ONE     in exactly one source */
-enum bit_operation { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT, BIT_DIFF, BIT_DIFF1, BIT_ANDOR, BIT_ONE };
-
 enum { FIRST_SOURCE = 3 };
 
 static bool compares_first_source(enum bit_operation operation) {
@@ -302,79 +298,26 @@ static bool parse_operation(struct command_call *call, enum bit_operation *opera
     return false;
 }
 
-/* result = result OP text, as if the shorter text were filled up with zeros. */
-static void combine(char *result, size_t size, enum bit_operation operation, struct bytes text) {
-    switch (operation) {
-    case BIT_AND:
-    case BIT_ANDOR:
-        for (size_t i = 0; i < text.size; i++)
-            result[i] &= text.data[i];
-        memset(result + text.size, 0, size - text.size);
-        break;
-    case BIT_OR:
-        for (size_t i = 0; i < text.size; i++)
-            result[i] |= text.data[i];
-        break;
-    case BIT_XOR:
-        for (size_t i = 0; i < text.size; i++)
-            result[i] ^= text.data[i];
-        break;
-    case BIT_NOT:
-        for (size_t i = 0; i < text.size; i++)
-            result[i] = (char)~text.data[i];
-        break;
-    case BIT_DIFF: /* For this case and the next, `text` is X and `result` the union of all Y. */
-        for (size_t i = 0; i < text.size; i++)
-            result[i] = (char)(text.data[i] & ~result[i]);
-        memset(result + text.size, 0, size - text.size);
-        break;
-    case BIT_DIFF1:
-        for (size_t i = 0; i < text.size; i++)
-            result[i] &= (char)~text.data[i];
-        break;
-    case BIT_ONE:
-        CHECK(false && "find_single_bits() computes it");
+/* Requires sources whose types have been checked. */
+static void combine_sources(struct command_call *call, enum bit_operation operation, char *result,
+                            size_t size) {
+    uint32_t count = call->count - FIRST_SOURCE;
+    struct bytes *sources = memory_allocate(count * sizeof(*sources));
+    char *scratch = memory_allocate((size_t)count * RECORD_SCRATCH_SIZE);
+    for (uint32_t i = 0; i < count; i++) {
+        bool found = read_text(call, call->args[FIRST_SOURCE + i],
+                               scratch + (size_t)i * RECORD_SCRATCH_SIZE, &sources[i]);
+        CHECK(found);
     }
+    bit_operation_compute(operation, sources, count, result, size);
+    memory_release(scratch);
+    memory_release(sources);
 }
 
-/* Requires a source whose type has been checked. */
-static struct bytes source_text(struct command_call *call, uint32_t at,
-                                char scratch[RECORD_SCRATCH_SIZE]) {
-    struct bytes text;
-    bool found = read_text(call, call->args[at], scratch, &text);
-    CHECK(found);
-    return text;
-}
-
-/* These three write into `size` zeroed bytes. */
-static void fold_sources(struct command_call *call, enum bit_operation operation, char *result,
-                         size_t size) {
-    char scratch[RECORD_SCRATCH_SIZE];
-    for (uint32_t i = FIRST_SOURCE; i < call->count; i++) {
-        bool is_first = i == FIRST_SOURCE && operation != BIT_NOT;
-        combine(result, size, is_first ? BIT_OR : operation, source_text(call, i, scratch));
-    }
-}
-
-static void compare_first_source(struct command_call *call, enum bit_operation operation,
-                                 char *result, size_t size) {
-    char scratch[RECORD_SCRATCH_SIZE];
-    for (uint32_t i = FIRST_SOURCE + 1; i < call->count; i++)
-        combine(result, size, BIT_OR, source_text(call, i, scratch));
-    combine(result, size, operation, source_text(call, FIRST_SOURCE, scratch));
-}
-
-static void find_single_bits(struct command_call *call, char *result, size_t size) {
-    char scratch[RECORD_SCRATCH_SIZE];
-    char *repeated = memory_allocate_zeroed(size);
-    for (uint32_t at = FIRST_SOURCE; at < call->count; at++) {
-        struct bytes text = source_text(call, at, scratch);
-        for (size_t i = 0; i < text.size; i++) {
-            repeated[i] |= (char)(result[i] & text.data[i]);
-            result[i] = (char)((result[i] | text.data[i]) & ~repeated[i]);
-        }
-    }
-    memory_release(repeated);
+/* `combined` counts the bytes of the sources, and `size` those of the result. */
+static uint64_t cost_of_bitop(const struct command_call *call, uint64_t combined, uint64_t size) {
+    if (!command_has_level(call, LEVEL_OF_REDIS_8)) return 2 * COST_KEY + combined / 16 + size / 8;
+    return 4 * COST_KEY + cost_of_bytes(combined) + 2 * cost_of_new_bytes(size);
 }
 
 static void store_result(struct command_call *call, struct bytes result) {
@@ -404,15 +347,9 @@ static void run_bitop(struct command_call *call) {
     }
     if (!allowance_require(call, size)) return;
     if (operation == BIT_AND) combined = (uint64_t)size * (call->count - FIRST_SOURCE);
-    if (operation == BIT_ONE) combined *= 2; /* It updates two strings for each source. */
-    if (!work_try(call, 2 * COST_KEY + combined / 16 + size / 8)) return;
-    char *result = memory_allocate_zeroed(size);
-    if (operation == BIT_ONE)
-        find_single_bits(call, result, size);
-    else if (compares_first_source(operation))
-        compare_first_source(call, operation, result, size);
-    else
-        fold_sources(call, operation, result, size);
+    if (!work_try(call, cost_of_bitop(call, combined, size))) return;
+    char *result = memory_allocate(size);
+    combine_sources(call, operation, result, size);
     store_result(call, bytes_of(result, size));
     memory_release(result);
 }

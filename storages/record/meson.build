@@ -1,4 +1,5 @@
 storages_sources += files(
+  'bit_operation.c',
   'bitmap_commands.c',
   'conditional_commands.c',
   'hyperloglog.c',

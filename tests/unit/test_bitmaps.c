@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
+#include "storages/record/bit_operation.h"
 #include "tests/unit/storages_fixture.h"
 
 Test(bitmaps, single_bits) {
@@ -119,6 +120,53 @@ Test(bitmaps, bitop) {
         {"TYPE list", "+string"},
     };
     RUN_CASES(cases);
+}
+
+static bool expected_bit(enum bit_operation operation, bool first, uint32_t others_set,
+                         uint32_t others) {
+    const bool by_operation[] = {
+        [BIT_AND] = first && others_set == others, [BIT_OR] = first || others_set > 0,
+        [BIT_XOR] = (first + others_set) % 2 == 1, [BIT_NOT] = !first,
+        [BIT_DIFF] = first && others_set == 0,     [BIT_DIFF1] = !first && others_set > 0,
+        [BIT_ANDOR] = first && others_set > 0,     [BIT_ONE] = first + others_set == 1,
+    };
+    return by_operation[operation];
+}
+
+static bool is_set_in(struct bytes text, size_t bit) {
+    return bit / 8 < text.size && ((uint8_t)text.data[bit / 8] >> bit % 8 & 1) != 0;
+}
+
+Test(bitmaps, operations_on_sources_of_unequal_sizes_match_their_definitions) {
+    enum { ROUNDS = 400, SOURCES_MAX = 5 };
+    static const size_t sizes[] = {0, 1, 63, 64, 65, 128, 200};
+    char data[SOURCES_MAX][200], result[200];
+    struct random random;
+    random_init(&random, 1);
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        enum bit_operation operation = (enum bit_operation)(round % (BIT_ONE + 1));
+        uint32_t count =
+            operation == BIT_NOT ? 1 : 1 + (uint32_t)random_below(&random, SOURCES_MAX);
+        struct bytes sources[SOURCES_MAX];
+        size_t size = 0;
+        for (uint32_t i = 0; i < count; i++) {
+            for (size_t at = 0; at < sizeof(data[i]); at++)
+                data[i][at] = (char)random_next(&random);
+            sources[i] = bytes_of(data[i], sizes[random_below(&random, COUNT_OF(sizes))]);
+            if (sources[i].size > size) size = sources[i].size;
+        }
+        struct bytes first = sources[0];
+        bit_operation_compute(operation, sources, count, result, size);
+        uint32_t wrong = 0;
+        for (size_t bit = 0; bit < 8 * size; bit++) {
+            uint32_t others_set = 0;
+            for (uint32_t i = 1; i < count; i++)
+                others_set += is_set_in(sources[i], bit);
+            wrong += is_set_in(bytes_of(result, size), bit) !=
+                     expected_bit(operation, is_set_in(first, bit), others_set, count - 1);
+        }
+        cr_expect_eq(wrong, 0, "round %u", round);
+    }
 }
 
 Test(bitmaps, bitfield) {

@@ -6,10 +6,12 @@
 #include "storages/sorted_set/sorted_set_commands.h"
 
 #include "base/memory.h"
+#include "base/packed.h"
 #include <stdlib.h>
 
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/set/set.h"
 #include "storages/sorted_set/sorted_set.h"
@@ -263,7 +265,44 @@ static void subtract(const struct algebra *algebra, struct sorted_set *result,
     }
 }
 
+/* The packed list of these members, or NULL if they exceed the limits. */
+static struct packed *pack_members(const struct sorted_set *set,
+                                   const struct sorted_set_limits *limits) {
+    if (sorted_set_size(set) > limits->packed_members_max) return NULL;
+    struct packed *packed = packed_create();
+    struct sorted_set_walk walk = sorted_set_walk(set, 0, false);
+    for (struct sorted_set_entry entry; sorted_set_walk_next(&walk, &entry);) {
+        struct packed_value member = packed_value_of(entry.member);
+        struct packed_value score = packed_value_of_double(entry.score + 0.0); /* -0 becomes 0 */
+        if ((int64_t)entry.member.size > limits->packed_size_max ||
+            !packed_fits(packed, packed_value_size(&member) + packed_value_size(&score))) {
+            packed_destroy(packed);
+            return NULL;
+        }
+        packed_append(&packed, &member);
+        packed_append(&packed, &score);
+    }
+    return packed;
+}
+
+/* A union finds and moves members of its result, which takes quadratic time in a packed list. So
+ * the result is built as a table and packed afterwards. */
+static struct sorted_set *unite_then_pack(const struct algebra *algebra) {
+    struct command_call *call = algebra->call;
+    struct sorted_set_limits limits = sorted_set_limits_for(call);
+    struct sorted_set *result = sorted_set_create_for(call);
+    unite(algebra, result, &(struct sorted_set_limits){0, 0});
+    /* An incomplete result must stay too large, so that storing it fails. */
+    struct packed *packed = is_too_large(algebra, result) ? NULL : pack_members(result, &limits);
+    if (packed == NULL) return result;
+    work_add(call->storages, (uint64_t)sorted_set_size(result) * COST_INSERT);
+    sorted_set_destroy(result);
+    return sorted_set_of_packed(packed, storages_hash_seed(call->storages));
+}
+
 static struct sorted_set *compute(struct command_call *call, const struct algebra *algebra) {
+    if (algebra->operation == UNION && algebra->stores && command_has_level(call, LEVEL_OF_REDIS_8))
+        return unite_then_pack(algebra);
     /* What is not stored is never packed: that would lose the sign of a -0, which Redis shows. */
     struct sorted_set_limits limits = {0, 0};
     if (algebra->stores) limits = sorted_set_limits_for(call);

@@ -683,6 +683,20 @@ Test(sorted_sets, adds_infinities_and_zeros) {
     RUN_CASES(cases);
 }
 
+Test(sorted_sets, a_stored_union_is_packed_within_the_limits) {
+    static const struct fixture_case cases[] = {
+        {"ZADD a 1 x 2 7", ":2"},
+        {"ZADD b 5 x 0.5 y", ":2"},
+        {"ZUNIONSTORE d 2 a b", ":3"},
+        {"OBJECT ENCODING d", "\"listpack\""},
+        {"ZRANGE d 0 -1 WITHSCORES", "[\"y\", \"0.5\", \"7\", \"2\", \"x\", \"6\"]"},
+        {"ZADD b 9 a-member-of-more-than-64-bytes-which-a-packed-list-does-not-accept", ":1"},
+        {"ZUNIONSTORE d 2 a b", ":4"},
+        {"OBJECT ENCODING d", "\"skiplist\""},
+    };
+    RUN_CASES(cases);
+}
+
 Test(sorted_sets, takes_sets_as_sources) {
     static const struct fixture_case cases[] = {
         {"SADD s a b c", ":3"},

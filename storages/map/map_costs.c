@@ -5,7 +5,10 @@ uint64_t cost_of_map_lookup(const struct map *map) {
     if (map == NULL) return 0;
     uint64_t size = map_size(map);
     uint64_t cost = map_is_packed(map) ? 4 + size * COST_STEP : cost_of_table_lookup(size);
-    return map_is_extended(map) ? 3 * cost : cost; /* Its position and deadline are needed too. */
+    if (!map_is_extended(map)) return cost;
+    /* The field's position and deadline are needed too. Repeating a lookup in a table is cheap,
+     * because it finds the entry in the CPU's cache. */
+    return map_is_packed(map) ? 3 * cost : cost + COST_KEY;
 }
 
 uint64_t cost_of_map_deadline(const struct map *map) {

@@ -9,6 +9,7 @@ without persistence; Hamok as built and shipped, so it syncs before it replies.
 import argparse
 import os
 import platform
+import re
 import shutil
 import subprocess
 import sys
@@ -20,6 +21,7 @@ import growth
 import limited
 import manual
 import memory
+import newer
 import operations
 import scripting
 import servers
@@ -225,6 +227,7 @@ def measure_throughput(options, report):
 PARTS = {
     "throughput": measure_throughput,
     "families": families.measure_families,
+    "newer": newer.measure_newer,
     "memory": memory.measure_memory,
     "growth": growth.measure_growth,
     "failover": operations.measure_failover,
@@ -318,6 +321,10 @@ def parse_options(arguments):
                         help="what to measure, of " + ",".join(PARTS))
     parser.add_argument("--beside", metavar="SERVER",
                         help="throughput: another build of hamok-server in Redis's place")
+    parser.add_argument("--redis-8", metavar="SERVER", help="newer: the path of Redis 8's server")
+    parser.add_argument("--valkey", metavar="SERVER", help="newer: the path of Valkey 9's server")
+    parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
+                        help="newer: only the cases whose names match, e.g. '^X'")
     parser.add_argument("--failovers", type=int, default=operations.FAILOVERS,
                         help="how many leaders to kill")
     parser.add_argument("--elements", type=int, default=growth.SIZES[-1],

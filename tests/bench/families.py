@@ -9,6 +9,7 @@ PIPELINE = 16
 NUMBERS = 10_000
 GOAL_RATE = 1.0
 GOAL_CPU = 1.0
+EVERYSEC = ("--appendonly", "yes", "--appendfsync", "everysec")
 
 HLL, GEO, STREAM, READ = "visitors", "places", "events", "read"
 
@@ -72,20 +73,23 @@ CASES = (
 )
 
 
+def run_benchmark(cluster, command, requests, numbers):
+    """(requests per second, µs of the server's CPU time per request)."""
+    before = cluster.cpu_s()
+    done = subprocess.run(["redis-benchmark", "-p", str(cluster.nodes[0].port), "-c", str(CLIENTS),
+                           "-n", str(requests), "-P", str(PIPELINE), "-r", str(numbers), "--csv",
+                           *command], capture_output=True, text=True, timeout=120)
+    if done.returncode != 0 or "rror" in done.stderr:
+        raise Void(f"{command[0]} ended with {done.returncode}: {done.stderr.strip()[-200:]}")
+    cpu_us = (cluster.cpu_s() - before) * 1e6 / requests
+    return float(fields(done.stdout.strip().splitlines()[-1])[1]), cpu_us
+
+
 def run_once(cluster, case):
-    """(requests a second, µs of the server's processor time for each)."""
-    node = cluster.nodes[0]
-    with node.connect() as connection:
+    with cluster.nodes[0].connect() as connection:
         connection.call("FLUSHALL")
         connection.load(case.load() if case.load else ())
-    before = cluster.cpu_s()
-    done = subprocess.run(["redis-benchmark", "-p", str(node.port), "-c", str(CLIENTS), "-n",
-                           str(case.requests), "-P", str(PIPELINE), "-r", str(NUMBERS), "--csv",
-                           *case.command], capture_output=True, text=True, timeout=120)
-    if done.returncode != 0 or "rror" in done.stderr:
-        raise Void(f"{case.command[0]} ended with {done.returncode}: {done.stderr.strip()[-200:]}")
-    cpu_us = (cluster.cpu_s() - before) * 1e6 / case.requests
-    return float(fields(done.stdout.strip().splitlines()[-1])[1]), cpu_us
+    return run_benchmark(cluster, case.command, case.requests, NUMBERS)
 
 
 def measure_case(options, report, redis, hamok, case):
@@ -112,8 +116,7 @@ def measure_families(options, report):
     rows = []
     redis = servers.start_redis("everysec")
     try:
-        hamok = servers.start_hamok(options.server, 1, [*options.directive, "--appendonly", "yes",
-                                                        "--appendfsync", "everysec"])
+        hamok = servers.start_hamok(options.server, 1, [*options.directive, *EVERYSEC])
         try:
             for case in CASES:
                 rows.append(measure_case(options, report, redis, hamok, case))

@@ -221,11 +221,11 @@ def answers(node):
         return False
 
 
-def start_redis(syncs=None, directives=()):
+def start_redis(syncs=None, directives=(), program="redis-server"):
     """`syncs`: when its append-only file does, "always" or "everysec". None: it has none."""
     directory = tempfile.mkdtemp(prefix="bench-redis-", dir=DISK)
     (port,) = free_ports(1)
-    command = ["redis-server", "--port", str(port), "--save", "", "--appendonly",
+    command = [program, "--port", str(port), "--save", "", "--appendonly",
                "yes" if syncs else "no", "--appendfsync", syncs or "no", "--dir", directory,
                *directives]
     return Cluster("redis", [Node(command, port, os.path.join(directory, "data"))], directory)

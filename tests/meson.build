@@ -57,6 +57,7 @@ if get_option('tests') and not get_option('fuzzing')
     'lua_power': [lua, libm],
     'lua_random': [lua],
     'lua_libraries': [lua],
+    'deadline_tree': [storages],
     'field_expiry': [storages],
     'map': [storages],
     'members': [raft],

@@ -14,7 +14,7 @@
 #include "storages/structures/field_names.h"
 
 static struct bytes entry_value(const struct map_entry *entry) {
-    return bytes_of(entry_field(entry).data + entry->field_size, entry->value_size);
+    return bytes_of(entry->bytes + entry->field_size, entry->value_size);
 }
 
 static struct bytes entry_key(const void *entry) {
@@ -22,32 +22,23 @@ static struct bytes entry_key(const void *entry) {
 }
 
 static int64_t entry_logical_size(const struct map_entry *entry) {
-    int64_t deadline_size = entry->has_deadline ? MAP_DEADLINE_SIZE : 0;
-    return 16 + deadline_size + (int64_t)entry->field_size + (int64_t)entry->value_size;
+    return 16 + (int64_t)entry->field_size + (int64_t)entry->value_size;
+}
+
+static size_t entry_block_size(size_t field_size, size_t value_size) {
+    return memory_round_up(sizeof(struct map_entry) + field_size + value_size);
 }
 
 static void entry_set_value(struct map_entry *entry, struct bytes value) {
-    entry->value_size = value.size & INT32_MAX;
-    char *text = entry->bytes + entry_place_size(entry) + entry->field_size;
-    if (value.size > 0) memcpy(text, value.data, value.size);
+    entry->value_size = (uint32_t)value.size;
+    if (value.size > 0) memcpy(entry->bytes + entry->field_size, value.data, value.size);
 }
 
 static struct map_entry *entry_create(struct bytes field, struct bytes value) {
     CHECK(field.size <= UINT32_MAX / 2 && value.size <= UINT32_MAX / 2);
-    struct map_entry *entry = memory_allocate(entry_block_size(0, field.size, value.size));
-    *entry = (struct map_entry){.field_size = field.size & INT32_MAX};
+    struct map_entry *entry = memory_allocate(entry_block_size(field.size, value.size));
+    entry->field_size = (uint32_t)field.size;
     if (field.size > 0) memcpy(entry->bytes, field.data, field.size);
-    entry_set_value(entry, value);
-    return entry;
-}
-
-/* A new entry that differs from `old` only in its value. */
-static struct map_entry *entry_with_value(const struct map_entry *old, struct bytes value) {
-    CHECK(value.size <= UINT32_MAX / 2);
-    size_t place_size = entry_place_size(old);
-    struct map_entry *entry =
-        memory_allocate(entry_block_size(place_size, old->field_size, value.size));
-    memcpy(entry, old, sizeof(*old) + place_size + old->field_size);
     entry_set_value(entry, value);
     return entry;
 }
@@ -307,11 +298,11 @@ static bool set_table(struct map *map, struct bytes field, struct bytes value) {
     struct map_entry *entry = table_at(map->table, position);
     table_touch(map->table, position);
     table_add_logical_size(map->table, (int64_t)value.size - (int64_t)entry->value_size);
-    if (entry_block_size(entry_place_size(entry), field.size, entry->value_size) ==
-        entry_block_size(entry_place_size(entry), field.size, value.size)) {
+    if (entry_block_size(field.size, entry->value_size) ==
+        entry_block_size(field.size, value.size)) {
         entry_set_value(entry, value);
     } else {
-        memory_release(table_replace(map->table, position, entry_with_value(entry, value)));
+        memory_release(table_replace(map->table, position, entry_create(field, value)));
     }
     return false;
 }
@@ -420,8 +411,12 @@ static bool class_destroy_some(void *value, uint64_t *budget) {
 }
 
 static void class_fill_holes(void *value) {
-    struct map *map = map_pairs(value);
-    if (map->packed == NULL) table_fill_holes(map->table);
+    struct map *map = value;
+    if (map_is_packed(map)) return;
+    if (map_is_extended(map))
+        extended_map_fill_holes(map);
+    else
+        table_fill_holes(map->table);
 }
 
 static void *class_copy(const void *value) {

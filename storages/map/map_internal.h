@@ -8,12 +8,14 @@
 #include "base/memory.h"
 #include "storages/keyspace/field_schedule.h"
 #include "storages/map/map.h"
+#include "storages/structures/deadline_tree.h"
 
 struct map {
     union {
-        struct packed *packed;       /* NULL once it is a table */
-        uint64_t *deadline_codes;    /* extended and packed: map_deadline_code() by position */
-        struct deadline_heap *heaps; /* extended table: of entries; two, indexed by is_date */
+        struct packed *packed;      /* NULL once it is a table */
+        uint64_t *deadline_codes;   /* extended and packed: map_deadline_code() by position */
+        uint64_t only_code;         /* in their place if the map has at most one field */
+        struct deadline_tree *tree; /* extended table: the same codes */
     };
     union {
         struct field_names *names; /* while packed: of the first fields */
@@ -31,9 +33,8 @@ struct map_extension {
 };
 
 struct map_entry {
-    uint32_t field_size : 31, has_deadline : 1;
-    uint32_t value_size : 31, is_date : 1;
-    char bytes[]; /* with a deadline its place in the heap; then the field, then the value */
+    uint32_t field_size, value_size;
+    char bytes[]; /* the field, then the value */
 };
 
 static inline bool map_is_extended(const struct map *map) {
@@ -48,29 +49,17 @@ static inline struct map *map_pairs(const struct map *map) {
     return map_is_extended(map) ? &map_extension(map)->pairs : (struct map *)(uintptr_t)map;
 }
 
-static inline size_t entry_place_size(const struct map_entry *entry) {
-    return entry->has_deadline * sizeof(uint32_t);
-}
-
 static inline struct bytes entry_field(const struct map_entry *entry) {
-    return bytes_of(entry->bytes + entry_place_size(entry), entry->field_size);
+    return bytes_of(entry->bytes, entry->field_size);
 }
-
-static inline size_t entry_block_size(size_t place_size, size_t field_size, size_t value_size) {
-    return memory_round_up(sizeof(struct map_entry) + place_size + field_size + value_size);
-}
-
-/* Logical sizes in bytes (item_class.logical_size): of a deadline in a table, and of an extension.
- */
-enum { MAP_DEADLINE_SIZE = 20, MAP_EXTENSION_SIZE = 48 };
 
 /* --- map_deadlines.c: what map.c does differently for an extended map ------------------------- */
 
 bool extended_map_delete(struct map *map, struct bytes field, bool leave_hole);
+void extended_map_fill_holes(struct map *map);
 /* Gives `copy`, which has the same pairs without holes, the deadlines of `map`. */
 void extended_map_copy_deadlines(struct map *copy, const struct map *map);
-/* Frees the deadlines, in pieces. True when that is done and the map is no longer extended. The
- * entries of a table are then only fit to be destroyed. */
+/* Frees the deadlines, in pieces. True when that is done and the map is no longer extended. */
 bool extended_map_release_some(struct map *map, uint64_t *budget);
 /* Both count only what the pairs do not. */
 uint64_t extended_map_logical_size(const struct map *map);

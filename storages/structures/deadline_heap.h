@@ -1,4 +1,4 @@
-/* deadline_heap.h: a 4-ary min-heap of things that expire: keys, hashes or hash fields.
+/* deadline_heap.h: a 4-ary min-heap of things that expire: keys, or hashes with expiring fields.
  *
  * Members are ordered by rank and then by name. That is a total order of replicated state alone, so
  * every node expires them in the same sequence, also one that built its heap from a snapshot.

@@ -1,6 +1,7 @@
 storages_sources += files(
   'block_view.c',
   'deadline_heap.c',
+  'deadline_tree.c',
   'field_names.c',
   'pause.c',
   'watch_ring.c',

@@ -229,6 +229,7 @@ PARTS = {
     "families": families.measure_families,
     "newer": newer.measure_newer,
     "memory": memory.measure_memory,
+    "field-memory": memory.measure_field_memory,
     "growth": growth.measure_growth,
     "failover": operations.measure_failover,
     "transfer": operations.measure_transfer,
@@ -321,7 +322,7 @@ def parse_options(arguments):
                         help="what to measure, of " + ",".join(PARTS))
     parser.add_argument("--beside", metavar="SERVER",
                         help="throughput: another build of hamok-server in Redis's place")
-    parser.add_argument("--redis-8", metavar="SERVER", help="newer: the path of Redis 8's server")
+    parser.add_argument("--redis-8", metavar="SERVER", help="the path of Redis 8's server")
     parser.add_argument("--valkey", metavar="SERVER", help="newer: the path of Valkey 9's server")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
                         help="newer: only the cases whose names match, e.g. '^X'")
@@ -361,6 +362,7 @@ def main(arguments):
     print(machine(), flush=True)
     rows_by_part = {}
     for part in options.parts:
+        report.last_rows = []  # stays empty if the part is skipped
         PARTS[part](options, report)
         rows_by_part[part] = report.last_rows
     report.judge_all()

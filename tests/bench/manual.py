@@ -14,10 +14,11 @@ COLUMNS = {
     "transfer": ["Cause", "Median ms", "Longest ms"],
     "snapshot": ["Nodes", "Command", "Normally, ms", "During the snapshot, ms", "Ratio"],
     "memory": ["Data", "Redis", "Hamok", "Ratio"],
+    "field-memory": ["Data", "Redis 8.8", "Hamok", "Ratio"],
     "restart": ["Redis", "Hamok", "Ratio"],
 }
 # Columns that are shown without quartiles, to keep the page readable.
-MEDIAN_ONLY = {"throughput": {3, 4, 6, 7}, "memory": {1, 2}}
+MEDIAN_ONLY = {"throughput": {3, 4, 6, 7}, "memory": {1, 2}, "field-memory": {1, 2}}
 
 
 def table(part, rows):
@@ -37,7 +38,7 @@ def update(rows_by_part, bars, machine):
     """Replaces the blocks of the parts that were measured, and the chart if there are bars."""
     page = with_block(PAGE.read_text(encoding="utf-8"), "machine", f"Measured on {machine}.")
     for part, rows in rows_by_part.items():
-        if part in COLUMNS:
+        if part in COLUMNS and rows:
             page = with_block(page, part, table(part, rows))
     PAGE.write_text(page, encoding="utf-8")
     if bars:

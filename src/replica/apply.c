@@ -61,8 +61,9 @@ struct apply {
     uint64_t group_began_ns;
     struct command_record group_guard; /* count is 0 until it has been applied */
     bool group_waits_for_guard, group_is_guarded, group_is_skipped;
-    bool has_skips;  /* the log has decided something about this entry */
-    bool is_tracked; /* what the session's record, or its group, reads is noted */
+    bool group_has_own; /* otherwise session->own may belong to a later group of the pipeline */
+    bool has_skips;     /* the log has decided something about this entry */
+    bool is_tracked;    /* what the session's record, or its group, reads is noted */
 };
 
 /* --- one command -------------------------------------------------------------------------------
@@ -192,9 +193,10 @@ static void observe_exec(struct apply *apply) {
     apply->began_ns = 0;
 }
 
-/* A HELLO of the group changes it: when it was queued, or only now. */
+/* A HELLO of the group changes it: when it was queued, or only now. Without such a command in the
+ * group, the session may already have the protocol of a HELLO later in the pipeline. */
 static uint8_t protocol_in_group(const struct apply *apply, const struct command_record *record) {
-    bool changes_now = apply->group_is_guarded && apply->group_session != NULL;
+    bool changes_now = apply->group_has_own && apply->group_session != NULL;
     return changes_now ? apply->group_session->protocol : record->flags & RECORD_PROTOCOL;
 }
 
@@ -228,6 +230,7 @@ static void apply_guard(struct apply *apply, const struct command_record *record
 static void apply_in_group(struct apply *apply, const struct command_record *record) {
     struct replica *replica = apply->replica;
     apply->group_left--;
+    apply->group_has_own |= record->id == RECORD_OWN;
     struct reply *reply = &apply->group_reply;
     if (record->id == RECORD_CANCELLED) {
         /* The whole group is: its client is gone. */
@@ -266,7 +269,7 @@ static void apply_in_group(struct apply *apply, const struct command_record *rec
         observe_exec(apply);
         apply->group_session->group_cases.size = 0;
         buffer_trim(&apply->group_session->group_cases);
-        session_drop_own(apply->group_session);
+        if (apply->group_has_own) session_drop_own(apply->group_session);
         if (apply->group_is_guarded) apply->group_session->tracking &= (uint8_t)~TRACKING_CHOSEN;
         session_pump(replica, apply->group_session);
         session_let_go(apply->group_session);
@@ -369,6 +372,7 @@ static void apply_record(struct apply *apply, const struct command_record *recor
         apply->group_is_guarded = (record->flags & RECORD_GUARDED) != 0;
         apply->group_waits_for_guard = apply->group_is_guarded && !omitted;
         apply->group_is_skipped = omitted;
+        apply->group_has_own = false;
         apply->group_guard.count = 0;
         if (!apply->group_is_guarded && !omitted) reply_array(&reply, record->count);
         apply->group_left = record->count;

@@ -153,6 +153,17 @@ static const struct {
      {{'a', "SELECT 1\r\nSET k 1\r\nMULTI\r\nSELECT 2\r\nEXEC NX k\r\nEXISTS k\r\n",
        "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n" NIL ":1\r\n"},
       {'a', "MULTI\r\nSELECT 2\r\nEXEC XX k\r\nEXISTS k\r\n", "+OK\r\n+QUEUED\r\n" DONE ":0\r\n"}}},
+    {"local commands of a conditional transaction, behind other pipelined transactions",
+     {{'a', "MULTI\r\nSET k 1\r\nEXEC\r\nMULTI\r\nSELECT 1\r\nEXEC XX k\r\nEXISTS k\r\n",
+       "+OK\r\n+QUEUED\r\n" DONE "+OK\r\n+QUEUED\r\n" DONE ":0\r\n"},
+      {'a', "MULTI\r\nEXEC XX k\r\nMULTI\r\nSELECT 0\r\nEXEC NX k\r\nEXISTS k\r\n",
+       "+OK\r\n" NIL "+OK\r\n+QUEUED\r\n" DONE ":1\r\n"}}},
+    {"HELLO changes only the replies that follow it",
+     {{'a', "WATCH k\r\nMULTI\r\nGET k\r\nEXEC\r\nHELLO 3\r\n",
+       "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n+OK\r\n"},
+      {'a', "MULTI\r\nGET k\r\nEXEC NX k\r\nHELLO 2\r\n", "+OK\r\n+QUEUED\r\n*1\r\n_\r\n+OK\r\n"},
+      {'a', "MULTI\r\nGET k\r\nHELLO 3\r\nGET k\r\nEXEC NX k\r\n",
+       "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n$-1\r\n+OK\r\n_\r\n"}}},
     {"an expired key is absent for conditions",
      {{'b', "SET k 1 PX 50\r\n", "+OK\r\n"},
       {' ', "51", NULL},
@@ -167,17 +178,26 @@ static void run_select(struct command_call *call) {
     ((struct session *)call->session)->db = (uint8_t)(call->args[1].data[0] - '0');
     reply_ok(call->reply);
 }
-static const struct command select_command = {.id = 998,
-                                              .name = "select",
-                                              .run = run_select,
-                                              .arity = 2,
-                                              .place = COMMAND_SESSION,
-                                              .flags = COMMAND_SELECTS};
-static const struct command_family select_family = {&select_command, 1};
+
+static void run_hello(struct command_call *call) {
+    ((struct session *)call->session)->protocol = (uint8_t)(call->args[1].data[0] - '0');
+    reply_ok(call->reply);
+}
+
+static const struct command session_commands[] = {
+    {.id = 998,
+     .name = "select",
+     .run = run_select,
+     .arity = 2,
+     .place = COMMAND_SESSION,
+     .flags = COMMAND_SELECTS},
+    {.id = 997, .name = "hello", .run = run_hello, .arity = 2, .place = COMMAND_SESSION},
+};
+static const struct command_family session_family = {session_commands, COUNT_OF(session_commands)};
 
 static void begin(uint32_t count) {
     replica_box_init(&box, count);
-    command_registry_add(box.registry, &select_family);
+    command_registry_add(box.registry, &session_family);
     replica_box_start(&box);
     for (int i = 0; i < 100; i++) {
         bool is_reached = true;
@@ -335,6 +355,25 @@ Test(watch, a_watch_that_was_refused_is_lost, .fini = end) {
     replica_box_run(&box, SECOND);
     send(client, "MULTI\r\nSET mine 1\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n" NIL);
     send(client, "MULTI\r\nSET mine 1\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n" DONE);
+    box_client_close(&box, client);
+}
+
+Test(watch, a_refused_transaction_leaves_no_local_commands_behind, .fini = end) {
+    begin(3);
+    uint32_t node = replica_box_leader(&box) % 3 + 1;
+    struct box_client *client = replica_box_client(&box, node);
+    send(client, "SET k 1\r\nWATCH k\r\n", "+OK\r\n+OK\r\n");
+    box.cut[node] = true;
+    replica_box_run(&box, 2 * SECOND);
+    box_client_send(&box, client, "MULTI\r\nSELECT 1\r\nEXEC\r\n");
+    replica_box_run(&box, 10 * SECOND);
+    cr_expect(box_client_expect(
+        &box, client,
+        "+OK\r\n+QUEUED\r\n-CLUSTERDOWN no leader is known to this node: not executed\r\n"));
+    box.cut[node] = false;
+    replica_box_run(&box, 5 * SECOND);
+    send(client, "WATCH k\r\nMULTI\r\nSELECT 0\r\nEXEC\r\nEXISTS k\r\n",
+         "+OK\r\n+OK\r\n+QUEUED\r\n" DONE ":1\r\n");
     box_client_close(&box, client);
 }
 

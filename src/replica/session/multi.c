@@ -222,6 +222,7 @@ static void append_guarded(struct replica *replica, struct session *session,
     bool matters = false;
     struct bytes rest = buffer_bytes(&session->multi);
     struct queued queued;
+    session_drop_own(session); /* left by a group that was refused before it was applied */
     append_guard(replica, session, exec);
     while (multi_next(replica, session, &rest, &queued)) {
         const struct request *request = &queued.request;

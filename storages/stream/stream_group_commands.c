@@ -438,7 +438,12 @@ static void run_xclaim(struct command_call *call) {
         good = parse_claim_option(call, &at, &claim, &last);
     if (good) {
         if (stream_id_compare(last, claim.group->last) > 0) claim.group->last = last;
-        begin_claim(call, &claim);
+        /* A rewritten AOF declares a consumer only by its pending entries, which may be deleted.
+         * Unlike a logged XCLAIM, such a command has no LASTID. */
+        if (call->is_imported && stream_id_equal(last, stream_id_min))
+            visit_consumer(call, &claim);
+        else
+            begin_claim(call, &claim);
         claim_ids(call, &claim, ids, count);
         stream_note_claimable(call, call->args[1]);
     }

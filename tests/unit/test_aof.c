@@ -172,6 +172,18 @@ Test(aof, a_field_named_time_is_no_time, .init = begin, .fini = end) {
     cr_expect_eq(stream_consumer_find(group, BYTES("c"))->seen_ms, 0);
 }
 
+/* As BGREWRITEAOF writes a consumer whose only pending entry was deleted. */
+Test(aof, a_consumer_outlives_its_deleted_entries, .init = begin, .fini = end) {
+    static const char file[] =
+        "*6\r\n$6\r\nXGROUP\r\n$6\r\nCREATE\r\n$1\r\ns\r\n$1\r\ng\r\n$1\r\n1\r\n$8\r\nMKSTREAM\r\n"
+        "*12\r\n$6\r\nXCLAIM\r\n$1\r\ns\r\n$1\r\ng\r\n$1\r\nc\r\n$1\r\n0\r\n$3\r\n1-0\r\n"
+        "$4\r\nTIME\r\n$1\r\n5\r\n$10\r\nRETRYCOUNT\r\n$1\r\n1\r\n$6\r\nJUSTID\r\n$5\r\nFORCE\r\n";
+    cr_assert_str_eq(read_file(bytes_of_text(file), 64), "s");
+    const struct stream *stream = item_value(keyspace_physical(storages, 0, BYTES("s")));
+    const struct stream_group *group = stream_group_find(stream->groups, BYTES("g"));
+    cr_expect_not_null(stream_consumer_find(group, BYTES("c")));
+}
+
 #define XADD_IDMP(size, id)                                                                        \
     "*8\r\n$4\r\nxadd\r\n$1\r\ns\r\n$4\r\nIDMP\r\n$1\r\np\r\n$1\r\ni\r\n$" size "\r\n" id          \
     "\r\n$1\r\nf\r\n$1\r\nv\r\n"

@@ -82,7 +82,8 @@ Test(user_files, have_lines_in_redis_conf) {
         {"user b #12", "Error in user declaration 'b': The password hash must be exactly 64 "
                        "characters and contain only lowercase hexadecimal characters"},
         {"user b +foo", "Error in user declaration 'b': Error in applying operation '+foo': "
-                        "Unknown command or category name in ACL"},
+                        "Unknown command or category name in ACL: correct the name, or remove the "
+                        "rule if it names a module's command, because modules are not supported"},
         {"user \"b c\" on", "Spaces not allowed in ACL usernames"},
     };
     struct config_words words = {0};

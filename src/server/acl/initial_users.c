@@ -76,6 +76,7 @@ static bool read_users(struct server *server, struct log_arguments *users, struc
     if (name[0] == '\0') user_lines_add(&server->config, users);
     bool implies_default = false;
     bool is_good = name[0] == '\0' || user_files_read(name, &by, users, &implies_default, &wrong);
+    if (!is_good) user_lines_add_remedy(&wrong);
     server->initial_users->named = users->count - implies_default;
     log_arguments_end(users);
     const struct bytes *line = line_of_default(users);

@@ -29,3 +29,10 @@ void user_lines_add(const struct config *config, struct log_arguments *arguments
     config_words_clear(&words);
     buffer_clear(&line);
 }
+
+void user_lines_add_remedy(struct buffer *error) {
+    struct bytes cause = BYTES("Unknown command or category");
+    if (memmem(error->data, error->size, cause.data, cause.size) == NULL) return;
+    buffer_append_bytes(error, BYTES(": correct the name, or remove the rule if it names a "
+                                     "module's command, because modules are not supported"));
+}

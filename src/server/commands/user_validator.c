@@ -33,10 +33,12 @@ static bool check_user(void *context, const struct config_words *words, struct b
     struct user user;
     user_lines_print(words->at + 1, words->count - 1, &line);
     bool is_right = user_line_read(buffer_bytes(&line), &by, &user, &complaint);
-    if (!is_right)
+    if (!is_right) {
+        user_lines_add_remedy(&complaint);
         buffer_append_format(error, "Error in user declaration '%.*s': %.*s",
                              (int)words->at[1].size, words->at[1].data, (int)complaint.size,
                              complaint.data);
+    }
     user_clear(&user);
     buffer_clear(&line);
     buffer_clear(&complaint);

@@ -35,8 +35,8 @@ struct topic *topic_open(struct emitter *emitter, enum topic_kind kind, struct b
     struct topic *topic = table_get(emitter->topics[kind], name);
     if (topic != NULL) return topic;
     topic = memory_allocate(sizeof(*topic) + name.size);
-    topic->subscribers = table_create(subscriber_key, emitter->hash_seed);
-    topic->size = name.size;
+    *topic = (struct topic){.subscribers = table_create(subscriber_key, emitter->hash_seed),
+                            .size = (uint32_t)name.size};
     if (name.size > 0) memcpy(topic->name, name.data, name.size);
     (void)table_add(emitter->topics[kind], topic);
     return topic;
@@ -93,10 +93,12 @@ static void note_change(struct emitter *emitter, struct subscriber_id id, enum t
     value = hash_chain(value, (uint64_t)kind * 2 + added);
     value = hash_chain(value, hash_bytes(name, 0));
     *emitter->rolling_digest = hash_chain(*emitter->rolling_digest, value);
-    if (kind != TOPIC_CHANNEL) return;
-    struct subscription_event event = {.type = added ? SUBSCRIPTION_ADDED : SUBSCRIPTION_REMOVED,
-                                       .subscriber = id,
-                                       .channel = name};
+}
+
+static void announce(const struct emitter *emitter, enum subscription_change type,
+                     struct subscriber_id id, const struct topic *channel) {
+    struct subscription_event event = {
+        .type = type, .subscriber = id, .channel = topic_key(channel)};
     emitter->observer.notify(emitter->observer.storages, &event);
 }
 
@@ -108,12 +110,23 @@ void emitter_subscribe(struct emitter *emitter, struct subscriber_id id, enum to
     (void)table_add(subscriber->topics[kind], topic);
     (void)table_add(topic->subscribers, subscriber);
     note_change(emitter, id, kind, name, true);
+    if (kind == TOPIC_CHANNEL) announce(emitter, SUBSCRIPTION_ADDED, id, topic);
+}
+
+/* Undoes this subscriber's share of count_departures(). */
+static void announce_departure(const struct emitter *emitter, struct subscriber_id id,
+                               struct topic *channel) {
+    if (!channel->omits_departures) announce(emitter, SUBSCRIPTION_REMOVED, id, channel);
+    if (channel->departures > 0 && --channel->departures == 0) channel->omits_departures = false;
 }
 
 static void topic_leave(struct emitter *emitter, enum topic_kind kind, struct topic *topic,
                         struct subscriber *subscriber) {
     note_change(emitter, subscriber->id, kind, topic_key(topic), false);
-    if (kind == TOPIC_CHANNEL) metadata_store(emitter, subscriber, topic, BYTES(""));
+    if (kind == TOPIC_CHANNEL) {
+        announce_departure(emitter, subscriber->id, topic);
+        metadata_store(emitter, subscriber, topic, BYTES(""));
+    }
     take_out(topic->subscribers, subscriber_key(subscriber));
     take_out(subscriber->topics[kind], topic_key(topic));
     if (table_size(topic->subscribers) > 0) return;
@@ -153,7 +166,21 @@ void emitter_remove_client(struct emitter *emitter, uint64_t origin, uint64_t cl
     if (subscriber != NULL) subscriber_leave_all(emitter, subscriber);
 }
 
+static void count_departures(const struct emitter *emitter, const struct subscriber *subscriber) {
+    const struct table *channels = subscriber->topics[TOPIC_CHANNEL];
+    for (uint32_t i = 0; i < table_size(channels); i++) {
+        struct topic *channel = table_at(channels, i);
+        if (++channel->departures != DEPARTURES_LISTED_MAX + 1) continue;
+        channel->omits_departures = true;
+        announce(emitter, SUBSCRIPTION_ORIGIN_LOST, subscriber->id, channel);
+    }
+}
+
 void emitter_remove_origin(struct emitter *emitter, uint64_t origin) {
+    for (uint32_t at = 0; at < table_size(emitter->subscribers); at++) {
+        const struct subscriber *subscriber = table_at(emitter->subscribers, at);
+        if (subscriber->id.origin == origin) count_departures(emitter, subscriber);
+    }
     for (uint32_t at = table_size(emitter->subscribers); at-- > 0;) {
         struct subscriber *subscriber = table_at(emitter->subscribers, at);
         if (subscriber->id.origin == origin) subscriber_leave_all(emitter, subscriber);

@@ -12,9 +12,21 @@ struct subscriber_id {
     uint64_t origin, client;
 };
 
+/* A closed origin with more subscribers on a channel gets one SUBSCRIPTION_ORIGIN_LOST instead of a
+ * SUBSCRIPTION_REMOVED for each. Otherwise one entry would produce subscribers times listeners
+ * messages. */
+enum { DEPARTURES_LISTED_MAX = 32 };
+
+enum subscription_change {
+    SUBSCRIPTION_ADDED,
+    SUBSCRIPTION_REMOVED,
+    SUBSCRIPTION_UPDATED,
+    SUBSCRIPTION_ORIGIN_LOST, /* all subscribers with the origin of the event's subscriber */
+};
+
 /* A change to a subscription to a channel, other than a pattern or a sharded channel. */
 struct subscription_event {
-    enum { SUBSCRIPTION_ADDED, SUBSCRIPTION_REMOVED, SUBSCRIPTION_UPDATED } type;
+    enum subscription_change type;
     struct subscriber_id subscriber;
     struct bytes channel;
     struct bytes metadata; /* UPDATED: the new value */
@@ -51,7 +63,9 @@ bool emitter_load_end(const struct emitter *emitter) MUST_USE;
 
 struct topic {
     struct table *subscribers; /* by id */
-    size_t size;
+    /* Both are zero outside of emitter_remove_origin(). */
+    uint32_t departures : 31, omits_departures : 1;
+    uint32_t size;
     char name[];
 };
 

@@ -20,7 +20,7 @@ enum {
 static void save_topic(const struct topic *topic, int kind, struct buffer *out) {
     buffer_append_byte(out, 'T');
     buffer_append_byte(out, (char)kind);
-    buffer_append_u32(out, (uint32_t)topic->size);
+    buffer_append_u32(out, topic->size);
     buffer_append_bytes(out, topic_key(topic));
 }
 

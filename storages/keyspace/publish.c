@@ -72,10 +72,12 @@ static void describe(const struct emitter *emitter, const struct subscription_ev
                      struct buffer *text) {
     static const char *const names[] = {[SUBSCRIPTION_ADDED] = "subscribe",
                                         [SUBSCRIPTION_REMOVED] = "unsubscribe",
-                                        [SUBSCRIPTION_UPDATED] = "meta"};
-    buffer_append_format(text, "%s %u %" PRIu64, names[event->type],
-                         emitter_node_of(emitter, event->subscriber.origin),
-                         event->subscriber.client);
+                                        [SUBSCRIPTION_UPDATED] = "meta",
+                                        [SUBSCRIPTION_ORIGIN_LOST] = "lost"};
+    buffer_append_format(text, "%s %u", names[event->type],
+                         emitter_node_of(emitter, event->subscriber.origin));
+    if (event->type == SUBSCRIPTION_ORIGIN_LOST) return;
+    buffer_append_format(text, " %" PRIu64, event->subscriber.client);
     if (event->type != SUBSCRIPTION_UPDATED) return;
     buffer_append_byte(text, ' ');
     buffer_append_bytes(text, event->metadata);

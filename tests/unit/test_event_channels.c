@@ -7,6 +7,7 @@
 
 #include "src/replica/state/replica_internal.h"
 #include "storages/acl/users.h"
+#include "storages/emitter/emitter_internal.h"
 #include "tests/unit/replica_box.h"
 
 enum { SECOND = 1000 * 1000 };
@@ -192,6 +193,32 @@ Test(event_channels, announce_the_subscribers_of_a_restarted_node) {
     kill_with_node(&member);
     replica_box_boot(&box, name.node);
     expect_event("unsubscribe", name, "");
+}
+
+Test(event_channels, summarize_many_subscribers_of_a_dead_node) {
+    struct box_client *crowd[DEPARTURES_LISTED_MAX];
+    uint32_t node = member->node;
+    join_room();
+    run(other, "SUBSCRIBE room\r\n");
+    for (size_t i = 0; i < COUNT_OF(crowd); i++) {
+        crowd[i] = connect_to(node);
+        box_client_send(&box, crowd[i], "SUBSCRIBE room\r\n");
+    }
+    replica_box_run(&box, SECOND);
+    watcher->replies.size = 0;
+    box.cut[node] = true;
+    for (size_t i = 0; i < COUNT_OF(crowd); i++)
+        disconnect(&crowd[i]);
+    kill_with_node(&member);
+    replica_box_boot(&box, node);
+
+    struct buffer expected = {0};
+    add_message(&expected, "__pubsub__:room", "lost %u", node);
+    expect_exactly(watcher, &expected);
+    expect_silence(watcher);
+    expect_only_subscriber(watcher, name_of(other), "");
+    run(other, "UNSUBSCRIBE room\r\n");
+    expect_event("unsubscribe", name_of(other), "");
 }
 
 Test(event_channels, metadata_is_in_snapshots) {

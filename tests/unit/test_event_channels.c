@@ -177,6 +177,19 @@ Test(event_channels, a_resp2_client_sets_metadata_in_a_transaction) {
     expect_only_subscriber(other, name_of(member), "x");
 }
 
+Test(event_channels, a_subscription_of_a_guarded_transaction_ends_with_its_client) {
+    static const char *const requests[] = {"WATCH k\r\nMULTI\r\nSUBSCRIBE room\r\nEXEC\r\n",
+                                           "MULTI\r\nSUBSCRIBE room\r\nEXEC NX k\r\n"};
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        struct subscriber_name name = name_of(member);
+        run(member, requests[i]);
+        expect_event("subscribe", name, "");
+        disconnect(&member);
+        expect_event("unsubscribe", name, "");
+        member = connect_to(name.node);
+    }
+}
+
 Test(event_channels, announce_the_subscribers_of_a_dead_node) {
     struct subscriber_name name = name_of(member);
     join_room();

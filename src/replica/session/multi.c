@@ -6,6 +6,7 @@
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/tracking.h"
+#include "storages/emitter/emitter.h"
 
 /* Literals stand in the log: a group's long ones end where its body has this size. */
 enum { LITERALS_UNTIL_BYTES = 256 << 20 };
@@ -214,6 +215,10 @@ static void append_guard(struct replica *replica, const struct session *session,
     buffer_clear(&text);
 }
 
+static bool begins_subscription(const struct command *command) {
+    return (command->flags & COMMAND_SUBSCRIBES) != 0 && !emitter_subscribing(command).ends;
+}
+
 /* If the guard fails nothing of the group may have been done, on this node either, and
  * what the client sent behind it must find that: so it waits where it matters. */
 static void append_guarded(struct replica *replica, struct session *session,
@@ -235,6 +240,8 @@ static void append_guarded(struct replica *replica, struct session *session,
         } else {
             append_record(replica, session, request);
         }
+        /* It is planned only in the apply, but the client may disconnect before that. */
+        session->subscribed_ever |= begins_subscription(request->command);
         matters |= queued.is_local || (request->command->flags & COMMAND_PUBSUB) != 0;
         memory_release(queued.args);
     }

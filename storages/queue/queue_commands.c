@@ -179,6 +179,15 @@ static void run_lrange(struct command_call *call) {
     }
 }
 
+/* A count whose sign is a direction. Redis 8 rejects the one value that it cannot negate. */
+static bool read_directed_count(struct command_call *call, uint32_t at, int64_t *count) {
+    if (!command_integer(call, at, count)) return false;
+    if (*count != INT64_MIN || !storages_replies_as_redis_8(call->storages)) return true;
+    reply_error(call->reply, "ERR value is out of range, value must between "
+                             "-9223372036854775807 and 9223372036854775807");
+    return false;
+}
+
 struct lpos_options {
     int64_t rank;     /* which match to begin with, never negative */
     int64_t count;    /* matches wanted, 0 all, -1 one that is not put into an array */
@@ -191,12 +200,7 @@ static bool parse_lpos_options(struct command_call *call, struct lpos_options *o
     for (uint32_t at = 3; at < call->count; at += 2) {
         bool has_value = at + 1 < call->count;
         if (has_value && command_option(call, at, "rank")) {
-            if (!command_integer(call, at + 1, &options->rank)) return false;
-            if (options->rank == INT64_MIN && storages_replies_as_redis_8(call->storages)) {
-                reply_error(call->reply, "ERR value is out of range, value must between "
-                                         "-9223372036854775807 and 9223372036854775807");
-                return false;
-            }
+            if (!read_directed_count(call, at + 1, &options->rank)) return false;
             if (options->rank == 0) {
                 reply_error(call->reply,
                             "ERR RANK can't be zero: use 1 to start from the first match, 2 from "
@@ -300,7 +304,7 @@ static void run_ltrim(struct command_call *call) {
 
 static void run_lrem(struct command_call *call) {
     int64_t wanted;
-    if (!command_integer(call, 2, &wanted)) return;
+    if (!read_directed_count(call, 2, &wanted)) return;
     struct opened_queue opened;
     if (!queue_open(call, call->args[1], &opened)) return;
     if (opened.item == NULL) {

@@ -381,3 +381,17 @@ Test(queues, large_items_keep_their_bytes_on_every_way) {
     cr_expect_str_eq(fixture_run_args(fixture, find, COUNT_OF(find)), ":0");
     fixture_destroy(fixture);
 }
+
+Test(queues, redis_8_rejects_a_count_that_cannot_be_negated) {
+    static const char out_of_range[] = "-ERR value is out of range, value must between "
+                                       "-9223372036854775807 and 9223372036854775807";
+    static const struct fixture_case cases[] = {
+        {"RPUSH l a b a", ":3"},
+        {"LREM l -9223372036854775808 b", ":1"},
+        {"RAFT SET redis-compatibility 1", "+OK"},
+        {"LREM l -9223372036854775808 a", out_of_range},
+        {"LPOS l a RANK -9223372036854775808", out_of_range},
+        {"LREM l -9223372036854775807 a", ":2"},
+    };
+    RUN_CASES(cases);
+}

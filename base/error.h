@@ -10,21 +10,21 @@
 #define ERROR_LIST(X)                                                                              \
     X(ERROR_NONE, "no error")                                                                      \
     X(ERROR_AGAIN, "not now, try again")                                                           \
-    X(ERROR_FULL, "a bound is reached")                                                            \
-    X(ERROR_MALFORMED, "the bytes are not of the expected form")                                   \
-    X(ERROR_TRUNCATED, "the bytes end too early")                                                  \
+    X(ERROR_FULL, "a limit was reached")                                                           \
+    X(ERROR_MALFORMED, "the data is malformed")                                                    \
+    X(ERROR_TRUNCATED, "the data is truncated")                                                    \
     X(ERROR_CHECKSUM, "the checksum does not match")                                               \
     X(ERROR_VERSION, "written by a newer version")                                                 \
     X(ERROR_RANGE, "a number is out of range")                                                     \
     X(ERROR_NOT_FOUND, "not found")                                                                \
-    X(ERROR_EXISTS, "exists already")                                                              \
+    X(ERROR_EXISTS, "already exists")                                                              \
     X(ERROR_FOREIGN, "belongs to another cluster or node")                                         \
-    X(ERROR_DAMAGED, "the stored data is damaged")                                                 \
+    X(ERROR_DAMAGED, "the stored data is corrupt")                                                 \
     X(ERROR_DISK_FULL, "no space left on the disk")                                                \
     X(ERROR_IO, "input or output failed")                                                          \
     X(ERROR_NOT_LEADER, "this node is not the leader")                                             \
     X(ERROR_REFUSED, "refused")                                                                    \
-    X(ERROR_CANCELLED, "it was given up")
+    X(ERROR_CANCELLED, "it was aborted")
 
 #define ERROR_ENUMERATOR(code, text) code,
 enum error { ERROR_LIST(ERROR_ENUMERATOR) ERROR_COUNT };

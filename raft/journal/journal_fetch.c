@@ -122,7 +122,7 @@ static void fetch_damaged(struct journal *journal, struct journal_fetch *fetch) 
     char name[DISK_NAME_SIZE];
     segment_name(name, journal->segments[reader->segment].sequence);
     snprintf(journal->problem, sizeof(journal->problem),
-             "%s is damaged at offset %" PRIu64 ", before index %" PRIu64
+             "%s is corrupt at offset %" PRIu64 ", before index %" PRIu64
              ": a record that was durable is no longer valid",
              name, segment_place(&journal->segments[reader->segment], reader_offset(reader)),
              fetch->next_index);

@@ -62,7 +62,7 @@ static void refuse_file(struct journal *journal, const char *name, enum error er
         journal_stop(journal, JOURNAL_REFUSED, error, "%s: %s", name, error_text(error));
         return;
     default:
-        journal_stop(journal, JOURNAL_REFUSED, ERROR_DAMAGED, "%s is damaged: %s", name,
+        journal_stop(journal, JOURNAL_REFUSED, ERROR_DAMAGED, "%s is corrupt: %s", name,
                      error_text(error));
     }
 }
@@ -86,7 +86,7 @@ static void end_in_damage(struct journal *journal) {
 static void damage_at(struct journal *journal, uint32_t segment, uint64_t offset,
                       const char *reason) {
     journal_stop(journal, JOURNAL_DAMAGED, ERROR_DAMAGED,
-                 "%s is damaged at offset %" PRIu64 ", after index %" PRIu64 ": %s",
+                 "%s is corrupt at offset %" PRIu64 ", after index %" PRIu64 ": %s",
                  name_of(journal, segment).name, segment_place(&journal->segments[segment], offset),
                  journal->shape.last_index, reason);
     end_in_damage(journal);
@@ -111,8 +111,8 @@ static bool lacks_beginning(struct journal *journal) {
     struct journal_recovery *recovery = &journal->recovery;
     if (journal->start.index <= journal->config.snapshot_index) return false;
     journal_stop(journal, JOURNAL_DAMAGED, ERROR_DAMAGED,
-                 "%s is missing: the log begins behind index %" PRIu64
-                 ", and the snapshot ends at index %" PRIu64,
+                 "%s is missing: the log begins after index %" PRIu64
+                 ", but the snapshot ends at index %" PRIu64,
                  missing_name(journal).name, journal->start.index, journal->config.snapshot_index);
     while (recovery->held_count > 0)
         chunk_release(recovery
@@ -145,7 +145,7 @@ static bool place_segments(struct journal *journal, const struct disk_completion
         char name[DISK_NAME_SIZE];
         segment_name(name, highest);
         journal_stop(journal, JOURNAL_REFUSED, ERROR_DAMAGED,
-                     "%s is there, but too many before it are missing", name);
+                     "%s exists, but too many earlier segments are missing", name);
         return false;
     }
     journal->origin = lowest;
@@ -187,7 +187,7 @@ static void go_on_behind_vote(struct journal *journal) {
         recovery->failed.number = 1;
         recovery->has_prefix = journal->config.snapshot_index == 0;
         damage_file(journal, name,
-                    knows_term ? "is missing, but the file " VOTE_NAME " knows of a term"
+                    knows_term ? "is missing, but the file " VOTE_NAME " records a term"
                                : "is missing, but this node has had a vote and a log");
     } else {
         recovery->is_closed = true;
@@ -195,9 +195,9 @@ static void go_on_behind_vote(struct journal *journal) {
     }
 }
 
-/* "is damaged: the checksum is wrong", in two parts. */
+/* "is corrupt: the checksum does not match", in two parts. */
 static const char *vote_state(const struct journal_vote_read *read) {
-    return read->exists ? "is damaged: " : "is missing";
+    return read->exists ? "is corrupt: " : "is missing";
 }
 static const char *vote_reason(const struct journal_vote_read *read) {
     return read->exists ? error_text(read->error) : "";
@@ -239,7 +239,7 @@ static void judge_votes(struct journal *journal) {
         /* Directories from before there was a copy have none. */
         bool is_told = votes[i].error != ERROR_NONE && (votes[i].exists || i == 0);
         if (best == NULL || !is_told) continue;
-        journal_note(journal, "%s %s%s; %s was read in its place", journal_vote_name(i),
+        journal_note(journal, "%s %s%s; %s was used instead", journal_vote_name(i),
                      vote_state(&votes[i]), vote_reason(&votes[i]), journal_vote_name(1 - i));
     }
     if (best == NULL) {
@@ -306,8 +306,8 @@ static void note_term(struct journal *journal, uint64_t term) {
     if (term <= state->term) return;
     if (!journal->vote.is_lost) {
         journal_note(journal,
-                     "%s is older than the log: it knows term %" PRIu64
-                     ", and the log has an entry of term %" PRIu64,
+                     "%s is older than the log: it records term %" PRIu64
+                     ", but the log has an entry of term %" PRIu64,
                      VOTE_NAME, state->term, term);
         journal->vote.is_lost = !is_planted(journal, JOURNAL_PLANTED_VOTE_IS_EMPTY);
     }
@@ -429,19 +429,19 @@ static void damage_at_head(struct journal *journal, uint32_t at) {
     const struct journal_segment *segment = &journal->segments[at];
     struct segment_text text = name_of(journal, at);
     if (!segment->exists) {
-        damage_file(journal, text.name, "is missing, but there are later ones");
+        damage_file(journal, text.name, "is missing, but later segments exist");
     } else if (segment->head_error != ERROR_NONE) {
-        journal_stop(journal, JOURNAL_DAMAGED, ERROR_DAMAGED, "%s is damaged: %s", text.name,
+        journal_stop(journal, JOURNAL_DAMAGED, ERROR_DAMAGED, "%s is corrupt: %s", text.name,
                      error_text(segment->head_error));
         end_in_damage(journal);
     } else if (segment->told_size != segment->file_size) {
         journal_stop(journal, JOURNAL_DAMAGED, ERROR_DAMAGED,
-                     "%s is damaged: it has %" PRIu64 " bytes instead of %" PRIu64, text.name,
+                     "%s is corrupt: it has %" PRIu64 " bytes instead of %" PRIu64, text.name,
                      segment->file_size, segment->told_size);
         end_in_damage(journal);
     } else {
         damage_at(journal, at, SEGMENT_HEADER_SIZE,
-                  "no record here, but a later segment is in use");
+                  "the segment is empty, but a later segment is in use");
     }
 }
 
@@ -483,7 +483,7 @@ static void judge_heads(struct journal *journal) {
     if (recovery->bad_segment == journal->first) {
         damage_at_head(journal, journal->first);
     } else if (!is_from_the_beginning && (first->first_number == 0 || cannot_start(first))) {
-        damage_file(journal, missing_name(journal).name, "is missing, but there are later ones");
+        damage_file(journal, missing_name(journal).name, "is missing, but later segments exist");
     } else {
         if (!is_from_the_beginning) journal->start = first->before;
         note_term(journal, journal->start.term);
@@ -542,11 +542,11 @@ static const char *replay_mark(struct journal *journal, const struct record *rec
     record_mark_read(record->payload.data, &mark);
     if (mark.durable_number >= record->number ||
         mark.durable_number < recovery->mark.durable_number)
-        return "the durable mark contradicts itself";
+        return "the durable mark is inconsistent";
     if (mark.last_index != shape->last_index || mark.last_term != shape->last.term ||
         mark.last_hash != shape->last.hash)
-        return "the log before this mark is not the one it continues";
-    if (mark.commit_index < recovery->mark.commit_index) return "the commit index falls";
+        return "the mark does not match the preceding log";
+    if (mark.commit_index < recovery->mark.commit_index) return "the commit index decreases";
     if (place.offset == SEGMENT_HEADER_SIZE) {
         struct journal_segment *segment = &journal->segments[place.segment];
         if (mark.flags & RECORD_MARK_SALVAGE) recovery->has_partial = false;
@@ -563,7 +563,7 @@ static const char *replay_mark(struct journal *journal, const struct record *rec
 static const char *replay_cut_before_start(struct journal *journal, const struct record_cut *cut,
                                            uint64_t number) {
     const struct journal_segment *first = &journal->segments[journal->first];
-    if (begins_a_log(first)) return "a cut to an entry that is not in the log";
+    if (begins_a_log(first)) return "a truncation refers to an entry that is not in the log";
     note_term(journal, cut->term);
     CHECK(journal->recovery.sure_count == 0); /* Those are not above the marked commit index. */
     log_shape_restart(&journal->shape, cut->after,
@@ -578,13 +578,13 @@ static const char *replay_cut(struct journal *journal, const struct record *reco
     struct record_cut cut;
     struct log_position position;
     record_cut_read(record->payload.data, &cut);
-    if (cut.after >= journal->shape.last_index) return "a cut behind the log's end";
-    if (cut.after < recovery->mark.commit_index) return "a cut of committed entries";
+    if (cut.after >= journal->shape.last_index) return "a truncation is beyond the end of the log";
+    if (cut.after < recovery->mark.commit_index) return "a truncation removes committed entries";
     bool is_before_start = cut.after < journal->start.index;
     if (!is_before_start && !log_shape_at(&journal->shape, cut.after, &position))
-        return "a cut of committed entries";
+        return "a truncation removes committed entries";
     if (!is_before_start && (position.term != cut.term || position.hash != cut.hash))
-        return "a cut to an entry that is not in the log";
+        return "a truncation refers to an entry that is not in the log";
     while (recovery->held_count > 0) {
         struct entry *entry = held_at(recovery, recovery->held_count - 1);
         if (entry_index(entry->image) <= cut.after) break;
@@ -610,9 +610,9 @@ static const char *replay_image(struct journal *journal, struct bytes image,
     struct log_shape *shape = &journal->shape;
     struct log_position position = {.term = entry_term(image.data), .hash = entry_hash(image.data)};
     if (entry_index(image.data) != shape->last_index + 1) return "the index is out of order";
-    if (position.term < shape->last.term) return "the term falls";
+    if (position.term < shape->last.term) return "the term decreases";
     if (position.hash != entry_hash_after(image.data, shape->last.hash))
-        return "the entry does not follow the one before it";
+        return "the entry breaks the hash chain";
     note_term(journal, position.term);
     log_shape_add(shape, shape->last_index + 1, position, place);
     held_push(recovery, journal_store(&recovery->store, image));
@@ -632,10 +632,10 @@ static const char *replay_piece(struct journal *journal, const struct record *re
         recovery->partial_place = place;
         recovery->has_partial = true;
     }
-    if (!recovery->has_partial) return "a piece of an entry without its beginning";
+    if (!recovery->has_partial) return "the first fragment of an entry is missing";
     buffer_append_bytes(&recovery->partial, record->payload);
     if (recovery->partial.size > entry_size(recovery->partial.data))
-        return "the pieces of an entry are too long";
+        return "the fragments of an entry exceed its size";
     if (record->type != RECORD_LAST) return NULL;
     recovery->has_partial = false;
     struct bytes image = buffer_bytes(&recovery->partial);
@@ -679,7 +679,7 @@ static void replay_ended(struct journal *journal, struct journal_reader_end end)
     uint32_t missing = (uint32_t)(recovery->mark.segments - last) & 0xffffff;
     if (next < journal->segment_count && journal->segments[next].first_number != 0) {
         damage_at(journal, reader->segment, reader_offset(reader),
-                  "no valid record here, but a later segment goes on");
+                  "the record is invalid, but the log continues in a later segment");
         return;
     }
     if (recovery->bad_segment != UINT32_MAX) {
@@ -690,7 +690,7 @@ static void replay_ended(struct journal *journal, struct journal_reader_end end)
         char name[DISK_NAME_SIZE];
         segment_name(name, last + 1);
         journal_stop(journal, JOURNAL_DAMAGED, ERROR_DAMAGED,
-                     "%s is missing, but the log knows of it, after index %" PRIu64, name,
+                     "%s is missing, but the log refers to it, after index %" PRIu64, name,
                      journal->shape.last_index);
         end_in_damage(journal);
         return;
@@ -805,7 +805,7 @@ static void tail(struct journal *journal) {
     for (;;) {
         if (spare_begins_badly(journal)) {
             damage_at(journal, reader->segment, SEGMENT_HEADER_SIZE,
-                      "the first mark is not valid, and not torn");
+                      "the first mark is invalid, and it is not a torn write");
             return;
         }
         if (!tail_scan(journal)) return;
@@ -834,8 +834,9 @@ static void tail_finish(struct journal *journal) {
     struct journal_recovery *recovery = &journal->recovery;
     const struct log_place *failed = &recovery->failed;
     if (!recovery->end.has_blank_sector && !is_planted(journal, JOURNAL_PLANTED_DAMAGE_IS_TORN)) {
-        damage_at(journal, failed->segment, failed->offset,
-                  "a record is not valid, and it is not torn: no sector of it is blank");
+        damage_at(
+            journal, failed->segment, failed->offset,
+            "the record is invalid, and it is not a torn write (none of its sectors is blank)");
         return;
     }
     if (lacks_beginning(journal)) return;

@@ -147,6 +147,16 @@ static bool write_server_page(const char *path) {
     put_paragraph("Every configuration directive is also a command-line option: two dashes and its "
                   "name, followed by its values. Options override the configuration file. See "
                   "hamok.conf(5) for the directives.");
+    put_section("Offline tools");
+    put_item("--export FILE",
+             "Load the snapshot and the Raft log of the stopped node in --dir, and write its data "
+             "to FILE in RDB format. The data directory is only read. --until and --until-index "
+             "stop at an earlier time or log entry, for point-in-time recovery or to save the "
+             "intact part of a corrupt log. --skip omits commands that crash the export.");
+    put_item("--convert-dump IN OUT",
+             "Convert the RDB file IN for another server and write it to OUT. A dump needs this if "
+             "it has hash fields with an expiry. --for valkey keeps their expiry in the format of "
+             "Valkey 9. --for redis-7.0 drops it, for Redis 7.0 and 7.2 and Valkey 7 and 8.");
     put_section("Signals");
     put_item("SIGTERM, SIGINT",
              "Shut down gracefully: a leader transfers leadership, and clients receive their "

@@ -296,7 +296,7 @@ static struct session *slot_session(struct apply *apply) {
 }
 
 static void fail_malformed(struct replica *replica, const struct entry_header *header) {
-    replica_fail(replica, "entry %llu of the log holds a malformed command",
+    replica_fail(replica, "entry %llu of the log contains a malformed command",
                  (unsigned long long)header->index);
 }
 
@@ -335,8 +335,8 @@ static void apply_record(struct apply *apply, const struct command_record *recor
     }
     if (UNLIKELY(error != ERROR_NONE)) {
         replica_fail(replica,
-                     "the log holds command %u, which this version does not know: install the "
-                     "version that the other nodes run",
+                     "the log contains command %u, which this version does not support: install "
+                     "the version that the other nodes run",
                      record->id);
         return;
     }
@@ -620,8 +620,7 @@ static void apply_entry(struct replica *replica, const char *image) {
     if (header.type != ENTRY_DATA) return;
     if (header.semantics > 1) {
         replica_fail(replica,
-                     "entry %llu needs a newer version of Hamok than this one: this node takes no "
-                     "part until that version is started in its place",
+                     "entry %llu needs a newer version of Hamok than this one: upgrade this node",
                      (unsigned long long)header.index);
         return;
     }
@@ -655,7 +654,7 @@ static void apply_entry(struct replica *replica, const char *image) {
         replica_apply_decision(replica, image);
         break;
     default:
-        replica_fail(replica, "entry %llu is of a kind that this version does not know",
+        replica_fail(replica, "entry %llu has a type that this version does not support",
                      (unsigned long long)header.index);
         return;
     }

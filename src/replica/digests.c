@@ -20,15 +20,15 @@ static void judge(struct replica *replica, const struct compare *compare, uint64
     case COMPARE_MINORITY:
         resign(replica);
         replica_fail(replica,
-                     "this node's state differs from that of a majority at index %llu: it takes no "
-                     "part any more; keep its directory for inspection: " MEND_REPLACE("%u"),
+                     "this node's state differs from that of a majority at index %llu: keep its "
+                     "data directory for inspection, and replace the node: " MEND_REPLACE("%u"),
                      (unsigned long long)index, replica->config.raft.id);
         return;
     case COMPARE_NO_MAJORITY:
         resign(replica);
         replica_fail(replica,
-                     "the nodes' states differ at index %llu and no majority agrees: writes stop; "
-                     "keep all directories for inspection",
+                     "the nodes' states differ at index %llu and no majority agrees, so writes "
+                     "have stopped: keep all data directories for inspection",
                      (unsigned long long)index);
         return;
     }

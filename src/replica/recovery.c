@@ -8,7 +8,8 @@ enum {
 
 static void fail_apart(struct replica *replica) {
     replica_fail(replica,
-                 "the log and " SNAPSHOT_NAME " differ at index %llu: they do not belong together",
+                 "the log and " SNAPSHOT_NAME
+                 " differ at index %llu: the files are from different nodes or times",
                  (unsigned long long)replica->snapshots.position.index);
 }
 
@@ -64,8 +65,8 @@ static void restart_log(struct replica *replica) {
 
 static void fail_short(struct replica *replica) {
     replica_fail(replica,
-                 "the log ends at index %llu, before " SNAPSHOT_NAME ", which ends at %llu: "
-                 "they do not belong together",
+                 "the log ends at index %llu, before " SNAPSHOT_NAME
+                 ", which ends at %llu: the files are from different nodes or times",
                  (unsigned long long)raft_last_index(replica->raft),
                  (unsigned long long)replica->snapshots.position.index);
 }

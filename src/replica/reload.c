@@ -123,7 +123,8 @@ void replica_reload_fetched(struct replica *replica, const struct journal_fetche
 static void finish(struct replica *replica) {
     struct reload *reload = &replica->reload;
     if (replay_digest(reload->replay) != replica_digest(replica)) {
-        fail(replica, "the Raft log", "the replayed state has another digest than before");
+        fail(replica, "the Raft log",
+             "the state digest after the replay differs from the previous one");
         return;
     }
     struct applied_state state = replay_end(reload->replay);

@@ -90,7 +90,7 @@ static void *create(const struct rdb_loader *loader, uint64_t count) {
 /* The uses of rdb_loader.left. */
 enum { PAIRS_LEFT, EARLIEST_MS, STORED_DEADLINE };
 
-static const char *const has_deadlines = "its fields have deadlines";
+static const char *const has_deadlines = "its fields have expiry times";
 
 static rdb_step read_field, read_value;
 
@@ -140,7 +140,7 @@ static enum rdb_progress read_value(struct rdb_loader *loader) {
     if (progress != RDB_GO_ON) return progress;
     struct map_limits limits = limits_of(loader);
     if (!map_set(loader->value, buffer_bytes(&loader->name), value, &limits))
-        return rdb_malformed(loader->input, "a field comes twice");
+        return rdb_malformed(loader->input, "duplicate field");
     if (loader->form->element == read_deadline) take_deadline(loader);
     loader->left[PAIRS_LEFT]--;
     loader->step = loader->form->is_valkey ? read_valkey_deadline : loader->form->element;
@@ -225,12 +225,12 @@ static const char *split_deadlines(const struct rdb_loader *loader, struct bytes
             continue;
         }
         if (value.kind != PACKED_INTEGER || value.integer < 0)
-            return "the deadline of a field is invalid";
+            return "the expiry of a field is invalid";
         if (value.integer != 0 && loader->source.level < LEVEL_OF_REDIS_8) return has_deadlines;
         buffer_append_u64(deadlines, (uint64_t)value.integer);
     }
     if (complaint != NULL) return complaint;
-    if (walk.count % 3 != 0) return "a field has no deadline";
+    if (walk.count % 3 != 0) return "a field has no expiry";
     listpack_write_header(pairs->data, pairs->size - LISTPACK_HEADER_SIZE, walk.count / 3 * 2);
     buffer_append_byte(pairs, (char)LISTPACK_END);
     return NULL;

@@ -115,7 +115,7 @@ static enum rdb_progress give_string(struct rdb_input *input, struct bytes bytes
     }
     if (size == 0 || size / LZF_RATIO_MAX > bytes.size ||
         !lzf_decompress(bytes, buffer_reserve(&input->unpacked, size), size))
-        return rdb_malformed(input, "a compressed string is damaged");
+        return rdb_malformed(input, "a compressed string is corrupt");
     input->unpacked.size = size;
     input->owner = &input->unpacked;
     *string = buffer_bytes(&input->unpacked);
@@ -139,7 +139,8 @@ enum rdb_progress rdb_read_string(struct rdb_input *input, struct bytes *string)
     struct rdb_look look = rdb_look_ahead(input);
     struct rdb_string_head *head = &input->string;
     bool good = look_string_head(&look, head);
-    if (!good && !look.short_of) return rdb_malformed(input, "a string's length has no known form");
+    if (!good && !look.short_of)
+        return rdb_malformed(input, "a string has an unknown length encoding");
     if (look.short_of) return RDB_NEED_MORE;
     if (head->size > (uint64_t)1 << 40) return rdb_malformed(input, "a string of more than 1 TiB");
     rdb_take(input, &look);
@@ -162,7 +163,7 @@ enum rdb_progress rdb_read_length(struct rdb_input *input, uint64_t *length) {
     struct rdb_look look = rdb_look_ahead(input);
     bool good = rdb_look_length(&look, length);
     if (look.short_of) return RDB_NEED_MORE;
-    if (!good) return rdb_malformed(input, "a length has no known form");
+    if (!good) return rdb_malformed(input, "unknown length encoding");
     rdb_take(input, &look);
     return RDB_GO_ON;
 }

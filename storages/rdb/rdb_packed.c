@@ -51,7 +51,8 @@ static struct packed_value text_value(const uint8_t *at, uint32_t size) {
 
 static const char *open_listpack(struct rdb_packed *list) {
     if (list->bytes.size < LISTPACK_HEADER_SIZE + 1) return "a listpack is too short";
-    if (load_u32(list->bytes.data) != list->bytes.size) return "a listpack has another size";
+    if (load_u32(list->bytes.data) != list->bytes.size)
+        return "a listpack does not have its declared size";
     uint16_t count = load_u16(list->bytes.data + 4);
     list->announced = count == LISTPACK_COUNT_UNKNOWN ? UINT32_MAX : count;
     list->at = LISTPACK_HEADER_SIZE;
@@ -102,13 +103,13 @@ static const char *listpack_entry(const struct rdb_packed *list, struct entry *e
     uint64_t room = list->end - list->at;
     uint32_t skip;
     uint64_t size = listpack_sizes(at, room, &skip);
-    if (size == 0) return "a listpack's entry has no known form";
+    if (size == 0) return "a listpack's entry has an unknown encoding";
     unsigned back_size = listpack_back_size(size);
     if (size + back_size > room) return "a listpack's entry goes beyond the end";
     for (unsigned i = 0; i < back_size; i++) {
         unsigned last = back_size - 1;
         uint8_t wanted = (uint8_t)((size >> 7 * (last - i) & 0x7f) | (i > 0 ? 0x80 : 0));
-        if (at[size + i] != wanted) return "a listpack's entry has another size at its end";
+        if (at[size + i] != wanted) return "a listpack's entry has a wrong back length";
     }
     entry->value = listpack_value(at, (uint32_t)size, skip);
     entry->size = (uint32_t)size + back_size;
@@ -119,7 +120,8 @@ static const char *listpack_entry(const struct rdb_packed *list, struct entry *e
 
 static const char *open_ziplist(struct rdb_packed *list) {
     if (list->bytes.size < ZIPLIST_HEADER_SIZE + 1) return "a ziplist is too short";
-    if (load_u32(list->bytes.data) != list->bytes.size) return "a ziplist has another size";
+    if (load_u32(list->bytes.data) != list->bytes.size)
+        return "a ziplist does not have its declared size";
     uint16_t count = load_u16(list->bytes.data + 8);
     list->announced = count == ZIPLIST_COUNT_UNKNOWN ? UINT32_MAX : count;
     list->last = load_u32(list->bytes.data + 4);
@@ -172,9 +174,9 @@ static const char *ziplist_entry(const struct rdb_packed *list, struct entry *en
     uint32_t skip = at[0] == ZIPLIST_LONG_PREVIOUS ? 5 : 1;
     if (skip >= room || at[0] == END_MARK) return "a ziplist's entry goes beyond the end";
     uint32_t previous = skip == 1 ? at[0] : load_u32(at + 1);
-    if (previous != list->previous) return "a ziplist's entry disagrees about the one before";
+    if (previous != list->previous) return "a ziplist's entry has a wrong previous-entry length";
     if (!ziplist_value(at + skip, room - skip, entry))
-        return "a ziplist's entry has no known form or goes beyond the end";
+        return "a ziplist's entry has an unknown encoding or goes beyond the end";
     entry->size += skip;
     return NULL;
 }
@@ -194,7 +196,7 @@ static const char *zipmap_entry(const struct rdb_packed *list, struct entry *ent
     static const char *const beyond = "a zipmap's entry goes beyond the end";
     const uint8_t *at = byte_at(list, list->at);
     uint64_t room = list->end - list->at, skip = 1, size = at[0];
-    if (size > ZIPMAP_LONG_SIZE) return "a zipmap ends too early";
+    if (size > ZIPMAP_LONG_SIZE) return "a zipmap is truncated";
     if (size == ZIPMAP_LONG_SIZE) {
         skip = 5;
         if (room < skip) return beyond;
@@ -231,11 +233,11 @@ const char *rdb_packed_open(struct rdb_packed *list, enum rdb_packed_kind kind,
 /* At the end mark: does what the frame says about the entries hold? */
 static const char *check_end(const struct rdb_packed *list) {
     if (list->announced != UINT32_MAX && list->announced != list->count)
-        return "a packed list has another number of entries";
+        return "a packed list does not have the declared number of entries";
     if (list->kind == RDB_KIND_ZIPMAP && list->count % 2 != 0) return "a zipmap lacks a value";
     uint32_t last = list->count == 0 ? ZIPLIST_HEADER_SIZE : list->entry;
     if (list->kind == RDB_KIND_ZIPLIST && list->last != last)
-        return "a ziplist's last entry is elsewhere";
+        return "a ziplist has a wrong tail offset";
     return NULL;
 }
 

@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "storages/keyspace/storages.h"
 
-const char *const rdb_comes_twice = "a field or member comes twice";
+const char *const rdb_comes_twice = "duplicate field or member";
 
 static size_t text_size(const struct packed_value *value) {
     char scratch[NUMBER_TEXT_MAX];

@@ -40,7 +40,7 @@ static enum rdb_progress read_member(struct rdb_loader *loader) {
     if (progress != RDB_GO_ON) return progress;
     if (!set_add(loader->value, member,
                  storages_settings(loader->storages)->set_max_intset_entries))
-        return rdb_malformed(loader->input, "a member comes twice");
+        return rdb_malformed(loader->input, "duplicate member");
     loader->left[0]--;
     return RDB_GO_ON;
 }
@@ -56,13 +56,13 @@ static int64_t integer_at(struct bytes values, uint32_t width, uint64_t index) {
 static struct set *build_from_intset(struct rdb_loader *loader, struct bytes bytes,
                                      const char **complaint) {
     enum { HEADER_SIZE = 8 };
-    *complaint = "an intset has no known form";
+    *complaint = "an intset has an unknown encoding";
     if (bytes.size < HEADER_SIZE) return NULL;
     uint32_t width = load_u32(bytes.data), count = load_u32(bytes.data + 4);
     struct bytes values = bytes_slice(bytes, HEADER_SIZE, bytes.size);
     if (width != 2 && width != 4 && width != 8) return NULL;
     if (values.size != (uint64_t)count * width || count > INTEGERS_COUNT_MAX) return NULL;
-    *complaint = "an intset's integers do not ascend";
+    *complaint = "an intset is not sorted";
     for (uint32_t i = 1; i < count; i++)
         if (integer_at(values, width, i - 1) >= integer_at(values, width, i)) return NULL;
 

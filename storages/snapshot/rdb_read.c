@@ -195,7 +195,7 @@ static enum rdb_progress put_oldest(struct rdb_reader *reader) {
     reader->has_key = true;
     reader->fault_offset = oldest.offset;
     keyspace_release(reader->storages, oldest.item);
-    return malformed(reader, "the key comes twice");
+    return malformed(reader, "duplicate key");
 }
 
 static enum rdb_progress put_all(struct rdb_reader *reader) {
@@ -257,7 +257,7 @@ static enum rdb_progress put_item(struct rdb_reader *reader, struct item *item) 
     bool fits = reader->has_deadline ? deadline_as_kept(reader) >= 0 : !reader->is_date;
     if (!fits) {
         keyspace_release(reader->storages, item);
-        return malformed(reader, "no file of ours has such a deadline");
+        return malformed(reader, "invalid expiry for a Hamok snapshot");
     }
     if (reader->has_deadline) {
         item_expiry(item)->deadline_ms = deadline_as_kept(reader);
@@ -288,7 +288,7 @@ static enum rdb_progress put_value(struct rdb_reader *reader) {
     bool is_empty = rdb_loader_is_empty(loader);
     bool is_record = loader->codec->type == ITEM_RECORD;
     if (reader->options.mode == RDB_LITERAL && (is_empty || (form != 0 && !is_record)))
-        return malformed(reader, "no file of ours has such a value");
+        return malformed(reader, "invalid value for a Hamok snapshot");
     reader->statistics.keys_empty += is_empty;
     if (is_empty || is_left_out(reader)) {
         rdb_loader_drop(loader);
@@ -386,7 +386,7 @@ static enum rdb_progress begin_key(struct rdb_reader *reader, uint8_t type) {
     bool is_known = reader->codec != NULL || is_of_module(type) || is_array(reader, type);
     if (!is_known) return fail(reader, ERROR_MALFORMED, "a key of unknown type %u", type);
     if (literal && (reader->codec == NULL || !reader->form->is_ours || !reader->has_size))
-        return malformed(reader, "no file of ours has such a key");
+        return malformed(reader, "invalid key for a Hamok snapshot");
     reader->type = type;
     reader->state = state_key;
     return RDB_GO_ON;
@@ -496,7 +496,7 @@ static bool take_head_field(struct rdb_reader *reader, struct bytes name, struct
 /* RDB_LITERAL: a field whose name is for us alone. */
 static enum rdb_progress take_our_field(struct rdb_reader *reader, struct bytes name,
                                         struct bytes value) {
-    static const char *const wrong = "an AUX field of ours is damaged";
+    static const char *const wrong = "a Hamok AUX field is corrupt";
     if (bytes_equal(name, BYTES(RDB_AUX_FORMAT))) {
         if (!bytes_equal(value, BYTES(RDB_OUR_FORMAT)))
             return fail(reader, ERROR_VERSION, "written by a newer version");
@@ -514,7 +514,7 @@ static enum rdb_progress take_our_field(struct rdb_reader *reader, struct bytes 
     if (reader->storages->level > LEVEL_NEWEST)
         return fail(reader, ERROR_VERSION, "written by a newer version");
     if (!known)
-        return fail(reader, ERROR_VERSION, "AUX field %.*s is of a newer version",
+        return fail(reader, ERROR_VERSION, "AUX field %.*s was written by a newer version",
                     (int)(name.size < 64 ? name.size : 64), name.data);
     return good && !reader->data_has_begun ? RDB_GO_ON : malformed(reader, wrong);
 }
@@ -564,8 +564,8 @@ static enum rdb_progress state_aux_name(struct rdb_reader *reader) {
 static enum rdb_progress finish_databases(struct rdb_reader *reader, unsigned db) {
     if (reader->has_size) {
         if (storages_db_size(reader->storages, reader->db) != reader->database_size)
-            return fail(reader, ERROR_DAMAGED, "database %u has another number of keys",
-                        reader->db);
+            return fail(reader, ERROR_DAMAGED,
+                        "database %u does not have the declared number of keys", reader->db);
         reader->databases_digested = reader->db + 1u;
         reader->has_size = false;
     }
@@ -580,12 +580,13 @@ static enum rdb_progress select_database(struct rdb_reader *reader, uint64_t db)
                              : STORAGES_DATABASES_MAX;
     if (put_all(reader) != RDB_GO_ON) return RDB_FAILED;
     if (db >= databases)
-        return fail(reader, ERROR_MALFORMED, "database %llu, and there are only %llu here",
+        return fail(reader, ERROR_MALFORMED,
+                    "database %llu is out of range: there are only %llu databases",
                     (unsigned long long)db, (unsigned long long)databases);
     if (reader->options.mode == RDB_LITERAL) {
         enum rdb_progress progress = finish_databases(reader, (unsigned)db);
         if (progress != RDB_GO_ON) return progress;
-        if (db < reader->databases_digested) return malformed(reader, "a database comes twice");
+        if (db < reader->databases_digested) return malformed(reader, "duplicate database");
     }
     reader->db = (uint8_t)db;
     storages_include_database(reader->storages, reader->db);
@@ -608,7 +609,7 @@ static enum rdb_progress resize_database(struct rdb_reader *reader, uint64_t siz
     reserve_database(reader, size);
     if (reader->options.mode != RDB_LITERAL) return RDB_GO_ON;
     if (reader->has_size || reader->db < reader->databases_digested)
-        return malformed(reader, "a database's size comes twice");
+        return malformed(reader, "duplicate database size");
     reader->has_size = true;
     reader->database_size = size;
     mix_digest(reader, size);
@@ -623,7 +624,7 @@ static enum rdb_progress check_digest(struct rdb_reader *reader) {
         finish_databases(reader, storages_database_count(reader->storages));
     if (progress != RDB_GO_ON) return progress;
     if (!emitter_load_end(reader->storages->emitter))
-        return fail(reader, ERROR_DAMAGED, "the subscriptions contradict each other");
+        return fail(reader, ERROR_DAMAGED, "the subscriptions are inconsistent");
     uint64_t digest = storages_digest_end(reader->storages, reader->digest);
     if (digest == reader->digest_in_file) return RDB_GO_ON;
     if (storages_digest_end(reader->storages, reader->digest_93116a8) != reader->digest_in_file)
@@ -641,7 +642,7 @@ static void add_to_sum(struct rdb_reader *reader) {
 static enum rdb_progress state_behind(struct rdb_reader *reader) {
     if (reader->input.at == reader->input.end || reader->options.goes_on) return RDB_NEED_MORE;
     reader->complete = false;
-    return malformed(reader, "there is more behind the end");
+    return malformed(reader, "unexpected data after the end of the file");
 }
 
 static enum rdb_progress state_sum(struct rdb_reader *reader) {
@@ -673,7 +674,7 @@ static enum rdb_progress state_library(struct rdb_reader *reader) {
     enum rdb_progress progress = rdb_read_string(&reader->input, &text);
     if (progress != RDB_GO_ON) return progress;
     if (!storages_load_library(reader->storages, text))
-        return malformed(reader, "a library of functions without a name of its own");
+        return malformed(reader, "a function library has a missing or duplicate name");
     rdb_input_trim(&reader->input);
     reader->state = state_opcode;
     return RDB_GO_ON;
@@ -716,7 +717,7 @@ static enum rdb_progress run_opcode(struct rdb_reader *reader, unsigned opcode,
         return RDB_GO_ON;
     case RDB_FUNCTION_LIBRARY:
         if (reader->data_has_begun && reader->options.mode == RDB_LITERAL)
-            return malformed(reader, "no file of ours has libraries there");
+            return malformed(reader, "misplaced function library for a Hamok snapshot");
         reader->state = state_library;
         return RDB_GO_ON;
     case RDB_FUNCTION_OLD:
@@ -757,7 +758,7 @@ static enum rdb_progress state_opcode(struct rdb_reader *reader) {
             good = good && rdb_look_length(&look, &numbers[k]);
     }
     if (look.short_of) return RDB_NEED_MORE;
-    if (!good) return malformed(reader, "a length has no known form");
+    if (!good) return malformed(reader, "unknown length encoding");
     rdb_take(&reader->input, &look);
     bool is_of_head = opcode == RDB_AUX || opcode == RDB_FUNCTION_LIBRARY;
     if (!is_of_head && !reader->data_has_begun) {
@@ -772,10 +773,11 @@ static enum rdb_progress state_header(struct rdb_reader *reader) {
     if (reader->input.end - reader->input.at < RDB_HEADER_SIZE) return RDB_NEED_MORE;
     bool is_valkey = memcmp(reader->input.at, "VALKEY", 6) == 0;
     if (!is_valkey && memcmp(reader->input.at, "REDIS", 5) != 0)
-        return malformed(reader, "no RDB file: it does not begin with REDIS or VALKEY");
+        return malformed(reader, "not an RDB file: it does not begin with REDIS or VALKEY");
     for (unsigned i = is_valkey ? 6 : 5; i < RDB_HEADER_SIZE; i++) {
         char c = reader->input.at[i];
-        if (c < '0' || c > '9') return malformed(reader, "no RDB file: its version is no number");
+        if (c < '0' || c > '9')
+            return malformed(reader, "not an RDB file: its version is not a number");
         source->version = source->version * 10 + (unsigned)(c - '0');
     }
     if (source->version == 0 || !rdb_source_is_supported(*source) ||
@@ -872,7 +874,7 @@ enum error rdb_reader_feed(struct rdb_reader *reader, struct bytes bytes) {
 
 enum error rdb_reader_end(struct rdb_reader *reader) {
     if (reader->error == ERROR_NONE && !reader->complete)
-        fail(reader, ERROR_TRUNCATED, "the file ends too early");
+        fail(reader, ERROR_TRUNCATED, "the file is truncated");
     return reader->error;
 }
 

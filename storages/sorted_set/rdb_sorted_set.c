@@ -56,7 +56,7 @@ static enum rdb_progress put_member(struct rdb_loader *loader, double score) {
     struct sorted_set_limits limits = limits_of(loader);
     enum sorted_set_outcome outcome = sorted_set_put(loader->value, buffer_bytes(&loader->name),
                                                      &score, SORTED_SET_ONLY_NEW, &limits);
-    if (outcome != SORTED_SET_ADDED) return rdb_malformed(loader->input, "a member comes twice");
+    if (outcome != SORTED_SET_ADDED) return rdb_malformed(loader->input, "duplicate member");
     loader->left[0]--;
     loader->step = read_member;
     return RDB_GO_ON;
@@ -132,7 +132,7 @@ static const char *fill_sorted_set(const struct rdb_list_info *survey, struct rd
         bool has_score = rdb_packed_next(&walk, &text, &complaint);
         double score;
         CHECK(has_score);
-        if (!parse_score(&text, &score)) return "a score is no number";
+        if (!parse_score(&text, &score)) return "a score is not a number";
         if (!comes_behind(&ordered, &member, score))
             return "members are not in the order of scores";
         if (packed != NULL) {

@@ -312,7 +312,7 @@ static bool look_id(struct rdb_look *look, struct stream_id *id) {
 }
 
 static enum rdb_progress no_length(struct rdb_loader *loader) {
-    return rdb_malformed(loader->input, "a length has no known form");
+    return rdb_malformed(loader->input, "unknown length encoding");
 }
 
 static enum rdb_progress read_listpack(struct rdb_loader *loader) {
@@ -369,7 +369,7 @@ static enum rdb_progress read_end_of_blocks(struct rdb_loader *loader) {
     const struct block_record *last = id_cursor_record(id_tree_last(&stream->blocks));
     if (length != stream->length ||
         (last != NULL && stream_id_compare(stream_block_top(last->block), stream->last) > 0))
-        return rdb_malformed(loader->input, "a stream has other entries than it says");
+        return rdb_malformed(loader->input, "a stream's entries do not match its metadata");
     loader->step = read_group;
     return RDB_GO_ON;
 }
@@ -412,7 +412,7 @@ static enum rdb_progress read_group_numbers(struct rdb_loader *loader) {
     rdb_take(loader->input, &look);
     struct bytes name = buffer_bytes(&loader->name);
     if (stream_group_find(stream->groups, name) != NULL)
-        return rdb_malformed(loader->input, "a group of a stream comes twice");
+        return rdb_malformed(loader->input, "duplicate consumer group");
     if (!has_read) entries_read = (uint64_t)stream_entries_until(stream, last);
     loader->parts[0] = stream_group_create(&stream->groups, name, last, (int64_t)entries_read);
     loader->step = read_group_pending;
@@ -458,7 +458,8 @@ static enum rdb_progress read_consumer_pending(struct rdb_loader *loader) {
     struct stream_id id;
     if (!take_raw_id(loader, &id)) return RDB_NEED_MORE;
     if (!stream_pending_assign(loader->parts[0], loader->parts[1], id))
-        return rdb_malformed(loader->input, "a consumer has what is not pending, or another's");
+        return rdb_malformed(loader->input,
+                             "a consumer's entry is not pending, or belongs to another consumer");
     loader->left[1]--;
     return RDB_GO_ON;
 }
@@ -474,7 +475,7 @@ static enum rdb_progress read_consumer_numbers(struct rdb_loader *loader) {
     rdb_take(loader->input, &look);
     struct bytes name = buffer_bytes(&loader->name);
     if (stream_consumer_find(loader->parts[0], name) != NULL)
-        return rdb_malformed(loader->input, "a consumer comes twice");
+        return rdb_malformed(loader->input, "duplicate consumer");
     struct stream_consumer *consumer =
         stream_consumer_create(loader->parts[0], name, stream_loaded_ms(loader, seen_ms));
     if (has_active && keeps_redis_8_state(loader))

@@ -231,7 +231,7 @@ static enum rdb_progress read_lengths(struct rdb_loader *loader, uint64_t *lengt
     for (size_t i = 0; i < count; i++)
         good = rdb_look_length(&look, &lengths[i]) && good;
     if (look.short_of) return RDB_NEED_MORE;
-    if (!good) return rdb_malformed(loader->input, "a length has no known form");
+    if (!good) return rdb_malformed(loader->input, "unknown length encoding");
     rdb_take(loader->input, &look);
     return RDB_GO_ON;
 }

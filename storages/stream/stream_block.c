@@ -379,7 +379,7 @@ static struct packed_value load_value(struct loading *loading) {
     struct packed_value value = packed_value_of_integer(0);
     if (loading->complaint == NULL &&
         !rdb_packed_next(&loading->list, &value, &loading->complaint) && loading->complaint == NULL)
-        loading->complaint = "a stream's listpack ends too early";
+        loading->complaint = "a stream's listpack is truncated";
     if (value.kind == PACKED_BYTES && value.bytes.size > PACKED_SIZE_MAX) {
         loading->complaint = "an element of more than 1 GiB";
         value = packed_value_of_integer(0);

@@ -150,16 +150,16 @@ static const struct {
     enum damage kind;
     const char *said[3]; /* all of it in the log, NULL at the end */
 } damage_cases[] = {
-    {"cut short", TRUNCATED, {"log-0000000001 is damaged: it has ", "bytes instead of "}},
-    {"header flipped", FLIPPED_HEADER, {"log-0000000001 is damaged"}},
+    {"cut short", TRUNCATED, {"log-0000000001 is corrupt: it has ", "bytes instead of "}},
+    {"header flipped", FLIPPED_HEADER, {"log-0000000001 is corrupt"}},
     {"segment gone", REMOVED, {"log-0000000001 is missing"}},
-    {"vote flipped", FLIPPED_VOTE, {"vote is damaged", "vote.copy was read in its place"}},
-    {"vote cut short", CUT_VOTE, {"vote is damaged", "vote.copy was read in its place"}},
+    {"vote flipped", FLIPPED_VOTE, {"vote is corrupt", "vote.copy was used instead"}},
+    {"vote cut short", CUT_VOTE, {"vote is corrupt", "vote.copy was used instead"}},
     {"vote lost",
      LOST_VOTE,
-     {"vote.copy is damaged", "All other members have reported their terms"}},
-    {"last segments gone", REMOVED_LAST, {"is missing, but the log knows of it, after index "}},
-    {"record flipped", FLIPPED_RECORD, {"log-0000000001 is damaged at offset ", ", after index "}},
+     {"vote.copy is corrupt", "All other members have reported their terms"}},
+    {"last segments gone", REMOVED_LAST, {"is missing, but the log refers to it, after index "}},
+    {"record flipped", FLIPPED_RECORD, {"log-0000000001 is corrupt at offset ", ", after index "}},
 };
 
 static bool hurts_the_log(enum damage kind) {
@@ -213,7 +213,8 @@ Test(damage, with_vote_and_log_both_lost_a_node_stays_out) {
     damage(cluster, damaged, REMOVED_ALL);
     node_start(cluster, damaged);
     node_await_log(cluster, damaged, "log-0000000001 is missing, but this node has had a vote");
-    node_await_log(cluster, damaged, "with both lost nobody can tell what this node has promised");
+    node_await_log(cluster, damaged,
+                   "the node cannot rejoin safely without both its log and its vote");
     expect_refusal(cluster, damaged);
     write_some(cluster, leader);
     expect_counter(cluster, leader, 2 * WRITES);
@@ -228,13 +229,14 @@ Test(damage, a_node_that_is_alone_has_nobody_to_supply_it) {
     damage(cluster, 0, LOST_VOTE);
     node_start(cluster, 0);
     node_await_serving(cluster, 0);
-    node_await_log(cluster, 0, "vote.copy is damaged");
+    node_await_log(cluster, 0, "vote.copy is corrupt");
     expect_counter(cluster, 0, WRITES);
     (void)node_signal(cluster, 0, SIGTERM);
     damage(cluster, 0, FLIPPED_RECORD);
     node_start(cluster, 0);
-    node_await_log(cluster, 0, "is damaged at offset ");
-    node_await_log(cluster, 0, "no other node can supply what is lost");
+    node_await_log(cluster, 0, "is corrupt at offset ");
+    node_await_log(cluster, 0, "there is no other node to recover from");
+    node_await_log(cluster, 0, "export the intact data with hamok-server --export");
     expect_refusal(cluster, 0);
     cluster_destroy(cluster);
 }
@@ -282,7 +284,7 @@ Test(damage, a_damaged_node_makes_no_majority) {
     damage(cluster, damaged, FLIPPED_RECORD);
     (void)node_signal(cluster, leader, SIGKILL); /* before it can mend that */
     node_start(cluster, damaged);
-    node_await_log(cluster, damaged, "is damaged at offset");
+    node_await_log(cluster, damaged, "is corrupt at offset");
     AWAIT(node_info(cluster, left, "raft_leader_id") == 0);
     redisContext *client = node_connect(cluster, left);
     redisReply *reply = ask(client, "INCR counter");
@@ -398,7 +400,7 @@ Test(damage, a_tail_that_is_not_torn_is_named_and_repaired) {
     (void)node_signal(cluster, damaged, SIGTERM);
     tear(cluster, damaged, false);
     node_start(cluster, damaged);
-    node_await_log(cluster, damaged, "no sector of it is blank");
+    node_await_log(cluster, damaged, "none of its sectors is blank");
     write_some(cluster, leader);
     node_await_log(cluster, damaged, "were re-replicated up to index");
     node_await_serving(cluster, damaged);
@@ -424,7 +426,7 @@ Test(damage, is_named_and_cut_out_when_another_node_needs_what_was_damaged) {
     /* In the midst of the log: of what was written meanwhile, and in no memory any more. */
     char name[32], text[64];
     snprintf(name, sizeof(name), "log-%010d", segments_in_use(cluster, leader) / 2 + 1);
-    snprintf(text, sizeof(text), "%s is damaged at offset ", name);
+    snprintf(text, sizeof(text), "%s is corrupt at offset ", name);
     int fd = open_file(cluster, leader, name);
     off_t damaged = middle_of_log(fd);
     close(fd);

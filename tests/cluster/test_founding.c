@@ -195,18 +195,18 @@ Test(founding, needs_the_same_secret) {
     node_start_with(cluster, 0, cluster->list, right);
     node_start_with(cluster, 1, cluster->list, right);
     node_start_with(cluster, 2, cluster->list, wrong);
-    node_await_log(cluster, 2, "does not know our raft-secret: set the same one on all nodes");
-    node_await_log(cluster, 0, "does not know our raft-secret: set the same one on all nodes");
+    node_await_log(cluster, 2, "has a different raft-secret: set the same one on all nodes");
+    node_await_log(cluster, 0, "has a different raft-secret: set the same one on all nodes");
     char waits[CLUSTER_PATH_MAX];
     snprintf(waits, sizeof(waits),
-             "bootstrap is waiting for 127.0.0.1:%d (does not know our raft-secret",
+             "bootstrap is waiting for 127.0.0.1:%d (has a different raft-secret",
              cluster->nodes[2].port);
     node_await_log(cluster, 0, waits);
     node_await_log(cluster, 1, waits);
     (void)node_signal(cluster, 2, SIGKILL);
     node_start(cluster, 2); /* with none at all */
     char line[CLUSTER_PATH_MAX];
-    snprintf(line, sizeof(line), "127.0.0.1:%d does not know our raft-secret",
+    snprintf(line, sizeof(line), "127.0.0.1:%d has a different raft-secret",
              cluster->nodes[0].port);
     node_await_log(cluster, 2, line);
     cr_expect_not(node_logged(cluster, 0, "Bootstrapped"));
@@ -217,7 +217,7 @@ Test(founding, needs_the_same_secret) {
     int follower = cluster_follower(cluster), leader = cluster_leader(cluster);
     (void)node_signal(cluster, follower, SIGKILL);
     node_start_with(cluster, follower, cluster->list, wrong);
-    node_await_log(cluster, follower, "does not know our raft-secret");
+    node_await_log(cluster, follower, "has a different raft-secret");
     AWAIT(node_info(cluster, follower, "raft_serves") == 0);
     expect_takes_writes(cluster, leader);
     (void)node_signal(cluster, follower, SIGKILL);

@@ -492,7 +492,7 @@ Test(members, a_secret_opens_the_port_and_keeps_others_out) {
     snprintf(address, sizeof(address), "127.0.0.1:%d", cluster->nodes[0].port);
     node_start_with(cluster, 1, NULL,
                     (const char *const[]){"--join", address, "--raft-secret", "theirs", NULL});
-    node_await_log(cluster, 1, "does not know our raft-secret");
+    node_await_log(cluster, 1, "has a different raft-secret");
     cr_expect(state_is(cluster, 1, "joining"));
     node_start_with(cluster, 2, NULL,
                     (const char *const[]){"--join", address, "--raft-secret", "ours", NULL});

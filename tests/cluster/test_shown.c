@@ -513,7 +513,8 @@ Test(shown, counts_expired_keys_and_fields, .init = begin, .fini = end) {
     cr_assert(ask_is(client, "OK", "SET key value PX 1"));
     freeReplyObject(ask(client, "HSETEX hash PX 1 FIELDS 2 a 1 b 2"));
     AWAIT(number("expired_keys_active") == 1);
-    for (size_t i = 0; i < COUNT_OF(counters); i++) AWAIT(number(counters[i]) == 2);
+    for (size_t i = 0; i < COUNT_OF(counters); i++)
+        AWAIT(number(counters[i]) == 2);
 }
 
 Test(shown, flags_a_client_that_goes, .init = begin, .fini = end) {

@@ -405,7 +405,7 @@ Test(snapshots, a_damaged_one_is_named_and_the_log_read_instead, .fini = end) {
     fputc(byte ^ 4, file);
     fclose(file);
     start_again();
-    node_await_log(cluster, 0, "snapshot.rdb is damaged: ");
+    node_await_log(cluster, 0, "snapshot.rdb is corrupt: ");
     node_await_log(cluster, 0, "the state is rebuilt from the Raft log");
     cr_expect_eq(ask_integer(client, "STRLEN text:7"), 102);
 }

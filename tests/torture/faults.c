@@ -28,7 +28,7 @@ enum {
 
 /* What a node says whose file has a flipped bit: it names the place. And what it says once the
  * others have supplied what its log has lost; the vote has a copy. */
-static const char damage_answer[] = "is damaged";
+static const char damage_answer[] = "is corrupt";
 static const char repair_answer[] = "Repair complete";
 
 struct fault;

@@ -117,7 +117,7 @@ static bool power_loss_is_noticed(const struct stage *stage) {
     long long acknowledged, count = count_after_power_loss(stage, &acknowledged);
     if (acknowledged == WRITES && count >= 0 && count < acknowledged) return true;
     for (int i = 0; i < SCENARIO_NODES; i++)
-        if (node_logged(stage->nodes, i, 0, "contradicts that of a leader below what is committed"))
+        if (node_logged(stage->nodes, i, 0, "conflicts with the leader's at a committed index"))
             return true;
     return fail(stage, "without syncs, %lld of %lld increments survive: no power was lost", count,
                 acknowledged);

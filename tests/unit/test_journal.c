@@ -918,12 +918,12 @@ Test(journal, has_an_answer_for_every_kind_of_byte) {
         uint64_t kept; /* entries */
         const char *says;
     } cases[] = {
-        {"header: magic", 3, JOURNAL_DAMAGED, 0, FIRST_LOG " is damaged: "},
-        {"header: format", 8, JOURNAL_DAMAGED, 0, FIRST_LOG " is damaged: the checksum"},
-        {"header: node", 40, JOURNAL_DAMAGED, 0, FIRST_LOG " is damaged: the checksum"},
-        {"header: salt", 56, JOURNAL_DAMAGED, 0, FIRST_LOG " is damaged: the checksum"},
-        {"header: zeros", 300, JOURNAL_DAMAGED, 0, FIRST_LOG " is damaged: the checksum"},
-        {"header: checksum", 508, JOURNAL_DAMAGED, 0, FIRST_LOG " is damaged: the checksum"},
+        {"header: magic", 3, JOURNAL_DAMAGED, 0, FIRST_LOG " is corrupt: "},
+        {"header: format", 8, JOURNAL_DAMAGED, 0, FIRST_LOG " is corrupt: the checksum"},
+        {"header: node", 40, JOURNAL_DAMAGED, 0, FIRST_LOG " is corrupt: the checksum"},
+        {"header: salt", 56, JOURNAL_DAMAGED, 0, FIRST_LOG " is corrupt: the checksum"},
+        {"header: zeros", 300, JOURNAL_DAMAGED, 0, FIRST_LOG " is corrupt: the checksum"},
+        {"header: checksum", 508, JOURNAL_DAMAGED, 0, FIRST_LOG " is corrupt: the checksum"},
         {"first mark: checksum", 512, JOURNAL_DAMAGED, 0, "at offset 512, after index 0"},
         {"first mark: number", 512 + 16, JOURNAL_DAMAGED, 0, "at offset 512, after index 0"},
         {"first mark: payload", 512 + 40, JOURNAL_DAMAGED, 0, "at offset 512, after index 0"},
@@ -1083,9 +1083,9 @@ Test(journal, refuses_what_it_must_not_use) {
     } cases[] = {
         {"vote newer", make_vote_newer, ERROR_VERSION, "vote was written by a newer version"},
         {"log cut", cut_log, ERROR_DAMAGED, "it has 3000 bytes instead of 65536", true},
-        {"log cut short", cut_header, ERROR_DAMAGED, FIRST_LOG " is damaged", true},
+        {"log cut short", cut_header, ERROR_DAMAGED, FIRST_LOG " is corrupt", true},
         {"no first log", lose_first, ERROR_DAMAGED, FIRST_LOG " is missing", true},
-        {"no log", lose_logs, ERROR_DAMAGED, FIRST_LOG " is missing, but the file vote knows",
+        {"no log", lose_logs, ERROR_DAMAGED, FIRST_LOG " is missing, but the file vote records",
          true},
         {"nothing left", lose_all, ERROR_DAMAGED, FIRST_LOG " is missing, but this node has had",
          true},
@@ -1166,24 +1166,25 @@ Test(journal, reads_the_vote_from_either_copy_or_knows_that_it_is_lost) {
     } cases[] = {
         {"both sound", leave_vote, leave_vote, false, ""},
         {"from before there was a copy", leave_vote, remove_vote, false, ""},
-        {"first lost", remove_vote, leave_vote, false, "vote is missing; vote.copy was read"},
-        {"first flipped", flip_vote, leave_vote, false, "vote is damaged: the checksum"},
-        {"first cut", cut_vote, leave_vote, false, "vote is damaged: the bytes end"},
-        {"first blank", blank_vote, leave_vote, false, "vote is damaged: "},
-        {"first shrunk", shrink_vote, leave_vote, false, "vote is damaged: "},
-        {"second flipped", leave_vote, flip_vote, false, "vote.copy is damaged: the checksum"},
-        {"second cut", leave_vote, cut_vote, false, "vote.copy is damaged: the bytes end"},
+        {"first lost", remove_vote, leave_vote, false, "vote is missing; vote.copy was used"},
+        {"first flipped", flip_vote, leave_vote, false, "vote is corrupt: the checksum"},
+        {"first cut", cut_vote, leave_vote, false, "vote is corrupt: the data is truncated"},
+        {"first blank", blank_vote, leave_vote, false, "vote is corrupt: "},
+        {"first shrunk", shrink_vote, leave_vote, false, "vote is corrupt: "},
+        {"second flipped", leave_vote, flip_vote, false, "vote.copy is corrupt: the checksum"},
+        {"second cut", leave_vote, cut_vote, false, "vote.copy is corrupt: the data is truncated"},
         {"second being written", leave_vote, put_old_vote, false, ""},
         {"first one's REPLACE was lost", put_old_vote, leave_vote, false, ""},
         {"so was that of the vote", put_unvoted, leave_vote, false, ""},
         {"both flipped", flip_vote, flip_vote, true,
-         "vote is damaged: the checksum does not match, and "
-         "vote.copy is damaged: the checksum"},
-        {"one flipped, one cut", flip_vote, cut_vote, true, "vote.copy is damaged: the bytes end"},
+         "vote is corrupt: the checksum does not match, and "
+         "vote.copy is corrupt: the checksum"},
+        {"one flipped, one cut", flip_vote, cut_vote, true,
+         "vote.copy is corrupt: the data is truncated"},
         {"both lost", remove_vote, remove_vote, true, "vote is missing, and vote.copy is missing"},
         {"the only one flipped", flip_vote, remove_vote, true, "and vote.copy is missing"},
         {"both older than the log", put_old_vote, put_old_vote, true,
-         "vote is older than the log: it knows term 4, and the log has an entry of term 5"},
+         "vote is older than the log: it records term 4, but the log has an entry of term 5"},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct node *node = node_with_vote();
@@ -1389,7 +1390,7 @@ Test(journal, names_the_damage_that_a_fetch_meets) {
     cr_assert(journal_fetched(node->journal, &fetched));
     cr_expect_eq(fetched.error, ERROR_DAMAGED);
     cr_expect_eq(fetched.entry_count, 0);
-    cr_expect_neq(strstr(journal_problem(node->journal), FIRST_LOG " is damaged at offset 8"), NULL,
+    cr_expect_neq(strstr(journal_problem(node->journal), FIRST_LOG " is corrupt at offset 8"), NULL,
                   "%s", journal_problem(node->journal));
     cr_expect_eq(journal_state(node->journal), JOURNAL_READY);
     node_destroy(node);
@@ -1529,7 +1530,7 @@ Test(journal, says_so_when_the_log_begins_behind_the_snapshot) {
     node->config.snapshot_index = start - 1;
     cr_assert_eq(node_restart(node), JOURNAL_DAMAGED);
     cr_expect_eq(node->recovered, start, "nothing was given out");
-    cr_expect_neq(strstr(journal_problem(node->journal), "is missing: the log begins behind"), NULL,
+    cr_expect_neq(strstr(journal_problem(node->journal), "is missing: the log begins after"), NULL,
                   "%s", journal_problem(node->journal));
     cr_expect_not(journal_salvage(node->journal));
     node_drop(node);

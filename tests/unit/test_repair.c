@@ -84,7 +84,7 @@ Test(repair, a_node_that_is_alone_has_nobody_to_supply_it, .fini = end) {
     replica_box_boot(&box, 1);
     struct replica_repair repair = repair_of(1); /* It has not even begun to read. */
     cr_expect(!repair.is_damaged && !repair.vote_is_lost && repair.index == 0);
-    expect_trouble(1, "no other node can supply what is lost");
+    expect_trouble(1, "there is no other node to recover from");
     /* What is asked of a node that takes no part has an answer. */
     struct replica *replica = box.replicas[1];
     struct replica_moment moment = replica_box_moment(&box, 1);
@@ -105,7 +105,7 @@ Test(repair, with_log_and_vote_lost_at_once_nobody_can_tell, .fini = end) {
     damage_log(2);
     lose_vote(2);
     replica_box_boot(&box, 2);
-    expect_trouble(2, "with both lost nobody can tell what this node has promised: RAFT ADD");
+    expect_trouble(2, "the node cannot rejoin safely without both its log and its vote: RAFT ADD");
 }
 
 Test(repair, nor_one_after_the_other, .fini = end) {
@@ -120,7 +120,7 @@ Test(repair, nor_one_after_the_other, .fini = end) {
     replica_box_kill(&box, 2);
     lose_vote(2);
     replica_box_boot(&box, 2);
-    expect_trouble(2, "with both lost nobody can tell what this node has promised: RAFT ADD");
+    expect_trouble(2, "the node cannot rejoin safely without both its log and its vote: RAFT ADD");
 }
 
 Test(repair, a_log_that_ends_before_its_snapshot_is_supplied, .fini = end) {
@@ -221,7 +221,7 @@ Test(repair, a_lost_first_snapshot_is_supplied_or_missed, .fini = end) {
     replica_box_kill(&box, 1);
     box.configure = await_snapshot;
     replica_box_boot(&box, 1);
-    expect_trouble(1, "is missing, with which the cluster began: no other node can supply it");
+    expect_trouble(1, "with the cluster's initial data is missing: there is no other node");
     replica_box_clear(&box);
     begin_with(3);
     write_much(1, 3);
@@ -229,8 +229,8 @@ Test(repair, a_lost_first_snapshot_is_supplied_or_missed, .fini = end) {
     box.configure = await_snapshot;
     replica_box_boot(&box, 2);
     replica_box_run(&box, 20 * 1000);
-    cr_expect(strstr(repair_of(2).damage, "is missing, with which the cluster began") != NULL, "%s",
-              repair_of(2).damage);
+    cr_expect(strstr(repair_of(2).damage, "with the cluster's initial data is missing") != NULL,
+              "%s", repair_of(2).damage);
     expect_repaired(2);
 }
 
@@ -261,5 +261,5 @@ Test(repair, a_snapshot_that_is_none_is_named, .fini = end) {
     replica_box_kill(&box, 1);
     change_snapshot(1, "raft-index", "raft-indey");
     replica_box_boot(&box, 1);
-    expect_trouble(1, "it is no snapshot of a node");
+    expect_trouble(1, "it is not a Hamok snapshot");
 }

@@ -1287,15 +1287,15 @@ static const struct {
     uint32_t flags;
     struct bytes body;
 } unheard_of[] = {
-    {"a kind of entry", "is of a kind that this version does not know", 0x7f, BYTES("")},
-    {"half a record", "holds a malformed command", REPLICA_ENTRY_BATCH, BYTES("\x18\0\0\0")},
-    {"a record longer than the batch", "holds a malformed command", REPLICA_ENTRY_BATCH,
+    {"a kind of entry", "has a type that this version does not support", 0x7f, BYTES("")},
+    {"half a record", "contains a malformed command", REPLICA_ENTRY_BATCH, BYTES("\x18\0\0\0")},
+    {"a record longer than the batch", "contains a malformed command", REPLICA_ENTRY_BATCH,
      BYTES("\x19\0\0\0" RECORD("\x01\0", "\x02", "\0"))},
-    {"a command", "which this version does not know", REPLICA_ENTRY_BATCH,
+    {"a command", "which this version does not support", REPLICA_ENTRY_BATCH,
      BYTES("\x18\0\0\0" RECORD("\xe7\x03", "\x02", "\0"))},
-    {"a command with too few arguments", "holds a malformed command", REPLICA_ENTRY_BATCH,
+    {"a command with too few arguments", "contains a malformed command", REPLICA_ENTRY_BATCH,
      BYTES("\x18\0\0\0" RECORD("\x01\0", "\x02", "\0"))},
-    {"a group without an end", "holds a malformed command", REPLICA_ENTRY_BATCH,
+    {"a group without an end", "contains a malformed command", REPLICA_ENTRY_BATCH,
      BYTES("\x18\0\0\0" RECORD("\xf2\xff", "\x06", "\x01"))},
 };
 

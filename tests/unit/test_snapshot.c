@@ -546,10 +546,10 @@ static const struct {
     void (*spoil)(struct replica_box *box);
     const char *told;
 } damages[] = {
-    {flip_key, "snapshot.rdb is damaged"},
-    {cut_end, "snapshot.rdb is damaged"},
-    {cut_all, "snapshot.rdb is damaged: it is empty"},
-    {flip_head, "snapshot.rdb is damaged"},
+    {flip_key, "snapshot.rdb is corrupt"},
+    {cut_end, "snapshot.rdb is corrupt"},
+    {cut_all, "snapshot.rdb is corrupt: it is empty"},
+    {flip_head, "snapshot.rdb is corrupt"},
 };
 
 /* The log is whole: it needs none. */
@@ -639,13 +639,13 @@ Test(snapshot, one_of_another_log_is_not_started_from) {
     cr_expect(replica_box_settle(&box));
     struct replica_repair repair;
     replica_get_repair(box.replicas[1], &repair);
-    cr_expect(strstr(repair.damage, "digest differs") != NULL, "%s", repair.damage);
+    cr_expect(strstr(repair.damage, "digest does not match") != NULL, "%s", repair.damage);
     buffer_clear(&file);
     head.cluster[0] = 'x';
     file = written(&head);
     simulated_disk_remove(box.disks[1], SNAPSHOT_NAME);
     simulated_disk_put(box.disks[1], SNAPSHOT_NAME, 0, buffer_bytes(&file));
-    start_with(&box, "of another cluster");
+    start_with(&box, "belongs to another cluster");
     buffer_clear(&file);
     snapshot_head_clear(&head);
     replica_box_clear(&box);

@@ -36,10 +36,10 @@ void replica_tend_level(struct replica *replica) {
 static void fail_below(struct replica *replica, uint32_t level) {
     replica_fail(
         replica,
-        "the cluster has gone on to version %u of what its nodes say, and this node speaks "
-        "%u: install the version that the others run%s",
+        "the cluster uses peer protocol version %u, but this node supports only up to %u: %s",
         level, replica->config.protocol,
-        level <= LEVEL_NEWEST ? ", or rather, take raft-peer-protocol out of its settings" : "");
+        level <= LEVEL_NEWEST ? "remove raft-peer-protocol from its configuration"
+                              : "upgrade this node");
 }
 
 bool replica_check_level(struct replica *replica) {

@@ -113,9 +113,8 @@ enum raft_refusal replica_raft_step(struct replica *replica, struct raft_event *
     if (output.state_changed) note_leadership(replica);
     if (output.members_changed) replica->callbacks->members_changed(replica);
     if (raft_diverged(replica->raft)) {
-        replica_fail(replica, "this node's log contradicts that of a leader below what is "
-                              "committed: it takes no part any more; keep its directory for "
-                              "inspection");
+        replica_fail(replica, "this node's log conflicts with the leader's at a committed index: "
+                              "keep its data directory for inspection, and replace the node");
     }
     return refusal;
 }

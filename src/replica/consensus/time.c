@@ -203,7 +203,7 @@ bool replica_read_clock(struct bytes body, int64_t *offset_ms) {
 void replica_apply_clock(struct replica *replica, struct bytes body) {
     int64_t offset_ms;
     if (!replica_read_clock(body, &offset_ms) || !keeps_dates(replica)) {
-        replica_fail(replica, "entry %llu of the log says no time that could be",
+        replica_fail(replica, "entry %llu of the log contains an invalid time",
                      (unsigned long long)replica->applied_index);
         return;
     }

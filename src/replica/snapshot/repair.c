@@ -18,11 +18,10 @@ static bool is_only_voter(const struct replica *replica) {
 }
 
 static void fail_beyond_repair(struct replica *replica) {
-    replica_fail(
-        replica,
-        "%s; and %s: with both lost nobody can tell what this node has promised: " MEND_REPLACE(
-            "%u"),
-        replica->damage, journal_notice(replica->journal), replica->config.raft.id);
+    replica_fail(replica,
+                 "%s; and %s: the node cannot rejoin safely without both its log and its "
+                 "vote: " MEND_REPLACE("%u"),
+                 replica->damage, journal_notice(replica->journal), replica->config.raft.id);
 }
 
 void replica_mend_log(struct replica *replica) {
@@ -34,8 +33,8 @@ void replica_mend_log(struct replica *replica) {
              size > 0 ? "; and " : "", journal_problem(journal));
     if (is_only_voter(replica)) {
         replica_fail(replica,
-                     "%s: no other node can supply what is lost: restore the whole directory from "
-                     "a copy, or choose another --dir to start empty",
+                     "%s: there is no other node to recover from: export the intact data with "
+                     "hamok-server --export, or restore a backup",
                      replica->damage);
         return;
     }
@@ -71,9 +70,11 @@ static bool begin_without_data(struct replica *replica) {
     if (!lacks_data) return true;
     if (replica->damage[0] == '\0')
         snprintf(replica->damage, sizeof(replica->damage),
-                 SNAPSHOT_NAME " is missing, with which the cluster began");
+                 SNAPSHOT_NAME " with the cluster's initial data is missing");
     if (is_only_voter(replica)) {
-        replica_fail(replica, "%s: no other node can supply it: start anew with that dump.rdb",
+        replica_fail(replica,
+                     "%s: there is no other node to recover from: import the original dump.rdb "
+                     "into an empty data directory, or restore a backup",
                      replica->damage);
         return false;
     }
@@ -89,7 +90,7 @@ bool replica_begin_repair(struct replica *replica) {
     bool vote_lost = journal_vote_is_lost(replica->journal);
     if (damaged && replica->damage[0] == '\0')
         snprintf(replica->damage, sizeof(replica->damage),
-                 "the log was damaged at an earlier start");
+                 "the log was found corrupt at an earlier start");
     if (damaged && vote_lost) {
         fail_beyond_repair(replica);
         return false;

@@ -356,7 +356,7 @@ static const char *load_piece(struct snapshot_receiver *receiver, struct bytes p
     const struct raft_position *is = &receiver->load.head.position,
                                *told = &receiver->file.position;
     bool same = is->index == told->index && is->term == told->term && is->hash == told->hash;
-    return same ? NULL : "it is another one than its sender said";
+    return same ? NULL : "it is not the snapshot that the sender announced";
 }
 
 void replica_receiver_read(struct replica *replica, uint32_t slot,
@@ -368,7 +368,7 @@ void replica_receiver_read(struct replica *replica, uint32_t slot,
     if (!checks && receiver->phase != REPLICA_RECEIVE_LOADING) return;
     const char *wrong = completion->error != ERROR_NONE ? error_text(completion->error) : NULL;
     if (wrong == NULL && completion->size != replica->snapshots.requests[slot].request.size)
-        wrong = "its file is shorter than what was written";
+        wrong = "its file is truncated";
     uint32_t at = slot - SLOT_LOAD;
     struct bytes piece = bytes_of(receiver->rooms[at], completion->size);
     if (wrong == NULL) wrong = checks ? check_piece(receiver, piece) : load_piece(receiver, piece);

@@ -24,8 +24,8 @@ bool replica_snapshots_load(const struct replica *replica) {
 
 static void fail_load(struct replica *replica, const char *what) {
     replica_fail(replica,
-                 SNAPSHOT_NAME " can't be used: %s: restore the whole directory from a copy, or "
-                               "choose another --dir to start empty",
+                 SNAPSHOT_NAME
+                 " can't be used: %s: restore a backup, or choose another --dir to start empty",
                  what);
 }
 
@@ -77,7 +77,7 @@ static bool is_foreign(const struct replica *replica, const struct snapshot_head
 static void drop_damaged(struct replica *replica, const char *what) {
     struct snapshots *snapshots = &replica->snapshots;
     if (!snapshots->is_damaged) {
-        snprintf(replica->damage, sizeof(replica->damage), SNAPSHOT_NAME " is damaged: %s", what);
+        snprintf(replica->damage, sizeof(replica->damage), SNAPSHOT_NAME " is corrupt: %s", what);
         snapshots->may_be_missed = !has_head(snapshots) || is_foreign(replica, &snapshots->head);
     }
     snapshots->is_damaged = true;
@@ -182,16 +182,16 @@ static bool judge_head(struct replica *replica) {
     case ERROR_NONE:
         if (memcmp(snapshots->head.cluster, replica->config.cluster, JOURNAL_ID_SIZE) == 0)
             return true;
-        fail_load(replica, "it is of another cluster");
+        fail_load(replica, "it belongs to another cluster");
         return false;
     case ERROR_FOREIGN:
-        fail_load(replica, "it is no snapshot of a node");
+        fail_load(replica, "it is not a Hamok snapshot");
         return false;
     case ERROR_VERSION:
         fail_load(replica, "it was written by a newer version");
         return false;
     default:
-        drop_damaged(replica, "its head is malformed");
+        drop_damaged(replica, "its header is malformed");
         return false;
     }
 }
@@ -204,7 +204,7 @@ static void finish_load(struct replica *replica) {
     replica->applied_hash = head->position.hash;
     origins_copy(&replica->origins, &head->origins);
     if (replica_digest(replica) != head->digest) {
-        drop_damaged(replica, "its digest differs from that of its contents");
+        drop_damaged(replica, "its state digest does not match its contents");
         return;
     }
     if (!replica_check_level(replica)) return;
@@ -261,7 +261,7 @@ void snapshots_on_loaded(struct replica *replica, uint32_t slot,
         return;
     }
     if (completion->size != snapshots->requests[slot].request.size) {
-        drop_damaged(replica, "it is shorter than the directory says");
+        drop_damaged(replica, "it is shorter than its listed size");
         return;
     }
     take_piece(replica, bytes_of(snapshots->rooms[slot], completion->size));

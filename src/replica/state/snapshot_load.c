@@ -17,13 +17,13 @@ static const char *take_head(struct snapshot_load *load) {
     if (error != ERROR_NONE) return error_text(error);
     load->has_head = true;
     bool is_ours = memcmp(load->head.cluster, load->cluster, sizeof(load->cluster)) == 0;
-    return is_ours ? NULL : "it is of another cluster";
+    return is_ours ? NULL : "it belongs to another cluster";
 }
 
 static const char *finish(struct snapshot_load *load) {
-    if (!load->has_head) return "it has no head";
+    if (!load->has_head) return "it has no header";
     uint64_t digest = origins_digest(&load->head.origins, storages_rolling_digest(load->storages));
-    if (digest != load->head.digest) return "its digest differs from that of its contents";
+    if (digest != load->head.digest) return "its state digest does not match its contents";
     rdb_reader_destroy(load->reader);
     load->reader = NULL;
     return NULL;

@@ -19,12 +19,12 @@ static void note_what_is_lost(struct server *server, const struct replica_repair
         "This node recovers the lost data from its peers, and does not vote or lead until then. "
         "Corrupt files are kept with the prefix damaged-. Check the disk";
     if (repair->damage[0] != '\0')
-        log_line(&server->log, LOG_LEVEL_WARNING, "Corruption detected: %s/%s. %s",
-                 server->directory, repair->damage,
+        log_line(&server->log, LOG_LEVEL_WARNING, "Storage fault: %s/%s. %s", server->directory,
+                 repair->damage,
                  repair->is_damaged ? supply
                                     : "No data is lost: the state is rebuilt from the Raft log");
     if (repair->notice[0] != '\0')
-        log_line(&server->log, LOG_LEVEL_WARNING, "Corruption detected: %s/%s", server->directory,
+        log_line(&server->log, LOG_LEVEL_WARNING, "Storage fault: %s/%s", server->directory,
                  repair->notice);
 }
 

@@ -17,7 +17,7 @@ static const char *mend_of_log(const struct server *server) {
                            "the disk and move that file away: the node then recovers from its peers"
                          : "no file was modified. Restart the node. If the error persists, check "
                            "the disk and restore the data directory from a backup";
-    if (state != JOURNAL_REFUSED && state != JOURNAL_DAMAGED) return NULL;
+    if (state != JOURNAL_REFUSED) return NULL; /* The replica's reason includes the remedy. */
     switch (journal_error(journal)) {
     case ERROR_VERSION:
         return "start that version, or choose another --dir";
@@ -27,10 +27,10 @@ static const char *mend_of_log(const struct server *server) {
         break;
     }
     if (is_shared)
-        return "the data directory is corrupt. This node stops participating and modifies no "
-               "files; the cluster stays available while it has a quorum";
-    return "the data directory is corrupt. This node serves no data and modifies no files: restore "
-           "the directory from a backup, or choose another --dir to start empty";
+        return "this node stopped participating and modified no files. Replace the node; the "
+               "cluster stays available while it has a quorum";
+    return "this node stopped participating and modified no files. Restore a backup, or choose "
+           "another --dir to start empty";
 }
 
 /* A disk that failed, a log of others or of the future and a file that could not be read end the
@@ -45,10 +45,7 @@ bool status_log_trouble(const struct server *server, const char *trouble) {
         return true;
     }
     if (mend == NULL) {
-        struct replica_repair repair;
-        replica_get_repair(server->replica, &repair);
-        log_line(&server->log, LOG_LEVEL_WARNING, "Stopped participating%s: %s",
-                 repair.damage[0] != '\0' ? " because of corruption" : "", trouble);
+        log_line(&server->log, LOG_LEVEL_WARNING, "Stopped participating: %s", trouble);
         return false;
     }
     log_line(&server->log, LOG_LEVEL_WARNING, "%s/%s: %s", server->directory, trouble, mend);
@@ -134,7 +131,7 @@ void status_log_fetches(struct status_log *logged, const struct server *server) 
     if (hash == logged->fetch_problem_hash) return;
     logged->fetch_problem_hash = hash;
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "Corruption detected while reading entries for a follower: %s/%s. This node transfers "
+             "Can't read entries for a follower: %s/%s. This node transfers "
              "leadership if possible, and compacts that part of the Raft log. Check the disk",
              server->directory, problem);
 }

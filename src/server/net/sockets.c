@@ -68,7 +68,7 @@ static bool open_word(const struct sockets_wanted *wanted, const char *word, con
     int wrong = resolve(host, wanted->port, &found);
     if (wrong != 0) {
         if (is_optional) return true;
-        buffer_append_format(error, "can't listen on '%s'%s: %s: mend the bind directive", word,
+        buffer_append_format(error, "can't listen on '%s'%s: %s: correct the bind directive", word,
                              wanted->purpose, gai_strerror(wrong));
         return false;
     }
@@ -89,7 +89,7 @@ static bool open_word(const struct sockets_wanted *wanted, const char *word, con
                          wanted->purpose, strerror(reason),
                          reason == EADDRINUSE
                              ? "stop the server that uses it, or choose another --port"
-                             : "mend the bind and port directives");
+                             : "correct the bind and port directives");
     return false;
 }
 

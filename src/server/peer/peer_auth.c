@@ -94,7 +94,7 @@ const char *describe_other_host(const struct link *link, const char *host,
     return text;
 }
 
-static const char other_secret[] = "does not know our raft-secret: set the same one on all nodes";
+static const char other_secret[] = "has a different raft-secret: set the same one on all nodes";
 static const char came_too_early[] = "came before this node has founded its cluster";
 static const char no_member[] = "is not a member of this cluster";
 
@@ -119,29 +119,30 @@ static const char *hello_problem(const struct link *link, const struct hello *he
     const struct identity *identity = own(peers);
     bool is_unprotected = !has_secret(peers) && link->stream.tls == NULL;
     if (is_unprotected && contexts_of(peers)->dialling != NULL) {
-        return "does not speak TLS, and no raft-secret is set: set tls-cluster yes on all nodes";
+        return "does not use TLS, and no raft-secret is set: set tls-cluster yes on all nodes";
     }
     if (is_unprotected && link->accepted && !address_is_near(link->stream.fd)) {
-        return "comes from another machine, and no raft-secret is set: set the same one on all "
+        return "connects from another machine, and no raft-secret is set: set the same one on all "
                "nodes";
     }
     if (agree_on_protocol(link, hello) == 0) {
-        return "speaks no version of the peer protocol that this node speaks: bring all nodes to "
-               "the same version, one release after the other";
+        return "supports no peer protocol version in common with this node: upgrade the older "
+               "nodes, one release at a time";
     }
     if (hello->float_model != FLOAT_MODEL) {
-        return "has another floating-point format: nodes of one cluster must be of one "
+        return "has a different floating-point format: all nodes of a cluster must have the same "
                "architecture";
     }
     if (link->accepted &&
         handshake_scripts_differ(hello, peers->config.probes, peers->config.protocol)) {
-        return "would come to other results in scripts: install the same build on all nodes";
+        return "would compute different results in scripts: install the same build on all nodes";
     }
     if (peers->config.secret_required && is_unprotected) {
         return "is not a loopback cluster and no raft-secret is set: set the same one on all nodes";
     }
     if (hello->purpose == LINK_FOUNDING || hello->purpose == LINK_JOIN) return NULL;
-    if (hello->purpose != LINK_CONTROL && hello->purpose != LINK_BULK) return "is not understood";
+    if (hello->purpose != LINK_CONTROL && hello->purpose != LINK_BULK)
+        return "requested an unknown type of connection";
     if (memcmp(hello->cluster, identity->cluster, IDENTITY_ID_SIZE) != 0) {
         return "belongs to another cluster: check addresses and data directories";
     }

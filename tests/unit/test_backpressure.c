@@ -162,3 +162,53 @@ Test(bounds, a_transaction_runs_to_its_end_when_its_reply_overflows, .init = beg
     cr_expect(box_client_expect(&box, other, "$2\r\n20\r\n"));
     box_client_close(&box, other);
 }
+
+/* --- a session that is paused while another is resumed -------------------------------------------
+ */
+
+static struct box_client *inner;
+static uint64_t client_commands_max;
+static bool holds_inner;
+
+static bool turn_is_long(const struct session *session) {
+    return session == inner->session ? holds_inner
+                                     : session->commands_processed >= client_commands_max;
+}
+
+/* Sends a request on another session in the middle of a command, as CONFIG SET does. */
+static const char *send_on_inner(struct session *session, const struct command *command) {
+    static const char request[] = "INCR n\r\n";
+    size_t size = strlen(request);
+    if (strcmp(command->name, "dbsize") != 0 || session == inner->session) return NULL;
+    memcpy(session_input_room(inner->session, &size), request, strlen(request));
+    replica_client_received(replica, inner->session, strlen(request), replica_box_moment(&box, 1));
+    return NULL;
+}
+
+static void configure_inner(struct replica_config *config) {
+    config->admit = send_on_inner;
+    config->turn_is_long = turn_is_long;
+}
+
+Test(backpressure, a_session_that_is_paused_by_a_resumed_command_continues, .fini = end) {
+    replica_box_init(&box, 1);
+    box.configure = configure_inner;
+    replica_box_start(&box);
+    replica = box.replicas[1];
+    client = replica_box_client(&box, 1);
+    inner = replica_box_client(&box, 1);
+    holds_inner = true;
+    box_client_send(&box, client, "DBSIZE\r\nEXISTS a\r\n");
+
+    /* DBSIZE pauses the inner session, and then the client is paused again behind it. */
+    client_commands_max = 1;
+    replica_go_on(replica, replica_box_moment(&box, 1));
+    cr_expect(box_client_expect(&box, client, ":0\r\n"));
+
+    holds_inner = false;
+    client_commands_max = UINT64_MAX;
+    replica_go_on(replica, replica_box_moment(&box, 1));
+    cr_expect(box_client_expect(&box, client, ":0\r\n"));
+    cr_expect(box_client_expect(&box, inner, ":1\r\n"));
+    box_client_close(&box, inner);
+}

@@ -100,6 +100,15 @@ void session_pause(struct replica *replica, struct session *session) {
     session_list_add(&replica->paused, session);
 }
 
+/* Removes the last entry for this session. Its reference stays with the caller. */
+static void remove_appended(struct session_list *list, const struct session *session) {
+    uint32_t at = --list->count;
+    while (list->at[at] != session)
+        at--;
+    for (; at < list->count; at++)
+        list->at[at] = list->at[at + 1];
+}
+
 void replica_resume_paused(struct replica *replica) {
     uint32_t count = replica->paused.count, kept = 0;
     replica->turn_was_long = false;
@@ -119,11 +128,14 @@ void replica_resume_paused(struct replica *replica) {
             /* The driver may read from it again. */
             if (has_moved || !session->paused) session_mark_dirty(replica, session);
         }
-        if (session->paused) { /* It met the bound again and stands at the end of the list. */
-            replica->paused.count--;
+        if (session->paused) { /* It was paused again, and keeps its place. */
+            remove_appended(&replica->paused, session);
             replica->paused.at[kept++] = session;
         }
         session_let_go(session);
     }
+    /* A resumed command can open a session of the server's own, which may be paused at once. */
+    for (uint32_t i = count; i < replica->paused.count; i++)
+        replica->paused.at[kept++] = replica->paused.at[i];
     replica->paused.count = kept;
 }

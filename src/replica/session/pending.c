@@ -495,8 +495,8 @@ void replica_pump_readers(struct replica *replica) {
 }
 
 void replica_pump_asking(struct replica *replica, bool at_once) {
-    uint32_t count = replica->asking.count, kept = 0;
-    for (uint32_t i = 0; i < count; i++) {
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < replica->asking.count; i++) {
         struct session *session = replica->asking.at[i];
         bool is_due = at_once || replica->now.now_us >= session->ask_us;
         if (!session->closed && is_due) session_pump(replica, session);

@@ -401,14 +401,15 @@ Test(shown, tells_of_the_cluster, .fini = end) {
     /* Cut off: what it was sent waits, and no leader is known. */
     long long term = atoll(text_of(follower, "raft_current_term"));
     long long changes = atoll(text_of(follower, "raft_leader_changes"));
+    redisContext *writer = node_connect(cluster, follower);
+    freeReplyObject(ask(writer, "DBSIZE")); /* The leader has confirmed its login. */
     for (int node = 0; node < 3; node++)
         if (node != follower) node_signal(cluster, node, SIGKILL);
     AWAIT(strcmp(text_of(follower, "master_link_status"), "down") == 0);
-    int fd = connect_port(cluster->nodes[follower].port);
-    cr_assert_eq(send(fd, "SET b 1\r\n", 9, MSG_NOSIGNAL), 9);
+    cr_assert_eq(send(writer->fd, "SET b 1\r\n", 9, MSG_NOSIGNAL), 9);
     AWAIT(atoll(text_of(follower, "raft_inflight_bytes")) > 0);
     cr_expect_gt(atoll(text_of(follower, "mem_raft_inflight")), 0);
-    close(fd);
+    redisFree(writer);
     for (int node = 0; node < 3; node++)
         if (node != follower) node_start(cluster, node);
     cluster_await_serving(cluster);

@@ -14,6 +14,7 @@ struct id_list {
 /* The commands word these errors differently. */
 struct id_list_errors {
     const char *not_positive, *too_few;
+    bool is_32_bits; /* a larger count gets `not_positive` */
 };
 
 static bool is_id_list(const struct command_call *call, uint32_t at) {
@@ -25,6 +26,7 @@ static bool locate_ids(struct command_call *call, uint32_t *at, struct id_list_e
                        struct id_list *list) {
     int64_t count;
     if (!command_at_least(call, *at + 1, 1, errors.not_positive, &count)) return false;
+    if (errors.is_32_bits && count > INT32_MAX) return stream_refuse(call, errors.not_positive);
     list->first = *at + 2;
     if (count > call->count - list->first) return stream_refuse(call, errors.too_few);
     list->count = (uint32_t)count;
@@ -138,6 +140,7 @@ static bool parse_nack_mode(struct command_call *call, struct nack *nack) {
 static bool parse_nack_option(struct command_call *call, uint32_t *at, struct nack *nack) {
     static const struct id_list_errors errors = {
         .not_positive = "ERR numids must be a positive integer",
+        .is_32_bits = true,
         .too_few = "ERR number of IDs doesn't match numids",
     };
     if (is_id_list(call, *at)) return locate_ids(call, at, errors, &nack->list);

@@ -132,7 +132,7 @@ foreach kind, suites : {'one': [], 'follower': ['full', 'heavy']}
   test('corpus_' + kind, find_program('test-corpus'), args: [hamok_server, kind], suite: ['corpus'] + suites,
     timeout: 900, priority: 1)
   test('corpus_redis_8_' + kind, find_program('test-corpus'), args: [hamok_server, kind, '--redis-8'],
-    suite: ['corpus', 'once'] + suites, timeout: 900, priority: 1)
+    suite: ['corpus', 'once'] + (kind == 'one' ? [] : ['long']), timeout: 900, priority: 1)
 endforeach
 
 # Random commands, the same in each run, put to Debian's redis-server and to ours.

@@ -70,6 +70,8 @@ PURE_FUNCTIONS_OF = {
     "src/replica/state/broadcasts.c": {"qsort"},
     # Only to find duplicates among numbers: equal ones cannot be told apart.
     "storages/keyspace/allowance.c": {"qsort"},
+    # The sorted sources are combined by commutative operations, so their order cannot show.
+    "storages/record/bit_operation.c": {"qsort"},
 }
 
 # What a whole folder may call besides: Lua has no state but what lies in its lua_State, and results

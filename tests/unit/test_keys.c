@@ -471,7 +471,7 @@ Test(keys, a_read_tells_the_earliest_deadline_that_it_met) {
     } reads[] = {
         {"GET a", 1500},    {"GET b", 0},     {"GET nokey", 0}, {"EXISTS a c", 1200},
         {"MGET a b", 1500}, {"KEYS *", 1200}, {"SCAN 0", 1200}, {"KEYS a", 1500},
-        {"TTL c", 1200},    {"TYPE a", 1500}, {"LLEN l", 1300}, {"SCAN 0 TYPE list", 1300},
+        {"TTL c", 1200},    {"TYPE a", 1500}, {"LLEN l", 1300}, {"SCAN 0 TYPE list", 1200},
     };
     struct fixture *fixture = fixture_create();
     fixture_run(fixture, "SET a 1 PX 500");

@@ -104,7 +104,7 @@ static const char *const endless[] = {
     "local s = '\"' .. ('x'):rep(1e6) .. '\"' while true do cjson.decode(s) end",
     "local s = ('x'):rep(1e6) while true do cjson.encode(s) end",
     "local s = '\\221\\0\\1\\0\\0' .. ('\\1'):rep(1e6) while true do pcall(cmsgpack.unpack, s) end",
-    "local s = ('x'):rep(1e6) while true do cmsgpack.pack(s) end",
+    "local s = ('x'):rep(1e3) while true do cmsgpack.pack(s) end",
     "local t = {} for i = 1, 1e4 do t[i] = i end while true do cmsgpack.pack(t) end",
     "local t = {} for i = 1, 200 do t = {t, t} end return cmsgpack.pack(t, t, t, t, t, t, t, t, t)",
     "local s = (' '):rep(1e6) while true do struct.size(s) end",

@@ -388,6 +388,7 @@ Test(queues, redis_8_rejects_a_count_that_cannot_be_negated) {
     static const struct fixture_case cases[] = {
         {"RPUSH l a b a", ":3"},
         {"LREM l -9223372036854775808 b", ":1"},
+        {"%level 9", "+"},
         {"RAFT SET redis-compatibility 1", "+OK"},
         {"LREM l -9223372036854775808 a", out_of_range},
         {"LPOS l a RANK -9223372036854775808", out_of_range},

@@ -417,3 +417,13 @@ Test(stream_features, a_truncated_or_corrupt_payload_is_refused_or_sound) {
     }
     storages_destroy(storages);
 }
+
+Test(stream_features, xnack_counts_its_ids_in_32_bits) {
+    static const struct fixture_case cases[] = {
+        {"%level 9", "+"},
+        {"XGROUP CREATE s g $ MKSTREAM", "+OK"},
+        {"XNACK s g FATAL IDS 2147483647 1", "-ERR number of IDs doesn't match numids"},
+        {"XNACK s g FATAL IDS 2147483648 1", "-ERR numids must be a positive integer"},
+    };
+    RUN_CASES(cases);
+}

@@ -391,7 +391,11 @@ Test(users, rules_mean_what_they_mean_in_redis) {
 
 /* As ask-redis writes it down. */
 static void print_verdict(enum acl_verdict verdict, struct bytes argument, struct buffer *out) {
-    static const char marks[] = {'+', 'c', 'k', 'h'};
+    static const char marks[] = {[VERDICT_ALLOWED] = '+',
+                                 [VERDICT_NO_DATABASE] = 'd',
+                                 [VERDICT_NO_COMMAND] = 'c',
+                                 [VERDICT_NO_KEY] = 'k',
+                                 [VERDICT_NO_CHANNEL] = 'h'};
     buffer_append_byte(out, marks[verdict]);
     if (verdict >= VERDICT_NO_KEY) buffer_append_bytes(out, argument);
 }

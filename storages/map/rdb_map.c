@@ -248,6 +248,7 @@ static enum rdb_progress read_packed(struct rdb_loader *loader) {
 /* From the end, because a field that has expired is deleted. */
 static void take_listed_deadlines(struct rdb_loader *loader, const struct buffer *deadlines) {
     for (uint32_t position = map_size(loader->value); position-- > 0;) {
+        CHECK(deadlines->data != NULL); /* Every field came with one. */
         int64_t wall_ms = (int64_t)load_u64(deadlines->data + position * sizeof(uint64_t));
         if (wall_ms != 0) rdb_load_field_deadline(loader, position, wall_ms);
     }

@@ -227,8 +227,9 @@ static void detach(struct stream_group *group, const struct stream_pending *pend
     }
     if (group->deliveries != NULL)
         delivery_index_remove(group->deliveries, pending->delivered_ms, pending->id);
-    if (pending->consumer != keeper)
-        (void)id_tree_remove(&group->numbered[pending->consumer]->pending, pending->id);
+    if (pending->consumer == keeper) return;
+    CHECK(group->numbered != NULL); /* The entry has a consumer. */
+    (void)id_tree_remove(&group->numbered[pending->consumer]->pending, pending->id);
 }
 
 struct stream_pending *stream_pending_give(struct stream_group *group,

@@ -1,7 +1,7 @@
 /* subkey_events.h: keyspace events that name the changed fields of a hash, which Redis calls
  * subkeys. The letters S, T, I and V of notify-keyspace-events each enable one kind of channel.
  *
- * Whoever changes a hash collects the fields, and publishes them directly after the ordinary event
+ * A hash command collects the changed fields, and publishes them directly after the ordinary event
  * of the same name. While none of these letters is set, each function costs one branch. */
 #pragma once
 

@@ -28,7 +28,7 @@ struct wait_link {
 struct wait_key {
     struct wait_link *first;
     uint32_t size;
-    uint32_t needing;  /* links of those who are told when the key goes */
+    uint32_t needing;  /* links of waiters that fail when the key is deleted */
     uint32_t retrying; /* links of waiters that retry */
     uint8_t db;
     bool is_ready;  /* in the list of those to be served at the unit's end */

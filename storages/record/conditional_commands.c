@@ -98,7 +98,7 @@ static bool may_set_all(struct command_call *call, uint32_t end, unsigned option
     return true;
 }
 
-/* cost_of_keys() covers only one key of a command that is told their number. */
+/* cost_of_keys() covers only one key of a command that takes a key count. */
 static void count_work(struct command_call *call, uint32_t end, unsigned options) {
     uint64_t per_key = cost_of_table_lookup(storages_db_size(call->storages, call->db));
     if (options & (SET_NX | SET_XX)) per_key *= 2;

@@ -2,7 +2,7 @@
  *
  * XREAD is a read, and waits on its client's node, with its "$" replaced by the ID that this was at
  * the time. (Up to level 4 nodes may put one that waits into the log.) XREADGROUP changes its
- * group, and waits as part of the state. Whoever is served and finds nothing goes on waiting.
+ * group, and waits as part of the state. A woken client that finds nothing stays blocked.
  * With CLAIM it also runs again when the next pending entry becomes idle enough. */
 #include "base/hash.h"
 #include "base/memory.h"

@@ -1,5 +1,5 @@
 /* test_import.c: a dump.rdb of Debian's redis-server becomes the first state of a new node, or of
- * every node of a new cluster; what can't be imported is told in one line and changes nothing. */
+ * every node of a new cluster; a failed import logs one line and changes nothing. */
 #include <criterion/criterion.h>
 #include <dirent.h>
 #include <signal.h>

@@ -22,5 +22,6 @@ enum storages_level {
     LEVEL_OF_SKIPS = 7,    /* a command that crashes the apply can be skipped */
     LEVEL_OF_PARITY = 8,   /* scripts, databases and commands accept what Redis 7.0 accepts */
     LEVEL_OF_REDIS_8 = 9,  /* commands and options of Redis 7.2 to 8.8 and Valkey 9 */
-    LEVEL_NEWEST = LEVEL_OF_REDIS_8,
+    LEVEL_OF_REPLICATION = 10, /* replication to and from Redis; change feeds */
+    LEVEL_NEWEST = LEVEL_OF_REPLICATION,
 };

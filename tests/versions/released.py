@@ -19,6 +19,7 @@ RELEASES = (
     ("a82b1c90d991b1c71990f7d47a21065197127a9b", 6),
     ("1dfb75a6c59650b0626ff9e26e630a2133cd7200", 7),
     ("0403d6799f364795fb494bd2b646414d9c21cec1", 8),
+    ("e04cd963c94bc778db3d81e1bd3dbe2022ade953", 9),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

@@ -18,9 +18,9 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/keyspace.h"
 #include "storages/keyspace/script_clock.h"
-#include "storages/keyspace/settings.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
+#include "storages/structures/settings.h"
 
 /* --- commands that concern a session, as far as a program has one --------------------------------
  */

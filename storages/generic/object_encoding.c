@@ -2,11 +2,11 @@
 #include "storages/generic/object_encoding.h"
 
 #include "storages/keyspace/item.h"
-#include "storages/keyspace/settings.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
 #include "storages/queue/queue.h"
 #include "storages/set/set.h"
+#include "storages/structures/settings.h"
 
 static const char *string_encoding(const struct storages *storages, const struct item *item) {
     enum { EMBEDDED_WITH_KEY_MAX = 41 }; /* Redis 8 keeps the key in the same allocation */

@@ -6,9 +6,9 @@
 
 #include "base/hash.h"
 #include "base/number.h"
-#include "storages/keyspace/event_classes.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/storages.h"
+#include "storages/structures/event_classes.h"
 
 static bool is_databases(const struct setting *setting) {
     return setting->offset == offsetof(struct storages_settings, databases);

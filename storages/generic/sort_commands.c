@@ -12,7 +12,6 @@
 #include "storages/acl/users.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
-#include "storages/keyspace/settings.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/map_access.h"
@@ -21,6 +20,7 @@
 #include "storages/record/record.h"
 #include "storages/set/set.h"
 #include "storages/sorted_set/sorted_set.h"
+#include "storages/structures/settings.h"
 
 /* Where a number is printed. */
 typedef char room[RECORD_SCRATCH_SIZE];

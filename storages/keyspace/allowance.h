@@ -15,7 +15,7 @@
 #pragma once
 
 #include "storages/command/command.h"
-#include "storages/keyspace/meter.h"
+#include "storages/structures/meter.h"
 
 #define REPLY_NO_MEMORY "OOM command not allowed when used memory > 'maxmemory'."
 #define REPLY_TOO_LARGE "OOM command not allowed when its result would far exceed 'maxmemory'."

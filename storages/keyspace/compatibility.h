@@ -5,7 +5,7 @@
 
 #include "storages/acl/acl_check.h"
 #include "storages/command/command.h"
-#include "storages/keyspace/settings.h"
+#include "storages/structures/settings.h"
 
 /* The Redis version that INFO, HELLO, LOLWUT and Lua report. */
 struct reported_version {

@@ -3,10 +3,10 @@
 
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/costs.h"
-#include "storages/keyspace/event_classes.h"
 #include "storages/keyspace/publish.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
+#include "storages/structures/event_classes.h"
 
 /* Sorted by name. */
 static const struct event {

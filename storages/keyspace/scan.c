@@ -3,8 +3,8 @@
 
 #include "base/number.h"
 #include "storages/keyspace/costs.h"
-#include "storages/keyspace/settings.h"
 #include "storages/keyspace/work.h"
+#include "storages/structures/settings.h"
 
 static const int64_t default_count = 10;
 

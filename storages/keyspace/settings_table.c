@@ -3,8 +3,8 @@
 
 #include "base/hash.h"
 #include "storages/command/levels.h"
-#include "storages/keyspace/event_classes.h"
 #include "storages/keyspace/key_usage.h"
+#include "storages/structures/event_classes.h"
 
 static const struct setting settings[] = {
 #define SETTING(text, field, low, high)                                                            \

@@ -3,7 +3,7 @@
 
 #include <stddef.h>
 
-#include "storages/keyspace/settings.h"
+#include "storages/structures/settings.h"
 
 enum { LUA_MEMORY_MAX = 1 << 30 }; /* bytes */
 

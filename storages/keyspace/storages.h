@@ -7,8 +7,8 @@
 #include "storages/command/levels.h"
 #include "storages/emitter/outbox.h"
 #include "storages/keyspace/keyspace.h"
-#include "storages/keyspace/settings.h"
 #include "storages/structures/pause.h"
+#include "storages/structures/settings.h"
 
 /* This and storages_register() are in storages/types.c, which knows all types. */
 struct storages *storages_create(uint64_t hash_seed); /* settings: Redis 7.0's defaults */

@@ -5,8 +5,8 @@
  * of the same name. While none of these letters is set, each function costs one branch. */
 #pragma once
 
-#include "storages/keyspace/event_classes.h"
-#include "storages/keyspace/settings.h"
+#include "storages/structures/event_classes.h"
+#include "storages/structures/settings.h"
 
 /* The fields of one event. */
 struct subkeys {

@@ -14,7 +14,7 @@
 #pragma once
 
 #include "storages/keyspace/keyspace.h"
-#include "storages/keyspace/settings.h"
+#include "storages/structures/settings.h"
 
 struct waiter;
 struct waiters;

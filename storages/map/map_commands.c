@@ -5,9 +5,9 @@
 #include "storages/command/sample.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/scan.h"
-#include "storages/keyspace/settings.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/map_access.h"
+#include "storages/structures/settings.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
 

@@ -6,10 +6,10 @@
 #include "base/hash.h"
 #include "base/number.h"
 #include "storages/keyspace/costs.h"
-#include "storages/keyspace/settings.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/queue/queue_costs.h"
+#include "storages/structures/settings.h"
 
 /* --- shared with queue_pops.c
  * -------------------------------------------------------------------------- */

@@ -9,12 +9,12 @@
 #include "base/number.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
-#include "storages/keyspace/settings.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/record/bit_operation.h"
 #include "storages/record/record.h"
+#include "storages/structures/settings.h"
 
 /* The string under the key, empty if absent; false after WRONGTYPE. */
 static bool read_text(struct command_call *call, struct bytes key,

@@ -3,9 +3,9 @@
 #include "base/memory.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/costs.h"
-#include "storages/keyspace/settings.h"
 #include "storages/keyspace/work.h"
 #include "storages/set/set.h"
+#include "storages/structures/settings.h"
 
 /* --- operands and outcomes ----------------------------------------------------------------- */
 

@@ -5,12 +5,12 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/keyspace/costs.h"
-#include "storages/keyspace/settings.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/sorted_set/geo_arguments.h"
 #include "storages/sorted_set/sorted_set.h"
 #include "storages/sorted_set/sorted_set_commands.h"
+#include "storages/structures/settings.h"
 
 /* --- arguments that several commands have ---------------------------------------------------- */
 

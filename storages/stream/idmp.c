@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/table.h"
-#include "storages/keyspace/settings.h"
+#include "storages/structures/settings.h"
 
 /* Logical sizes in bytes (keyspace.h), without names. */
 enum { IDMP_BYTES = 96, TABLES_BYTES = 512, PRODUCER_BYTES = 64, RECORD_BYTES = 72 };

@@ -8,9 +8,9 @@
 #include "base/number.h"
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/allowance.h"
-#include "storages/keyspace/event_classes.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/structures/event_classes.h"
 #include "tests/unit/view_box.h"
 
 enum { ARGS_MAX = 4096, STORAGES_COUNT = 2 };

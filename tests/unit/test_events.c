@@ -1,9 +1,9 @@
 /* Keyspace events beyond what the corpus compares with Redis: expiry, and who hears what when. */
 #include <criterion/criterion.h>
 
-#include "storages/keyspace/event_classes.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/storages.h"
+#include "storages/structures/event_classes.h"
 #include "tests/unit/storages_fixture.h"
 
 #define HEARD(event, key) " 11<[\"message\", \"__keyevent@0__:" event "\", \"" key "\"]"

@@ -10,7 +10,7 @@
 #include "src/replica/session/session_internal.h"
 #include "storages/command/exec_condition.h"
 #include "storages/generic/eviction.h"
-#include "storages/keyspace/settings.h"
+#include "storages/structures/settings.h"
 
 /* At the node's bound a client is read from while what it has begun is no larger. */
 enum { PARTIAL_AT_BOUND = 64 << 10 };

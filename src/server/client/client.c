@@ -25,7 +25,7 @@
 #include "src/server/replication/migration.h"
 #include "src/server/state/output_limits.h"
 #include "storages/acl/users.h"
-#include "storages/keyspace/settings.h"
+#include "storages/structures/settings.h"
 
 /* Who takes nothing of its replies for so long does not read them. */
 static const uint64_t taking_patience_us = 1000 * 1000;

@@ -15,7 +15,7 @@
 #include "src/server/os/text_file.h"
 #include "storages/acl/users.h"
 #include "storages/generic/user_commands.h"
-#include "storages/keyspace/settings.h"
+#include "storages/structures/settings.h"
 
 /* --- showing users ------------------------------------------------------------------------------
  */

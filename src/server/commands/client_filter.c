@@ -3,7 +3,7 @@
 
 #include "base/number.h"
 #include "storages/acl/users.h"
-#include "storages/keyspace/settings.h"
+#include "storages/structures/settings.h"
 
 enum client_type { TYPE_NORMAL, TYPE_PUBSUB, TYPE_REPLICATION };
 

@@ -9,7 +9,7 @@
 #include "raft/core/raft.h"
 #include "src/server/config/config_text.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/settings.h"
+#include "storages/structures/settings.h"
 
 static bool is_valid(enum config_id id, int64_t value) {
     const struct config_row *row = &config_rows[id];

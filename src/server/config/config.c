@@ -10,7 +10,7 @@
 #include "base/number.h"
 #include "src/server/config/config_text.h"
 #include "src/server/os/log.h"
-#include "storages/keyspace/event_classes.h"
+#include "storages/structures/event_classes.h"
 
 /* --- choices --------------------------------------------------------------------------------- */
 

@@ -4,8 +4,8 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/generic/settings_commands.h"
-#include "storages/keyspace/event_classes.h"
 #include "storages/keyspace/storages.h"
+#include "storages/structures/event_classes.h"
 
 static const uint64_t PROPOSE_AGAIN_US = 1000 * 1000, GIVEN_TO_FOUND_US = 3000 * 1000;
 

@@ -1,7 +1,7 @@
 /* database_set.h: a set of database numbers, so that frequent loops skip unused databases. */
 #pragma once
 
-#include "storages/keyspace/settings.h"
+#include "storages/structures/settings.h"
 
 enum { DATABASE_SET_WORDS = STORAGES_DATABASES_MAX / 64 };
 

@@ -1,0 +1,30 @@
+/* readiness.h: whether this node should receive client traffic, and whether a rolling restart may
+ * move on to the next node. PING (with replica-serve-stale-data no) and HTTP probes report it.
+ *
+ * Event loop only. */
+#pragma once
+
+#include "src/server/state/server_state.h"
+
+enum { READINESS_CHECK_COUNT = 5 };
+
+struct readiness_check {
+    const char *name; /* a constant: "serving", "voter", "leader", "read_index", "not_stopping" */
+    bool passed;
+};
+
+/* Holds no pointer into the server, so a copy may be handed to another thread. */
+struct readiness_report {
+    bool is_ready; /* every check has passed */
+    struct readiness_check checks[READINESS_CHECK_COUNT];
+};
+
+/* Does not wait or allocate, and may be called in any state once the replica exists. From the first
+ * call on, the node requests a read index once per election timeout. An election that takes less
+ * than two election timeouts does not change the result. */
+struct readiness_report readiness_evaluate(struct server *server);
+
+struct readiness *readiness_create(void);
+void readiness_destroy(struct readiness *readiness); /* NULL is allowed. */
+/* At the end of each event-loop iteration. */
+void readiness_tend(struct server *server);

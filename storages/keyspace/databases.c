@@ -55,11 +55,12 @@ static int64_t expires_at_ms(const struct storages *storages, const struct item 
 }
 
 bool keyspace_has_expired(const struct storages *storages, const struct item *item) {
-    return item->flags & ITEM_DEADLINE && expires_at_ms(storages, item) <= storages->now_ms;
+    return item->flags & ITEM_DEADLINE && expires_at_ms(storages, item) <= storages->now_ms &&
+           !storages->runs_source;
 }
 
 bool keyspace_meet_deadline(struct command_call *call, int64_t deadline_ms) {
-    if (deadline_ms <= call->storages->now_ms) return false;
+    if (deadline_ms <= call->storages->now_ms) return call->storages->runs_source;
     if (call->deadline_met_ms == 0 || deadline_ms < call->deadline_met_ms)
         call->deadline_met_ms = deadline_ms;
     return true;

@@ -35,6 +35,7 @@ uint64_t storages_digest_begin(const struct storages *storages) {
         digest = users_digest(&storages->users, digest);
         digest = meter_digest(&storages->meter, digest);
     }
+    digest = source_state_digest(&storages->source, digest);
     if (storages->script_time_us != 0)
         digest = hash_chain(digest, (uint64_t)storages->script_time_us);
     digest = scripts_digest(&storages->scripts, digest);

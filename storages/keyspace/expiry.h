@@ -18,6 +18,8 @@ static inline bool expiry_deadline(const struct command_call *call, int64_t valu
 }
 
 static inline bool expiry_has_passed(const struct command_call *call, struct deadline deadline) {
+    /* A source sends DEL when its key expires. Only an expiry that cannot be stored deletes. */
+    if (UNLIKELY(command_is_from_source(call)) && deadline.is_date) return deadline.at_ms <= 0;
     return storages_log_ms(call->storages, deadline) <= call->now_ms;
 }
 

@@ -106,6 +106,7 @@ static void detach_databases(struct storages *storages, struct storages *from) {
 
 void storages_unload(struct storages *storages) {
     CHECK(!storages_has_view(storages));
+    storages_drop_source_reader(storages);
     detach_databases(storages, storages);
     storages_set_engine(storages, NULL, NULL);
     scripts_clear(&storages->scripts);
@@ -113,6 +114,7 @@ void storages_unload(struct storages *storages) {
 }
 
 void storages_take_garbage(struct storages *storages, struct storages *old) {
+    storages_drop_source_reader(old);
     if (old->view != NULL) old->view_hooks->lose(old->view);
     buffer_append_bytes(&storages->garbage, buffer_bytes(&old->garbage));
     old->garbage.size = 0;

@@ -149,6 +149,9 @@ void keyspace_changed_within(struct command_call *call, struct bytes key, const 
 /* Destroys an aggregate value that stands under no key: a large one in pieces. */
 void keyspace_release_value(struct storages *storages, enum item_type type, void *value);
 
+/* Whether the call runs inside storages_run_from_source(). */
+bool command_is_from_source(const struct command_call *call);
+
 /* The highest feature level that the call may use. */
 uint32_t command_level(const struct command_call *call);
 /* Whether the call may use the features of this level. A new option of an existing command checks

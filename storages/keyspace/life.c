@@ -99,8 +99,15 @@ struct storages *storages_create_with(const struct storages_catalog *catalog, ui
     return storages;
 }
 
+void storages_drop_source_reader(struct storages *storages) {
+    if (storages->source_reader == NULL) return;
+    storages->destroy_source_reader(storages->source_reader);
+    storages->source_reader = NULL;
+}
+
 void storages_destroy(struct storages *storages) {
     if (storages == NULL) return;
+    storages_drop_source_reader(storages);
     if (storages->view != NULL) storages->view_hooks->lose(storages->view);
     for (unsigned db = 0; db < storages->databases_allocated; db++) {
         struct database *database = &storages->databases[db];
@@ -219,6 +226,14 @@ void storages_raise_level(struct storages *storages, uint32_t level) {
 
 const struct pause *storages_pause(const struct storages *storages) {
     return &storages->pause;
+}
+
+const struct source_state *storages_source(const struct storages *storages) {
+    return &storages->source;
+}
+
+bool command_is_from_source(const struct command_call *call) {
+    return call->storages->runs_source;
 }
 
 /* --- looking at it -------------------------------------------------------------------------- */

@@ -65,7 +65,8 @@ uint64_t storages_expire(struct storages *storages, uint64_t max) {
     uint64_t expired = 0;
     if (UNLIKELY(storages->is_waited_for)) waiters_time_out(storages->waiters, storages->now_ms);
     pause_tend(&storages->pause, storages->now_ms);
-    if (UNLIKELY(storages->pause.mode != PAUSE_NONE)) max = 0;
+    if (UNLIKELY(storages->pause.mode != PAUSE_NONE || source_is_followed(&storages->source)))
+        max = 0;
     for (; expired < max; expired++) {
         uint8_t db = 0;
         struct item *item = first_to_expire(storages, storages->spanned, false, &db);
@@ -87,6 +88,7 @@ int64_t storages_next_deadline_ms(const struct storages *storages) {
     const struct pause *pause = &storages->pause;
     if (UNLIKELY(pause->mode != PAUSE_NONE)) /* No key expires meanwhile. */
         return pause->until_ms < wait_ms ? pause->until_ms : wait_ms;
+    if (UNLIKELY(source_is_followed(&storages->source))) return wait_ms; /* Nor does one here. */
     const struct item *span = first_to_expire(storages, storages->spanned, false, &db);
     const struct item *date = first_to_expire(storages, storages->dated, true, &db);
     int64_t span_ms = span == NULL ? INT64_MAX : item_expiry(span)->deadline_ms;

@@ -33,8 +33,29 @@ void storages_prefetch_element(const struct storages *storages, uint8_t db, uint
 /* Elements that are freed after each command while there is garbage: a few dozen microseconds. */
 static const uint64_t free_elements_per_command = 256;
 
+/* While the cluster follows a source. True after an error reply. */
+static __attribute__((noinline, cold)) bool refuse_client(const struct command_call *call) {
+    const struct storages *storages = call->storages;
+    const char *text =
+        storages->runs_source ? NULL : storages_source_refusal(storages, call->command);
+    if (text != NULL) reply_error(call->reply, text);
+    return text != NULL;
+}
+
+const char *storages_source_refusal(const struct storages *storages,
+                                    const struct command *command) {
+    if (!source_is_followed(&storages->source)) return NULL;
+    if (command->flags & COMMAND_WRITE) return REPLY_READ_ONLY;
+    bool needs_data = command->place == COMMAND_READ || command->key_flags != NULL ||
+                      (command->flags & COMMAND_SCRIPTED) != 0;
+    bool is_loading = storages->source.phase == SOURCE_LOADING && needs_data &&
+                      !(command->flags & (COMMAND_LOADING | COMMAND_PUBSUB));
+    return is_loading ? REPLY_LOADING_SOURCE : NULL;
+}
+
 void storages_run(struct command_call *call) {
     struct storages *storages = call->storages;
+    if (UNLIKELY(source_is_followed(&storages->source)) && refuse_client(call)) return;
     /* RAFT SET may have taken away the database that the client had selected: empty as it is, it
      * has to stay so. */
     if (UNLIKELY(call->db >= storages->settings.databases) && call->command->key_flags != NULL &&
@@ -52,6 +73,14 @@ void storages_run(struct command_call *call) {
     storages_free_some(storages, free_elements_per_command);
     if (!(call->command->flags & COMMAND_SCRIPTED))
         storages_free_for_work(storages, storages->work.done - began);
+}
+
+void storages_run_from_source(struct command_call *call) {
+    CHECK(call->in_group);
+    struct storages *storages = call->storages;
+    storages->runs_source = true;
+    storages_run(call);
+    storages->runs_source = false;
 }
 
 void storages_free_for_work(struct storages *storages, uint64_t units) {

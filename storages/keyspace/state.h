@@ -15,8 +15,11 @@
 #include "storages/structures/meter.h"
 #include "storages/structures/pause.h"
 #include "storages/structures/settings.h"
+#include "storages/structures/source_state.h"
 #include "storages/structures/watch_ring.h"
 #include "storages/structures/work_counter.h"
+
+struct rdb_reader;
 
 /* See field_schedule.h. */
 struct field_schedule { /* zeroed: empty */
@@ -88,6 +91,12 @@ struct storages {
     struct work work;
     struct storages_settings settings;
     struct key_usage access;
+    bool runs_source; /* inside storages_run_from_source() */
+    struct source_state source;
+    /* Node-local, in SOURCE_LOADING: the reader of the full sync, and the function that frees it.
+     */
+    struct rdb_reader *source_reader;
+    void (*destroy_source_reader)(struct rdb_reader *reader);
     const struct storages_catalog *catalog;
     const struct view_hooks *view_hooks;   /* set while `view` is not NULL */
     struct storages_statistics statistics; /* node-local */
@@ -104,6 +113,8 @@ struct storages *storages_create_with(const struct storages_catalog *catalog, ui
 void storages_follow_settings(struct storages *storages);
 /* For imports: raises the `databases` setting, if necessary, so that database `db` exists. */
 void storages_include_database(struct storages *storages, uint8_t db);
+/* Frees the reader of a full sync, if there is one. */
+void storages_drop_source_reader(struct storages *storages);
 /* An empty table for a database. */
 struct table *storages_create_table(const struct storages *storages);
 void storages_add_garbage(struct storages *storages, const struct garbage *garbage);

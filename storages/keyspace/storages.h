@@ -61,6 +61,12 @@ void storages_prefetch_element(const struct storages *storages, uint8_t db, uint
  * call is inside a group (MULTI), which ends with storages_unit_end(). */
 void storages_run(struct command_call *call);
 void storages_unit_end(struct storages *storages);
+/* Runs a command of a replication stream, as a Redis replica would: no key or hash field has
+ * expired, no expiry is past, and command-budget does not apply. Requires
+ * call->in_group, so the caller ends the unit. */
+void storages_run_from_source(struct command_call *call);
+/* The error that a client's command gets because the cluster follows a source, or NULL. */
+const char *storages_source_refusal(const struct storages *storages, const struct command *command);
 /* Between two commands of a script: fills the holes early if they take too much memory. */
 void storages_limit_holes(struct storages *storages);
 /* Frees at least as much garbage as this much work (work.h) can have left. Without effect on any

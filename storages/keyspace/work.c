@@ -26,6 +26,7 @@ static uint64_t units_left(const struct command_call *call) {
     const struct work *work = &storages->work;
     /* A blocked client is served outside of storages_run(), and cannot be refused any more. */
     if (storages->level < LEVEL_OF_LIMITS || call->serves != NULL) return UINT64_MAX;
+    if (UNLIKELY(storages->runs_source)) return UINT64_MAX;
     uint64_t budget =
         call->in_script ? work->script_budget : (uint64_t)storages->settings.command_budget;
     uint64_t used = work->done - work->command_began;

@@ -172,7 +172,8 @@ static void run_pfcount(struct command_call *call) {
     work_add(call->storages, 2 * COST_REGISTERS);
     count = hyperloglog_estimate(registers);
     reply_integer(call->reply, (int64_t)count);
-    if (!is_one) return;
+    bool is_replica = source_is_followed(storages_source(call->storages));
+    if (!is_one || (is_replica && !command_is_from_source(call))) return;
     if (call->only_reads)
         call->to_be_logged = true;
     else

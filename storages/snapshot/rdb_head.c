@@ -64,6 +64,15 @@ static bool put_users(struct rdb_head *head, struct rdb_output *output) {
     return true;
 }
 
+static bool put_source(struct rdb_head *head, struct rdb_output *output) {
+    const struct source_state *source = &head->storages->source;
+    if (source->generation == 0) return true;
+    head->scratch.size = 0;
+    source_state_save(source, &head->scratch);
+    rdb_put_aux(output, BYTES(RDB_AUX_SOURCE), buffer_bytes(&head->scratch));
+    return true;
+}
+
 static void put_pause(struct rdb_head *head, struct rdb_output *output, const struct pause *pause) {
     if (pause->count == 0) return;
     head->scratch.size = 0;
@@ -146,7 +155,8 @@ static bool put_libraries(struct rdb_head *head, struct rdb_output *output) {
 }
 
 static bool (*const sections[])(struct rdb_head *, struct rdb_output *) = {
-    put_head, put_touches, put_users, put_waiters, put_emitter, put_scripts, put_libraries};
+    put_head,    put_source,  put_touches, put_users,
+    put_waiters, put_emitter, put_scripts, put_libraries};
 
 /* --- the head --------------------------------------------------------------------------------- */
 

@@ -464,6 +464,8 @@ static bool take_head_field(struct rdb_reader *reader, struct bytes name, struct
         return number_parse_i64(value, &reader->storages->offset_ms);
     if (bytes_equal(name, BYTES(RDB_AUX_PAUSE)))
         return pause_parse(&reader->storages->pause, value);
+    if (bytes_equal(name, BYTES(RDB_AUX_SOURCE)))
+        return source_state_load(&reader->storages->source, value);
     if (bytes_equal(name, BYTES(RDB_AUX_GROWTH)))
         return number_parse_i64(value, &reader->storages->meter.growth) &&
                allowance_is_in_range(reader->storages->meter.growth);

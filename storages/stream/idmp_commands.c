@@ -85,7 +85,7 @@ bool idmp_reply_to_duplicate(struct command_call *call, struct stream *stream,
                              const struct idmp_option *option) {
     const struct idmp_record *record = find_record(call, stream, option->key);
     /* Redis logs an added entry with its ID and a duplicate with "*", whatever we remember. */
-    if (record == NULL && !call->is_imported) return false;
+    if (record == NULL && !call->is_imported && !command_is_from_source(call)) return false;
     struct idmp *idmp = open_idmp(call->storages, stream);
     idmp->duplicates += 1;
     stream_reply_id(call->reply, record == NULL ? stream->last : record->id);
@@ -175,7 +175,7 @@ static const char *record_entry(struct command_call *call, struct stream *stream
     struct stream_entry entry;
     work_add(call->storages, cost_of_stream_seek(stream, id));
     /* A rewritten AOF may hold records of deleted entries, and reuse iids that had expired. */
-    if (!call->is_imported) {
+    if (!call->is_imported && !command_is_from_source(call)) {
         if (!stream_find(stream, id, &entry)) return "ERR No such message in stream";
         const struct idmp_record *record = find_record(call, stream, key);
         if (record != NULL && stream_id_equal(record->id, id)) return NULL;

@@ -82,6 +82,11 @@ static bool check_options(struct command_call *call, struct trim_options *option
     if (options->trim.limit != 0 && !options->is_given)
         return refuse(call, "ERR syntax error, LIMIT cannot be used without specifying a trimming "
                             "strategy");
+    /* Redis replicates `~ n LIMIT m` as `= k LIMIT m`, where k is the length that it reached. */
+    if (options->has_limit && command_is_from_source(call)) {
+        options->has_limit = false;
+        options->trim.limit = 0;
+    }
     if (options->has_limit && !options->trim.is_rough)
         return refuse(call, "ERR syntax error, LIMIT cannot be used without the special ~ option");
     if (!options->has_limit && options->trim.is_rough) options->trim.limit = usual_limit(call);
@@ -161,7 +166,8 @@ static bool parse_xadd(struct command_call *call, uint32_t *at, struct trim_opti
         }
         wanted->is_given = true;
         if (!stream_parse_id(call, *at, form, &wanted->id)) return false;
-        if (idmp_option_is_given(&wanted->idmp) && !call->is_imported)
+        if (idmp_option_is_given(&wanted->idmp) && !call->is_imported &&
+            !command_is_from_source(call))
             return refuse(call, "ERR syntax error, IDMP/IDMPAUTO can be used only with "
                                 "auto-generated IDs");
         break;

@@ -4,5 +4,6 @@ storages_sources += files(
   'deadline_tree.c',
   'field_names.c',
   'pause.c',
+  'source_state.c',
   'watch_ring.c',
 )

@@ -291,7 +291,7 @@ def machine():
     version = subprocess.run(["redis-server", "--version"], capture_output=True, text=True).stdout
     redis = next((word[2:] for word in version.split() if word.startswith("v=")), "?")
     disk = subprocess.run(["df", "--output=fstype", servers.DISK], capture_output=True, text=True)
-    return (f"{os.cpu_count()} cores of {model}, Linux {platform.release()}, "
+    return (f"{os.cpu_count()} cores of {model}, Linux {'.'.join(platform.release().split('.')[:2])}, "
             f"{disk.stdout.split()[-1]}, redis-server {redis}, "
             f"{time.strftime('%Y-%m-%d')}")
 

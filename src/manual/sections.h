@@ -32,6 +32,9 @@
         "How reads are kept linearizable. lease: the leader answers immediately, which requires "  \
         "clocks that run at the same rate. index: each read waits for a round of heartbeats. "     \
         "local: there is no check, and reads may be stale.")                                       \
+    DIRECTIVE(REPLICA_SERVE_STALE_DATA,                                                            \
+        "If no, PING returns -MASTERDOWN while the node is not ready, which makes it a readiness " \
+        "probe. It does not affect reads: see raft-read-mode.")                                    \
     DIRECTIVE(RAFT_HEARTBEAT_INTERVAL,                                                             \
         "The interval between the leader's heartbeats, in milliseconds.")                          \
     DIRECTIVE(RAFT_ELECTION_TIMEOUT,                                                               \

@@ -77,6 +77,7 @@ server_sources = files(
   'cluster/membership.c',
   'cluster/node_figures.c',
   'cluster/own_address.c',
+  'cluster/readiness.c',
   'cluster/status.c',
   'commands/acl_commands.c',
   'commands/client_commands.c',

@@ -14,6 +14,7 @@
 #include "src/server/cluster/config_transaction.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
+#include "src/server/cluster/readiness.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/bootstrap.h"
 #include "src/server/control/cluster_settings.h"
@@ -283,6 +284,7 @@ static void end_turn(struct server *server) {
     if (server->closing != NULL) clients_close_marked(server);
     if (server->paused != NULL) clients_resume(server);
     note_state(server);
+    readiness_tend(server);
     bool stop_goes_on = server_tend_stop(server);
     set_replica_timer(server);
     if (stop_goes_on) ev_idle_start(server->loop, &server->event_loop->no_wait);

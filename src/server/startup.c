@@ -13,6 +13,7 @@
 #include "src/server/cluster/config_transaction.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
+#include "src/server/cluster/readiness.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/registry.h"
 #include "src/server/config/daemon.h"
@@ -192,6 +193,7 @@ bool server_open(struct server *server, struct buffer *error) {
     if (!unsynced_begin(server, error)) return false;
     server->membership = membership_create();
     server->admission = admission_create();
+    server->readiness = readiness_create();
     uint64_t wanted = (uint64_t)CONFIG_NUMBER(&server->config, MAXCLIENTS);
     server->maxclients = daemon_raise_files(&server->log, wanted);
     CONFIG_NUMBER(&server->config, MAXCLIENTS) = (int64_t)server->maxclients; /* what is in force */
@@ -239,6 +241,7 @@ void server_close(struct server *server) {
     tls_worker_destroy(server->greeter);
     credentials_destroy(server->credentials);
     cluster_close(server);
+    readiness_destroy(server->readiness);
     admission_destroy(server->admission);
     membership_destroy(server->membership);
     saver_destroy(server->saver);

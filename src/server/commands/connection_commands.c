@@ -3,6 +3,7 @@
 #include "base/number.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
+#include "src/server/cluster/readiness.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/monitor/acl_log.h"
@@ -11,10 +12,20 @@
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/storages.h"
 
+/* In a transaction, the reply of EXEC already shows whether the node serves. */
+static bool fails_readiness_probe(struct command_call *call) {
+    struct server *server = call_server(call);
+    return !CONFIG_IS_ON(&server->config, REPLICA_SERVE_STALE_DATA) && !call->in_group &&
+           !readiness_evaluate(server).is_ready;
+}
+
 static void run_ping(struct command_call *call) {
     const struct session *session = call_session(call);
     if (call->count > 2) {
         reply_error(call->reply, "ERR wrong number of arguments for 'ping' command");
+    } else if (fails_readiness_probe(call)) {
+        reply_error(call->reply, "MASTERDOWN Link with MASTER is down and replica-serve-stale-data "
+                                 "is set to 'no'.");
     } else if (session->protocol == 2 && session->subscriptions > 0) {
         /* A subscriber of RESP2 reads arrays only. */
         reply_array(call->reply, 2);

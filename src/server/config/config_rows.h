@@ -308,8 +308,8 @@
       CONFIG_MUTABLE | CONFIG_SECRET, CONFIG_NOTE_REPLICATION, CONFIG_ANY_TEXT)                    \
     X(REPLICA_READ_ONLY, "replica-read-only", "slave-read-only", "no",                             \
       CONFIG_FIXED, "every node accepts writes", CONFIG_YES_NO)                                    \
-    X(REPLICA_SERVE_STALE_DATA, "replica-serve-stale-data", "slave-serve-stale-data", "no",        \
-      CONFIG_FIXED, "reads are linearizable on every node; see raft-read-mode", CONFIG_YES_NO)     \
+    X(REPLICA_SERVE_STALE_DATA, "replica-serve-stale-data", "slave-serve-stale-data", "yes",       \
+      CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
     X(REPLICA_PRIORITY, "replica-priority", "slave-priority", "100",                               \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_INTEGER_OF(0, INT32_MAX))                    \
     X(REPLICA_ANNOUNCED, "replica-announced", NULL, "yes",                                         \

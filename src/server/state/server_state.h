@@ -32,6 +32,7 @@ struct login_log;
 struct membership;
 struct observer;
 struct peers;
+struct readiness;
 struct saver;
 struct stop;
 struct tls_worker;
@@ -93,6 +94,7 @@ struct server {
     struct members founders; /* of it; lent to the replica's configuration */
     struct membership *membership;
     struct admission *admission;
+    struct readiness *readiness;
     struct command_registry *registry;
     struct replica *replica;
     struct apply_marker *apply_marker; /* marker_file.h; NULL: there is no file */

@@ -134,7 +134,7 @@ static struct replica_config describe_replica(struct server *server) {
 }
 
 static bool open_cluster(struct server *server, struct buffer *error) {
-    if (!cluster_check_alone(server, error)) return false;
+    cluster_log_unused_directives(server);
     if (cluster_is_wanted(server)) return cluster_open(server, error);
     if (identity_is_founded(&server->identity)) return true;
     buffer_append_format(error,

@@ -125,15 +125,13 @@ Test(founding, a_wiped_node_is_refused_and_never_votes) {
     (void)node_signal(cluster, wiped, SIGKILL);
     node_lose_directory(cluster, wiped);
     node_start(cluster, wiped);
-    node_expect_refused(cluster, wiped, "Restore the original directory");
-    AWAIT(node_logged(cluster, leader, "its data directory is not that of a member") ||
-          node_logged(cluster, 3 - leader - wiped, "its data directory is not that of a member"));
+    node_await_log(cluster, wiped, "which has another data directory. Restore that or");
+    AWAIT(node_logged(cluster, leader, "rejected a join request") ||
+          node_logged(cluster, 3 - leader - wiped, "rejected a join request"));
     expect_takes_writes(cluster, leader);
     /* Its vote would make a majority with the one node that is left. */
-    int left = cluster_follower(cluster);
+    int left = 3 - leader - wiped;
     (void)node_signal(cluster, leader, SIGKILL);
-    node_start(cluster, wiped);
-    node_expect_refused(cluster, wiped, "Restore the original directory");
     AWAIT(node_info(cluster, left, "raft_leader_id") == 0);
     redisContext *client = node_connect(cluster, left);
     redisReply *reply = ask(client, "SET key forgotten");
@@ -143,6 +141,8 @@ Test(founding, a_wiped_node_is_refused_and_never_votes) {
     node_await_serving(cluster, left);
     cr_expect(ask_is(client, "value", "GET key"));
     redisFree(client);
+    cr_expect_not(node_logged(cluster, wiped, "Joined"));
+    (void)node_signal(cluster, wiped, SIGKILL);
     cluster_expect_equal(cluster);
     cluster_destroy(cluster);
 }

@@ -225,9 +225,11 @@ Test(members, a_lost_directory_is_replaced_by_way_of_remove_and_join) {
     (void)node_signal(cluster, lost, SIGKILL);
     node_lose_directory(cluster, lost);
     char mend[64];
-    snprintf(mend, sizeof(mend), "RAFT ADD with REPLACE %lld, and start it again", id);
+    snprintf(mend, sizeof(mend), "RAFT ADD 127.0.0.1:%d REPLACE %lld", cluster->nodes[lost].port,
+             id);
     node_start(cluster, lost); /* with --cluster, as it was */
-    node_expect_refused(cluster, lost, "RAFT ADD host:port REPLACE id on another node");
+    node_await_log(cluster, lost, mend);
+    (void)node_signal(cluster, lost, SIGTERM);
     node_lose_directory(cluster, lost);
     node_start_joining(cluster, lost, other);
     node_expect_refused(cluster, lost, mend);

@@ -14,7 +14,7 @@ enum { NODES_MAX = 5, BROUGHT = 77 };
 struct node {
     struct identity disk;
     struct founding memory;
-    bool runs, refused, ever_wiped;
+    bool runs, refused, joins, ever_wiped;
     struct founding_answer under_way[NODES_MAX]; /* from each node: noted when it likes */
     bool has_under_way[NODES_MAX];
 };
@@ -44,7 +44,7 @@ static void draw_uuid(struct box *box, struct identity *disk) {
 static void start(struct box *box, uint32_t at) {
     struct node *node = &box->nodes[at];
     node->runs = true;
-    node->refused = false;
+    node->refused = node->joins = false;
     node->memory = (struct founding){.count = box->count, .self = at};
     memcpy(node->memory.list, box->list, sizeof(box->list));
     memcpy(node->memory.node, node->disk.node, IDENTITY_ID_SIZE);
@@ -93,6 +93,12 @@ static void decide(struct box *box, uint32_t at) {
     char text[FOUNDING_TEXT_SIZE] = "";
     enum founding_decision decision = founding_decide(&node->memory, &identity, text);
     if (decision == FOUNDING_WAITS) return;
+    node->joins = decision == FOUNDING_JOIN;
+    if (node->joins) {
+        cr_assert(box->founded, "there is a cluster to join");
+        cr_assert(node->ever_wiped, "a founder takes its own place");
+        return;
+    }
     if (decision == FOUNDING_REFUSED) {
         cr_assert_str_neq(text, "");
         node->refused = true;
@@ -219,11 +225,13 @@ Test(founding, a_wiped_or_rewound_node_never_votes) {
     cr_assert(box.founded && box.nodes[2].disk.phase == IDENTITY_FOUNDED);
     for (int rewound = 0; rewound < 2; rewound++) {
         draw_uuid(&box, &box.nodes[2].disk);
+        box.nodes[2].disk.initial = 0;
+        box.nodes[2].ever_wiped = true;
         if (rewound) box.nodes[2].disk = earlier;
         start(&box, 2);
         ask(&box, 2, 0);
         deliver(&box, 2, 0);
-        cr_expect(box.nodes[2].refused);
+        cr_expect(rewound ? box.nodes[2].refused : box.nodes[2].joins);
         cr_expect_eq(box.nodes[2].disk.phase, IDENTITY_EMPTY);
     }
 }
@@ -269,6 +277,54 @@ Test(founding, data_that_a_node_brings_is_that_of_all) {
     }
 }
 
+/* An empty node is the first in a list of three. The others: '-' no answer, 'e' empty, 'o' empty
+ * with another list, 'A' and 'B' members of two clusters. */
+static const struct {
+    const char *name, *others;
+    enum founding_decision decision;
+    bool is_unlisted, is_held, has_dump;
+} decision_cases[] = {
+    {.name = "all are empty", "ee", FOUNDING_PREPARE},
+    {.name = "the survivor is unreachable", "e-", FOUNDING_WAITS},
+    {.name = "one survivor", "eA", FOUNDING_JOIN},
+    {.name = "one member is enough", "-A", FOUNDING_JOIN},
+    {.name = "lists differ while it grows", "oA", FOUNDING_JOIN},
+    {.name = "lists differ, and a member may answer", "o-", FOUNDING_WAITS},
+    {.name = "lists differ, and all are empty", "oe", FOUNDING_REFUSED},
+    {.name = "two members", "AA", FOUNDING_JOIN},
+    {.name = "two clusters", "AB", FOUNDING_WAITS},
+    {.name = "unlisted among empty nodes", "ee", FOUNDING_WAITS, .is_unlisted = true},
+    {.name = "unlisted beside a member", "-A", FOUNDING_JOIN, .is_unlisted = true},
+    {.name = "claimed by an unlisted member", "ee", FOUNDING_WAITS, .is_held = true},
+    {.name = "claimed by a listed member", "eA", FOUNDING_JOIN, .is_held = true},
+    {.name = "a dump among empty nodes", "ee", FOUNDING_PREPARE, .has_dump = true},
+    {.name = "a dump beside a member", "eA", FOUNDING_REFUSED, .has_dump = true},
+};
+
+Test(founding, an_empty_node_bootstraps_joins_or_waits) {
+    for (size_t i = 0; i < COUNT_OF(decision_cases); i++) {
+        struct founding founding = {.node = "own uuid",
+                                    .self = decision_cases[i].is_unlisted ? FOUNDING_UNLISTED : 0,
+                                    .is_held = decision_cases[i].is_held,
+                                    .initial = decision_cases[i].has_dump ? BROUGHT : 0};
+        cr_assert_eq(founding_parse_list(BYTES("a:1,b:2,c:3"), founding.list, &founding.count),
+                     ERROR_NONE);
+        for (uint32_t at = 1; at < 3; at++) {
+            char kind = decision_cases[i].others[at - 1];
+            struct founding_answer answer = {
+                .phase = kind == 'A' || kind == 'B' ? IDENTITY_FOUNDED : IDENTITY_EMPTY,
+                .node = {(char)at},
+                .cluster = {kind},
+                .list_hash = kind == 'e' ? founding_list_hash(founding.list, 3) : 0};
+            if (kind != '-') founding_note_answer(&founding, at, &answer);
+        }
+        struct identity identity;
+        char text[FOUNDING_TEXT_SIZE];
+        cr_expect_eq(founding_decide(&founding, &identity, text), decision_cases[i].decision, "%s",
+                     decision_cases[i].name);
+    }
+}
+
 Test(founding, tells_for_whom_it_waits_and_why) {
     struct founding founding = {.self = 1};
     const char *problems[] = {"unreachable", "", ""};
@@ -278,7 +334,8 @@ Test(founding, tells_for_whom_it_waits_and_why) {
     cr_expect(founding_describe(&founding, problems, text));
     cr_expect_neq(strstr(text, "waiting for a:1 (unreachable), c:3 (no response yet);"), NULL, "%s",
                   text);
-    struct founding_answer answer = {.phase = IDENTITY_EMPTY};
+    struct founding_answer answer = {.phase = IDENTITY_EMPTY,
+                                     .list_hash = founding_list_hash(founding.list, 3)};
     founding_note_answer(&founding, 0, &answer);
     cr_expect(founding_describe(&founding, problems, text));
     cr_expect_neq(strstr(text, "waiting for c:3 (no response yet); all nodes in --cluster"), NULL,

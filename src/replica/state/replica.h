@@ -199,6 +199,8 @@ void replica_destroy(struct replica *replica);
 /* The cluster that it waited for exists: takes what is its identity in it (raft, node_uuid,
  * cluster) and begins. Its sessions stay. */
 void replica_found(struct replica *replica, const struct replica_config *config);
+/* Until then: whether it waits to join a cluster, or to bootstrap one. */
+void replica_set_joining(struct replica *replica, bool is_joining);
 
 enum replica_state {
     REPLICA_FOUNDING,   /* waits for its cluster; commands answer -LOADING */

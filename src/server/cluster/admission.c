@@ -18,6 +18,7 @@ struct join {
     uint64_t ticket;
     uint64_t asked_us;
     uint64_t began_us;             /* to look whose place it is at; 0: not begun */
+    bool was_rejected;             /* a node with --cluster keeps asking, which is logged once */
     struct founding_address place; /* where it is, as members call it */
 };
 
@@ -162,8 +163,34 @@ static void begin_join(struct server *server, struct join *join) {
     memcpy(change.member.uuid, join->uuid, sizeof(change.member.uuid));
     memcpy(change.member.host, join->place.host, sizeof(change.member.host));
     join->ticket = replica_change_members(server->replica, &change, server_moment(server));
+    if (join->was_rejected) return;
     log_line(&server->log, LOG_LEVEL_NOTICE, "Members: a node at %s:%u requests to join",
              join->place.host, join->place.port);
+}
+
+/* The leader's reason has no room for the command with a long host name in it. */
+static void reject(const struct server *server, const struct join *join, const char *reason,
+                   struct joining_answer *answer) {
+    const struct members *members = replica_members(server->replica);
+    const struct member *holder = NULL;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct member *member = &members->at[i];
+        if (member->port != join->place.port || strcasecmp(member->host, join->place.host) != 0)
+            continue;
+        holder = member;
+        count++;
+    }
+    if (count != 1) {
+        answer_with(answer, JOINING_REFUSED, "the cluster rejected this node: %s", reason);
+        return;
+    }
+    answer_with(
+        answer, JOINING_REFUSED,
+        "the cluster rejected this node: %s:%u is the address of node %u, which has another "
+        "data directory. Restore that or, if it is lost, run on a member: RAFT ADD %s:%u "
+        "REPLACE %u",
+        holder->host, holder->port, holder->id, holder->host, holder->port, holder->id);
 }
 
 static void look_at_ticket(struct server *server, struct join *join,
@@ -175,7 +202,9 @@ static void look_at_ticket(struct server *server, struct join *join,
     if (status.state == REPLICA_CHANGE_OPEN) return;
     join->ticket = join->began_us = 0;
     if (status.state != REPLICA_CHANGE_REFUSED) return;
-    answer_with(answer, JOINING_REFUSED, "the cluster rejected this node: %s", status.reason);
+    reject(server, join, status.reason, answer);
+    if (join->was_rejected) return;
+    join->was_rejected = true;
     log_line(&server->log, LOG_LEVEL_WARNING, "Members: rejected a join request: %s",
              status.reason);
 }
@@ -204,7 +233,15 @@ void admission_answer(struct server *server, const struct joining_question *ques
                     level, question->protocol);
         return;
     }
-    if (give_place(server, question, answer) || !has_address(server, question, answer)) return;
+    if (give_place(server, question, answer)) return;
+    if (raft_leader(replica_raft(server->replica)) == 0) {
+        answer_with(
+            answer, JOINING_WAITS,
+            "it knows no leader: start a majority of the members or, if their data is lost, "
+            "recover from a lost quorum");
+        return;
+    }
+    if (!has_address(server, question, answer)) return;
     struct join *join = join_of(server, question->self.uuid);
     join->asked_us = clock_us();
     if (join->ticket == 0 && !find_place(server, question, join)) {

@@ -6,9 +6,8 @@
 
 #include "base/memory.h"
 #include "src/server/cluster/admission.h"
-#include "src/server/cluster/own_address.h"
+#include "src/server/cluster/placement.h"
 #include "src/server/net/sockets.h"
-#include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/persistence/bootstrap_file.h"
@@ -23,73 +22,6 @@ struct founding_wait {
     bool done, failed;
 };
 
-/* By --announce, else by the own port and an own address. What was announced may stand in the list
- * by another name, or by its number. */
-static bool is_self(const struct server *server, const struct founding_address *address,
-                    const struct founding_address *announced, bool by_letters) {
-    if (announced == NULL)
-        return address->port == config_own_port(&server->config) &&
-               address_is_own_host(address->host);
-    if (address->port != announced->port) return false;
-    return by_letters ? strcasecmp(address->host, announced->host) == 0
-                      : address_compare(address->host, announced->host) == ADDRESS_IS_SAME;
-}
-
-static bool find_self(const struct server *server, const struct founding_address *list,
-                      uint32_t count, uint32_t *self, struct buffer *error) {
-    struct founding_address announced;
-    bool given;
-    uint32_t found = 0;
-    if (!address_read_announced(server, &announced, &given, error)) return false;
-    for (int round = 0; round < 2 && found == 0; round++) {
-        for (uint32_t i = 0; i < count; i++) {
-            if (!is_self(server, &list[i], given ? &announced : NULL, round == 0)) continue;
-            *self = i;
-            found++;
-        }
-    }
-    if (found == 1) return true;
-    buffer_append_format(error,
-                         "%s address in --cluster belongs to this node: specify its address with "
-                         "--announce host:port",
-                         found == 0 ? "no" : "more than one");
-    return false;
-}
-
-/* A member's directory under another address is a copy, or in the wrong place: two processes would
- * vote under one identity. A lone node's address is of no concern until it has company. */
-static bool is_in_its_place(const struct server *server, struct buffer *error) {
-    const struct identity *identity = &server->identity;
-    const struct identity_member *member = identity_member(identity, identity->id);
-    struct founding_address announced;
-    bool given;
-    if (member == NULL || identity_known(identity).count == 1) return true;
-    if (!address_read_announced(server, &announced, &given, error)) return false;
-    int64_t port = given ? announced.port : config_own_port(&server->config);
-    bool same = member->port == port &&
-                (!given || address_compare(announced.host, member->host) != ADDRESS_DIFFERS);
-    if (same) return true;
-    buffer_append_format(error,
-                         "%s belongs to node %u of its cluster, %s:%u: use it with that address, "
-                         "or choose another --dir",
-                         server->directory, identity->id, member->host, member->port);
-    return false;
-}
-
-static bool parse_list(const struct server *server, struct founding_address *list, uint32_t *count,
-                       struct buffer *error) {
-    const char *text = CONFIG_STRING(&server->config, CLUSTER);
-    enum error wrong = founding_parse_list(bytes_of_text(text), list, count);
-    if (wrong == ERROR_NONE) return true;
-    const char *what = wrong == ERROR_EXISTS  ? "contains an address twice"
-                       : wrong == ERROR_RANGE ? "has a port outside 1 to 55535, or too many nodes"
-                                              : "is not of the form host:port,host:port,…";
-    buffer_append_format(error,
-                         "--cluster '%s' %s: correct the list, and use the same one on all nodes",
-                         text, what);
-    return false;
-}
-
 static bool has_secret(const struct server *server) {
     return CONFIG_STRING(&server->config, RAFT_SECRET)[0] != '\0';
 }
@@ -101,15 +33,14 @@ static bool has_peer_port(const struct server *server) {
 
 bool cluster_is_joining(const struct server *server) {
     return !identity_is_founded(&server->identity) &&
-           CONFIG_STRING(&server->config, JOIN)[0] != '\0';
+           (CONFIG_STRING(&server->config, JOIN)[0] != '\0' || server->found_cluster);
 }
 
 bool cluster_is_wanted(const struct server *server) {
-    if (identity_is_founded(&server->identity))
-        return identity_known(&server->identity).count > 1 ||
-               (has_secret(server) && has_peer_port(server));
-    return cluster_is_joining(server) ||
-           strchr(CONFIG_STRING(&server->config, CLUSTER), ',') != NULL;
+    bool lists_peers = placement_lists_peers(&server->config);
+    if (!identity_is_founded(&server->identity)) return cluster_is_joining(server) || lists_peers;
+    return identity_known(&server->identity).count > 1 ||
+           ((has_secret(server) || lists_peers) && has_peer_port(server));
 }
 
 /* --- the peer port -----------------------------------------------------------------------------
@@ -127,6 +58,7 @@ static bool open_peer_port(const struct server *server, struct sockets *sockets,
         .port = (uint16_t)(config_own_port(&server->config) + PEER_PORT_OFFSET),
         .backlog = PEER_BACKLOG,
         .purpose = " for peers (port + 10000)",
+        .is_at_start = !server->has_served,
     };
     if (!sockets_open(&wanted, &server->log, sockets, error)) return false;
     if (sockets->count == 0)
@@ -164,6 +96,19 @@ static void on_log(void *context, bool warning, const char *text) {
     log_line(&server->log, warning ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, "Peers: %s", text);
 }
 
+static void set_found_cluster(struct server *server, bool found) {
+    server->found_cluster = found;
+    replica_set_joining(server->replica, cluster_is_joining(server));
+}
+
+static void on_cluster_found(void *context, const struct founding_address *member) {
+    struct server *server = context;
+    set_found_cluster(server, true);
+    log_line(&server->log, LOG_LEVEL_NOTICE,
+             "Joining the cluster: %s:%u already belongs to one, so this node requests admission",
+             member->host, member->port);
+}
+
 static void on_founded(void *context, const struct identity *identity) {
     struct server *server = context;
     struct founding_wait *wait = server->founding_wait;
@@ -174,6 +119,7 @@ static void on_founded(void *context, const struct identity *identity) {
         wait->failed = true;
     } else {
         server->identity = *identity;
+        set_found_cluster(server, false);
         wait->done = identity_is_founded(identity);
         if (!wait->done) return;
     }
@@ -228,89 +174,31 @@ static bool found_cluster(struct server *server, struct founding_wait *wait) {
     else
         log_line(&server->log, LOG_LEVEL_NOTICE, "Bootstrapping the cluster: waiting for all of %s",
                  CONFIG_STRING(&server->config, CLUSTER));
-    bool joins = cluster_is_joining(server);
     while (!wait->done && !wait->failed && !server->stopping)
         ev_run(server->loop, 0);
     if (!wait->done) return !wait->failed;
     char id[2 * IDENTITY_ID_SIZE + 1];
     identity_print_id(server->identity.cluster, IDENTITY_ID_SIZE, id);
     log_line(&server->log, LOG_LEVEL_NOTICE, "%s: cluster %s, this is node %u of %u",
-             joins ? "Joined" : "Bootstrapped", id, server->identity.id,
+             server->identity.joined_index > 0 ? "Joined" : "Bootstrapped", id, server->identity.id,
              identity_known(&server->identity).count);
     return true;
 }
 
-/* Names are looked up only where no text is the same. */
-static bool is_listed(const struct founding_address *address, struct identity_list known) {
-    for (int round = 0; round < 2; round++) {
-        for (uint32_t i = 0; i < known.count; i++) {
-            const char *host = known.at[i].host;
-            if (known.at[i].port != address->port) continue;
-            if (round == 0 ? strcasecmp(address->host, host) == 0
-                           : address_compare(address->host, host) == ADDRESS_IS_SAME)
-                return true;
-        }
-    }
-    return false;
-}
-
-static void log_other_list(struct server *server, const struct founding_address *list,
-                           uint32_t count) {
-    struct identity_list known = identity_known(&server->identity);
-    bool same = count == known.count;
-    for (uint32_t i = 0; same && i < count; i++)
-        same = is_listed(&list[i], known);
-    if (same) return;
-    log_line(&server->log, LOG_LEVEL_WARNING,
-             "Without effect: --cluster differs from the membership in the data directory, which "
-             "takes precedence after bootstrap");
-}
-
-bool cluster_check_alone(const struct server *server, struct buffer *error) {
-    bool founded = identity_is_founded(&server->identity);
-    bool founded_alone = founded && identity_known(&server->identity).count == 1;
-    bool several = strchr(CONFIG_STRING(&server->config, CLUSTER), ',') != NULL;
-    if (founded_alone && has_secret(server) && !has_peer_port(server))
+void cluster_log_unused_directives(const struct server *server) {
+    if (!identity_is_founded(&server->identity)) return;
+    if (identity_known(&server->identity).count == 1 && has_secret(server) &&
+        !has_peer_port(server))
         log_line(&server->log, LOG_LEVEL_NOTICE,
                  "Without effect: raft-secret (this node has no peer port: that is port + 10000, "
                  "so it requires a port from 1 to 55535)");
-    bool joins = CONFIG_STRING(&server->config, JOIN)[0] != '\0';
-    if (joins && founded)
+    if (CONFIG_STRING(&server->config, JOIN)[0] != '\0')
         log_line(&server->log, LOG_LEVEL_NOTICE,
                  "Without effect: --join (this data directory belongs to node %u of a cluster)",
                  server->identity.id);
-    if (joins && several && !founded) {
-        buffer_append_format(error, "--cluster bootstraps a new cluster and --join joins a running "
-                                    "one: specify only one of them");
-        return false;
-    }
-    if (!founded_alone || !several) return true;
-    buffer_append_format(error,
-                         "%s belongs to a single-node cluster: start it without --cluster and add "
-                         "nodes with --join, or choose another --dir",
-                         server->directory);
-    return false;
 }
 
-/* --- joining -----------------------------------------------------------------------------------
- */
-
-static bool make_question(const struct server *server, struct joining_question *question,
-                          struct buffer *error) {
-    const char *text = CONFIG_STRING(&server->config, JOIN);
-    struct founding_address list[RAFT_NODES_MAX], own = {0};
-    uint32_t count = 0;
-    if (founding_parse_list(bytes_of_text(text), list, &count) != ERROR_NONE || count != 1) {
-        buffer_append_format(error, "--join '%s' must be the host:port of one member", text);
-        return false;
-    }
-    if (!address_towards(server, &list[0], &own, error)) return false;
-    *question = (struct joining_question){.via_port = list[0].port, .self = {.port = own.port}};
-    memcpy(question->via_host, list[0].host, sizeof(question->via_host));
-    memcpy(question->self.host, own.host, sizeof(question->self.host));
-    memcpy(question->self.uuid, server->identity.node, IDENTITY_ID_SIZE);
-    return true;
-}
+/* --- life ------------------------------------------------------------------------------------- */
 
 /* Nothing that takes so many election time-outs is worth waiting for, but for a node that is busy:
  * it takes nothing from its sockets for up to 5 s (SAFETY 16). */
@@ -332,6 +220,7 @@ static const struct peers_handlers *handlers_of(struct server *server,
         .link = on_link,
         .founded = on_founded,
         .planned = on_planned,
+        .cluster_found = on_cluster_found,
         .join_asked = on_join_asked,
         .is_in_touch = on_is_in_touch,
         .outside = on_outside,
@@ -368,48 +257,35 @@ bool cluster_open_port(struct server *server, struct buffer *error) {
     return true;
 }
 
-/* What --cluster, --join and the directory say, as peers need it. False if that can't be. */
-static bool describe(struct server *server, struct peers_config *config,
-                     struct joining_question *question, struct buffer *error) {
-    bool joins = cluster_is_joining(server);
-    bool has_list = CONFIG_STRING(&server->config, CLUSTER)[0] != '\0' && !joins;
-    *config = (struct peers_config){.loop = server->loop, .identity = &server->identity};
-    if (has_list && !parse_list(server, config->list, &config->list_count, error)) return false;
-    if (identity_is_founded(&server->identity)) {
-        if (!is_in_its_place(server, error)) return false;
-        if (has_list) log_other_list(server, config->list, config->list_count);
-        struct identity_list known = identity_known(&server->identity);
-        for (uint32_t i = 0; i < known.count; i++)
-            config->secret_required |= !address_resolves_to_loopback(known.at[i].host);
-    } else if (joins) {
-        if (!make_question(server, question, error)) return false;
-        config->question = question;
-        config->secret_required = !address_resolves_to_loopback(question->via_host) ||
-                                  !address_resolves_to_loopback(question->self.host);
-    } else {
-        if (!find_self(server, config->list, config->list_count, &config->list_self, error))
-            return false;
-        for (uint32_t i = 0; i < config->list_count; i++)
-            config->secret_required |= !address_resolves_to_loopback(config->list[i].host);
-    }
-    config->secret = bytes_of_text(CONFIG_STRING(&server->config, RAFT_SECRET));
-    if (!config->secret_required || server_guards_peers(server)) return true;
-    buffer_append_format(error, "a cluster that spans machines requires raft-secret or tls-cluster "
-                                "yes: use the same setting on all nodes");
-    return false;
+bool cluster_check(struct server *server, struct buffer *error) {
+    return !cluster_is_wanted(server) || placement_check(server, error);
 }
 
-bool cluster_check(struct server *server, struct buffer *error) {
-    struct peers_config config;
-    struct joining_question question;
-    if (!cluster_check_alone(server, error)) return false;
-    return !cluster_is_wanted(server) || describe(server, &config, &question, error);
+static void configure_place(struct server *server, const struct placement *placement,
+                            struct peers_config *config) {
+    *config = (struct peers_config){
+        .loop = server->loop,
+        .identity = &server->identity,
+        .list_count = placement->count,
+        .list_self = placement->self,
+        .joins = placement->joins,
+        .own = placement->own,
+        .secret_required = placement->secret_required,
+        .secret = bytes_of_text(CONFIG_STRING(&server->config, RAFT_SECRET)),
+    };
+    memcpy(config->list, placement->list, sizeof(config->list));
 }
 
 bool cluster_open(struct server *server, struct buffer *error) {
+    struct placement placement;
+    if (!placement_find(server, &placement, error)) return false;
+    if (server->stopping) return true;
+    if (placement.list_differs)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Without effect: --cluster differs from the membership in the data directory, "
+                 "which takes precedence after bootstrap");
     struct peers_config config;
-    struct joining_question question;
-    if (!describe(server, &config, &question, error)) return false;
+    configure_place(server, &placement, &config);
     bool founded = identity_is_founded(&server->identity);
     struct sockets sockets;
     if (!open_peer_port(server, &sockets, error)) return false;

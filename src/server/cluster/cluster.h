@@ -7,12 +7,11 @@
 /* Whether this start is that of a node that may have company: by its data directory, by --cluster
  * or --join, or because a lone node was given a raft-secret. */
 bool cluster_is_wanted(const struct server *server);
-/* It has no cluster yet and is to be let into one (--join). */
+/* It has no cluster yet and is to be let into one: by --join, or as a node in --cluster has one. */
 bool cluster_is_joining(const struct server *server);
-/* False, with one line in `error`, if --cluster or --join ask for what the directory can't be. */
-bool cluster_check_alone(const struct server *server, struct buffer *error) MUST_USE;
-/* The same, and whether this machine can be what they say. For a new directory: before anything is
- * written there. */
+void cluster_log_unused_directives(const struct server *server);
+/* False, with one line in `error`, if this machine can't be what --cluster or --join say. For a new
+ * directory: before anything is written there. */
 bool cluster_check(struct server *server, struct buffer *error) MUST_USE;
 /* After the identity was loaded (or drawn: phase EMPTY): opens the peer port and, if there is no
  * cluster yet, founds it or joins one: returns when that is done and durable. Clients that come

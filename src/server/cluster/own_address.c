@@ -5,9 +5,9 @@
 
 #include "src/server/peer/address.h"
 
-bool address_read_announced(const struct server *server, struct founding_address *announced,
+bool address_read_announced(const struct config *config, struct founding_address *announced,
                             bool *given, struct buffer *error) {
-    const char *announce = CONFIG_STRING(&server->config, ANNOUNCE);
+    const char *announce = CONFIG_STRING(config, ANNOUNCE);
     *given = announce[0] != '\0';
     if (!*given) return true;
     struct founding_address list[RAFT_NODES_MAX];
@@ -21,17 +21,18 @@ bool address_read_announced(const struct server *server, struct founding_address
     return false;
 }
 
-bool address_towards(const struct server *server, const struct founding_address *member,
-                     struct founding_address *own, struct buffer *error) {
+bool address_towards(const struct server *server, struct host_table *hosts,
+                     const struct founding_address *member, struct founding_address *own,
+                     struct buffer *error) {
     bool given;
-    if (!address_read_announced(server, own, &given, error)) return false;
+    if (!address_read_announced(&server->config, own, &given, error)) return false;
     if (given) return true;
     own->port = (uint16_t)config_own_port(&server->config);
     int listeners[LISTENERS_MAX] = {0};
     uint32_t count = 0;
     for (uint32_t i = 0; i < server->listener_count; i++)
         if (server->listeners[i].door == DOOR_PORT) listeners[count++] = server->listeners[i].fd;
-    enum address_route route = address_find_route(member, listeners, count, own);
+    enum address_route route = address_find_route(hosts, member, listeners, count, own);
     if (route == ADDRESS_ROUTE_FOUND) return true;
     buffer_append_format(
         error,
@@ -47,7 +48,7 @@ void address_of_self(const struct server *server, const struct joining_question 
                      struct founding_address *address) {
     struct buffer ignored = {0};
     bool given;
-    bool sound = address_read_announced(server, address, &given, &ignored);
+    bool sound = address_read_announced(&server->config, address, &given, &ignored);
     buffer_clear(&ignored);
     if (sound && given) return;
     const struct member *member =

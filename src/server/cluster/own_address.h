@@ -2,16 +2,18 @@
 #pragma once
 
 #include "src/server/peer/founding.h"
+#include "src/server/peer/host_table.h"
 #include "src/server/peer/joining.h"
 #include "src/server/state/server_state.h"
 
 /* What --announce says; *given is false if it says nothing. False with one line in `error`. */
-bool address_read_announced(const struct server *server, struct founding_address *announced,
+bool address_read_announced(const struct config *config, struct founding_address *announced,
                             bool *given, struct buffer *error) MUST_USE;
 /* Where others find this node, which is to join through that member: by --announce, else the
  * address from which it reaches the member. At start-up only. */
-bool address_towards(const struct server *server, const struct founding_address *member,
-                     struct founding_address *own, struct buffer *error) MUST_USE;
+bool address_towards(const struct server *server, struct host_table *hosts,
+                     const struct founding_address *member, struct founding_address *own,
+                     struct buffer *error) MUST_USE;
 /* The address that this node has, or should have, among members: by --announce, as it is written
  * in the configuration in force, or as `question` (NULL: none) has reached it. */
 void address_of_self(const struct server *server, const struct joining_question *question,

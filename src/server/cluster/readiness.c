@@ -89,8 +89,10 @@ static const struct {
     const char *name;
     bool (*passes)(const struct server *server);
 } checks[] = {
-    {"serving", is_serving},           {"voter", is_voter},
-    {"leader", has_leader},            {"read_index", has_fresh_read_index},
+    {"serving", is_serving},
+    {"voter", is_voter},
+    {"leader", has_leader},
+    {"read_index", has_fresh_read_index},
     {"not_stopping", is_not_stopping},
 };
 _Static_assert(COUNT_OF(checks) == READINESS_CHECK_COUNT, "the report has a place for each check");

@@ -773,6 +773,10 @@ bool config_encrypts_links(const struct config *config) {
     return CONFIG_IS_ON(config, TLS_CLUSTER) || CONFIG_IS_ON(config, TLS_REPLICATION);
 }
 
+bool config_guards_peers(const struct config *config) {
+    return CONFIG_STRING(config, RAFT_SECRET)[0] != '\0' || config_encrypts_links(config);
+}
+
 int64_t config_own_port(const struct config *config) {
     int64_t port = CONFIG_NUMBER(config, PORT);
     return port != 0 ? port : CONFIG_NUMBER(config, TLS_PORT);

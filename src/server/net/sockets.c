@@ -13,6 +13,8 @@
 #include <unistd.h>
 
 #include "src/server/config/config_text.h"
+#include "src/server/net/name_lookup.h"
+#include "src/server/os/clock.h"
 
 /* --- TCP ------------------------------------------------------------------------------------- */
 
@@ -46,16 +48,19 @@ static bool is_unsupported(int family, int reason) {
            (reason == EADDRNOTAVAIL && family == AF_INET6 && !has_six());
 }
 
-/* localhost is 127.0.0.1 to whoever connects to it by number, though ::1 may stand first. 0, or
- * getaddrinfo()'s error. */
-static int resolve(const char *host, uint16_t port, struct addrinfo **found) {
-    char service[8];
-    snprintf(service, sizeof(service), "%u", port);
-    struct addrinfo hints = {
-        .ai_family = AF_INET, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
-    if (getaddrinfo(host, service, &hints, found) == 0) return 0;
-    hints.ai_family = AF_UNSPEC;
-    return getaddrinfo(host, service, &hints, found);
+/* localhost is 127.0.0.1 to whoever connects to it by number, though ::1 may stand first. */
+static struct name_lookup *resolve(const char *host, const struct sockets_wanted *wanted) {
+    enum { AT_START_MS = 15000, WHILE_SERVING_MS = 1000 };
+    uint64_t limit_ms = wanted->is_at_start ? AT_START_MS : WHILE_SERVING_MS;
+    uint64_t deadline_us = clock_us() + limit_ms * 1000;
+    const struct addrinfo *found;
+    struct name_lookup *lookup = name_lookup_start(host, wanted->port, AF_INET);
+    name_lookup_await(lookup, deadline_us);
+    if (!name_lookup_is_done(lookup) || name_lookup_result(lookup, &found) == 0) return lookup;
+    name_lookup_release(lookup);
+    lookup = name_lookup_start(host, wanted->port, AF_UNSPEC);
+    name_lookup_await(lookup, deadline_us);
+    return lookup;
 }
 
 /* One word of `bind`. */
@@ -64,16 +69,18 @@ static bool open_word(const struct sockets_wanted *wanted, const char *word, con
     bool is_optional = word[0] == '-';
     if (is_optional) word++;
     const char *host = strcmp(word, "*") == 0 ? "0.0.0.0" : strcmp(word, "::*") == 0 ? "::" : word;
-    struct addrinfo *found = NULL;
-    int wrong = resolve(host, wanted->port, &found);
+    const struct addrinfo *found;
+    struct name_lookup *lookup = resolve(host, wanted);
+    int wrong = name_lookup_result(lookup, &found);
     if (wrong != 0) {
+        name_lookup_release(lookup);
         if (is_optional) return true;
         buffer_append_format(error, "can't listen on '%s'%s: %s: correct the bind directive", word,
                              wanted->purpose, gai_strerror(wrong));
         return false;
     }
     int fd = listen_at(found, wanted->backlog), reason = errno, family = found->ai_family;
-    freeaddrinfo(found);
+    name_lookup_release(lookup);
     if (fd >= 0) {
         CHECK(sockets->count < SOCKETS_MAX);
         sockets->fds[sockets->count++] = fd;

@@ -8,8 +8,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-static const char any_port[] = "9"; /* where only the route counts */
-
 static bool same_address(const struct sockaddr *a, const struct sockaddr *b) {
     if (a->sa_family != b->sa_family) return false;
     if (a->sa_family == AF_INET) {
@@ -63,29 +61,21 @@ static bool is_own_address(const struct addrinfo *address) {
            (find_source(address, &source) && same_address(address_of(&source), address->ai_addr));
 }
 
-/* At start-up only: a name may take its time to resolve. */
-static struct addrinfo *resolve_host(const char *host) {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
-    return getaddrinfo(host, any_port, &hints, &found) == 0 ? found : NULL;
-}
-
-bool address_is_own_host(const char *host) {
-    struct addrinfo *found = resolve_host(host);
+bool address_is_own_host(struct host_table *hosts, const char *host) {
+    const struct addrinfo *found = host_table_find(hosts, host);
     bool own = false;
     for (const struct addrinfo *at = found; at != NULL && !own; at = at->ai_next) {
         own = is_own_address(at);
     }
-    if (found != NULL) freeaddrinfo(found);
     return own;
 }
 
-bool address_resolves_to_loopback(const char *host) {
-    struct addrinfo *found = resolve_host(host);
+bool address_resolves_to_loopback(struct host_table *hosts, const char *host) {
+    const struct addrinfo *found = host_table_find(hosts, host);
     bool loopback = found != NULL;
     for (const struct addrinfo *at = found; at != NULL && loopback; at = at->ai_next) {
         loopback = address_is_of_loopback(at->ai_addr);
     }
-    if (found != NULL) freeaddrinfo(found);
     return loopback;
 }
 
@@ -126,16 +116,14 @@ static bool has_in_common(const struct addrinfo *of, const struct addrinfo *othe
     return false;
 }
 
-enum address_likeness address_compare(const char *host, const char *other) {
+enum address_likeness address_compare(struct host_table *hosts, const char *host,
+                                      const char *other) {
     if (strcasecmp(host, other) == 0) return ADDRESS_IS_SAME;
-    struct addrinfo *first = resolve_host(host), *second = resolve_host(other);
+    const struct addrinfo *first = host_table_find(hosts, host);
+    const struct addrinfo *second = host_table_find(hosts, other);
     bool by_name = !address_is_number(host) || !address_is_number(other);
-    enum address_likeness likeness = first == NULL || second == NULL ? ADDRESS_DOES_NOT_RESOLVE
-                                     : has_in_common(first, second, by_name) ? ADDRESS_IS_SAME
-                                                                             : ADDRESS_DIFFERS;
-    if (first != NULL) freeaddrinfo(first);
-    if (second != NULL) freeaddrinfo(second);
-    return likeness;
+    if (first == NULL || second == NULL) return ADDRESS_DOES_NOT_RESOLVE;
+    return has_in_common(first, second, by_name) ? ADDRESS_IS_SAME : ADDRESS_DIFFERS;
 }
 
 static bool is_any(const struct sockaddr *address) {
@@ -165,9 +153,10 @@ static bool find_reachable(const int *listeners, uint32_t count, const struct ow
     return found;
 }
 
-enum address_route address_find_route(const struct founding_address *member, const int *listeners,
+enum address_route address_find_route(struct host_table *hosts,
+                                      const struct founding_address *member, const int *listeners,
                                       uint32_t count, struct founding_address *own) {
-    struct addrinfo *found = resolve_host(member->host);
+    const struct addrinfo *found = host_table_find(hosts, member->host);
     struct own_end source, reachable;
     bool has_way = false, known = false;
     for (const struct addrinfo *at = found; at != NULL && !known; at = at->ai_next) {
@@ -177,7 +166,6 @@ enum address_route address_find_route(const struct founding_address *member, con
                 getnameinfo(address_of(&reachable), reachable.size, own->host, sizeof(own->host),
                             NULL, 0, NI_NUMERICHOST) == 0;
     }
-    if (found != NULL) freeaddrinfo(found);
     if (known) return ADDRESS_ROUTE_FOUND;
     return has_way ? ADDRESS_ROUTE_NOT_LISTENING : ADDRESS_ROUTE_NONE;
 }

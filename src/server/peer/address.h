@@ -4,16 +4,18 @@
 #include <sys/socket.h>
 
 #include "src/server/peer/founding.h"
+#include "src/server/peer/host_table.h"
 
-/* These look names up and may take their time: at start-up only. */
-bool address_is_own_host(const char *host);
+/* The functions that take `hosts` use the names that have resolved there so far. */
+bool address_is_own_host(struct host_table *hosts, const char *host);
 /* A name that does not resolve yet may be anywhere. */
-bool address_resolves_to_loopback(const char *host);
+bool address_resolves_to_loopback(struct host_table *hosts, const char *host);
 
 /* Whether two hosts are one machine: by their letters, or by an address that they have in common.
- * Looks names up: at start-up only. */
+ */
 enum address_likeness { ADDRESS_DIFFERS, ADDRESS_IS_SAME, ADDRESS_DOES_NOT_RESOLVE };
-enum address_likeness address_compare(const char *host, const char *other);
+enum address_likeness address_compare(struct host_table *hosts, const char *host,
+                                      const char *other);
 
 /* These three go by letters: names are not looked up. */
 bool address_is_number(const char *host);
@@ -25,8 +27,8 @@ bool address_is_of_loopback(const struct sockaddr *address);
 /* Whoever is at the other end of this connection is on this machine, too. */
 bool address_is_near(int fd);
 
-/* Sets own->host to an address at which `member` can reach one of these listening sockets. Resolves
- * names, so use it at start-up only. */
+/* Sets own->host to an address at which `member` can reach one of these listening sockets. */
 enum address_route { ADDRESS_ROUTE_FOUND, ADDRESS_ROUTE_NOT_LISTENING, ADDRESS_ROUTE_NONE };
-enum address_route address_find_route(const struct founding_address *member, const int *listeners,
+enum address_route address_find_route(struct host_table *hosts,
+                                      const struct founding_address *member, const int *listeners,
                                       uint32_t count, struct founding_address *own);

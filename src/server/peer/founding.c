@@ -8,7 +8,6 @@
 
 #include "base/hash.h"
 #include "base/number.h"
-#include "src/replica/state/mend.h"
 
 /* --- the list -------------------------------------------------------------------------------- */
 
@@ -151,16 +150,6 @@ static enum founding_decision take_over(const struct founding *founding, uint32_
                                         struct identity *identity, char *text) {
     const struct founding_answer *answer = &founding->answers[position];
     const struct founding_address *address = &founding->list[position];
-    /* Whoever is a member has promised it. A directory that does not know of its promise was put
-     * back to an earlier state: it may have forgotten a vote as well. */
-    if (!founding->prepared || !same_id(founding->promised, answer->cluster)) {
-        return refuse(
-            text,
-            "%s:%u belongs to a cluster that does not know this node's data directory. An empty "
-            "directory must not replace a member's, which holds its votes. Restore the original "
-            "directory or, if it is lost, run " MEND_REPLACE("id") " %s:%u instead of --cluster",
-            address->host, address->port, address->host, address->port);
-    }
     for (uint32_t i = 0; i < answer->member_count; i++) {
         if (!same_id(answer->members[i].uuid, founding->node)) continue;
         *identity = (struct identity){.phase = IDENTITY_FOUNDED, .id = answer->members[i].id};
@@ -218,22 +207,77 @@ static enum founding_decision go_on(const struct founding *founding, struct iden
     return founding->prepared ? FOUNDING_WAITS : FOUNDING_PREPARE;
 }
 
+bool founding_has_cluster(const struct founding *founding, uint32_t position) {
+    return founding->answered[position] && founding->answers[position].phase == IDENTITY_FOUNDED;
+}
+
+/* The first listed node that belongs to a cluster, other than `but` if that is given; or `count`.
+ */
+static uint32_t find_member(const struct founding *founding, const char *but) {
+    for (uint32_t i = 0; i < founding->count; i++) {
+        if (!founding_has_cluster(founding, i)) continue;
+        if (but == NULL || !same_id(founding->answers[i].cluster, but)) return i;
+    }
+    return founding->count;
+}
+
+static bool is_founder(const struct founding *founding, const struct founding_answer *answer) {
+    for (uint32_t i = 0; i < answer->member_count; i++)
+        if (same_id(answer->members[i].uuid, founding->node)) return true;
+    return false;
+}
+
+/* The node at this position has a cluster, and this node has not promised that one. */
+static enum founding_decision meet_cluster(const struct founding *founding, uint32_t position,
+                                           char *text) {
+    const struct founding_answer *answer = &founding->answers[position];
+    const struct founding_address *address = &founding->list[position];
+    /* A founder has promised. A directory that does not know of its promise was put back to an
+     * earlier state: it may have forgotten a vote as well. */
+    if (founding->prepared || is_founder(founding, answer)) {
+        return refuse(text,
+                      "%s:%u belongs to a cluster that does not know this node's data directory in "
+                      "its present state. Restore the original directory or, if it is lost, start "
+                      "this node with an empty one",
+                      address->host, address->port);
+    }
+    if (founding->initial != 0) {
+        return refuse(text,
+                      "%s:%u already belongs to a cluster, but this node has a dump or AOF to "
+                      "import: move it away to join that cluster, or empty the data directories of "
+                      "all nodes to bootstrap from it",
+                      address->host, address->port);
+    }
+    bool is_ambiguous = find_member(founding, answer->cluster) < founding->count;
+    return is_ambiguous ? FOUNDING_WAITS : FOUNDING_JOIN;
+}
+
+static bool has_other_list(const struct founding *founding, uint32_t position) {
+    return founding->answered[position] && !founding_has_cluster(founding, position) &&
+           founding->answers[position].list_hash !=
+               founding_list_hash(founding->list, founding->count);
+}
+
 enum founding_decision founding_decide(const struct founding *founding, struct identity *identity,
                                        char text[static FOUNDING_TEXT_SIZE]) {
-    uint32_t answered = 1; /* this node */
-    uint64_t list_hash = founding_list_hash(founding->list, founding->count);
-    for (uint32_t i = 0; i < founding->count; i++) {
-        if (i == founding->self || !founding->answered[i]) continue;
-        const struct founding_answer *answer = &founding->answers[i];
-        if (answer->phase == IDENTITY_FOUNDED) return take_over(founding, i, identity, text);
-        if (answer->list_hash != list_hash) {
-            return refuse(text,
-                          "%s:%u has a different --cluster list: use the same list on all nodes",
-                          founding->list[i].host, founding->list[i].port);
-        }
-        answered++;
+    for (uint32_t i = 0; i < founding->count && founding->prepared; i++) {
+        if (founding_has_cluster(founding, i) &&
+            same_id(founding->promised, founding->answers[i].cluster))
+            return take_over(founding, i, identity, text);
     }
-    return answered < founding->count ? FOUNDING_WAITS : go_on(founding, identity, text);
+    uint32_t member = find_member(founding, NULL);
+    if (member < founding->count) return meet_cluster(founding, member, text);
+    if (founding->self == FOUNDING_UNLISTED) return FOUNDING_WAITS;
+    for (uint32_t i = 0; i < founding->count; i++)
+        if (i != founding->self && !founding->answered[i]) return FOUNDING_WAITS;
+    if (founding->is_held && !founding->prepared) return FOUNDING_WAITS;
+    /* Not earlier: lists differ while a cluster grows, and a member may still answer. */
+    for (uint32_t i = 0; i < founding->count; i++) {
+        if (!has_other_list(founding, i)) continue;
+        return refuse(text, "%s:%u has a different --cluster list: use the same list on all nodes",
+                      founding->list[i].host, founding->list[i].port);
+    }
+    return go_on(founding, identity, text);
 }
 
 /* Why this node has not gone on; NULL: not because of that one. */
@@ -241,12 +285,32 @@ static const char *what_is_missing(const struct founding *founding, uint32_t pos
                                    const char *problem) {
     if (position == founding->self) return NULL;
     if (!founding->answered[position]) return problem[0] != '\0' ? problem : "no response yet";
+    if (has_other_list(founding, position)) return "has a different --cluster list";
     bool promised = founding->answers[position].phase != IDENTITY_EMPTY;
     return founding->prepared && !promised ? "also waiting: see its server log" : NULL;
 }
 
+static bool describe_two_clusters(const struct founding *founding, char *text) {
+    uint32_t one = find_member(founding, NULL);
+    if (one == founding->count) return false;
+    uint32_t other = find_member(founding, founding->answers[one].cluster);
+    if (other == founding->count) return false;
+    (void)refuse(text,
+                 "%s:%u and %s:%u belong to different clusters, so this node joins neither: stop "
+                 "the wrong one and empty its data directory",
+                 founding->list[one].host, founding->list[one].port, founding->list[other].host,
+                 founding->list[other].port);
+    return true;
+}
+
 bool founding_describe(const struct founding *founding, const char *const *problems,
                        char text[static FOUNDING_TEXT_SIZE]) {
+    if (describe_two_clusters(founding, text)) return true;
+    if (founding->self == FOUNDING_UNLISTED) {
+        (void)refuse(text, "this node's announce address is not in --cluster, so it does not "
+                           "bootstrap: it waits for a listed node that belongs to a cluster");
+        return true;
+    }
     struct buffer line = {0};
     for (uint32_t i = 0; i < founding->count; i++) {
         const char *missing = what_is_missing(founding, i, problems[i]);

@@ -19,7 +19,10 @@
  *   crash before its own founding        it hears of the founding and takes it over
  *   wiped after its answer               it comes back under another uuid: refused by whoever has
  *                                        promised or founded, so it never votes. Nothing can be
- *                                        founded with the others' promise: all begin again empty */
+ *                                        founded with the others' promise: all begin again empty
+ *
+ * An empty node that hears of a cluster from any listed node asks to join it (joining.h). A listed
+ * node that does not answer may be the last one with the data, so the others wait for it. */
 #pragma once
 
 #include "src/server/peer/identity.h"
@@ -41,6 +44,8 @@ struct founding_answer {
     uint32_t member_count;
 };
 
+enum { FOUNDING_UNLISTED = RAFT_NODES_MAX }; /* as `self`: the node may join, but not bootstrap */
+
 struct founding {
     struct founding_address list[RAFT_NODES_MAX]; /* sorted: position + 1 is the node's id */
     uint32_t count;
@@ -49,6 +54,7 @@ struct founding {
     bool prepared;
     char promised[IDENTITY_ID_SIZE]; /* prepared: the cluster */
     uint64_t initial;                /* see founding_answer */
+    bool is_held; /* a cluster outside the list may count on this address: promise nothing */
     bool answered[RAFT_NODES_MAX];
     struct founding_answer answers[RAFT_NODES_MAX];
 };
@@ -57,6 +63,7 @@ enum founding_decision {
     FOUNDING_WAITS,
     FOUNDING_PREPARE, /* *identity is to be made durable, then founding_note_prepared() */
     FOUNDING_DONE,    /* *identity is to be made durable, then the node takes part */
+    FOUNDING_JOIN,    /* ask each node for which founding_has_cluster() holds */
     FOUNDING_REFUSED, /* `text` says why, and the mend */
 };
 
@@ -76,6 +83,9 @@ void founding_forget_answer(struct founding *founding, uint32_t position);
 enum { FOUNDING_TEXT_SIZE = 512 };
 enum founding_decision founding_decide(const struct founding *founding, struct identity *identity,
                                        char text[static FOUNDING_TEXT_SIZE]);
+
+/* Whether the node at this position has answered that it belongs to a cluster. */
+bool founding_has_cluster(const struct founding *founding, uint32_t position);
 
 /* While it waits: for whom, why, and what to do; false if for nobody. `problems` by position: what
  * keeps that node from answering, "" if nothing is known. */

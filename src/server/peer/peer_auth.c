@@ -194,6 +194,7 @@ bool acceptor_takes_hello(struct link *link, struct bytes body) {
         return false;
     }
     bool early = hello.purpose != LINK_FOUNDING && !link->peers->founded;
+    if (early && hello.purpose == LINK_CONTROL) guest_note_claim(link);
     const char *problem = early ? came_too_early : hello_problem(link, &hello, 0);
     bool is_member =
         problem == NULL && hello.purpose != LINK_FOUNDING && hello.purpose != LINK_JOIN;

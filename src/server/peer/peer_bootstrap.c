@@ -3,11 +3,16 @@
  *
  * A link of purpose FOUNDING carries ANSWER frames both ways until the cluster is founded, one of
  * purpose JOIN questions and answers (joining.h); an accepted one counts as unproved and ends when
- * no question comes. */
+ * no question comes.
+ *
+ * With --cluster, a peer's control link is the FOUNDING link. Its bulk link becomes a JOIN link
+ * while that peer answers that it has a cluster. All such peers are asked at once, because any of
+ * them may have been removed or be partitioned. */
 #include <stdio.h>
 
 #include "base/memory.h"
 #include "src/server/config/bootstrap_plan.h"
+#include "src/server/os/clock.h"
 #include "src/server/peer/peers_internal.h"
 
 enum { PROTOCOL_OF_PLANS = 8 };
@@ -15,10 +20,18 @@ enum { PROTOCOL_OF_PLANS = 8 };
 static const double founding_seconds = 0.1;
 static const double question_seconds = 5; /* an accepted FOUNDING link ends after such a silence */
 
+static const double rejected_seconds = 1; /* before a rejected node asks to join again */
+/* Members dial an unreachable peer every second, or every four if the connection times out. */
+static const uint64_t claim_us = 5000L * 1000;
+static const uint64_t rejection_us = 15000L * 1000; /* for which the log shows the last one */
+
 struct guest {
-    uint32_t list_count; /* founding; joining: 1 */
-    struct joining_question question;
-    bool joins;
+    uint64_t began_us;
+    uint64_t claimed_us; /* when a member of some cluster last dialled this node; 0: never */
+    char claimant[INET6_ADDRSTRLEN];
+    bool has_found_cluster;
+    uint64_t rejected_us; /* 0: never */
+    char rejection[JOINING_TEXT_SIZE];
     struct founding founding;
     uint64_t list_hash;
     bool decided;
@@ -27,17 +40,28 @@ struct guest {
     bool has_plan[RAFT_NODES_MAX];
 };
 
-void await_question(struct link *link) {
+static void set_timer(struct link *link, double seconds) {
     ev_timer_stop(link->peers->config.loop, &link->timer);
-    ev_timer_set(&link->timer, question_seconds, 0);
+    ev_timer_set(&link->timer, seconds, 0);
     ev_timer_start(link->peers->config.loop, &link->timer);
+}
+
+void await_question(struct link *link) {
+    set_timer(link, question_seconds);
 }
 
 /* --- joining ---------------------------------------------------------------------------------- */
 
 static void ask_to_join(struct link *link) {
     struct buffer body = {0};
-    joining_question_encode(&link->peers->guest->question, &body);
+    const struct peers *peers = link->peers;
+    const struct founding_address *via = &peers->config.list[link->position];
+    struct joining_question question = {.self = {.port = peers->config.own.port},
+                                        .via_port = via->port};
+    memcpy(question.self.host, peers->config.own.host, sizeof(question.self.host));
+    memcpy(question.self.uuid, own(peers)->node, sizeof(question.self.uuid));
+    memcpy(question.via_host, via->host, sizeof(question.via_host));
+    joining_question_encode(&question, &body);
     send_text_frame(link, FRAME_JOIN, buffer_bytes(&body));
     buffer_clear(&body);
 }
@@ -68,6 +92,15 @@ bool take_join(struct link *link, struct bytes body) {
     return link->stream.fd >= 0;
 }
 
+/* With --cluster the node keeps asking: an operator can admit it without a restart. */
+static void note_rejection(struct link *link, const char *text) {
+    struct guest *guest = link->peers->guest;
+    guest->rejected_us = clock_us();
+    snprintf(guest->rejection, sizeof(guest->rejection), "%s", text);
+    complain(link->peers, &guest->missing, guest->rejection);
+    set_timer(link, rejected_seconds);
+}
+
 bool take_joined(struct link *link, struct bytes body) {
     struct peers *peers = link->peers;
     struct joining_answer answer;
@@ -87,6 +120,10 @@ bool take_joined(struct link *link, struct bytes body) {
         peers->handlers.founded(peers->handlers.context, &answer.identity);
         break;
     case JOINING_REFUSED:
+        if (!peers->config.joins) {
+            note_rejection(link, answer.text);
+            break;
+        }
         peers->guest->decided = true;
         peers->handlers.refused(peers->handlers.context, answer.text);
         break;
@@ -137,11 +174,46 @@ static bool report_plans(struct peers *peers, const struct identity *identity) {
                                    is_complete ? guest->plans : NULL);
 }
 
+static void set_join_link(struct peers *peers, uint32_t position, bool is_wanted) {
+    struct link *link = &peers->peer[position].bulk;
+    if (is_wanted == (link->purpose == LINK_JOIN)) return;
+    link_reset(link);
+    peers->generation[position * 2 + 1]++;
+    link_init(link, peers, is_wanted ? LINK_JOIN : LINK_BULK, position);
+    if (!is_wanted) return;
+    if (!peers->guest->has_found_cluster)
+        peers->handlers.cluster_found(peers->handlers.context, &peers->config.list[position]);
+    peers->guest->has_found_cluster = true;
+    link_dial(link);
+}
+
+/* A claim is not authenticated, so it can only delay a bootstrap. A node that is alone in its list
+ * has no other way to learn of a cluster: it listens first, and never forgets a claim. */
+static bool is_claimed(const struct guest *guest) {
+    return guest->claimed_us != 0 &&
+           (guest->founding.count == 1 || clock_us() - guest->claimed_us < claim_us);
+}
+
+static bool is_held(const struct guest *guest) {
+    bool listens = guest->founding.count == 1 && clock_us() - guest->began_us < claim_us;
+    return listens || is_claimed(guest);
+}
+
+void guest_note_claim(struct link *link) {
+    struct guest *guest = link->peers->guest;
+    guest->claimed_us = clock_us();
+    memcpy(guest->claimant, link->address, sizeof(guest->claimant));
+}
+
 static void decide(struct peers *peers) {
     if (peers->founded || peers->guest->decided) return;
     struct identity identity;
     char text[FOUNDING_TEXT_SIZE];
-    enum founding_decision decision = founding_decide(&peers->guest->founding, &identity, text);
+    struct founding *founding = &peers->guest->founding;
+    founding->is_held = is_held(peers->guest);
+    enum founding_decision decision = founding_decide(founding, &identity, text);
+    for (uint32_t i = 0; i < founding->count; i++)
+        set_join_link(peers, i, decision == FOUNDING_JOIN && founding_has_cluster(founding, i));
     bool goes_on = decision == FOUNDING_PREPARE || decision == FOUNDING_DONE;
     if (goes_on && !report_plans(peers, &identity)) {
         peers->guest->decided = true;
@@ -149,6 +221,7 @@ static void decide(struct peers *peers) {
     }
     switch (decision) {
     case FOUNDING_WAITS:
+    case FOUNDING_JOIN:
         return;
     case FOUNDING_PREPARE:
         peers->handlers.founded(peers->handlers.context, &identity);
@@ -173,18 +246,7 @@ static void decide(struct peers *peers) {
 /* Whoever asks decides for itself; here it is only told. */
 static void look_at_question(struct link *link, const struct founding_answer *question) {
     struct peers *peers = link->peers;
-    if (peers->founded) {
-        bool is_member = false;
-        for (uint32_t i = 0; i < RAFT_NODES_MAX; i++) {
-            const struct peer *peer = &peers->peer[i];
-            is_member |= peer->used && memcmp(peer->uuid, question->node, IDENTITY_ID_SIZE) == 0;
-        }
-        if (!is_member) {
-            complain_of_accepted(link, "is trying to bootstrap a cluster, and its data directory "
-                                       "is not that of a member: restore the original directory");
-        }
-        return; /* Its time runs: one answer is enough for it. */
-    }
+    if (peers->founded) return; /* Its time runs: one answer is enough for it. */
     if (question->list_hash != peers->guest->list_hash) {
         complain_of_accepted(link,
                              "has a different --cluster list: use the same list on all nodes");
@@ -217,12 +279,6 @@ void guest_forget_answer(struct peers *peers, uint32_t position) {
 
 /* --- asking ----------------------------------------------------------------------------------- */
 
-static void ask_again(struct link *link) {
-    ev_timer_stop(link->peers->config.loop, &link->timer);
-    ev_timer_set(&link->timer, founding_seconds, 0);
-    ev_timer_start(link->peers->config.loop, &link->timer);
-}
-
 static void ask_to_found(struct link *link) {
     const struct peers *peers = link->peers;
     bool wants_plan = peers->config.plan != NULL && link->protocol >= PROTOCOL_OF_PLANS &&
@@ -236,30 +292,44 @@ void ask_as_guest(struct link *link) {
         ask_to_join(link);
     else
         ask_to_found(link);
-    if (link->stream.fd >= 0 && link->state == LINK_READY) ask_again(link);
+    if (link->stream.fd >= 0 && link->state == LINK_READY) set_timer(link, founding_seconds);
 }
 
-static void look_at_joining(struct peers *peers) {
-    const struct peer *peer = &peers->peer[0];
+static void log_waiting_to_join(struct peers *peers, const struct peer *peer) {
+    struct guest *guest = peers->guest;
     char text[FOUNDING_TEXT_SIZE];
     snprintf(text, sizeof(text), "waiting for admission by %s:%u: %s", peer->status.host,
              peer->status.port, peer->problem[0] == '\0' ? "no response yet" : peer->problem);
-    complain(peers, &peers->guest->missing, text);
+    bool is_rejected = guest->rejected_us != 0 && clock_us() - guest->rejected_us < rejection_us;
+    complain(peers, &guest->missing, is_rejected ? guest->rejection : text);
+}
+
+static void log_waiting_to_bootstrap(struct peers *peers) {
+    struct guest *guest = peers->guest;
+    const char *problems[RAFT_NODES_MAX];
+    char text[FOUNDING_TEXT_SIZE];
+    for (uint32_t i = 0; i < guest->founding.count; i++)
+        problems[i] = peers->peer[i].problem;
+    if (!founding_describe(&guest->founding, problems, text)) {
+        if (guest->founding.prepared || !is_claimed(guest)) return;
+        snprintf(text, sizeof(text),
+                 "not bootstrapping, because a node at %s has this address as a member of its "
+                 "cluster: restart this node with all members in --cluster, or after that cluster "
+                 "is stopped",
+                 guest->claimant);
+    }
+    complain(peers, &guest->missing, text);
 }
 
 void guest_look(struct peers *peers) {
-    const char *problems[RAFT_NODES_MAX];
-    char text[FOUNDING_TEXT_SIZE];
+    if (!peers->config.joins) decide(peers);
     if (peers->guest->decided || peers->founded) return;
-    if (peers->guest->joins) {
-        look_at_joining(peers);
+    for (uint32_t i = 0; i < peers->config.list_count; i++) {
+        if (!peers->config.joins && peers->peer[i].bulk.purpose != LINK_JOIN) continue;
+        log_waiting_to_join(peers, &peers->peer[i]);
         return;
     }
-    for (uint32_t i = 0; i < peers->guest->list_count; i++)
-        problems[i] = peers->peer[i].problem;
-    if (founding_describe(&peers->guest->founding, problems, text)) {
-        complain(peers, &peers->guest->missing, text);
-    }
+    log_waiting_to_bootstrap(peers);
 }
 
 /* --- life ------------------------------------------------------------------------------------- */
@@ -273,7 +343,7 @@ static void dial_as_guest(struct peers *peers, uint32_t position, enum link_purp
 }
 
 static void begin_founding(struct peers *peers, const struct peers_config *config) {
-    peers->guest->list_count = config->list_count;
+    peers->guest->began_us = clock_us();
     peers->self = config->list_self;
     peers->guest->list_hash = founding_list_hash(config->list, config->list_count);
     peers->guest->founding =
@@ -292,10 +362,8 @@ static void begin_founding(struct peers *peers, const struct peers_config *confi
 }
 
 static void begin_joining(struct peers *peers) {
-    peers->guest->joins = true;
-    peers->guest->list_count = 1;
     peers->self = RAFT_NODES_MAX;
-    set_address(peers, 0, peers->guest->question.via_host, peers->guest->question.via_port);
+    set_address(peers, 0, peers->config.list[0].host, peers->config.list[0].port);
     dial_as_guest(peers, 0, LINK_JOIN);
 }
 
@@ -308,14 +376,8 @@ void guest_destroy(struct peers *peers) {
 }
 
 void guest_begin(struct peers *peers, const struct peers_config *config) {
-    if (config->question == NULL) {
+    if (config->joins)
+        begin_joining(peers);
+    else
         begin_founding(peers, config);
-        return;
-    }
-    peers->guest->question = *config->question;
-    begin_joining(peers);
-}
-
-void guest_end(struct peers *peers) {
-    peers->guest->joins = false;
 }

@@ -225,7 +225,6 @@ struct peers *peers_create(const struct peers_config *config,
     ev_timer_init(&peers->look, on_look, look_seconds, look_seconds);
     peers->look.data = peers;
     ev_timer_start(config->loop, &peers->look);
-    peers->config.question = NULL;
     guest_create(peers);
     if (identity_is_founded(config->identity))
         begin_as_member(peers);
@@ -238,7 +237,6 @@ void peers_founded(struct peers *peers) {
     CHECK(!peers->founded && identity_is_founded(own(peers)));
     for (uint32_t i = 0; i < RAFT_NODES_MAX; i++)
         drop_peer(peers, i);
-    guest_end(peers);
     begin_as_member(peers);
 }
 

@@ -45,6 +45,8 @@ struct peers_handlers {
      * the bootstrap ends. */
     bool (*planned)(void *context, const struct identity *identity,
                     const struct bootstrap_plan *plans);
+    /* This node is empty, and asks to join because a listed node has a cluster. Called once. */
+    void (*cluster_found)(void *context, const struct founding_address *member);
     /* A node with an empty directory asks to join: fills the answer. It will ask again. */
     void (*join_asked)(void *context, const struct joining_question *question,
                        struct joining_answer *answer);
@@ -63,11 +65,11 @@ struct peers_config {
     struct ev_loop *loop;
     const struct identity *identity; /* outlives peers; members change in founded() only */
     struct founding_address list[RAFT_NODES_MAX]; /* sorted; while the identity is empty */
-    uint32_t list_count, list_self;
+    uint32_t list_count, list_self;               /* list_self may be FOUNDING_UNLISTED */
+    bool joins;                                   /* --join: the list is the one member to ask */
+    struct founding_address own;                  /* under which an empty node asks to join */
     const struct bootstrap_plan
-        *plan; /* this node's own; outlives peers. NULL: none is exchanged */
-    /* A node that is to join: the member to ask, and what it is asked; else NULL. Copied. */
-    const struct joining_question *question;
+        *plan;            /* this node's own; outlives peers. NULL: none is exchanged */
     struct bytes secret;  /* empty: none. Copied. */
     const int *listeners; /* listening sockets of the peer port; owned by peers from now on */
     uint32_t listener_count;

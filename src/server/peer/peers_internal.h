@@ -158,8 +158,8 @@ void guest_create(struct peers *peers);
 void guest_destroy(struct peers *peers);
 /* With an empty directory, or one that has promised itself to a cluster. */
 void guest_begin(struct peers *peers, const struct peers_config *config);
-/* It is a member now. */
-void guest_end(struct peers *peers);
+/* A member of some cluster has dialled this node, which has none, as one of its peers. */
+void guest_note_claim(struct link *link);
 /* Founding takes a moment, or waits for somebody: then for whom? */
 void guest_look(struct peers *peers);
 /* A node that was asked is not there any more. */

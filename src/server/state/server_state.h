@@ -105,6 +105,7 @@ struct server {
     struct peers *peers;                 /* NULL in a cluster of one */
     struct watchdog *watchdog;           /* so is this */
     struct founding_wait *founding_wait; /* while the cluster is being founded */
+    bool found_cluster; /* this node is empty, and a node in --cluster has a cluster to join */
     bool founded_now;                    /* by this start */
     struct cluster_settings *cluster_settings;
     bool founding_waits; /* some settings of this bootstrap node's file are not in the log yet */
@@ -187,8 +188,6 @@ void server_look_at_memory(struct server *server);
 /* What counts for maxmemory, as of the last look. */
 uint64_t server_counted_memory(const struct server *server);
 
-/* Other nodes have to prove who they are: by a secret, or by a certificate for their address. */
 static inline bool server_guards_peers(const struct server *server) {
-    return CONFIG_STRING(&server->config, RAFT_SECRET)[0] != '\0' ||
-           config_encrypts_links(&server->config);
+    return config_guards_peers(&server->config);
 }

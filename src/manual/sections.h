@@ -9,9 +9,9 @@
 #define MANUAL_SECTIONS(SECTION, DIRECTIVE)                                                        \
     SECTION("Cluster")                                                                             \
     DIRECTIVE(CLUSTER,                                                                             \
-        "The initial members with which a cluster is bootstrapped, as a comma-separated list of "  \
-        "host:port. Use the same list on every node. It applies only if the data directory is "    \
-        "empty.")                                                                                  \
+        "The nodes of the cluster, as a comma-separated list of host:port. Use the same list on "  \
+        "every node. It applies only if the data directory is empty: the node bootstraps a "       \
+        "cluster if all listed nodes are empty, and asks to join if one of them has a cluster.")   \
     DIRECTIVE(JOIN,                                                                                \
         "The host:port of any member of a running cluster that this node joins. It applies only "  \
         "if the data directory is empty.")                                                         \
@@ -25,6 +25,8 @@
         "The shared secret with which nodes authenticate each other. Use the same long, random "   \
         "string on every node. A cluster with any non-loopback address requires it or "            \
         "tls-cluster.")                                                                            \
+    DIRECTIVE(RAFT_SECRET_FILE,                                                                    \
+        "A file that contains raft-secret. It is read at start-up, without one trailing newline.") \
     DIRECTIVE(RAFT_PRIORITY,                                                                       \
         "If 0, the node votes and serves clients, but is the leader only when no other node can "  \
         "be.")                                                                                     \
@@ -108,6 +110,10 @@
     DIRECTIVE(TLS_SESSION_CACHE_TIMEOUT, "The lifetime of a cached TLS session, in seconds.")      \
     SECTION("Authentication and access control")                                                   \
     DIRECTIVE(REQUIREPASS, "The password of the default user, which clients send with AUTH.")      \
+    DIRECTIVE(REQUIREPASS_FILE,                                                                    \
+        "A file that contains requirepass. It is read at start-up, without one trailing newline.") \
+    DIRECTIVE(MASTERAUTH_FILE,                                                                     \
+        "A file that contains masterauth. It is read at start-up, without one trailing newline.")  \
     DIRECTIVE(USER,                                                                                \
         "Defines a user, with the syntax of ACL SETUSER. These lines create the initial users "    \
         "when a cluster is bootstrapped, and have no effect afterwards.")                          \
@@ -166,7 +172,8 @@
         "The Redis version whose replies are used where versions differ: 7.0 or 8.")               \
     DIRECTIVE(MAXMEMORY,                                                                           \
         "The memory limit for the data. Above it, keys are evicted or writes are rejected. 0 "     \
-        "means no limit.")                                                                         \
+        "means no limit. A percentage, such as 60%, refers to the machine's memory or to the "     \
+        "limit of the control group (container), whichever is less.")                              \
     DIRECTIVE(MAXMEMORY_POLICY,                                                                    \
         "The eviction policy: allkeys- or volatile- (only keys with an expiry) followed by lru, "  \
         "lfu or random; volatile-ttl; or noeviction.")                                             \

@@ -148,6 +148,9 @@ static bool write_server_page(const char *path) {
                   "name, followed by its values. Options override the configuration file. See "
                   "hamok.conf(5) for the directives.");
     put_section("Offline tools");
+    put_item("--check-config",
+             "Check the configuration and the files that it names, and exit with status 0 or 1. "
+             "Nothing is written and no port is opened, so it is safe beside a running node.");
     put_item("--export FILE",
              "Load the snapshot and the Raft log of the stopped node in --dir, and write its data "
              "to FILE in RDB format. The data directory is only read. --until and --until-index "
@@ -162,6 +165,8 @@ static bool write_server_page(const char *path) {
              "Shut down gracefully: a leader transfers leadership, and clients receive their "
              "pending replies. A second signal makes the process exit immediately.");
     put_item("SIGHUP", "Reload the TLS certificates and keys.");
+    put_paragraph("As process 1 of a container, the server handles these signals, reaps orphaned "
+                  "processes and ignores daemonize. It needs no init program.");
     put_section("Exit status");
     put_item("0", "The server was shut down on request.");
     put_item("1", "The server failed to start or had a fatal error. It reports the reason on "

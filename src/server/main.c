@@ -14,14 +14,17 @@
 #include "src/server/config/config_file.h"
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
+#include "src/server/config/secret_files.h"
 #include "src/server/control/control.h"
 #include "src/server/export/convert_dump.h"
 #include "src/server/export/export.h"
 #include "src/server/export/export_options.h"
 #include "src/server/os/crash.h"
+#include "src/server/os/init_process.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/version.h"
 #include "src/server/server.h"
+#include "src/server/startup_check.h"
 #include "src/server/state/startup_report.h"
 
 static int print_version(void) {
@@ -34,6 +37,7 @@ static int print_help(void) {
     printf("hamok-server: a Redis-compatible server that replicates its data with Raft\n\n"
            "Usage: hamok-server [/path/to/redis.conf] [--directive value ...] [-]\n"
            "       hamok-server - (read the configuration from standard input)\n"
+           "       hamok-server [/path/to/redis.conf] [--directive value ...] --check-config\n"
            "       hamok-server --dir DIR --export FILE [--until UNIX-TIME | --until-index N]\n"
            "                    [--skip INDEX[:RECORD],...]\n"
            "       hamok-server --convert-dump IN OUT --for valkey|redis-7.0\n"
@@ -44,7 +48,7 @@ static int print_help(void) {
            "  hamok-server --port 7001 --dir /var/lib/hamok\n"
            "  hamok-server /etc/redis/redis.conf --loglevel verbose\n"
            "  hamok-server --port 7001 --dir n1 --cluster h1:7001,h2:7001,h3:7001\n"
-           "                                           bootstrap a cluster of three nodes\n"
+           "                                           bootstrap these three, or join them\n"
            "  hamok-server --port 7004 --dir n4 --join h1:7001\n"
            "                                           join a running cluster\n"
            "  hamok-server --dir n1 --export dump.rdb  export a stopped node's data\n");
@@ -172,24 +176,52 @@ static void log_banner(const struct server *server) {
              (long long)config_own_port(&server->config), server->directory, path);
 }
 
-static bool start(struct server *server, int count, char **arguments, struct buffer *error) {
-    const struct config *config = &server->config;
+/* The kernel kills a process that exceeds the limit of its control group. */
+static void log_memory_limit(const struct server *server) {
+    unsigned long long limit = server->config.system_memory;
+    unsigned long long maxmemory = (unsigned long long)CONFIG_NUMBER(&server->config, MAXMEMORY);
+    if (limit >= memory_of_machine() || (maxmemory != 0 && maxmemory < limit)) return;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "The memory of this container is limited to %llu MiB, but maxmemory is %s: the node "
+             "will be killed if its data outgrows the limit. Set maxmemory, for example to 60%%",
+             limit >> 20, maxmemory == 0 ? "not set" : "not below that");
+}
+
+/* A container ends when its process 1 does. */
+static bool should_detach(const struct server *server) {
+    if (!CONFIG_IS_ON(&server->config, DAEMONIZE) || daemon_is_supervised(&server->config))
+        return false;
+    if (!init_process_is_self()) return true;
+    log_line(&server->log, LOG_LEVEL_NOTICE,
+             "Without effect: daemonize (process 1 of a container must stay in the foreground)");
+    return false;
+}
+
+static bool load_config(struct server *server, int count, char **arguments, struct buffer *error) {
+    struct config *config = &server->config;
     struct config_validator validator = user_validator_create();
-    bool is_loaded =
-        config_load(&server->config, &validator, count, arguments, &server->config_path, error);
+    config->system_memory = memory_of_system();
+    bool is_loaded = config_load(config, &validator, count, arguments, &server->config_path, error);
     user_validator_destroy(&validator);
-    if (!is_loaded) return false;
-    if (!check_port(config, error) || !check_timing(config, error)) return false;
+    config_hide_secrets(count, arguments);
+    return is_loaded && check_port(config, error) && check_timing(config, error);
+}
+
+static bool start(struct server *server, struct buffer *error) {
+    const struct config *config = &server->config;
     if (!enter_directory(server, error) || !open_log(server, error)) return false;
-    bool detach = CONFIG_IS_ON(config, DAEMONIZE) && !daemon_is_supervised(config);
+    if (!secret_files_read(&server->config, error)) return false;
+    bool detach = should_detach(server);
     if (detach && (server->report = daemon_detach()) < 0) {
         buffer_append_format(error, "can't daemonize: %s", strerror(errno));
         return false;
     }
+    init_process_exit_on_signals(true);
     crash_begin(&server->log);
     crash_set_enabled(CONFIG_IS_ON(config, CRASH_LOG_ENABLED));
     log_banner(server);
     log_directives_without_effect(server);
+    log_memory_limit(server);
     if (CONFIG_IS_ON(config, DISABLE_THP)) daemon_disable_huge_pages(&server->log);
     return server_open(server, error);
 }
@@ -203,7 +235,19 @@ static void tell_failure(const struct server *server, struct bytes error) {
         log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)error.size, error.data);
 }
 
+/* Removes the option from the arguments; false if it is not among them. */
+static bool take_option(int *count, char **arguments, const char *option) {
+    for (int i = 1; i < *count; i++) {
+        if (strcmp(arguments[i], option) != 0) continue;
+        for (*count -= 1; i < *count; i++)
+            arguments[i] = arguments[i + 1];
+        return true;
+    }
+    return false;
+}
+
 int main(int count, char **arguments) {
+    if (init_process_is_self()) init_process_exit_on_signals(false);
     if (count >= 2) {
         const char *option = arguments[1];
         if (strcmp(option, "-v") == 0 || strcmp(option, "--version") == 0) return print_version();
@@ -226,7 +270,12 @@ int main(int count, char **arguments) {
     config_init(&server->config);
     int status = 1;
     server->report = -1;
-    if (start(server, count - 1, arguments + 1, &error)) {
+    bool only_checks = take_option(&count, arguments, "--check-config");
+    bool is_loaded = load_config(server, count - 1, arguments + 1, &error);
+    if (is_loaded && only_checks && startup_check_config(server, &error)) {
+        printf("The configuration is valid\n");
+        status = 0;
+    } else if (is_loaded && !only_checks && start(server, &error)) {
         server_let_parent_go(server);
         status = server_run(server);
     } else {

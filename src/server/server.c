@@ -29,6 +29,7 @@
 #include "src/server/monitor/status_log.h"
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
+#include "src/server/os/init_process.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
@@ -394,6 +395,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     listeners_resume(server);
     credentials_cron(server->credentials);
     login_log_cron(server);
+    init_process_reap();
 }
 
 static void on_signal(struct ev_loop *loop, struct ev_signal *watcher, int events) {

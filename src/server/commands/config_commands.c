@@ -8,6 +8,7 @@
 #include "src/server/config/config_file.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
+#include "src/server/os/memory_usage.h"
 #include "storages/acl/users.h"
 #include "storages/generic/settings_commands.h"
 
@@ -243,6 +244,7 @@ static void run_set(struct command_call *call) {
     refresh(server);
     config_init(&wanted);
     config_copy(&wanted, &server->config);
+    wanted.system_memory = memory_of_system();
     bool is_taken = take_pairs(call, &wanted);
     const char *problem = is_taken ? why_not_yet(call) : NULL;
     if (is_taken && problem == NULL) problem = cluster_settings_problem(server, &wanted);

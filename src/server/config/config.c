@@ -345,6 +345,7 @@ void config_copy_value(struct config *to, const struct config *from, enum config
     to->values[id].number = from->values[id].number;
     to->values[id].given = from->values[id].given;
     to->values[id].cut = from->values[id].cut;
+    to->values[id].percent = from->values[id].percent;
     /* Texts that do not change stay where they are: the log's file name is lent out. */
     if (!bytes_equal(text_of(to, id), text_of(from, id))) replace_text(to, id, text_of(from, id));
 }
@@ -389,6 +390,19 @@ bool config_next_user(const struct config *config, struct offset_index *index, s
 
 void config_set_password(struct config *config, struct bytes password) {
     set_text(&config->values[CONFIG_REQUIREPASS_ROW], password);
+}
+
+enum config_id config_secret_file(const struct config *config, enum config_id id) {
+    static const struct {
+        enum config_id secret, file;
+    } pairs[] = {
+        {CONFIG_REQUIREPASS_ROW, CONFIG_REQUIREPASS_FILE_ROW},
+        {CONFIG_MASTERAUTH_ROW, CONFIG_MASTERAUTH_FILE_ROW},
+        {CONFIG_RAFT_SECRET_ROW, CONFIG_RAFT_SECRET_FILE_ROW},
+    };
+    for (size_t i = 0; i < COUNT_OF(pairs); i++)
+        if (pairs[i].secret == id && config->values[pairs[i].file].size > 0) return pairs[i].file;
+    return CONFIG_ROW_COUNT;
 }
 
 /* --- finding ------------------------------------------------------------------------------------
@@ -613,9 +627,21 @@ static bool stays_standard(enum config_id id, enum config_source source, bool di
     return refused || (row->flags & CONFIG_FIXED) != 0;
 }
 
+/* The value is kept in bytes, because that is what clients expect from CONFIG GET. */
+static bool assign_share_of_memory(struct config *config, enum config_id id, int64_t percent,
+                                   struct buffer *error) {
+    if (percent < 1 || percent > 100)
+        return refuse(error, "percentage argument must be between 1 and 100");
+    config->values[id].number = (int64_t)(config->system_memory * (uint64_t)percent / 100);
+    config->values[id].percent = (uint8_t)percent;
+    return true;
+}
+
 static bool assign_number(struct config *config, enum config_id id, enum config_source source,
                           struct bytes argument, struct buffer *error) {
     int64_t number, standard = 0;
+    if (id == CONFIG_MAXMEMORY_ROW && parse_percent(argument, &number))
+        return assign_share_of_memory(config, id, number, error);
     if (!parse_number(&config_rows[id], argument, &number, error)) return false;
     CHECK(
         parse_number(&config_rows[id], bytes_of_text(config_rows[id].standard), &standard, error));
@@ -624,6 +650,7 @@ static bool assign_number(struct config *config, enum config_id id, enum config_
     int64_t asked;
     config->values[id].cut = number_parse_i64(argument, &asked) && is_cut(&config_rows[id], asked);
     config->values[id].number = stays ? standard : number;
+    config->values[id].percent = 0;
     return true;
 }
 
@@ -701,6 +728,10 @@ bool config_assign(struct config *config, enum config_id id, enum config_source 
     else
         taken = assign_number(config, id, source, arguments[0], error);
     if (taken) settle_value(config, id);
+    /* Of a secret and the name of its file, the later line wins. */
+    enum config_id file_id = config_secret_file(config, id);
+    if (taken && source == CONFIG_FROM_FILE && file_id != CONFIG_ROW_COUNT)
+        replace_text(config, file_id, nothing);
     return taken;
 }
 
@@ -757,6 +788,7 @@ void config_print_number(enum config_id id, int64_t number, struct buffer *out) 
 
 bool config_is_equal(const struct config *a, const struct config *b, enum config_id id) {
     return a->values[id].number == b->values[id].number &&
+           a->values[id].percent == b->values[id].percent &&
            bytes_equal(text_of(a, id), text_of(b, id));
 }
 

@@ -77,12 +77,14 @@ struct config_value {
     int64_t number;
     char *text; /* TEXT and LIST; owned */
     size_t size;
-    bool given; /* by a file or an argument, not only by default */
-    bool cut;   /* more was asked for (CONFIG_CUT) */
+    bool given;      /* by a file or an argument, not only by default */
+    bool cut;        /* more was asked for (CONFIG_CUT) */
+    uint8_t percent; /* maxmemory: `number` is this share of config.system_memory; 0: it is not */
 };
 
 struct config {
     struct config_value values[CONFIG_ROW_COUNT];
+    uint64_t system_memory;  /* bytes; set it before maxmemory is assigned. Not copied */
     bool names_contents;     /* a client names a file of a CONFIG_CONTENTS row; not copied */
     struct buffer renamings; /* of rename-command: a line each, two words as a file has them; nor
                                 is this */
@@ -116,6 +118,9 @@ bool config_next_user(const struct config *config, struct offset_index *index, s
                       struct bytes *line);
 /* requirepass; any text will do. */
 void config_set_password(struct config *config, struct bytes password);
+
+/* The row that names the file from which this secret comes; CONFIG_ROW_COUNT if none is given. */
+enum config_id config_secret_file(const struct config *config, enum config_id id);
 
 /* By name or alias, in any case; CONFIG_ROW_COUNT if there is none. */
 enum config_id config_find(struct bytes name);

@@ -224,6 +224,31 @@ bool config_load(struct config *config, const struct config_validator *validator
     return done;
 }
 
+static void overwrite(char *text) {
+    size_t size = strlen(text);
+    memset(text, '\0', size);
+    if (size > 0) text[0] = '*';
+}
+
+/* Splits the arguments into directives as lines_of_arguments() does. */
+void config_hide_secrets(int count, char *const *arguments) {
+    bool value_is_due = false, is_secret = false;
+    for (int i = 0; i < count; i++) {
+        char *argument = arguments[i];
+        bool is_name = strncmp(argument, "--", 2) == 0 && !value_is_due;
+        value_is_due = is_name && is_bare_name(argument);
+        if (!is_name && is_secret) {
+            overwrite(argument);
+        } else if (is_name || i <= 1) { /* the first name, perhaps after a file, needs no dashes */
+            char *line = is_name ? argument + 2 : argument;
+            size_t size = end_of_word(bytes_of_text(line), 0);
+            enum config_id id = config_find(config_trimmed(bytes_of(line, size)));
+            is_secret = id != CONFIG_ROW_COUNT && (config_rows[id].flags & CONFIG_SECRET) != 0;
+            if (is_secret && line[size] != '\0') overwrite(line + size + 1);
+        }
+    }
+}
+
 /* --- CONFIG REWRITE -----------------------------------------------------------------------------
  */
 

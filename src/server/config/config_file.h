@@ -17,6 +17,9 @@ struct config_validator {
 bool config_load(struct config *config, const struct config_validator *validator, int count,
                  char *const *arguments, struct buffer *path, struct buffer *error) MUST_USE;
 
+/* Overwrites the values of secret directives among these arguments, which `ps` shows. */
+void config_hide_secrets(int count, char *const *arguments);
+
 /* CONFIG REWRITE: replaces the file as a whole. False with one line in `error`. */
 bool config_store(const struct config *config, const struct config_validator *validator,
                   const char *path, struct buffer *error) MUST_USE;

@@ -90,7 +90,10 @@ static void write_directive(const struct config *config, enum config_id id, stru
     }
     const struct config_row *row = &config_rows[id];
     struct buffer value = {0};
-    config_print(config, id, &value);
+    if (config->values[id].percent != 0)
+        buffer_append_format(&value, "%u%%", config->values[id].percent);
+    else
+        config_print(config, id, &value);
     uint32_t group = id == CONFIG_SAVE_ROW                         ? 2
                      : id == CONFIG_CLIENT_OUTPUT_BUFFER_LIMIT_ROW ? 4
                                                                    : UINT32_MAX;
@@ -133,6 +136,9 @@ void config_rewrite(const struct config *config, struct bytes old, struct buffer
     struct config scratch;
     struct bytes line;
     config_init(&scratch);
+    scratch.system_memory = config->system_memory;
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
+        written[id] = config_secret_file(config, id) != CONFIG_ROW_COUNT; /* it stays in its file */
     while (config_next_line(&old, &line)) {
         has_banner |= bytes_equal(line, bytes_of_text(banner));
         enum config_id id = CONFIG_ROW_COUNT;

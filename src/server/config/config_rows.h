@@ -18,7 +18,7 @@
 #define CONFIG_NOTE_MODULES "modules are not supported"
 #define CONFIG_NOTE_SCRIPTS "every node executes each script, and lua-budget limits it"
 #define CONFIG_NOTE_COMPRESSION "lists are not compressed in memory"
-#define CONFIG_NOTE_TITLE "the process title is never changed"
+#define CONFIG_NOTE_TITLE "the process title is the command line without its secrets"
 #define CONFIG_NOTE_EXPIRY "the leader expires keys through the Raft log as soon as they are due"
 #define CONFIG_NOTE_SYSTEM "the operating system's setting is not changed"
 #define CONFIG_NOTE_PACKED_LISTS "list-max-listpack-size controls the encoding of lists"
@@ -126,6 +126,7 @@
       CONFIG_FIXED, CONFIG_NOTE_THREADS, CONFIG_YES_NO)                                            \
     /* access */                                                                                   \
     X(REQUIREPASS, "requirepass", NULL, "", CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT) \
+    X(REQUIREPASS_FILE, "requirepass-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     X(USER, "user", NULL, "", CONFIG_FILE_ONLY | CONFIG_SECRET, NULL, CONFIG_LIST_OF(user))        \
     X(ACLFILE, "aclfile", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                      \
     X(ACLLOG_MAX_LEN, "acllog-max-len", NULL, "128",                                               \
@@ -306,6 +307,7 @@
       CONFIG_MUTABLE | CONFIG_SECRET, CONFIG_NOTE_REPLICATION, CONFIG_ANY_TEXT)                    \
     X(MASTERAUTH, "masterauth", "primaryauth", "",                                                 \
       CONFIG_MUTABLE | CONFIG_SECRET, CONFIG_NOTE_REPLICATION, CONFIG_ANY_TEXT)                    \
+    X(MASTERAUTH_FILE, "masterauth-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                      \
     X(REPLICA_READ_ONLY, "replica-read-only", "slave-read-only", "no",                             \
       CONFIG_FIXED, "every node accepts writes", CONFIG_YES_NO)                                    \
     X(REPLICA_SERVE_STALE_DATA, "replica-serve-stale-data", "slave-serve-stale-data", "yes",       \
@@ -429,6 +431,7 @@
     X(ANNOUNCE, "announce", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                    \
     X(ANNOUNCE_AS_MASTER, "announce-as-master", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)   \
     X(RAFT_SECRET, "raft-secret", NULL, "", CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                  \
+    X(RAFT_SECRET_FILE, "raft-secret-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     X(RAFT_HEARTBEAT_INTERVAL, "raft-heartbeat-interval", NULL, "50",                              \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, 60000))                          \
     X(RAFT_ELECTION_TIMEOUT, "raft-election-timeout", NULL, "400",                                 \

@@ -154,6 +154,9 @@ static void on_fault(int number, siginfo_t *info, void *context) {
     (void)sigaction(number, before_of(number), NULL);
     bool is_first = !atomic_exchange(&speaks, true);
     if (is_first && atomic_load(&is_enabled)) speak(info, context);
+    /* Process 1 survives a signal that was sent. A fault comes again, and the kernel enforces it.
+     */
+    if (getpid() == 1 && info->si_code <= 0) _exit(128 + number);
     (void)raise(number);
 }
 

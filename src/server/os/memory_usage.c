@@ -127,7 +127,7 @@ void memory_usage_read(struct memory_usage *usage) {
     usage->resident_set = read_resident_set();
 }
 
-uint64_t memory_of_system(void) {
+uint64_t memory_of_machine(void) {
     return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
@@ -173,8 +173,12 @@ static uint64_t limit_of_groups(void) {
     return limit;
 }
 
+uint64_t memory_of_system(void) {
+    return least(memory_of_machine(), limit_of_groups());
+}
+
 uint64_t memory_of_process(void) {
     struct rlimit data;
-    uint64_t limit = least(memory_of_system(), limit_of_groups());
+    uint64_t limit = memory_of_system();
     return getrlimit(RLIMIT_DATA, &data) == 0 ? least(limit, data.rlim_cur) : limit;
 }

@@ -16,8 +16,10 @@ uint64_t memory_used(void); /* allocated, as cheaply as it can be had */
  * seconds, if they raise the resident size far above `expected_bytes`. */
 void memory_trim(uint64_t expected_bytes);
 void memory_usage_read(struct memory_usage *usage);
+uint64_t memory_of_machine(void);
+/* The least of that and the limits of this process's control groups, version 1 or 2. */
 uint64_t memory_of_system(void);
-/* The least of that, the limits of this process's control groups, and RLIMIT_DATA. */
+/* The lesser of that and RLIMIT_DATA. */
 uint64_t memory_of_process(void);
 /* jemalloc-bg-thread: the system gets back, within ten seconds, what was freed and is not used
  * again; by a thread of the allocator's, so that neither an idle process keeps it nor the loop

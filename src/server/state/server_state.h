@@ -106,7 +106,7 @@ struct server {
     struct watchdog *watchdog;           /* so is this */
     struct founding_wait *founding_wait; /* while the cluster is being founded */
     bool found_cluster; /* this node is empty, and a node in --cluster has a cluster to join */
-    bool founded_now;                    /* by this start */
+    bool founded_now;   /* by this start */
     struct cluster_settings *cluster_settings;
     bool founding_waits; /* some settings of this bootstrap node's file are not in the log yet */
     struct initial_users *initial_users;

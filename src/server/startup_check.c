@@ -1,0 +1,61 @@
+/* startup_check.c: see startup_check.h. */
+#include "src/server/startup_check.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "src/server/acl/initial_users.h"
+#include "src/server/cluster/placement.h"
+#include "src/server/commands/registry.h"
+#include "src/server/config/secret_files.h"
+#include "src/server/net/credentials.h"
+
+static bool can_create(const char *path) {
+    char copy[PATH_MAX];
+    snprintf(copy, sizeof(copy), "%s", path);
+    return access(dirname(copy), W_OK | X_OK) == 0;
+}
+
+/* A start would create a missing directory. Relative paths count from it. */
+static bool check_directory(const struct config *config, bool *exists, struct buffer *error) {
+    const char *dir = CONFIG_STRING(config, DIR);
+    *exists = chdir(dir) == 0;
+    if (*exists ? access(".", W_OK | X_OK) == 0 : errno == ENOENT && can_create(dir)) return true;
+    buffer_append_format(error,
+                         "can't use the data directory '%s': %s: make sure that it exists and is "
+                         "writable by this user, or choose another --dir",
+                         dir, strerror(errno));
+    return false;
+}
+
+static bool check_log_file(const struct config *config, bool has_directory, struct buffer *error) {
+    const char *path = CONFIG_STRING(config, LOGFILE);
+    if (path[0] == '\0' || (!has_directory && path[0] != '/')) return true;
+    if (access(path, W_OK) == 0 || (errno == ENOENT && can_create(path))) return true;
+    buffer_append_format(error, "can't open the log file '%s': %s: correct the logfile directive",
+                         path, strerror(errno));
+    return false;
+}
+
+static bool check_certificates(const struct config *config, struct buffer *error) {
+    struct credentials_contexts contexts;
+    if (!credentials_read(config, &contexts, error)) return false;
+    credentials_clear(&contexts);
+    error->size = 0; /* about files that nothing uses */
+    return true;
+}
+
+bool startup_check_config(struct server *server, struct buffer *error) {
+    struct config *config = &server->config;
+    bool has_directory;
+    if (!check_directory(config, &has_directory, error)) return false;
+    if (!check_log_file(config, has_directory, error)) return false;
+    if (!secret_files_read(config, error)) return false;
+    server->registry = command_registry_create();
+    registry_fill(server->registry);
+    return registry_rename(server->registry, config, error) && initial_users_open(server, error) &&
+           check_certificates(config, error) && placement_check_directives(config, error);
+}

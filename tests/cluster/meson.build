@@ -71,6 +71,13 @@ if get_option('b_sanitize') == 'none'
   test('cluster_machine', run_criterion, args: [program, '--jobs', '3'], suite: 'cluster', timeout: 120, depends: hamok_server)
 endif
 
+# Mostly waits for peers and name servers. Sanitizers see the same code in 'founding' and 'names'.
+program = executable('test_cluster_lifecycle', 'test_lifecycle.c', dependencies: [machine, harness],
+  override_options: quickly)
+test('cluster_lifecycle', run_criterion, args: [program, '--jobs', '4'], suite: ['cluster', 'once'], timeout: 120,
+  depends: hamok_server)
+test('containers', find_program('test-containers'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
+
 # On small volumes. They write gigabytes, so only the release build runs them.
 program = executable('test_cluster_volume', 'test_volume.c', dependencies: harness, override_options: quickly)
 test('cluster_volume', run_criterion, args: [program, '--jobs', '2'], suite: ['cluster', 'once', 'full'],

@@ -55,7 +55,9 @@ class Call:
         self.optional_share = OPTIONS_RICH if chance.random() < 0.1 else OPTIONAL_SHARE
         self.keys = []
         self.words = command.words() + self.sequence(command.arguments)
-        if chance.random() < SPOILED_SHARE:
+        # A spoiled call could store a second score, and ranges of names would become unspecified.
+        keeps_one_score = keys.have_one_score and command.name in ("zadd", "zincrby")
+        if chance.random() < SPOILED_SHARE and not keeps_one_score:
             self.spoil()
 
     def sequence(self, arguments):

@@ -1,4 +1,5 @@
 subdir('lua')
 subdir('replica')
+subdir('sentinel')
 subdir('server')
 subdir('manual')

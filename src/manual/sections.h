@@ -66,6 +66,29 @@
     DIRECTIVE(TIMEOUT,                                                                             \
         "Disconnect a client after it has been idle for this many seconds. 0 disables the "        \
         "timeout.")                                                                                \
+    SECTION("Sentinel")                                                                            \
+    DIRECTIVE(SENTINEL_PORT,                                                                       \
+        "The TCP port on which this node answers Sentinel clients with the address of the "        \
+        "leader, or 0 for none. Redis Sentinel uses 26379.")                                       \
+    DIRECTIVE(SENTINEL_TLS_PORT,                                                                   \
+        "The same for TLS clients, which are given the TLS ports of the nodes. It uses the "       \
+        "certificates and settings of tls-port.")                                                  \
+    DIRECTIVE(SENTINEL_MASTER_NAME,                                                                \
+        "The master name that Sentinel clients ask for. Up to 16 names may be given, separated "   \
+        "by spaces. Use the same names on every node.")                                            \
+    DIRECTIVE(SENTINEL_REQUIREPASS,                                                                \
+        "The password of the Sentinel ports. If empty, clients can look up addresses without "     \
+        "authentication.")                                                                         \
+    DIRECTIVE(SENTINEL_ANNOUNCE_PORT,                                                              \
+        "The port that is reported to Sentinel clients in place of sentinel-port, or of "          \
+        "sentinel-tls-port if that is the only one. Set it behind port forwarding.")               \
+    DIRECTIVE(REPLICA_ANNOUNCE_IP,                                                                 \
+        "The IP address or host name at which clients reach this node, as reported by the "        \
+        "Sentinel ports. If it is empty or not a valid host, the node's address in the cluster "   \
+        "is reported.")                                                                            \
+    DIRECTIVE(REPLICA_ANNOUNCE_PORT,                                                               \
+        "The port that is reported to Sentinel clients in place of port, or of tls-port if that "  \
+        "is the only one. Set it behind port forwarding.")                                         \
     SECTION("TLS")                                                                                 \
     DIRECTIVE(TLS_PORT,                                                                            \
         "The TCP port for TLS clients, or 0 for none. If port is 0, the peer port is this port + " \

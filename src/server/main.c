@@ -58,7 +58,8 @@ static int print_help(void) {
 /* Options of redis-server that are programs of their own. */
 static const char *refused_option(const char *option) {
     if (strcmp(option, "--sentinel") == 0)
-        return "--sentinel is not supported: the nodes of a cluster elect their leader with Raft";
+        return "--sentinel is not supported: set --sentinel-port on each node of the cluster "
+               "instead";
     if (strcmp(option, "--test-memory") == 0)
         return "--test-memory is not supported: use memtest86+ or memtester";
     if (strcmp(option, "--check-system") == 0) return "--check-system is not supported";

@@ -20,7 +20,8 @@ disk = declare_dependency(link_with: disk_lib, include_directories: root,
   dependencies: [base, threads])
 
 # Who a node is, and how nodes become a cluster.
-founding_lib = static_library('founding', files('peer/founding.c', 'peer/identity.c', 'peer/identity_file.c', 'peer/joining.c'),
+founding_lib = static_library('founding', files('peer/founding.c', 'peer/identity.c', 'peer/identity_file.c', 'peer/joining.c',
+    'peer/profile.c'),
   include_directories: root)
 founding = declare_dependency(link_with: founding_lib, include_directories: root,
   dependencies: [base, raft])
@@ -39,7 +40,7 @@ tls = declare_dependency(link_with: tls_lib, include_directories: root, dependen
 
 libev = meson.get_compiler('c').find_library('ev')
 server_arguments = ['-DHAMOK_VERSION="' + meson.project_version() + '"']
-server_dependencies = [replica, bootstrap_plan, config, disk, founding, handshake, tls, libev]
+server_dependencies = [replica, sentinel, bootstrap_plan, config, disk, founding, handshake, tls, libev]
 # Sanitizers bring an allocator of their own.
 if get_option('b_sanitize') == 'none' and not get_option('fuzzing')
   server_arguments += '-DHAMOK_JEMALLOC=1'
@@ -69,6 +70,7 @@ server_sources = files(
   'acl/user_lines.c',
   'client/client.c',
   'client/listener.c',
+  'client/release.c',
   'cluster/address_probe.c',
   'cluster/admission.c',
   'cluster/cluster.c',
@@ -79,6 +81,7 @@ server_sources = files(
   'cluster/own_address.c',
   'cluster/placement.c',
   'cluster/readiness.c',
+  'cluster/profiles.c',
   'cluster/status.c',
   'commands/acl_commands.c',
   'commands/client_commands.c',
@@ -166,6 +169,11 @@ server_sources = files(
   'persistence/verifier.c',
   'replication/migrate_link.c',
   'replication/migration.c',
+  'sentinel/sentinel.c',
+  'sentinel/sentinel_access.c',
+  'sentinel/sentinel_client.c',
+  'sentinel/sentinel_listener.c',
+  'sentinel/sentinel_view.c',
   'server.c',
   'startup.c',
   'startup_check.c',

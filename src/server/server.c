@@ -14,6 +14,7 @@
 #include "src/server/cluster/config_transaction.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
+#include "src/server/cluster/profiles.h"
 #include "src/server/cluster/readiness.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/bootstrap.h"
@@ -37,6 +38,7 @@
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
 #include "src/server/replication/migration.h"
+#include "src/server/sentinel/sentinel.h"
 
 /* A turn may give rise to more output and more requests; after so many rounds the sockets get
  * their say first. */
@@ -286,7 +288,9 @@ static void end_turn(struct server *server) {
     if (server->paused != NULL) clients_resume(server);
     note_state(server);
     readiness_tend(server);
+    profiles_tend(server);
     bool stop_goes_on = server_tend_stop(server);
+    sentinel_tend(server);
     set_replica_timer(server);
     if (stop_goes_on) ev_idle_start(server->loop, &server->event_loop->no_wait);
     bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */

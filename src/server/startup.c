@@ -13,6 +13,7 @@
 #include "src/server/cluster/config_transaction.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
+#include "src/server/cluster/profiles.h"
 #include "src/server/cluster/readiness.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/registry.h"
@@ -37,6 +38,7 @@
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
 #include "src/server/replication/migration.h"
+#include "src/server/sentinel/sentinel.h"
 #include "src/server/startup_identity.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/script_memory.h"
@@ -187,6 +189,7 @@ bool server_open(struct server *server, struct buffer *error) {
     if (!initial_users_open(server, error)) return false;
     bootstrap_open(server);
     if (!open_credentials(server, error) || !listeners_open(server, error)) return false;
+    if (!sentinel_open(server, error)) return false;
     if (!script_memory_open(server, error)) return false;
     if (!startup_open_identity(server, error)) return false;
     config_settle(&server->config, is_alone(server));
@@ -194,6 +197,7 @@ bool server_open(struct server *server, struct buffer *error) {
     server->membership = membership_create();
     server->admission = admission_create();
     server->readiness = readiness_create();
+    server->profiles = profiles_create();
     uint64_t wanted = (uint64_t)CONFIG_NUMBER(&server->config, MAXCLIENTS);
     server->maxclients = daemon_raise_files(&server->log, wanted);
     CONFIG_NUMBER(&server->config, MAXCLIENTS) = (int64_t)server->maxclients; /* what is in force */
@@ -238,11 +242,13 @@ bool server_open(struct server *server, struct buffer *error) {
 void server_close(struct server *server) {
     if (server->replica != NULL) clients_close_all(server);
     if (server->loop != NULL) listeners_close(server);
+    sentinel_close(server);
     tls_worker_destroy(server->greeter);
     credentials_destroy(server->credentials);
     cluster_close(server);
     readiness_destroy(server->readiness);
     admission_destroy(server->admission);
+    profiles_destroy(server->profiles);
     membership_destroy(server->membership);
     saver_destroy(server->saver);
     evictor_destroy(server->evictor);

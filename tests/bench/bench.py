@@ -15,6 +15,7 @@ import subprocess
 import sys
 import time
 
+import discovery
 import encrypted
 import families
 import growth
@@ -233,6 +234,7 @@ PARTS = {
     "growth": growth.measure_growth,
     "failover": operations.measure_failover,
     "transfer": operations.measure_transfer,
+    "sentinel": discovery.measure_sentinel,
     "snapshot": operations.measure_snapshot,
     "stream": streaming.measure_stream,
     "restart": operations.measure_restart,

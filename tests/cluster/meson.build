@@ -103,6 +103,22 @@ test('locks', find_program('test-bullmq'), suite: libraries_too, timeout: 300,
   args: [hamok_server, meson.project_build_root() / 'npm', 'locks.mjs'])
 test('jobs', find_program('test-jobs'), suite: libraries_too, timeout: 200, args: [hamok_server])
 
+# The Sentinel ports.
+test('sentinel_ports', find_program('test-sentinel'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('sentinel_ports_slow', find_program('test-sentinel'), suite: ['cluster', 'once', 'long'], timeout: 200,
+  args: [hamok_server, '--slow'])
+test('sentinel_replies', find_program('test-sentinel-replies'), suite: ['cluster', 'once', 'full'], timeout: 200,
+  args: [hamok_server])
+foreach name : ['redis_8', 'valkey']
+  test('sentinel_replies_' + name, find_program('test-sentinel-replies'), suite: ['cluster', 'once', 'long'],
+    timeout: 200, args: [hamok_server, 'HAMOK_' + name.to_upper()])
+endforeach
+foreach name, options : {'': [], '_thorough': ['--thorough'], '_tls': ['--thorough', '--tls']}
+  test('sentinel_clients' + name, find_program('test-sentinel-clients'), timeout: 400,
+    suite: ['cluster', 'libraries', 'once', name == '' ? 'full' : 'long'],
+    args: [hamok_server, meson.project_build_root() / 'npm'] + options)
+endforeach
+
 test('users', find_program('test-users'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('renamed', find_program('test-renamed'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('doors', find_program('test-doors'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])

@@ -8,6 +8,7 @@ if get_option('b_sanitize') == 'none' and not get_option('b_coverage') and not g
     'resp': resp_lib,
     'src/lua': engine_lib,
     'src/replica': replica_lib,
+    'src/sentinel': sentinel_lib,
     'storages': storages_lib,
   }
     purity_archives += folder + '=' + library.full_path()

@@ -23,9 +23,23 @@ void replica_write_busy(struct buffer *packet, const struct replica_presence *pr
     raft_message_encode(&message, packet);
 }
 
+struct replica_packet *replica_create_profile_packet(uint32_t to, struct bytes body) {
+    struct replica_packet *packet = packet_create(to, false, PACKET_PROFILE);
+    buffer_append_bytes(&packet->head, body);
+    packet->size = packet->head.size;
+    return packet;
+}
+
+bool replica_read_profile_packet(struct bytes packet, struct bytes *body) {
+    if (packet.size == 0 || packet.data[0] != PACKET_PROFILE) return false;
+    *body = bytes_slice(packet, 1, SIZE_MAX);
+    return true;
+}
+
 uint32_t replica_packet_protocol(const struct replica_packet *packet) {
     const char *head = packet->head.data;
     if (head[0] == PACKET_RAFT) return load_u32(head + 1) > RAFT_SNAPSHOT ? 3 : 2;
+    if (head[0] >= PACKET_PROFILE) return LEVEL_OF_REPLICATION;
     if (head[0] == PACKET_UNSYNCED) return LEVEL_OF_REDIS_8;
     if (head[0] == PACKET_THROTTLE) return LEVEL_OF_LIMITS;
     if (head[0] >= PACKET_HALT) return LEVEL_OF_SKIPS;

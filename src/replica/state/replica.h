@@ -299,6 +299,11 @@ void replica_packet_destroy(struct replica_packet *packet);
  * that speaks an older one is not to be sent it. */
 uint32_t replica_packet_protocol(const struct replica_packet *packet);
 
+/* PACKET_PROFILE belongs to the driver, which also exchanges it while the replica loads. */
+struct replica_packet *replica_create_profile_packet(uint32_t to, struct bytes body);
+/* False if the packet is of another kind. */
+bool replica_read_profile_packet(struct bytes packet, struct bytes *body);
+
 /* What a watchdog says while the driver is inside one long turn (SAFETY 16). A running node has a
  * presence, to be looked at after each turn. The packet is for the control connection; writing it
  * needs no replica, so any thread may. */

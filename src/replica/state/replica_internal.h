@@ -612,6 +612,7 @@ enum packet_kind {
     PACKET_SKIPS,     /* committed decisions about entries that follow (skips.h) */
     PACKET_THROTTLE = 60, /* the write rate that the sender's disk can take (disk_space.c) */
     PACKET_UNSYNCED = 70, /* the sender acknowledges entries without a sync (durability.c) */
+    PACKET_PROFILE = 80,  /* the sender's client addresses; the driver writes and reads it */
 };
 
 enum { PACKET_FORWARD_HEAD = 8 };

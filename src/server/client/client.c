@@ -18,6 +18,7 @@
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/watches.h"
 #include "src/server/acl/logins.h"
+#include "src/server/client/release.h"
 #include "src/server/cluster/config_transaction.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/peer/address.h"
@@ -309,7 +310,9 @@ void client_flush(struct client *client, struct replica_moment moment) {
         return;
     }
     if (!client->write_blocked && has_unsent(client)) {
-        if (!write_once(client)) {
+        bool is_released = UNLIKELY(client->server->client_release != RELEASE_NONE) &&
+                           client->door == DOOR_PORT && release_begin(session, &client->stream);
+        if (!write_once(client) || (is_released && release_finish(session, &client->stream))) {
             client_close_later(client);
             return;
         }
@@ -431,7 +434,7 @@ void clients_read(struct server *server) {
 
 /* --- beginning ------------------------------------------------------------------------------- */
 
-static void set_options(const struct server *server, int fd) {
+void client_set_socket_options(const struct server *server, int fd) {
     int on = 1, interval = (int)CONFIG_NUMBER(&server->config, TCP_KEEPALIVE);
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
     if (interval == 0) return;
@@ -457,7 +460,8 @@ static bool is_kept_out_by_protected_mode(const struct server *server, bool is_l
 /* NULL, or what a client that may not stay is told. */
 static const char *why_rejected(const struct server *server, bool is_local) {
     bool has_password = server_has_password(server);
-    if (server->client_count >= server->maxclients) return "-ERR max number of clients reached\r\n";
+    if (server->client_count + server->sentinel_client_count >= server->maxclients)
+        return "-ERR max number of clients reached\r\n";
     if (has_password && server->unauthenticated_count >=
                             (uint64_t)CONFIG_NUMBER(&server->config, UNAUTHENTICATED_MAXCLIENTS))
         return "-ERR max number of unauthenticated clients reached\r\n";
@@ -537,7 +541,7 @@ void client_accept(struct server *server, struct stream stream, enum client_door
         server->clients = client;
     server->client_list->last = client;
     server->client_count++;
-    if (door == DOOR_PORT) set_options(server, stream.fd);
+    if (door == DOOR_PORT) client_set_socket_options(server, stream.fd);
     ev_io_init(&client->read_watcher, on_readable, stream.fd, EV_READ);
     ev_io_init(&client->write_watcher, on_writable, stream.fd, EV_WRITE);
     client->read_watcher.data = client->write_watcher.data = client;

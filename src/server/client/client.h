@@ -46,6 +46,8 @@ static inline struct server *call_server(const struct command_call *call) {
 struct client_list *client_list_create(void);
 void client_list_destroy(struct client_list *list); /* NULL is allowed. */
 
+/* TCP_NODELAY, and keepalive as configured. */
+void client_set_socket_options(const struct server *server, int fd);
 /* Takes over a fresh non-blocking socket; with TLS its handshake is done. */
 void client_accept(struct server *server, struct stream stream, enum client_door door);
 /* As whoever it is without a word from it: whom its door lets in, or the default user. */

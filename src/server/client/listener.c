@@ -37,8 +37,8 @@ static void rest(struct server *server, int reason) {
 /* Handshakes share the descriptors that maxclients reserves with the connected clients. */
 static bool is_crowded(const struct server *server) {
     if (server->greeter == NULL) return false;
-    uint64_t unused =
-        server->maxclients > server->client_count ? server->maxclients - server->client_count : 0;
+    uint64_t used = server->client_count + server->sentinel_client_count;
+    uint64_t unused = server->maxclients > used ? server->maxclients - used : 0;
     return tls_worker_count(server->greeter) >= unused + SPARE_HANDSHAKES;
 }
 

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/placement.h"
+#include "src/server/cluster/profiles.h"
 #include "src/server/net/sockets.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
@@ -74,8 +75,9 @@ static bool open_peer_port(const struct server *server, struct sockets *sockets,
 static void on_packet(void *context, uint32_t from, struct bytes packet, struct chunk *chunk) {
     struct server *server = context;
     if (server->replica == NULL) return;
-    enum error error =
-        replica_peer_packet(server->replica, from, packet, chunk, server_moment(server));
+    enum error error;
+    if (!profiles_receive(server, from, packet, &error))
+        error = replica_peer_packet(server->replica, from, packet, chunk, server_moment(server));
     if (error == ERROR_NONE) return;
     log_line(&server->log, LOG_LEVEL_WARNING, "Rejected a packet from node %u: %s", from,
              error_text(error));
@@ -88,6 +90,7 @@ static void on_link(void *context, uint32_t peer, bool up) {
     struct peer_status status;
     if (up && peers_status(server->peers, peer, &status))
         replica_peer_speaks(server->replica, peer, status.protocol);
+    if (up) profiles_send(server, peer);
     replica_peer_link(server->replica, peer, up, server_moment(server));
 }
 

@@ -77,6 +77,25 @@ static const char *config_list_bind(const struct bytes *arguments, uint32_t coun
     return NULL;
 }
 
+static const char *config_list_master_names(const struct bytes *arguments, uint32_t count,
+                                            struct bytes before, struct buffer *text) {
+    (void)before;
+    enum { NAMES_MAX = 16, NAME_MAX_BYTES = 128 };
+    if (count == 0 || count > NAMES_MAX) return "give 1 to 16 names";
+    for (uint32_t i = 0; i < count; i++) {
+        bool is_valid = arguments[i].size > 0 && arguments[i].size <= NAME_MAX_BYTES;
+        for (size_t at = 0; is_valid && at < arguments[i].size; at++) {
+            char c = arguments[i].data[at];
+            is_valid = c > ' ' && c <= '~' && strchr(",\"'\\", c) == NULL;
+        }
+        if (!is_valid)
+            return "a name must have 1 to 128 ASCII characters, and no space, comma, quote or "
+                   "backslash";
+    }
+    append_words(text, arguments, count);
+    return NULL;
+}
+
 static const char *config_list_save(const struct bytes *arguments, uint32_t count,
                                     struct bytes before, struct buffer *text) {
     if (is_nothing(arguments, count)) return NULL;

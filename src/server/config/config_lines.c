@@ -9,7 +9,7 @@ static const struct {
 } refused_directives[] = {
     {"loadmodule", "modules are not supported: remove it"},
     {"sentinel",
-     "Sentinel is not supported, because the nodes elect their leader with Raft: remove it"},
+     "the nodes need no separate Sentinel: remove it, and set sentinel-port for Sentinel clients"},
 };
 
 static enum config_line refuse_unknown(struct bytes name, struct buffer *error) {

@@ -317,9 +317,9 @@
     X(REPLICA_ANNOUNCED, "replica-announced", NULL, "yes",                                         \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPLICA_ANNOUNCE_IP, "replica-announce-ip", "slave-announce-ip", "",                         \
-      CONFIG_MUTABLE, "use announce", CONFIG_ANY_TEXT)                                             \
+      CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
     X(REPLICA_ANNOUNCE_PORT, "replica-announce-port", "slave-announce-port", "0",                  \
-      CONFIG_MUTABLE, "use announce", CONFIG_INTEGER_OF(0, 65535))                                 \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
     X(REPLICA_IGNORE_MAXMEMORY, "replica-ignore-maxmemory", "slave-ignore-maxmemory", "yes",       \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPLICA_IGNORE_DISK_WRITE_ERRORS, "replica-ignore-disk-write-errors", NULL, "no",            \
@@ -387,6 +387,15 @@
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, INT32_MAX))                        \
     X(CLUSTER_LINK_SENDBUF_LIMIT, "cluster-link-sendbuf-limit", NULL, "0",                         \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_MEMORY_OF(0, INT64_MAX))                         \
+    /* Sentinel */                                                                                 \
+    X(SENTINEL_PORT, "sentinel-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))             \
+    X(SENTINEL_TLS_PORT, "sentinel-tls-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))     \
+    X(SENTINEL_MASTER_NAME, "sentinel-master-name", NULL, "mymaster",                              \
+      0, NULL, CONFIG_LIST_OF(master_names))                                                       \
+    X(SENTINEL_REQUIREPASS, "sentinel-requirepass", NULL, "",                                      \
+      CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                                       \
+    X(SENTINEL_ANNOUNCE_PORT, "sentinel-announce-port", NULL, "0",                                 \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
     /* TLS */                                                                                      \
     X(TLS_PORT, "tls-port", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))          \
     X(TLS_CLUSTER, "tls-cluster", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                 \

@@ -14,6 +14,7 @@ enum { HAND_OVER_ELECTIONS = 3 };
 struct stop {
     uint64_t since_us, deadline_us;
     bool skips_draining;
+    uint64_t linger_since_us; /* 0: leadership is not transferred yet */
 };
 
 struct stop *stop_create(void) {
@@ -54,6 +55,29 @@ static bool has_handed_over(const struct server *server, uint64_t now_us) {
     raft_get_status(raft, &status);
     bool was_told = (status.unfit & RAFT_UNFIT_STOPS) != 0 && own_term_is_committed(raft);
     return was_told && status.transfer_target == 0; /* There is nobody, or it was given up. */
+}
+
+/* Sentinel clients stay with a former leader. Once another node leads, this one serves for a second
+ * more: clients that listen for +switch-master move in its first half, and the others are released
+ * in its second half. Those may ask this node's Sentinel port next, so it stays open to the end. */
+static bool lingers(struct server *server, uint64_t now_us) {
+    const uint64_t half_us = 500 * 1000;
+    struct stop *stop = server->stop;
+    if (server->sentinel == NULL || stop->skips_draining || !runs(server)) return false;
+    if (stop->linger_since_us == 0) {
+        uint32_t leader = raft_leader(replica_raft(server->replica));
+        bool has_clients = server->client_count + server->sentinel_client_count > 0;
+        if (leader == 0 || leader == server->identity.id || !has_clients) return false;
+        stop->linger_since_us = now_us;
+    }
+    if (now_us - stop->linger_since_us < half_us) return true;
+    server->client_release = RELEASE_ALL;
+    return now_us - stop->linger_since_us < 2 * half_us;
+}
+
+static bool may_stop_serving(struct server *server, uint64_t now_us) {
+    return (server->stop->linger_since_us != 0 || has_handed_over(server, now_us)) &&
+           !lingers(server, now_us);
 }
 
 /* --- SAFE and FAILOVER ----------------------------------------------------------------------- */
@@ -109,6 +133,7 @@ static bool is_owed(const struct client *client) {
 
 static void begin_draining(struct server *server) {
     server->stop_phase = STOP_DRAINING;
+    server->client_release = RELEASE_NONE;
     listeners_close(server);
     for (struct client *client = server->clients; client != NULL; client = client->next)
         ev_io_stop(server->loop, &client->read_watcher);
@@ -169,6 +194,8 @@ void server_stop(struct server *server, struct stop_options options) {
 bool server_serve_on(struct server *server) {
     if (server->stop_phase != STOP_HANDING_OVER) return false;
     server->stop_phase = STOP_NONE;
+    server->stop->linger_since_us = 0;
+    server->client_release = RELEASE_NONE;
     set_stopping(server, false);
     return true;
 }
@@ -178,7 +205,7 @@ bool server_tend_stop(struct server *server) {
     if (phase == STOP_NONE || phase == STOP_CLOSING) return false;
     uint64_t now_us = clock_us();
     bool is_over = now_us >= server->stop->deadline_us;
-    if (phase == STOP_HANDING_OVER && (is_over || has_handed_over(server, now_us))) {
+    if (phase == STOP_HANDING_OVER && (is_over || may_stop_serving(server, now_us))) {
         if (server->stop->skips_draining)
             begin_closing(server);
         else

@@ -59,9 +59,15 @@ static void tell_one(const struct server *server, const char *from, struct bytes
 }
 
 void login_log_note(struct server *server, const struct client *client, struct bytes user) {
+    char address[CLIENT_ADDRESS_SIZE];
+    client_peer_address(client, address);
+    login_log_note_address(server, address, user);
+}
+
+void login_log_note_address(struct server *server, const char *address, struct bytes user) {
     char from[CLIENT_ADDRESS_SIZE];
     uint64_t now_us = clock_us();
-    client_peer_address(client, from);
+    snprintf(from, sizeof(from), "%s", address);
     *strrchr(from, ':') = '\0';
     struct failed_logins *failed = find(server->login_log, from, now_us);
     bool is_told = failed->told_us != 0 && now_us - failed->told_us < between_us;

@@ -12,4 +12,6 @@ struct server;
 struct login_log *login_log_create(void);
 void login_log_destroy(struct login_log *log); /* NULL is allowed. */
 void login_log_note(struct server *server, const struct client *client, struct bytes user);
+/* The same for a client at "host:port". */
+void login_log_note_address(struct server *server, const char *address, struct bytes user);
 void login_log_cron(struct server *server);

@@ -123,7 +123,8 @@ static bool has_authority(const struct config *config) {
 
 bool credentials_read(const struct config *config, struct credentials_contexts *contexts,
                       struct buffer *error) {
-    bool serves_clients = CONFIG_NUMBER(config, TLS_PORT) != 0;
+    bool serves_clients =
+        CONFIG_NUMBER(config, TLS_PORT) != 0 || CONFIG_NUMBER(config, SENTINEL_TLS_PORT) != 0;
     bool dials = config_encrypts_links(config);
     bool may_accept = CONFIG_STRING(config, TLS_CERT_FILE)[0] != '\0' && has_authority(config);
     struct tls_settings settings = settings_of(config);

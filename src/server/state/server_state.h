@@ -33,7 +33,9 @@ struct membership;
 struct observer;
 struct peers;
 struct readiness;
+struct profiles;
 struct saver;
+struct sentinel;
 struct stop;
 struct tls_worker;
 struct verifier;
@@ -78,6 +80,9 @@ struct server_statistics { /* reset by CONFIG RESETSTAT */
 
 enum stop_phase { STOP_NONE, STOP_HANDING_OVER, STOP_DRAINING, STOP_CLOSING };
 
+/* Which data connections are closed so that their clients ask a Sentinel again: client/release.h */
+enum client_release { RELEASE_NONE, RELEASE_REFUSED, RELEASE_ALL };
+
 struct more_databases {
     int64_t wanted;          /* by the file; 0: the cluster has that many */
     struct session *session; /* of the proposal in flight, or NULL */
@@ -95,6 +100,8 @@ struct server {
     struct membership *membership;
     struct admission *admission;
     struct readiness *readiness;
+    struct profiles *profiles;
+    struct sentinel *sentinel; /* NULL: no Sentinel port */
     struct command_registry *registry;
     struct replica *replica;
     struct apply_marker *apply_marker; /* marker_file.h; NULL: there is no file */
@@ -135,6 +142,8 @@ struct server {
     struct client *clients;          /* by age */
     struct client_list *client_list; /* client.c */
     uint64_t client_count, unauthenticated_count, monitor_count;
+    uint64_t sentinel_client_count; /* with their TLS handshakes; they count towards maxclients */
+    enum client_release client_release;
     struct observer *observer;  /* what commands cost; slow ones; MONITOR */
     struct client *closing;     /* to be closed at the end of the turn */
     struct client *paused;      /* not read from: back-pressure */

@@ -1,0 +1,124 @@
+/* tracker.c: see tracker.h. */
+#include "src/sentinel/tracker.h"
+
+void sentinel_tracker_init(struct sentinel_tracker *tracker, uint64_t now_us) {
+    *tracker = (struct sentinel_tracker){.state = SENTINEL_MASTER_AWAITED, .awaited_us = now_us};
+}
+
+static void add_event(struct sentinel_changes *changes, struct sentinel_event event) {
+    CHECK(changes->count < COUNT_OF(changes->events));
+    changes->events[changes->count++] = event;
+}
+
+static bool is_same_address(const struct sentinel_address *a, const struct sentinel_address *b) {
+    return a->port == b->port && a->tls_port == b->tls_port && strcmp(a->host, b->host) == 0;
+}
+
+/* Without a leader this node cannot know of a cut-over, so it does not name the source either. */
+static const struct sentinel_address *find_master(const struct sentinel_topology *topology,
+                                                  uint32_t *id) {
+    const struct sentinel_node *leader = sentinel_find_node(topology, topology->leader);
+    if (leader == NULL || topology->writer == SENTINEL_WRITER_UNDECIDED) return NULL;
+    *id = topology->writer == SENTINEL_WRITER_LEADER ? leader->id : 0;
+    return *id != 0 ? &leader->data : &topology->source;
+}
+
+static void set_master(struct sentinel_tracker *tracker, const struct sentinel_address *master,
+                       uint32_t id) {
+    uint64_t now_us = tracker->topology.now_us;
+    bool is_new = !tracker->has_had_master || !is_same_address(&tracker->master, master);
+    if (is_new && tracker->has_had_master) {
+        tracker->is_cut_over = id == 0 || tracker->master_id == 0;
+        tracker->owes_switch = true;
+        tracker->previous_master = tracker->master;
+    }
+    if (is_new || tracker->state != SENTINEL_MASTER_UP)
+        tracker->switch_due_us = now_us + SENTINEL_SWITCH_DELAY_US;
+    if (is_new) tracker->master_since_us = now_us;
+    tracker->has_had_master = true;
+    tracker->master = *master;
+    tracker->master_id = id;
+    tracker->state = SENTINEL_MASTER_UP;
+}
+
+static void miss_master(struct sentinel_tracker *tracker, struct sentinel_changes *changes) {
+    const struct sentinel_topology *topology = &tracker->topology;
+    if (tracker->state == SENTINEL_MASTER_UP) {
+        tracker->state = SENTINEL_MASTER_AWAITED;
+        tracker->awaited_us = topology->now_us;
+    }
+    uint64_t limit_us = tracker->awaited_us + SENTINEL_HOLD_ELECTIONS * topology->election_us;
+    if (tracker->state != SENTINEL_MASTER_AWAITED || topology->now_us < limit_us) return;
+    tracker->state = SENTINEL_MASTER_DOWN;
+    changes->has_lost_master = true;
+}
+
+/* A former leader still takes writes, so its clients may stay. After a cut-over the former master
+ * refuses them, and +slave moves the clients that ignore +switch-master. */
+static void publish_switch(struct sentinel_tracker *tracker, struct sentinel_changes *changes) {
+    if (!tracker->owes_switch || tracker->state != SENTINEL_MASTER_UP ||
+        tracker->topology.now_us < tracker->switch_due_us)
+        return;
+    tracker->owes_switch = false;
+    struct sentinel_event event = {.kind = SENTINEL_EVENT_SWITCH,
+                                   .address = tracker->previous_master};
+    add_event(changes, event);
+    event.kind = SENTINEL_EVENT_DEMOTED;
+    if (tracker->is_cut_over) add_event(changes, event);
+}
+
+/* A member without a profile sends nothing to a follower, so its connection has to do. */
+static uint64_t last_sign_us(const struct sentinel_node *node, uint64_t now_us) {
+    if (node->is_self || (!node->has_profile && node->is_connected)) return now_us;
+    return node->last_packet_us;
+}
+
+static void check_member(struct sentinel_tracker *tracker, const struct sentinel_node *node,
+                         struct sentinel_changes *changes) {
+    uint64_t now_us = tracker->topology.now_us;
+    struct sentinel_health *health = &tracker->health[node->id];
+    if (!health->is_member)
+        *health = (struct sentinel_health){.is_member = true, .alive_us = now_us};
+    uint64_t sign_us = last_sign_us(node, now_us);
+    if (sign_us > health->alive_us) health->alive_us = sign_us;
+    health->is_down =
+        now_us >= health->alive_us + SENTINEL_DOWN_ELECTIONS * tracker->topology.election_us;
+
+    /* A node that shuts down has released its clients; an event would only disturb the others'. */
+    bool is_failed = health->is_down && !node->is_stopping;
+    if (is_failed == health->was_published) return;
+    health->was_published = is_failed;
+    add_event(changes, (struct sentinel_event){
+                           .kind = is_failed ? SENTINEL_EVENT_DOWN : SENTINEL_EVENT_UP,
+                           .is_about_master = node->id == tracker->master_id,
+                           .address = node->data,
+                       });
+}
+
+void sentinel_tracker_update(struct sentinel_tracker *tracker,
+                             const struct sentinel_topology *topology,
+                             struct sentinel_changes *changes) {
+    CHECK(topology->count <= SENTINEL_NODES_MAX);
+    tracker->topology = *topology;
+    changes->has_lost_master = false;
+    changes->count = 0;
+    uint32_t master_id = 0;
+    const struct sentinel_address *master = find_master(topology, &master_id);
+    if (master != NULL)
+        set_master(tracker, master, master_id);
+    else
+        miss_master(tracker, changes);
+    publish_switch(tracker, changes);
+    for (uint32_t id = 1; id <= SENTINEL_NODES_MAX; id++) {
+        const struct sentinel_node *node = sentinel_find_node(topology, id);
+        if (node != NULL)
+            check_member(tracker, node, changes);
+        else
+            tracker->health[id].is_member = false;
+    }
+}
+
+bool sentinel_tracker_is_waiting(const struct sentinel_tracker *tracker) {
+    return tracker->state == SENTINEL_MASTER_AWAITED ||
+           (tracker->state == SENTINEL_MASTER_UP && tracker->owes_switch);
+}

@@ -1,0 +1,16 @@
+/* release.h: closes data connections right after a reply, so that Sentinel clients look up the
+ * master again. They do that only when they reconnect. server->client_release selects them:
+ *
+ *   RELEASE_REFUSED  those that were just told that this node is partitioned or read-only
+ *   RELEASE_ALL      all that are between two requests, because the node is about to stop */
+#pragma once
+
+#include "src/server/net/stream.h"
+#include "src/server/state/server_state.h"
+
+/* Before a TCP client's output is written. Returns true if the connection should end with it; the
+ * socket then holds back what is written until release_finish(). */
+bool release_begin(const struct session *session, const struct stream *stream);
+/* After the write. If it was complete, sends it in one segment with the end of the stream, and
+ * returns true. A client that finds the end before its next request reconnects without an error. */
+bool release_finish(const struct session *session, struct stream *stream);

@@ -1,0 +1,169 @@
+/* profiles.c: see profiles.h. */
+#include "src/server/cluster/profiles.h"
+
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "src/server/cluster/own_address.h"
+#include "src/server/peer/peers.h"
+
+static const uint64_t repeat_us = 1000 * 1000;
+
+struct known_profile {
+    bool is_known;
+    char uuid[MEMBER_UUID_SIZE]; /* of the member that had the id when the profile arrived */
+    struct profile profile;
+    uint64_t packet_us, sent_us;
+};
+
+struct profiles {
+    struct known_profile of[RAFT_NODES_MAX + 1]; /* by id */
+    uint64_t next_round_us;
+    bool sent_serves, sent_stopping;
+};
+
+struct profiles *profiles_create(void) {
+    return memory_allocate_zeroed(sizeof(struct profiles));
+}
+
+void profiles_destroy(struct profiles *profiles) {
+    memory_release(profiles);
+}
+
+/* Until the log is read, the members are those that the data directory last saw. */
+static bool find_member(const struct server *server, uint32_t id, struct member *member) {
+    const struct members *members = replica_members(server->replica);
+    if (members != NULL) {
+        const struct member *in_force = members_find(members, id);
+        if (in_force != NULL) *member = *in_force;
+        return in_force != NULL;
+    }
+    const struct identity_member *seen = identity_member(&server->identity, id);
+    if (seen == NULL) return false;
+    *member = (struct member){.id = id, .port = seen->port};
+    memcpy(member->uuid, seen->uuid, MEMBER_UUID_SIZE);
+    snprintf(member->host, sizeof(member->host), "%s", seen->host);
+    return true;
+}
+
+/* --- this node's profile --------------------------------------------------------------------- */
+
+static bool serves(const struct server *server) {
+    const struct replica *replica = server->replica;
+    return server->has_served && replica_state(replica) == REPLICA_RUNNING &&
+           !replica_is_unloaded(replica) && !replica_is_halted(replica);
+}
+
+/* An announced port replaces the plain port, or the TLS port if that is the only one. */
+static void replace_port(uint16_t *plain, uint16_t *tls, int64_t announced) {
+    uint16_t *port = *plain != 0 ? plain : tls;
+    if (announced != 0 && *port != 0) *port = (uint16_t)announced;
+}
+
+static void set_host(struct profile *profile, const char *host) {
+    if (profile_is_valid_host(bytes_of_text(host)))
+        snprintf(profile->host, sizeof(profile->host), "%s", host);
+}
+
+static void describe_self(const struct server *server, const struct member *self,
+                          struct profile *profile) {
+    const struct config *config = &server->config;
+    *profile = (struct profile){
+        .serves = serves(server),
+        .is_stopping = server->stop_phase != STOP_NONE,
+        .port = (uint16_t)CONFIG_NUMBER(config, PORT),
+        .tls_port = (uint16_t)CONFIG_NUMBER(config, TLS_PORT),
+        .sentinel_port = (uint16_t)CONFIG_NUMBER(config, SENTINEL_PORT),
+        .sentinel_tls_port = (uint16_t)CONFIG_NUMBER(config, SENTINEL_TLS_PORT),
+        .applied_index = replica_applied_index(server->replica),
+    };
+    snprintf(profile->run_id, sizeof(profile->run_id), "%s", server->run_id);
+    snprintf(profile->version, sizeof(profile->version), "%s", HAMOK_VERSION);
+    if (self != NULL) set_host(profile, self->host);
+
+    struct founding_address announced;
+    struct buffer ignored = {0};
+    bool is_given;
+    if (address_read_announced(config, &announced, &is_given, &ignored) && is_given) {
+        set_host(profile, announced.host);
+        replace_port(&profile->port, &profile->tls_port, announced.port);
+    }
+    buffer_clear(&ignored);
+    set_host(profile, CONFIG_STRING(config, REPLICA_ANNOUNCE_IP));
+    replace_port(&profile->port, &profile->tls_port, CONFIG_NUMBER(config, REPLICA_ANNOUNCE_PORT));
+    replace_port(&profile->sentinel_port, &profile->sentinel_tls_port,
+                 CONFIG_NUMBER(config, SENTINEL_ANNOUNCE_PORT));
+}
+
+/* --- the others' profiles -------------------------------------------------------------------- */
+
+bool profiles_find(const struct server *server, const struct member *member,
+                   struct profile *profile) {
+    if (member->id == server->identity.id) {
+        describe_self(server, member, profile);
+        return true;
+    }
+    const struct known_profile *known = &server->profiles->of[member->id];
+    bool is_known = known->is_known && memcmp(known->uuid, member->uuid, MEMBER_UUID_SIZE) == 0;
+    *profile = is_known ? known->profile : (struct profile){0};
+    if (profile->host[0] == '\0') set_host(profile, member->host);
+    return is_known;
+}
+
+uint64_t profiles_last_packet_us(const struct server *server, uint32_t id) {
+    CHECK(id <= RAFT_NODES_MAX);
+    return server->profiles->of[id].packet_us;
+}
+
+bool profiles_receive(struct server *server, uint32_t from, struct bytes packet,
+                      enum error *error) {
+    if (from > RAFT_NODES_MAX) return false;
+    struct known_profile *known = &server->profiles->of[from];
+    known->packet_us = server->turn_began_us;
+    struct bytes body;
+    if (LIKELY(!replica_read_profile_packet(packet, &body))) return false;
+    struct member member;
+    *error = ERROR_NONE;
+    if (!find_member(server, from, &member)) return true; /* it will send the profile again */
+    *error = profile_decode(body, &known->profile);
+    if (*error != ERROR_NONE) return true;
+    known->is_known = true;
+    memcpy(known->uuid, member.uuid, MEMBER_UUID_SIZE);
+    return true;
+}
+
+/* --- sending --------------------------------------------------------------------------------- */
+
+void profiles_send(struct server *server, uint32_t peer) {
+    struct member self;
+    struct profile profile;
+    describe_self(server, find_member(server, server->identity.id, &self) ? &self : NULL, &profile);
+    struct buffer body = {0};
+    profile_encode(&profile, &body);
+    peers_send(server->peers, replica_create_profile_packet(peer, buffer_bytes(&body)));
+    buffer_clear(&body);
+    server->profiles->of[peer].sent_us = server->turn_began_us;
+}
+
+void profiles_tend(struct server *server) {
+    struct profiles *profiles = server->profiles;
+    if (server->peers == NULL || !identity_is_founded(&server->identity)) return;
+    uint64_t now_us = server->turn_began_us;
+    bool is_serving = serves(server), is_stopping = server->stop_phase != STOP_NONE;
+    bool has_changed =
+        is_serving != profiles->sent_serves || is_stopping != profiles->sent_stopping;
+    if (LIKELY(!has_changed && now_us < profiles->next_round_us)) return;
+    profiles->sent_serves = is_serving;
+    profiles->sent_stopping = is_stopping;
+    profiles->next_round_us = now_us + replica_timing(server->replica).election_us / 2;
+
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
+        struct peer_status status;
+        if (!peers_status(server->peers, id, &status)) continue;
+        const struct known_profile *known = &profiles->of[id];
+        bool monitors = known->profile.sentinel_port != 0 || known->profile.sentinel_tls_port != 0;
+        bool is_due = has_changed || monitors || now_us - known->sent_us >= repeat_us;
+        if (is_due) profiles_send(server, id);
+    }
+    peers_flush(server->peers);
+}

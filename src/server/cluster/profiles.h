@@ -1,0 +1,26 @@
+/* profiles.h: exchanges profiles (peer/profile.h) with the other members, and keeps theirs.
+ *
+ * A node sends its profile when a link comes up, when it starts or stops serving, and once a
+ * second. A member with a Sentinel port gets it twice per election timeout, because followers send
+ * each other nothing else by which to detect a failure. Nodes below peer protocol 10 send none. */
+#pragma once
+
+#include "src/server/peer/profile.h"
+#include "src/server/state/server_state.h"
+
+struct profiles *profiles_create(void);
+void profiles_destroy(struct profiles *profiles); /* NULL is allowed. */
+
+/* Fills in the profile of a member, which may be this node. Returns false if the member has sent
+ * none since this node started: *profile is then zero except for `host`, the member's own. */
+bool profiles_find(const struct server *server, const struct member *member,
+                   struct profile *profile);
+/* When the last packet of any kind arrived from another node (clock_us()); 0: never. */
+uint64_t profiles_last_packet_us(const struct server *server, uint32_t id);
+
+/* Call for every packet from a peer. Returns true if it was a profile, and then sets *error. */
+bool profiles_receive(struct server *server, uint32_t from, struct bytes packet, enum error *error);
+/* Call when the link to this peer has come up. */
+void profiles_send(struct server *server, uint32_t peer);
+/* At the end of each event-loop iteration: sends the profiles that are due. */
+void profiles_tend(struct server *server);

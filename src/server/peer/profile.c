@@ -1,0 +1,69 @@
+/* profile.c: see profile.h. */
+#include "src/server/peer/profile.h"
+
+enum { FLAG_SERVES = 1, FLAG_STOPPING = 2 };
+enum { PORTS_OFFSET = 1, INDEX_OFFSET = 11, TEXTS_OFFSET = 19 };
+
+static bool is_plain(struct bytes text) {
+    for (size_t i = 0; i < text.size; i++) {
+        char c = byte_lower(text.data[i]);
+        bool is_alphanumeric = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+        if (!is_alphanumeric && (c == '\0' || strchr(".:-_%+", c) == NULL)) return false;
+    }
+    return true;
+}
+
+bool profile_is_valid_host(struct bytes text) {
+    return text.size > 0 && text.size < PROFILE_HOST_SIZE && is_plain(text);
+}
+
+static void append_text(struct buffer *out, const char *text) {
+    size_t size = strlen(text);
+    CHECK(size <= UINT8_MAX);
+    buffer_append_byte(out, (char)size);
+    buffer_append(out, text, size);
+}
+
+void profile_encode(const struct profile *profile, struct buffer *out) {
+    const uint16_t ports[] = {profile->port, profile->tls_port, profile->sentinel_port,
+                              profile->sentinel_tls_port, profile->http_port};
+    int flags = (profile->serves ? FLAG_SERVES : 0) | (profile->is_stopping ? FLAG_STOPPING : 0);
+    buffer_append_byte(out, (char)flags);
+    buffer_append(out, ports, sizeof(ports));
+    buffer_append_u64(out, profile->applied_index);
+    append_text(out, profile->run_id);
+    append_text(out, profile->version);
+    append_text(out, profile->host);
+}
+
+static enum error take_text(struct bytes *rest, char *text, size_t capacity) {
+    if (rest->size == 0) return ERROR_TRUNCATED;
+    size_t size = (uint8_t)rest->data[0];
+    if (rest->size - 1 < size) return ERROR_TRUNCATED;
+    if (size >= capacity || !is_plain(bytes_slice(*rest, 1, size))) return ERROR_MALFORMED;
+    memcpy(text, rest->data + 1, size);
+    text[size] = '\0';
+    *rest = bytes_slice(*rest, 1 + size, SIZE_MAX);
+    return ERROR_NONE;
+}
+
+enum error profile_decode(struct bytes body, struct profile *profile) {
+    if (body.size < TEXTS_OFFSET) return ERROR_TRUNCATED;
+    const char *ports = body.data + PORTS_OFFSET;
+    struct profile decoded = {
+        .serves = (body.data[0] & FLAG_SERVES) != 0,
+        .is_stopping = (body.data[0] & FLAG_STOPPING) != 0,
+        .port = load_u16(ports),
+        .tls_port = load_u16(ports + 2),
+        .sentinel_port = load_u16(ports + 4),
+        .sentinel_tls_port = load_u16(ports + 6),
+        .http_port = load_u16(ports + 8),
+        .applied_index = load_u64(body.data + INDEX_OFFSET),
+    };
+    struct bytes rest = bytes_slice(body, TEXTS_OFFSET, SIZE_MAX);
+    enum error error = take_text(&rest, decoded.run_id, sizeof(decoded.run_id));
+    if (error == ERROR_NONE) error = take_text(&rest, decoded.version, sizeof(decoded.version));
+    if (error == ERROR_NONE) error = take_text(&rest, decoded.host, sizeof(decoded.host));
+    if (error == ERROR_NONE) *profile = decoded;
+    return error;
+}

@@ -1,0 +1,37 @@
+/* profile.h: what a node reports about itself to the other members: the addresses at which clients
+ * reach it, its version, and whether it serves. The body of PACKET_PROFILE.
+ *
+ * A profile is not replicated state: it describes one process, and may change with each start.
+ * The format, little-endian:
+ *
+ *   offset  size  field
+ *        0     1  flags: 1 serves, 2 is stopping
+ *        1    10  port, tls_port, sentinel_port, sentinel_tls_port, http_port
+ *       11     8  applied index
+ *       19        run id, version and host, each as one byte of size and the text
+ *
+ * Later versions may add flags and append fields; the reader ignores both. Pure. */
+#pragma once
+
+#include "base/buffer.h"
+#include "base/error.h"
+
+enum { PROFILE_RUN_ID_SIZE = 41, PROFILE_VERSION_SIZE = 32, PROFILE_HOST_SIZE = 256 };
+
+struct profile {
+    bool serves;      /* it has its data; an election does not change this */
+    bool is_stopping; /* it has begun a clean shutdown */
+    uint16_t port, tls_port, sentinel_port, sentinel_tls_port, http_port; /* 0: none */
+    uint64_t applied_index;
+    char run_id[PROFILE_RUN_ID_SIZE];
+    char version[PROFILE_VERSION_SIZE];
+    char host[PROFILE_HOST_SIZE]; /* for clients; a name is not resolved */
+};
+
+/* Whether `text` can be a profile's host: letters, digits and ". : - _ % +", and not too long. All
+ * texts of a profile have only these characters, so they are safe in INFO, events and pages. */
+bool profile_is_valid_host(struct bytes text);
+
+void profile_encode(const struct profile *profile, struct buffer *out);
+/* ERROR_TRUNCATED or ERROR_MALFORMED leave *profile unchanged. */
+enum error profile_decode(struct bytes body, struct profile *profile) MUST_USE;

@@ -1,0 +1,12 @@
+/* sentinel.h: the Sentinel ports of a node. src/sentinel makes the decisions; this folder provides
+ * the sockets, the view of the cluster, and the users. See docs/internals/sentinel.md. */
+#pragma once
+
+#include "src/server/state/server_state.h"
+
+/* Listens on sentinel-port and sentinel-tls-port, and sets server->sentinel if either is set.
+ * Returns false with one line in `error`. */
+bool sentinel_open(struct server *server, struct buffer *error) MUST_USE;
+void sentinel_close(struct server *server);
+/* At the end of each event-loop iteration: follows the cluster's state, and serves the clients. */
+void sentinel_tend(struct server *server);

@@ -1,0 +1,125 @@
+/* sentinel_access.c: authentication on the Sentinel ports, and SENTINEL FAILOVER. */
+#include <openssl/crypto.h>
+
+#include "src/server/acl/log_arguments.h"
+#include "src/server/acl/logins.h"
+#include "src/server/monitor/login_log.h"
+#include "src/server/sentinel/sentinel_internal.h"
+#include "storages/acl/users.h"
+
+static const char still_loading[] = "LOADING Redis is loading the dataset in memory";
+
+/* --- authentication -------------------------------------------------------------------------- */
+
+bool sentinel_has_password(const struct server *server) {
+    return CONFIG_BYTES(&server->config, SENTINEL_REQUIREPASS).size > 0;
+}
+
+static bool is_sentinel_password(const struct server *server,
+                                 const struct sentinel_credentials *credentials) {
+    char given[PASSWORD_SIZE], expected[PASSWORD_SIZE];
+    password_digest(credentials->password, given);
+    password_digest(CONFIG_BYTES(&server->config, SENTINEL_REQUIREPASS), expected);
+    return CRYPTO_memcmp(given, expected, PASSWORD_SIZE) == 0 && sentinel_has_password(server) &&
+           bytes_equal(credentials->user, BYTES("default"));
+}
+
+/* A user with nopass accepts any password, also a random one. */
+static bool needs_no_password(const struct server *server, struct bytes user) {
+    char random[32];
+    uint32_t number;
+    entropy_fill(random, sizeof(random));
+    return server_accepts(server, user, bytes_of(random, sizeof(random)), &number);
+}
+
+/* A user without a password must not be a way around sentinel-requirepass. */
+static bool is_cluster_user(const struct server *server,
+                            const struct sentinel_credentials *credentials, uint32_t *number) {
+    return !server->awaits_users &&
+           server_accepts(server, credentials->user, credentials->password, number) &&
+           !(sentinel_has_password(server) && needs_no_password(server, credentials->user));
+}
+
+const char *sentinel_authenticate(struct sentinel_session *session,
+                                  const struct sentinel_credentials *credentials) {
+    struct sentinel_client *client = session->owner;
+    struct server *server = client->server;
+    if (!credentials->has_user && !sentinel_has_password(server) && !server_has_password(server))
+        return "ERR AUTH <password> called without any password configured for the default user. "
+               "Are you sure your configuration is correct?";
+    uint32_t number = USER_DEFAULT;
+    bool is_user = is_cluster_user(server, credentials, &number);
+    if (is_user || is_sentinel_password(server, credentials)) {
+        client->has_user = is_user;
+        client->user = number;
+        return NULL;
+    }
+    if (!server_knows_users(server)) return still_loading;
+    server->statistics.refusals[REFUSAL_AUTH]++;
+    login_log_note_address(server, session->peer, credentials->user);
+    return "WRONGPASS invalid username-password pair or user is disabled.";
+}
+
+/* --- SENTINEL FAILOVER ----------------------------------------------------------------------- */
+
+/* The rule is that of the data port, where a client without a user is the default user. */
+const char *sentinel_authorize_failover(struct sentinel_session *session) {
+    const struct sentinel_client *client = session->owner;
+    struct server *server = client->server;
+    if (!server_knows_users(server)) return still_loading;
+    if (!client->has_user && !server_lets_in(server))
+        return "NOAUTH SENTINEL FAILOVER requires authentication as a user of the cluster";
+    struct bytes name = BYTES("failover");
+    struct acl_request request = {
+        .command = command_find(command_names(server->registry), name), .args = &name, .count = 1};
+    if (request.command == NULL)
+        return "NOPERM SENTINEL FAILOVER is disabled because FAILOVER is renamed";
+    enum acl_verdict verdict =
+        storages_judge(replica_storages(server->replica), server->registry,
+                       client->has_user ? client->user : USER_DEFAULT, &request, NULL);
+    return verdict == VERDICT_ALLOWED
+               ? NULL
+               : "NOPERM this user has no permissions to run the 'failover' command";
+}
+
+void sentinel_forget_failover(struct server *server) {
+    replica_operation_forget(server->replica, server->sentinel->failover.operation);
+    server->sentinel->failover = (struct sentinel_failover){0};
+}
+
+static void begin_failover(struct server *server, struct sentinel_client *client) {
+    enum { PATIENCE_ELECTIONS = 10 };
+    struct replica_operation transfer = {.kind = REPLICA_TRANSFER};
+    uint64_t patience_us = PATIENCE_ELECTIONS * replica_timing(server->replica).election_us;
+    server->sentinel->failover = (struct sentinel_failover){
+        .client = client,
+        .operation = replica_operate(server->replica, &transfer),
+        .deadline_us = clock_us() + patience_us,
+    };
+}
+
+static const char *failover_outcome(const struct server *server) {
+    const struct sentinel *sentinel = server->sentinel;
+    struct replica_answer answer;
+    if (replica_operation_answered(server->replica, sentinel->failover.operation, &answer)) {
+        uint32_t leader = sentinel->tracker.topology.leader;
+        if (answer.refusal == RAFT_REFUSED_HANDING_OVER)
+            return "INPROG Failover already in progress";
+        if (answer.refusal != RAFT_REFUSED_NONE)
+            return "NOGOODSLAVE No suitable replica to promote";
+        if (leader != 0 && leader != answer.leader) return NULL;
+    }
+    return clock_us() < sentinel->failover.deadline_us
+               ? sentinel_in_progress
+               : "ERR leadership was not transferred in time: see RAFT STATUS on the data port";
+}
+
+const char *sentinel_fail_over(struct sentinel_session *session) {
+    struct sentinel_client *client = session->owner;
+    struct server *server = client->server;
+    if (server->sentinel->failover.client == NULL) begin_failover(server, client);
+    if (server->sentinel->failover.client != client) return "INPROG Failover already in progress";
+    const char *outcome = failover_outcome(server);
+    if (outcome != sentinel_in_progress) sentinel_forget_failover(server);
+    return outcome;
+}

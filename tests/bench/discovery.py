@@ -1,0 +1,60 @@
+"""Sentinel clients: the longest pause between two acknowledged writes while the leader changes."""
+import os
+import sys
+
+import servers
+from figures import FAILURES, Summary, expect
+
+sys.path.insert(0, os.path.join(servers.TESTS, "cluster"))
+
+import packages  # noqa: E402
+import sentinels  # noqa: E402
+from talking import Connection  # noqa: E402
+
+TIMEOUT_S = 2  # the clients' own, for data and for Sentinel connections
+GOAL_S = 2
+# The title, the method of sentinels.Cluster, and how many of the client's timeouts may pass (None: a planned change).
+# A frozen node holds up a client's data connection, and then its query to that node's Sentinel port.
+FAULTS = [("transfer", "transfer", None), ("restart", "restart", None), ("kill -9", "kill", 0),
+          ("partition", "partition", 1), ("frozen", "freeze", 2)]
+
+
+def run_rounds(options, directory, method):
+    """The outcomes of sentinels.survive(). Only a partition pays for the relay between the nodes."""
+    with sentinels.Cluster(options.server, arguments=options.directive, network=method == "partition") as cluster:
+        cluster.settled_leader()
+        with sentinels.Writers(cluster, sentinels.LIBRARIES, directory, TIMEOUT_S) as writers:
+            outcomes = [sentinels.survive(cluster, writers, getattr(cluster, method), cluster.settled_leader())
+                        for _ in range(options.pairs)]
+            writers.stop()
+            connection = Connection(cluster.settled_leader())
+            for writer in writers:
+                lost = set(writer.acknowledged) - set(writer.stored(connection))
+                expect(f"the number of writes that {writer.library} lost", len(lost), 0)
+    return outcomes
+
+
+def measure_sentinel(options, report):
+    directory = os.path.join(os.path.dirname(options.server), "..", "..", "npm")
+    packages.install(directory)
+    rows = []
+    for title, method, timeouts in FAULTS:
+        try:
+            outcomes = run_rounds(options, directory, method)
+        except FAILURES as error:
+            report.void(f"sentinel, {title}: {error!r}")
+            continue
+        for library in sentinels.LIBRARIES:
+            pauses = [outcome[library][0] for outcome in outcomes]
+            errors = sum(len(outcome[library][1]) for outcome in outcomes)
+            name = "node-redis" if library == "redis" else library
+            rows.append([title, name, f"{Summary(pauses).median:.2f}", f"{max(pauses):.2f}", str(errors)])
+            print("sentinel: " + "  ".join(rows[-1]), flush=True)
+            if timeouts is None:
+                report.judge(f"{name}, {title}: errors", "none", str(errors), errors == 0)
+            else:
+                goal_s = GOAL_S + timeouts * TIMEOUT_S
+                report.judge(f"{name}, {title}: longest pause", f"at most {goal_s} s", f"{max(pauses):.2f}",
+                             max(pauses) <= goal_s)
+    report.table(f"Sentinel clients with a timeout of {TIMEOUT_S} s",
+                 ["fault of the leader", "library", "median pause, s", "longest pause, s", "errors"], rows)

@@ -1,0 +1,17 @@
+/* A peer's profile: what is accepted survives being written and read again. */
+#include "src/server/peer/profile.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct profile profile, again;
+    if (profile_decode(bytes_of(data, size), &profile) != ERROR_NONE) return 0;
+    CHECK(profile.host[0] == '\0' || profile_is_valid_host(bytes_of_text(profile.host)));
+    struct buffer wire = {0};
+    profile_encode(&profile, &wire);
+    CHECK(wire.size <= size && memcmp(wire.data + 1, data + 1, wire.size - 1) == 0);
+    CHECK(profile_decode(buffer_bytes(&wire), &again) == ERROR_NONE);
+    CHECK(again.serves == profile.serves && again.is_stopping == profile.is_stopping);
+    buffer_clear(&wire);
+    return 0;
+}

@@ -1,0 +1,45 @@
+/* The body of PACKET_PROFILE. */
+#include <criterion/criterion.h>
+
+#include "src/server/peer/profile.h"
+
+/* Released nodes send these bytes. */
+static const char wire[] = "\x01\x01\x00\x02\x00\x03\x00\x04\x00\x05\x01\x09\0\0\0\0\0\0\0"
+                           "\x02id\x04"
+                           "0.10\x03::1";
+
+Test(profile, keeps_its_format) {
+    struct profile profile;
+    cr_assert_eq(profile_decode(bytes_of(wire, sizeof(wire) - 1), &profile), ERROR_NONE);
+    cr_expect(profile.serves && !profile.is_stopping && profile.applied_index == 9);
+    cr_expect(profile.port == 1 && profile.tls_port == 2 && profile.sentinel_port == 3 &&
+              profile.sentinel_tls_port == 4 && profile.http_port == 261);
+    cr_expect_str_eq(profile.run_id, "id");
+    cr_expect_str_eq(profile.version, "0.10");
+    cr_expect_str_eq(profile.host, "::1");
+    struct buffer again = {0};
+    profile_encode(&profile, &again);
+    cr_expect(bytes_equal(buffer_bytes(&again), bytes_of(wire, sizeof(wire) - 1)));
+    buffer_clear(&again);
+}
+
+Test(profile, ignores_later_fields_and_rejects_missing_ones) {
+    struct profile profile = {.port = 77};
+    for (size_t size = 0; size < sizeof(wire) - 1; size++)
+        cr_expect_eq(profile_decode(bytes_of(wire, size), &profile), ERROR_TRUNCATED, "%zu", size);
+    cr_expect_eq(profile.port, 77);
+    cr_expect_eq(profile_decode(bytes_of(wire, sizeof(wire)), &profile), ERROR_NONE);
+}
+
+Test(profile, rejects_a_host_that_is_not_plain_text) {
+    static const char bad[] = {' ', '\r', '\n', ',', '<', '"', '\0', '\xc3'};
+    for (size_t i = 0; i < sizeof(bad); i++) {
+        char copy[sizeof(wire) - 1];
+        memcpy(copy, wire, sizeof(copy));
+        copy[sizeof(copy) - 1] = bad[i];
+        struct profile profile;
+        cr_expect_eq(profile_decode(bytes_of(copy, sizeof(copy)), &profile), ERROR_MALFORMED);
+        cr_expect_not(profile_is_valid_host(bytes_of(&bad[i], 1)));
+    }
+    cr_expect(profile_is_valid_host(BYTES("hamok-0.Hamok.svc")));
+}

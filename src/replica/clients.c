@@ -8,6 +8,11 @@
 /* No two nodes' clients have one id, so that CLIENT UNBLOCK finds them all; they fit a double, as
  * some libraries keep them. */
 static uint64_t first_client_id(const struct replica *replica) {
+    /* Before bootstrap or admission a node has no id. It uses a random range above all nodes'. */
+    if (replica->state == REPLICA_FOUNDING && !replica->config.is_alone) {
+        const uint64_t above_nodes = (uint64_t)RAFT_NODES_MAX << SESSION_ID_NODE_SHIFT;
+        return above_nodes + (replica->nonce & (above_nodes / 2 - 1));
+    }
     uint32_t node = replica->config.raft.id;
     return node <= 1 ? 0 : (uint64_t)(node - 1) << SESSION_ID_NODE_SHIFT;
 }

@@ -98,6 +98,26 @@ Test(founding, waits_for_all_and_says_so) {
     cluster_destroy(cluster);
 }
 
+Test(founding, clients_that_connect_meanwhile_have_unique_ids) {
+    struct cluster *cluster = cluster_create(3, NULL);
+    redisContext *clients[2];
+    long long ids[2];
+    for (int i = 0; i < 2; i++) {
+        node_start(cluster, i);
+        clients[i] = node_connect(cluster, i);
+        ids[i] = ask_integer(clients[i], "CLIENT ID");
+        cr_expect_lt(ids[i], 1LL << 53, "it fits a double");
+    }
+    cr_expect_neq(ids[0], ids[1]);
+    cluster_start(cluster);
+    cluster_await_serving(cluster);
+    for (int i = 0; i < 2; i++) {
+        cr_expect_eq(ask_integer(clients[i], "CLIENT ID"), ids[i], "it does not change");
+        redisFree(clients[i]);
+    }
+    cluster_destroy(cluster);
+}
+
 Test(founding, ends_well_when_it_is_stopped) {
     struct cluster *cluster = cluster_create(3, NULL);
     for (int i = 0; i < 2; i++) {

@@ -61,6 +61,17 @@ struct delivery_walk delivery_walk(const struct delivery_index *index) {
     return (struct delivery_walk){.moment = id_tree_first(&index->moments)};
 }
 
+struct delivery_walk delivery_walk_from(const struct delivery_index *index, int64_t delivered_ms,
+                                        struct stream_id id) {
+    struct delivery_walk walk = {.moment = id_tree_seek(&index->moments, key_of(delivered_ms))};
+    const struct moment *moment = id_cursor_record(walk.moment);
+    if (moment == NULL || !stream_id_equal(moment->key, key_of(delivered_ms))) return walk;
+    walk.delivered_ms = delivered_ms;
+    walk.ids = id_tree_seek(&moment->ids, id);
+    id_cursor_next(&walk.moment);
+    return walk;
+}
+
 bool delivery_walk_next(struct delivery_walk *walk) {
     if (id_cursor_record(walk->ids) == NULL) {
         const struct moment *moment = id_cursor_record(walk->moment);

@@ -25,6 +25,9 @@ struct delivery_walk {
     struct stream_id id;
 };
 struct delivery_walk delivery_walk(const struct delivery_index *index);
+/* The same, from the first entry that is not before this time and ID. */
+struct delivery_walk delivery_walk_from(const struct delivery_index *index, int64_t delivered_ms,
+                                        struct stream_id id);
 /* Moves to the next entry, the oldest delivery first. False at the end. */
 bool delivery_walk_next(struct delivery_walk *walk);
 

@@ -30,6 +30,60 @@ static bool collect(struct command_call *call, const struct stream *stream,
     return search->found.size / sizeof(entry) < search->count_max;
 }
 
+/* XADD can still add an entry whose ID is above the stream's last one. */
+static bool stays_deleted(const struct stream *stream, const struct claim_search *search,
+                          size_t found_before, struct stream_id id) {
+    return search->found.size == found_before && stream_id_compare(id, stream->last) <= 0;
+}
+
+/* Only a blocked client skips the deleted prefix: its work is charged to no budget, whereas a
+ * command's must not depend on a node-local cache. False when the search has enough. */
+static bool collect_nacked(struct command_call *call, const struct stream *stream,
+                           struct stream_group *group, struct claim_search *search) {
+    struct stream_id from = {.ms = call->serves != NULL ? group->deleted.nack_number : 0};
+    bool is_prefix = true;
+    for (struct id_cursor at = id_tree_seek(&group->nacked, from); id_cursor_record(at) != NULL;
+         id_cursor_next(&at)) {
+        const struct stream_nacked *nacked = id_cursor_record(at);
+        if (!collect(call, stream, search, nacked->id)) return false;
+        is_prefix = is_prefix && stays_deleted(stream, search, 0, nacked->id);
+        if (is_prefix) group->deleted.nack_number = nacked->key.ms + 1;
+    }
+    return true;
+}
+
+/* The first entry that is not idle enough sets the retry time, even if it is deleted. */
+static struct delivery_walk begin_walk(const struct command_call *call, struct stream_group *group,
+                                       const struct claim_search *search) {
+    const struct delivery_index *index = stream_group_deliveries(group);
+    const struct deleted_prefix *deleted = &group->deleted;
+    int64_t due_until_ms = INT64_MAX;
+    if (call->serves == NULL || !deleted->has_deliveries ||
+        (search->min_idle_ms != 0 &&
+         __builtin_sub_overflow(call->now_ms, search->min_idle_ms, &due_until_ms)))
+        return delivery_walk(index);
+    if (due_until_ms < deleted->delivered_ms)
+        return delivery_walk_from(index, due_until_ms + 1, stream_id_min);
+    return delivery_walk_from(index, deleted->delivered_ms, deleted->id);
+}
+
+static void collect_delivered(struct command_call *call, const struct stream *stream,
+                              struct stream_group *group, struct claim_search *search) {
+    struct delivery_walk walk = begin_walk(call, group, search);
+    size_t found_before = search->found.size;
+    bool is_prefix = true;
+    while (delivery_walk_next(&walk) && is_due(call, search, walk.delivered_ms)) {
+        if (!collect(call, stream, search, walk.id)) return;
+        is_prefix = is_prefix && stays_deleted(stream, search, found_before, walk.id);
+        bool extends =
+            !group->deleted.has_deliveries || walk.delivered_ms >= group->deleted.delivered_ms;
+        if (!is_prefix || !extends) continue;
+        group->deleted.has_deliveries = true;
+        group->deleted.delivered_ms = walk.delivered_ms;
+        group->deleted.id = walk.id;
+    }
+}
+
 void claim_search_clear(struct claim_search *search) {
     buffer_clear(&search->found);
     id_tree_clear(&search->searched);
@@ -43,14 +97,7 @@ void stream_find_claims(struct command_call *call, const struct stream *stream,
     (void)id_tree_add(&search->searched, address);
 
     if (group->nacked.size > 0 && !is_due(call, search, log_ms_of_1970(call))) return;
-    for (struct id_cursor at = id_tree_first(&group->nacked); id_cursor_record(at) != NULL;
-         id_cursor_next(&at)) {
-        const struct stream_nacked *nacked = id_cursor_record(at);
-        if (!collect(call, stream, search, nacked->id)) return;
-    }
-    struct delivery_walk walk = delivery_walk(stream_group_deliveries(group));
-    while (delivery_walk_next(&walk) && is_due(call, search, walk.delivered_ms))
-        if (!collect(call, stream, search, walk.id)) return;
+    if (collect_nacked(call, stream, group, search)) collect_delivered(call, stream, group, search);
 }
 
 int64_t stream_claim_idle_ms(const struct command_call *call,

@@ -329,6 +329,8 @@ static void run_xsetid(struct command_call *call) {
         reply_error(call->reply, "ERR The entries_added specified in XSETID is smaller than the "
                                  "target stream length");
     } else {
+        if (stream_id_compare(wanted.last, stream->last) < 0)
+            stream_groups_forget_deleted(stream->groups);
         stream->last = wanted.last;
         if (wanted.entries_added >= 0) stream->entries_added = (uint64_t)wanted.entries_added;
         if (!stream_id_equal(wanted.max_deleted, stream_id_min))

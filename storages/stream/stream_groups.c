@@ -241,6 +241,10 @@ struct stream_pending *stream_pending_give(struct stream_group *group,
     pending->consumer = consumer->number;
     pending->delivered_ms = delivered_ms;
     if (group->deliveries != NULL) delivery_index_add(group->deliveries, delivered_ms, id);
+    struct deleted_prefix *deleted = &group->deleted;
+    if (delivered_ms < deleted->delivered_ms ||
+        (delivered_ms == deleted->delivered_ms && stream_id_compare(id, deleted->id) < 0))
+        deleted->has_deliveries = false;
     return pending;
 }
 
@@ -253,6 +257,8 @@ struct stream_pending *stream_pending_nack(struct stream_group *group, struct st
     struct stream_nacked *nacked =
         id_tree_add(&group->nacked, (struct stream_id){.ms = pending->nack_number});
     nacked->id = id;
+    if (pending->nack_number < group->deleted.nack_number)
+        group->deleted.nack_number = pending->nack_number;
     return pending;
 }
 
@@ -357,7 +363,13 @@ uint64_t stream_groups_effort(const struct stream_groups *groups) {
     return effort;
 }
 
+void stream_groups_forget_deleted(struct stream_groups *groups) {
+    for (uint32_t i = 0; i < stream_groups_count(groups); i++)
+        groups->at[i]->deleted = (struct deleted_prefix){0};
+}
+
 void stream_groups_move_deliveries(struct stream_groups *groups, int64_t by_ms) {
+    stream_groups_forget_deleted(groups);
     for (uint32_t i = 0; i < stream_groups_count(groups); i++) {
         for (struct id_cursor at = id_tree_first(&groups->at[i]->pending);
              id_cursor_record(at) != NULL; id_cursor_next(&at)) {

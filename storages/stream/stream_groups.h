@@ -52,6 +52,15 @@ enum { STREAM_READ_UNKNOWN = -1 };
 /* Logical sizes in bytes (keyspace.h), without names. */
 enum { STREAM_GROUP_BYTES = 256, STREAM_CONSUMER_BYTES = 192, STREAM_PENDING_BYTES = 56 };
 
+/* How far the pending entries, in the order in which CLAIM takes them, are known to be deleted from
+ * the stream. A node-local cache (stream_claims.c); zeros claim nothing. */
+struct deleted_prefix {
+    uint64_t nack_number; /* the NACKed entries before this number */
+    bool has_deliveries;  /* the others, up to this delivery time and ID */
+    int64_t delivered_ms;
+    struct stream_id id;
+};
+
 struct stream_group {
     struct stream_groups *owner;
     struct stream_id last;  /* the last entry that was given to a consumer */
@@ -59,6 +68,7 @@ struct stream_group {
     struct id_tree pending; /* of struct stream_pending */
     struct id_tree nacked;  /* of struct stream_nacked, in the order of XNACK */
     struct delivery_index *deliveries; /* NULL until stream_group_deliveries() builds it */
+    struct deleted_prefix deleted;
     struct stream_consumer **consumers,
         **numbered; /* by name; by number, with NULL for a free one */
     uint32_t consumer_count, number_count;
@@ -71,6 +81,9 @@ struct stream_groups {
     uint32_t count;
     struct stream_group *at[]; /* by name */
 };
+
+/* Call it when the ID of a deleted entry may be used again. */
+void stream_groups_forget_deleted(struct stream_groups *groups);
 
 static inline uint32_t stream_groups_count(const struct stream_groups *groups) {
     return groups == NULL ? 0 : groups->count;

@@ -4,6 +4,7 @@
 
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_read.h"
@@ -159,6 +160,78 @@ Test(stream_features, a_blocked_claim_runs_when_an_entry_becomes_idle) {
         {"%next", ":1900"},
         {"%now 1900", "+"},
         {"%expire 9", ":0 12<nil*"},
+    };
+    RUN_CASES(cases);
+}
+
+/* The work of one XADD that wakes five clients, behind `count` deleted pending entries. */
+static uint64_t work_of_waking_claims(int count) {
+    static const char *const lines[] = {"XGROUP CREATE s g 0 MKSTREAM"};
+    struct fixture *fixture = fixture_after(lines, COUNT_OF(lines));
+    fixture_set_checks(fixture, false);
+    for (int i = 1; i <= count; i++)
+        (void)fixture_format(fixture, "XADD s %d a 1", i);
+    (void)fixture_run(fixture, "XREADGROUP GROUP g c STREAMS s >");
+    for (int i = 1; i <= count / 2; i++)
+        cr_assert_str_eq(fixture_format(fixture, "XNACK s g FAIL IDS 1 %d", i), ":1");
+    (void)fixture_run(fixture, "XTRIM s MAXLEN 0");
+    (void)fixture_run(fixture, "%now 2000");
+    for (int client = 12; client <= 16; client++) {
+        (void)fixture_format(fixture, "%%client %d", client);
+        (void)fixture_run(fixture, "XREADGROUP GROUP g d BLOCK 0 CLAIM 100 STREAMS s >");
+    }
+    (void)fixture_run(fixture, "%client 11");
+    uint64_t before = work_done(fixture_storages(fixture));
+    cr_expect_not_null(strstr(fixture_run(fixture, "XADD s 9999 a 1"), " 12<"));
+    uint64_t work = work_done(fixture_storages(fixture)) - before;
+    fixture_destroy(fixture);
+    return work;
+}
+
+Test(stream_features, blocked_claims_do_not_rescan_deleted_entries) {
+    cr_expect_eq(work_of_waking_claims(1000), work_of_waking_claims(10));
+}
+
+/* After XSETID, XCLAIM or XNACK, a live entry lies where only deleted ones were. */
+Test(stream_features, a_blocked_claim_finds_an_entry_among_deleted_ones) {
+    static const struct fixture_case cases[] = {
+        {"%level 9", "+"},
+        THREE_ENTRIES,
+        {"XREADGROUP GROUP g c STREAMS s >", NULL},
+        {"XTRIM s MAXLEN 0", ":3"},
+        {"%now 2000", "+"},
+        {"XREADGROUP GROUP g d BLOCK 0 CLAIM 100 STREAMS s >", NULL},
+        {"%client 12", "+"},
+        {"XSETID s 1", "+OK"},
+        {"XADD s 2 a 2", "\"2-0\" 11<[[\"s\", [[" ENTRY(2) ", :1000, :1]]]]"},
+        {"XREADGROUP GROUP g d BLOCK 0 CLAIM 100 STREAMS s >", NULL},
+        {"%client 11", "+"},
+        {"XCLAIM s g c 0 2 IDLE 1500 JUSTID",
+         "[\"2-0\"] 12<[[\"s\", [[" ENTRY(2) ", :1500, :2]]]]"},
+        {"XNACK s g FAIL IDS 1 1", ":1"},
+        {"XREADGROUP GROUP g d BLOCK 0 CLAIM 100 STREAMS s >", NULL},
+        {"%client 12", "+"},
+        {"XACK s g 1", ":1"},
+        {"XNACK s g FAIL IDS 1 2", ":1 11<[[\"s\", [[" ENTRY(2) ", :2000, :3]]]]"},
+    };
+    RUN_CASES(cases);
+}
+
+Test(stream_features, a_deleted_entry_that_is_not_idle_enough_sets_the_retry_time) {
+    static const struct fixture_case cases[] = {
+        {"%level 9", "+"},
+        THREE_ENTRIES,
+        {"XREADGROUP GROUP g c COUNT 1 STREAMS s >", NULL},
+        {"%now 1200", "+"},
+        {"XREADGROUP GROUP g c STREAMS s >", NULL},
+        {"XTRIM s MAXLEN 0", ":3"},
+        {"XREADGROUP GROUP g d BLOCK 0 CLAIM 500 STREAMS s >", NULL},
+        {"%client 12", "+"},
+        {"%now 1300", "+"},
+        {"XREADGROUP GROUP g e BLOCK 0 CLAIM 50 STREAMS s >", NULL},
+        {"%client 13", "+"},
+        {"XNACK s g FAIL IDS 1 3", ":1"},
+        {"%next", ":1500"},
     };
     RUN_CASES(cases);
 }

@@ -93,6 +93,7 @@ static void delete_all(struct command_call *call, const struct deletion *deletio
 static void run_deletion(struct command_call *call, bool acknowledges) {
     struct deletion deletion = {0};
     bool wrong_type = false;
+    if (acknowledges) stream_note_lookup(call, 1);
     deletion.stream = stream_open(call, 1, &wrong_type);
     if (wrong_type || !parse_deletion(call, acknowledges ? 3 : 2, &deletion)) return;
     if (acknowledges && deletion.stream != NULL)

@@ -123,6 +123,11 @@ struct stream_group *stream_open_group(struct command_call *call, struct stream 
     return group;
 }
 
+void stream_note_lookup(struct command_call *call, uint32_t at) {
+    if (call->serves == NULL && command_has_level(call, LEVEL_OF_REPLICATION))
+        keyspace_note_source(call, call->args[at]);
+}
+
 struct stream *stream_create_at(struct command_call *call, uint32_t at) {
     struct stream *stream = stream_create();
     idmp_apply_settings(call->storages, stream);

@@ -43,6 +43,8 @@ struct stream *stream_open(struct command_call *call, uint32_t at, bool *wrong_t
 struct stream *stream_open_existing(struct command_call *call, uint32_t at);
 /* The group of args[1] that args[2] names; NULL after an error reply. */
 struct stream_group *stream_open_group(struct command_call *call, struct stream **stream);
+/* Sends the keymiss event of a write command that looks its key up as a read does in Redis. */
+void stream_note_lookup(struct command_call *call, uint32_t at);
 /* A new one at args[at], which is absent. */
 struct stream *stream_create_at(struct command_call *call, uint32_t at);
 /* The group's consumer of this name, which comes to be if need be. */

@@ -190,6 +190,7 @@ static void run_xack(struct command_call *call) {
     bool wrong_type = false;
     int64_t removed = 0;
     struct stream_id *ids = NULL;
+    stream_note_lookup(call, 1);
     const struct stream *stream = stream_open(call, 1, &wrong_type);
     if (wrong_type) return;
     struct stream_group *group =
@@ -427,6 +428,7 @@ static void claim_ids(struct command_call *call, struct claim *claim, const stru
 static void run_xclaim(struct command_call *call) {
     struct claim claim = {.delivered_ms = call->now_ms, .deliveries = -1};
     struct stream_id last = stream_id_min;
+    stream_note_lookup(call, 1);
     claim.group = stream_open_group(call, &claim.stream);
     if (claim.group == NULL ||
         !parse_min_idle(call, "ERR Invalid min-idle-time argument for XCLAIM", &claim))
@@ -511,6 +513,7 @@ static void run_xautoclaim(struct command_call *call) {
     struct xautoclaim wanted = {.claim = {.delivered_ms = call->now_ms, .deliveries = -1},
                                 .count = 100};
     struct buffer entries = {0};
+    stream_note_lookup(call, 1);
     if (!parse_xautoclaim(call, &wanted)) return;
     wanted.claim.group = stream_open_group(call, &wanted.claim.stream);
     if (wanted.claim.group == NULL) return;

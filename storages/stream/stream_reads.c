@@ -192,6 +192,7 @@ static bool open_source(struct command_call *call, const struct reading *reading
     bool wrong_type = false;
     uint32_t at = reading->first + index;
     *source = (struct source){.key = call->args[at]};
+    if (reading->by_group) stream_note_lookup(call, at);
     source->stream = stream_open(call, at, &wrong_type);
     if (wrong_type) return false;
     if (reading->by_group && !open_group(call, reading, source)) return false;

@@ -12,6 +12,7 @@
 #include "storages/stream/idmp.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"
+#include "storages/structures/event_classes.h"
 #include "tests/unit/storages_fixture.h"
 
 #define REDIS_8                                                                                    \
@@ -87,6 +88,38 @@ Test(stream_features, the_setting_can_be_switched_both_ways) {
                                 "[\"name\", \"old\", \"pending\", :3, \"idle\", :10]]"},
     };
     RUN_CASES(cases);
+}
+
+/* As Redis 7.0 and 8.8 do; neither sends one for XGROUP, XNACK or XDELEX. */
+Test(stream_features, group_commands_send_keymiss_from_level_10) {
+    static const struct {
+        const char *line;
+        bool sends;
+    } commands[] = {
+        {"XREADGROUP GROUP g c STREAMS s t > >", true},
+        {"XACK s g 1", true},
+        {"XACKDEL s g IDS 1 1", true},
+        {"XCLAIM s g c 0 1", true},
+        {"XAUTOCLAIM s g c wrong 0", true},
+        {"XGROUP DESTROY s g", false},
+        {"XNACK s g FAIL IDS 1 1", false},
+        {"XDELEX s IDS 1 1", false},
+    };
+    static const char *const lines[] = {"%client 12", "SUBSCRIBE __keyevent@0__:keymiss",
+                                        "%client 11"};
+    struct fixture *fixture = fixture_after(lines, COUNT_OF(lines));
+    cr_assert_str_eq(
+        fixture_format(fixture, "RAFT SET notify-keyspace-events %d", EVENTS_BY_NAME | EVENT_MISS),
+        "+OK");
+    for (int level = 9; level <= 10; level++) {
+        if (level == 10) (void)fixture_run(fixture, "%level 10");
+        for (size_t i = 0; i < COUNT_OF(commands); i++) {
+            const char *answer = fixture_run(fixture, commands[i].line);
+            cr_expect_eq(strstr(answer, "keymiss\", \"s\"") != NULL,
+                         level == 10 && commands[i].sends, "%s: %s", commands[i].line, answer);
+        }
+    }
+    fixture_destroy(fixture);
 }
 
 Test(stream_features, blocked_readers_follow_the_setting) {

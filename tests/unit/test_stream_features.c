@@ -1,7 +1,9 @@
 /* What Redis 7.2 to 8.8 added to streams. The corpus compares replies with Redis 8.8; these tests
  * cover what depends on time, blocking, the feature level, the setting, and files. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
+#include "base/random.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
@@ -267,6 +269,66 @@ Test(stream_features, a_deleted_entry_that_is_not_idle_enough_sets_the_retry_tim
         {"%next", ":1500"},
     };
     RUN_CASES(cases);
+}
+
+/* Each # becomes a digit from 1 to 9. */
+static void draw_claim_line(struct random *random, char line[static 80]) {
+    static const char *const patterns[] = {
+        "XADD s 0-* a 1",
+        "XADD s 0-* a 1",
+        "XADD s 0-* a 1",
+        "XDEL s 0-# 0-#",
+        "XTRIM s MAXLEN #",
+        "XTRIM s MAXLEN 0",
+        "XSETID s 0-#",
+        "XGROUP SETID s g 0",
+        "XACK s g 0-#",
+        "XNACK s g FAIL IDS 2 0-# 0-#",
+        "XCLAIM s g c 0 0-# 0-# 0-# IDLE #00 FORCE",
+        "XREADGROUP GROUP g c STREAMS s >",
+        "XREADGROUP GROUP g d COUNT 1 BLOCK #00 CLAIM #0 STREAMS s >",
+        "XREADGROUP GROUP g d BLOCK #00 CLAIM # STREAMS s >",
+        "XREADGROUP GROUP g d BLOCK #00 CLAIM 0 STREAMS s >",
+    };
+    snprintf(line, 80, "%s", patterns[random_below(random, COUNT_OF(patterns))]);
+    for (char *at = line; (at = strchr(at, '#')) != NULL;)
+        *at = (char)('1' + random_below(random, 9));
+}
+
+/* The second fixture loses the cache before each line, as a restarted node does. */
+static void run_with_and_without_cache(struct fixture *const *pair, const char *line,
+                                       uint64_t seed) {
+    stream_groups_forget_deleted(stream_of(pair[1])->groups);
+    const char *with = fixture_run(pair[0], line), *without = fixture_run(pair[1], line);
+    cr_assert_str_eq(with, without, "seed %llu: %s", (unsigned long long)seed, line);
+}
+
+Test(stream_features, the_cache_of_deleted_entries_changes_no_result) {
+    static const char *const lines[] = {"XGROUP CREATE s g 0 MKSTREAM"};
+    for (uint64_t seed = 0; seed < 100; seed++) {
+        struct fixture *pair[2];
+        struct random random;
+        char line[80];
+        random_init(&random, seed);
+        for (int i = 0; i < 2; i++) {
+            pair[i] = fixture_after(lines, COUNT_OF(lines));
+            fixture_set_checks(pair[i], false);
+        }
+        for (int step = 0, now_ms = 1000; step < 200; step++) {
+            now_ms += 10 * (int)random_below(&random, 3);
+            snprintf(line, sizeof(line), "%%now %d", now_ms);
+            run_with_and_without_cache(pair, line, seed);
+            run_with_and_without_cache(pair, "%expire 9", seed);
+            snprintf(line, sizeof(line), "%%client %d", 11 + step % 9);
+            run_with_and_without_cache(pair, line, seed);
+            run_with_and_without_cache(pair, "%gone", seed);
+            draw_claim_line(&random, line);
+            run_with_and_without_cache(pair, line, seed);
+            run_with_and_without_cache(pair, "%next", seed);
+        }
+        for (int i = 0; i < 2; i++)
+            fixture_destroy(pair[i]);
+    }
 }
 
 Test(stream_features, xnack_and_xclaim_wake_a_blocked_claim) {

@@ -2,7 +2,6 @@
 #include "src/server/startup_check.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -14,9 +13,14 @@
 #include "src/server/net/credentials.h"
 
 static bool can_create(const char *path) {
-    char copy[PATH_MAX];
-    snprintf(copy, sizeof(copy), "%s", path);
-    return access(dirname(copy), W_OK | X_OK) == 0;
+    size_t size = strlen(path);
+    while (size > 0 && path[size - 1] == '/')
+        size--;
+    while (size > 0 && path[size - 1] != '/')
+        size--;
+    char parent[PATH_MAX];
+    snprintf(parent, sizeof(parent), "%.*s.", (int)size, path);
+    return access(parent, W_OK | X_OK) == 0;
 }
 
 /* A start would create a missing directory. Relative paths count from it. */

@@ -383,6 +383,11 @@ Test(replica_driver, says_that_it_waits_for_its_cluster, .init = begin, .fini = 
     expect_loading(wait_to_be_founded, "-LOADING the cluster is being founded: it waits for all "
                                        "nodes of --cluster\r\n");
     client = replica_box_client(&box, 1);
+    replica_set_joining(box.replicas[1], true);
+    box_client_send(&box, client, "GET a\r\n");
+    replica_tick(box.replicas[1], replica_box_moment(&box, 1));
+    cr_expect(box_client_expect(
+        &box, client, "-LOADING this node waits to be let into its cluster (--join)\r\n"));
     replica_found(box.replicas[1], &last_config);
     cr_assert(replica_box_settle(&box));
     ask("SET a 1\r\n", "+OK\r\n");

@@ -2,7 +2,9 @@
 #include "storages/command/command_docs.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/generic/dump_commands.h"
+#include "storages/generic/effects_commands.h"
 #include "storages/generic/eviction.h"
+#include "storages/generic/feed_commands.h"
 #include "storages/generic/keys.h"
 #include "storages/generic/metadata_commands.h"
 #include "storages/generic/settings_commands.h"
@@ -57,6 +59,8 @@ static const struct command_family *const families[] = {
     &set_family,
     &settings_family,
     &eviction_family, /* after its container */
+    &effects_family,
+    &feed_family,
     &sort_family,
     &sorted_set_algebra_family,
     &sorted_set_family,
@@ -77,6 +81,7 @@ static const struct storages_catalog catalog = {
     .type_count = COUNT_OF(types),
     .families = families,
     .family_count = COUNT_OF(families),
+    .append_to_feeds = feed_append_changes,
 };
 
 struct storages *storages_create(uint64_t hash_seed) {

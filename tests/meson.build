@@ -44,6 +44,9 @@ if get_option('tests') and not get_option('fuzzing')
     'deferral': [replica],
     'dump': [storages],
     'value_digest': [storages],
+    'backlog': [storages],
+    'effects': [storages],
+    'feeds': [storages],
     'emitter': [storages],
     'event_channels': [replica],
     'eviction': [storages],
@@ -114,7 +117,7 @@ if get_option('tests') and not get_option('fuzzing')
     'watch': [replica],
   }
   # What a test has besides its own file.
-  command_lines = ['unit/storages_fixture.c', 'unit/view_box.c']
+  command_lines = ['unit/storages_fixture.c', 'unit/view_box.c', 'unit/feed_model.c', 'unit/shadow.c']
   unit_sources = {
     'accounts': command_lines,
     'appends': ['simulator/appends.c'],
@@ -136,6 +139,8 @@ if get_option('tests') and not get_option('fuzzing')
     'dump': command_lines,
     'value_digest': command_lines,
     'costs': ['bench/cost_box.c', 'bench/cost_cases.c'],
+    'effects': command_lines,
+    'feeds': command_lines,
     'emitter': command_lines,
     'event_channels': ['unit/replica_box.c', 'simulator/disk.c'],
     'eviction': command_lines,

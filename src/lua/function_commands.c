@@ -5,6 +5,7 @@
 #include "src/lua/script_commands.h"
 #include "src/lua/vm/shebang.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_dump.h"
 #include "storages/scripts/scripts.h"
@@ -222,6 +223,17 @@ static bool restore_all(struct restoring *restoring, struct bytes dump, struct r
 }
 
 /* Everything or nothing. */
+/* With the lowest payload version, which every replica accepts. */
+static void emit_restore(struct command_call *call, struct bytes libraries, const char *policy) {
+    if (!effects_are_on(call->storages)) return;
+    struct buffer payload = {0};
+    buffer_append_bytes(&payload, libraries);
+    dump_seal(&payload);
+    EFFECT(call, BYTES("function"), BYTES("restore"), buffer_bytes(&payload),
+           bytes_of_text(policy));
+    buffer_clear(&payload);
+}
+
 static void run_restore(struct command_call *call) {
     static const char *const policies[] = {"append", "replace", "flush"};
     enum { APPEND, REPLACE, FLUSH, NONE };
@@ -252,6 +264,7 @@ static void run_restore(struct command_call *call) {
                       library_text(libraries_at(present, i)));
     functions_follow(&restoring.functions, runner->engine, &restoring.all);
     if (restore_all(&restoring, dump, call->reply)) {
+        emit_restore(call, dump, policies[policy]);
         if (policy == FLUSH) storages_flush_libraries(call->storages);
         for (uint32_t i = 0; i < libraries_count(&restoring.restored); i++)
             storages_put_library(call->storages, library_name(libraries_at(&restoring.restored, i)),
@@ -401,6 +414,7 @@ static const struct command function_commands[] = {
      .run = run_fcall,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
      .writes_with = "",
      .may_write = fcall_may_write,
      .likely_reads = fcall_likely_reads,
@@ -421,6 +435,7 @@ static const struct command function_commands[] = {
      .run = run_fcall,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
      .writes_with = "",
      .level = LEVEL_OF_SCRIPTS,
      .flags = CALL_FLAGS | COMMAND_READONLY,
@@ -447,6 +462,7 @@ static const struct command function_commands[] = {
      .run = run_load,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_UNLESS_FAILED,
      .level = LEVEL_OF_SCRIPTS,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_NOSCRIPT,
      .categories = "scripting",
@@ -461,6 +477,7 @@ static const struct command function_commands[] = {
      .run = run_delete,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_UNLESS_FAILED,
      .level = LEVEL_OF_SCRIPTS,
      .flags = COMMAND_WRITE | COMMAND_NOSCRIPT,
      .categories = "scripting",
@@ -475,6 +492,7 @@ static const struct command function_commands[] = {
      .run = run_flush,
      .arity = -2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_UNLESS_FAILED,
      .level = LEVEL_OF_SCRIPTS,
      .flags = COMMAND_WRITE | COMMAND_NOSCRIPT,
      .categories = "scripting",
@@ -489,6 +507,7 @@ static const struct command function_commands[] = {
      .run = run_restore,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_UNLESS_FAILED,
      .level = LEVEL_OF_SCRIPTS,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_NOSCRIPT,
      .categories = "scripting",

@@ -18,6 +18,8 @@ static int64_t next_tick_ms(const struct replica *replica) {
     /* DEBUG SET-ACTIVE-EXPIRE 0 holds back keys only. During a pause, next_ms omits fields too. */
     int64_t wait_ms = waiters_next_deadline_ms(storages_waiters(replica->storages));
     int64_t field_ms = field_schedule_next_ms(replica->storages);
+    int64_t effects_ms = storages_effects_deadline_ms(replica->storages);
+    if (effects_ms < wait_ms) wait_ms = effects_ms;
     return field_ms >= next_ms && field_ms < wait_ms ? field_ms : wait_ms;
 }
 

@@ -128,6 +128,7 @@ static void add_row(struct command_registry *registry, const struct command *com
     struct bytes name = bytes_of_text(command->name);
     CHECK(name.size > 0 && name.size <= NAME_MAX_SIZE);
     CHECK(command->id > 0 && command->id < COMMAND_IDS && registry->ids[command->id] == 0);
+    CHECK(command->place != COMMAND_LOG || command->effect != EFFECT_UNDECLARED);
     uint32_t number = registry->count++;
     registry->rows[number] = command;
     registry->called[number] = name;

@@ -71,6 +71,17 @@ enum command_growth {
     GROWTH_MOVES,        /* it moves data between keys: later copies of them may be larger */
 };
 
+/* What makes a Redis replica repeat a command of the log (docs/internals/effects.md). */
+enum command_effect {
+    EFFECT_UNDECLARED, /* the registry refuses such a row */
+    EFFECT_NONE,       /* it changes nothing that Redis replicates, except through its calls */
+    /* The command itself, if it changed a key and its function emitted nothing else. */
+    EFFECT_AS_GIVEN,
+    EFFECT_AS_GIVEN_TO_REDIS_8, /* likewise, but only Redis 8.8 can apply it */
+    EFFECT_UNLESS_FAILED,       /* the command itself, unless it replied with an error */
+    EFFECT_OWN,                 /* only what its function emits (keyspace/changes.h) */
+};
+
 /* Key positions as in Redis's legacy triple: first 0 means no keys; last -1 the last argument.
  * numkeys_at: the position of a key count (ZUNION style), 0 if none; `step` applies to its keys.
  * behind: words, looked for from `list_from` on, each of which may have one more key behind it
@@ -173,6 +184,7 @@ struct command {
     /* EXEC: from LEVEL_OF_REDIS_8 on it accepts conditions on keys (exec_condition.h). */
     bool takes_conditions;
     enum command_place place;
+    enum command_effect effect; /* LOG only */
     /* LOG only: the words, one of which among its arguments makes it write; "" if it reads, and at
      * most finds something to be stored (command_call.to_be_logged); NULL if it always may write.
      * Without such a word it runs as a READ, unless it is in a group. */

@@ -36,7 +36,14 @@ struct backlog *effects_backlog(struct effects *effects);
 /* repl-backlog-size; raised to BACKLOG_SIZE_MIN, which is also the default. */
 void effects_set_backlog_size(struct effects *effects, uint64_t size);
 
-/* --- in the apply only, outside of transactions ----------------------------------------------- */
+/* For tests, which must detect them. */
+enum effects_bug {
+    EFFECTS_BUG_NO_DEL_IN_FIND = 1 << 0,     /* a write meets an expired key silently */
+    EFFECTS_BUG_NO_EFFECT_IN_SERVE = 1 << 1, /* serving a blocked client emits nothing */
+};
+void effects_inject_bugs(struct effects *effects, unsigned bugs);
+
+/* --- in the apply only; inside a transaction, the effects so far become one of their own ------ */
 
 struct effects_timing {
     int64_t ttl_ms;  /* repl-backlog-ttl; 0: effects never end by themselves */

@@ -41,7 +41,7 @@ const char *effects_need_text(enum effects_need need);
 bool effects_continue_from(const struct effects_state *state, struct bytes id, uint64_t offset);
 
 /* The value of the AUX field RDB_AUX_EFFECTS, which a snapshot has among its first fields while
- * effects are on. It is followed by Redis's `repl-stream-db`, which a replica needs to continue
+ * effects are on. It follows Redis's `repl-stream-db`, which a replica needs to continue
  * after the file: a converted file must keep that field. */
 #define RDB_AUX_EFFECTS "hamok-effects"
 void effects_state_print(const struct effects_state *state, struct buffer *out);

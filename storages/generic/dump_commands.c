@@ -2,7 +2,9 @@
  * sealed (rdb_dump.h). */
 #include "storages/generic/dump_commands.h"
 
+#include "storages/generic/restore_effect.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/expiry.h"
@@ -72,7 +74,9 @@ static bool parse_deadline(struct command_call *call, bool is_date, struct deadl
 
 /* The key would be gone at once. */
 static void delete_instead(struct command_call *call) {
-    if (keyspace_delete(call, call->args[1])) keyspace_changed(call, call->args[1], "del", 0);
+    if (!keyspace_delete(call, call->args[1])) return;
+    keyspace_changed(call, call->args[1], "del", 0);
+    EFFECT(call, BYTES("DEL"), call->args[1]);
 }
 
 static void note_use(struct command_call *call, struct bytes key,
@@ -111,6 +115,10 @@ static void run_restore(struct command_call *call) {
         return;
     }
     work_add(call->storages, cost_of_restore(call->storages, item, dump.size));
+    if (!restore_effect_is_affordable(call, item)) {
+        keyspace_release(call->storages, item);
+        return;
+    }
     if (deadline.at_ms >= 0 && expiry_has_passed(call, deadline)) {
         keyspace_release(call->storages, item);
         delete_instead(call);
@@ -121,6 +129,7 @@ static void run_restore(struct command_call *call) {
         keyspace_changed(call, key, "restore", 0);
         events_tell_overwritten(call->storages, call->db, key, before, after);
         note_use(call, key, &restoring);
+        restore_effect(call);
     }
     reply_ok(call->reply);
 }
@@ -163,6 +172,7 @@ static const struct command commands[] = {
      .growth = GROWTH_UNPACKS,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -179,6 +189,7 @@ static const struct command commands[] = {
      .growth = GROWTH_UNPACKS,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_ASKING,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_ASKING | COMMAND_INTERNAL,
      .keys = {.first = 1, .last = 1, .step = 1},

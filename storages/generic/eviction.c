@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -45,9 +46,10 @@ static uint64_t merit_of(const struct storages *storages, const struct item *ite
     return 0; /* at random: as they were drawn */
 }
 
-static bool may_go(const struct storages *storages, const struct item *item) {
-    return item != NULL && (!eviction_is_volatile(storages->settings.maxmemory_policy) ||
-                            (item->flags & ITEM_DEADLINE) != 0);
+static bool may_go(const struct storages *storages, uint8_t db, const struct item *item) {
+    if (item == NULL || feeds_find(&storages->feeds, db, item_key_span(item)) >= 0) return false;
+    return !eviction_is_volatile(storages->settings.maxmemory_policy) ||
+           (item->flags & ITEM_DEADLINE) != 0;
 }
 
 /* Still there, and with the merit that it has by now. */
@@ -55,7 +57,7 @@ static bool refresh(const struct storages *storages, struct victim *victim) {
     const struct table *table = storages->databases[victim->db].table;
     if (victim->position >= table_span(table)) return false;
     const struct item *item = table_at(table, victim->position);
-    if (!may_go(storages, item) || name_hash(item) != victim->hash) return false;
+    if (!may_go(storages, victim->db, item) || name_hash(item) != victim->hash) return false;
     victim->merit = merit_of(storages, item);
     return true;
 }
@@ -94,7 +96,7 @@ static void add_draws(struct eviction *eviction, struct storages *storages, unsi
     const struct table *table = storages->databases[db].table;
     for (uint32_t i = 0; i < draws; i++) {
         const struct item *item = draw(storages, db);
-        if (!may_go(storages, item)) continue;
+        if (!may_go(storages, (uint8_t)db, item)) continue;
         uint64_t hash = table_hash(table, item_key_span(item));
         eviction->victims[eviction->count++] =
             (struct victim){.position = table_position(table, item, hash),
@@ -280,13 +282,15 @@ bool eviction_hear_uses(struct storages *storages, struct bytes uses) {
 /* Positions stay as they are until the unit ends. */
 static bool evict(struct command_call *call, const char *name) {
     struct item *item = find_named(call->storages, name);
-    if (!may_go(call->storages, item)) return false;
+    if (!may_go(call->storages, (uint8_t)name[0], item)) return false;
     call->db = (uint8_t)name[0];
     call->storages->statistics.evicted_keys++;
     keyspace_changed(call, item_key_span(item), "evicted", 0);
     struct meter *meter = &call->storages->meter; /* It cannot measure keys named by position. */
     if (meter->is_active) meter->growth -= (int64_t)keyspace_logical_size(call->storages, item);
+    EFFECT(call, BYTES("DEL"), item_key_span(item));
     keyspace_delete_item(call, item);
+    if (changes_are_tracked(call->storages) && !call->in_group) changes_commit(call->storages);
     return true;
 }
 
@@ -310,6 +314,7 @@ static const struct command commands[] = {
      .run = run_evict,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_EVICTION,
      .flags = COMMAND_WRITE | COMMAND_ADMIN | COMMAND_NOSCRIPT,
      .group = "server",

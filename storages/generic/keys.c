@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "storages/generic/object_encoding.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/expiry.h"
@@ -341,9 +342,11 @@ static void expire(struct command_call *call, struct expiry_unit unit) {
     if (expiry_has_passed(call, deadline)) {
         keyspace_delete_item(call, item);
         keyspace_changed(call, key, "del", 0);
+        EFFECT(call, BYTES("DEL"), key);
     } else {
         keyspace_set_deadline(call, item, deadline);
         keyspace_changed(call, key, "expire", (uint64_t)deadline.at_ms);
+        EFFECT(call, BYTES("PEXPIREAT"), key, EFFECT_EXPIRY(call, deadline));
     }
 }
 
@@ -559,6 +562,7 @@ static const struct command commands[] = {
      .run = run_del,
      .arity = -2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_flags = "RM DELETE",
@@ -577,6 +581,7 @@ static const struct command commands[] = {
      .run = run_del,
      .arity = -2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_flags = "RM DELETE",
@@ -656,6 +661,7 @@ static const struct command commands[] = {
      .growth = GROWTH_MOVES,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_flags = "RW ACCESS DELETE; OW UPDATE",
@@ -671,6 +677,7 @@ static const struct command commands[] = {
      .growth = GROWTH_MOVES,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_flags = "RW ACCESS DELETE; OW INSERT",
@@ -725,6 +732,7 @@ static const struct command commands[] = {
      .run = run_flushdb,
      .arity = -1,
      .place = COMMAND_LOG,
+     .effect = EFFECT_UNLESS_FAILED,
      .flags = COMMAND_WRITE,
      .categories = "keyspace dangerous",
      .tips = "request_policy:all_shards response_policy:all_succeeded",
@@ -738,6 +746,7 @@ static const struct command commands[] = {
      .run = run_flushall,
      .arity = -1,
      .place = COMMAND_LOG,
+     .effect = EFFECT_UNLESS_FAILED,
      .flags = COMMAND_WRITE,
      .categories = "keyspace dangerous",
      .tips = "request_policy:all_shards response_policy:all_succeeded",
@@ -751,6 +760,7 @@ static const struct command commands[] = {
      .run = run_expire,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW UPDATE",
@@ -765,6 +775,7 @@ static const struct command commands[] = {
      .run = run_pexpire,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW UPDATE",
@@ -779,6 +790,7 @@ static const struct command commands[] = {
      .run = run_expireat,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW UPDATE",
@@ -794,6 +806,7 @@ static const struct command commands[] = {
      .run = run_pexpireat,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW UPDATE",
@@ -871,6 +884,7 @@ static const struct command commands[] = {
      .run = run_persist,
      .arity = 2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW UPDATE",
@@ -1006,6 +1020,7 @@ static const struct command commands[] = {
      .growth = GROWTH_COPIES,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_flags = "RO ACCESS; OW UPDATE",
@@ -1022,6 +1037,7 @@ static const struct command commands[] = {
      .growth = GROWTH_MOVES,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE",
@@ -1037,6 +1053,7 @@ static const struct command commands[] = {
      .growth = GROWTH_MOVES,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_UNLESS_FAILED,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .categories = "keyspace dangerous",
      .group = "server",

@@ -73,6 +73,7 @@ static const struct command commands[] = {
      .run = run_setmeta,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
      .level = LEVEL_OF_REDIS_8,
      .flags = COMMAND_PUBSUB | COMMAND_DENYOOM | COMMAND_NOSCRIPT | COMMAND_STALE,
      .group = "pubsub",

@@ -148,6 +148,7 @@ static const struct command settings_commands[] = {
      .run = run_set,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_IGNORES_PAUSE,
      .group = "server",
      .since = "7.0.0",

@@ -11,6 +11,7 @@
 #include "base/sort.h"
 #include "storages/acl/users.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
@@ -338,6 +339,18 @@ static bool put_results(const struct sorting *sorting, uint32_t first, uint32_t 
     return true;
 }
 
+/* Redis may order equal elements differently, so a replica gets the result. */
+static void emit_result(struct command_call *call, struct bytes key, const struct queue *queue) {
+    if (!effects_are_on(call->storages)) return;
+    EFFECT(call, BYTES("DEL"), key);
+    struct effects *effects = effect_open(call, 2 + queue_size(queue));
+    effect_add(effects, BYTES("RPUSH"));
+    effect_add(effects, key);
+    for (struct queue_cursor at = queue_seek(queue, 0); at.block != NULL;
+         queue_cursor_step(&at, QUEUE_TAIL))
+        effect_add(effects, queue_cursor_item(&at));
+}
+
 static void store_results(const struct sorting *sorting, uint32_t first, uint32_t end) {
     struct command_call *call = sorting->call;
     struct bytes key = call->args[sorting->store_at];
@@ -352,9 +365,13 @@ static void store_results(const struct sorting *sorting, uint32_t first, uint32_
         uint64_t digest = queue_digest(queue);
         keyspace_put(call, key, ITEM_QUEUE, queue);
         keyspace_changed(call, key, "sortstore", digest);
+        emit_result(call, key, queue);
     } else {
         queue_destroy(queue);
-        if (keyspace_delete(call, key)) keyspace_changed(call, key, "del", 0);
+        if (keyspace_delete(call, key)) {
+            keyspace_changed(call, key, "del", 0);
+            EFFECT(call, BYTES("DEL"), key);
+        }
     }
     reply_integer(call->reply, (int64_t)size);
 }
@@ -425,6 +442,7 @@ static const struct command commands[] = {
      .arity = -2,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .writes_with = "STORE",
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_MOVABLEKEYS,
      .keys = {.first = 1,

@@ -7,6 +7,7 @@
 struct command_family;
 struct item_class;
 struct rdb_codec;
+struct storages;
 
 struct storages_type {
     const struct item_class *class; /* NULL for strings, whose bytes are stored in the item */
@@ -18,4 +19,5 @@ struct storages_catalog {
     size_t type_count;
     const struct command_family *const *families;
     size_t family_count;
+    void (*append_to_feeds)(struct storages *storages); /* the changes in storages.feeds */
 };

@@ -6,6 +6,7 @@
  * the item in its position. An item that grows may move in memory: item_moved() then tells the
  * table and the heap of deadlines. */
 #include "base/hash.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/field_schedule.h"
@@ -84,6 +85,16 @@ void keyspace_note_source(struct command_call *call, struct bytes key) {
     if (item == NULL || keyspace_has_expired(call->storages, item)) signal_miss(call, key);
 }
 
+/* A replica expires nothing by itself. So a write that treats an expired key as absent deletes it,
+ * and the DEL precedes the write's own effect. Reads run on one node only, and emit nothing. */
+static __attribute__((noinline, cold)) void meet_expired(struct command_call *call,
+                                                         struct item *item) {
+    struct storages *storages = call->storages;
+    if (call->command->effect <= EFFECT_NONE || call->only_reads) return;
+    if (storages->effects.injected_bugs & EFFECTS_BUG_NO_DEL_IN_FIND) return;
+    keyspace_expire_item(storages, call->db, item);
+}
+
 static inline struct item *find(struct command_call *call, struct bytes key, bool is_signalled) {
     struct storages_statistics *statistics = &call->storages->statistics;
     const struct table *table = call_database(call)->table;
@@ -92,7 +103,10 @@ static inline struct item *find(struct command_call *call, struct bytes key, boo
     struct item *item = position == TABLE_NONE ? NULL : table_at(table, position);
     if (item == NULL && UNLIKELY(call->storages->meter.dry_run != NULL))
         return forecast_find_original(call, key);
-    if (item != NULL && !keyspace_item_is_live(call, item)) item = NULL;
+    if (item != NULL && !keyspace_item_is_live(call, item)) {
+        if (effects_are_on(call->storages)) meet_expired(call, item);
+        item = NULL;
+    }
     if (may_change && item != NULL) table_touch(table, position);
     if (item != NULL && !call->command->looks_only && !call->no_touch)
         key_usage_note(&call->storages->access, item);
@@ -245,8 +259,15 @@ static void unlink_item(struct storages *storages, uint8_t db, struct item *item
     mix_change(storages, change, db, position);
 }
 
+/* Before the value of a string changes or goes. */
+static inline void note_old_string(struct storages *storages, uint8_t db, const struct item *item) {
+    if (UNLIKELY(storages->feeds.count > 0) && item_type_of(item) == ITEM_RECORD)
+        changes_note_old_string(storages, db, item_key_span(item), item);
+}
+
 static void delete_item(struct storages *storages, uint8_t db, struct item *item,
                         enum change change) {
+    if (change == CHANGE_DELETE) note_old_string(storages, db, item);
     unlink_item(storages, db, item, change);
     keyspace_release(storages, item);
 }
@@ -255,6 +276,7 @@ static void delete_item(struct storages *storages, uint8_t db, struct item *item
 static void note_expired(struct storages *storages, uint8_t db, const struct item *item) {
     storages->statistics.expired_keys++;
     keyspace_signal(storages, db, item_key_span(item), "expired");
+    if (changes_are_tracked(storages)) changes_note_expired(storages, db, item);
 }
 
 void keyspace_expire_item(struct storages *storages, uint8_t db, struct item *item) {
@@ -269,6 +291,7 @@ void keyspace_expire_item(struct storages *storages, uint8_t db, struct item *it
 
 void keyspace_delete_emptied(struct storages *storages, uint8_t db, struct item *item) {
     keyspace_signal(storages, db, item_key_span(item), "del");
+    if (changes_are_tracked(storages)) changes_note_key(storages, db, item_key_span(item), "del");
     delete_item(storages, db, item, CHANGE_DELETE);
 }
 
@@ -362,12 +385,14 @@ static struct item *item_moved(struct database *database, const struct item *old
 
 struct item *keyspace_set_text(struct command_call *call, struct item *item, struct bytes value,
                                enum item_text kind) {
+    note_old_string(call->storages, call->db, item);
     release_text(call->storages, item);
     struct item *old = item;
     return item_moved(call_database(call), old, item_set_text(item, value, kind));
 }
 
 struct item *keyspace_set_integer(struct command_call *call, struct item *item, int64_t value) {
+    note_old_string(call->storages, call->db, item);
     release_text(call->storages, item);
     struct item *old = item;
     return item_moved(call_database(call), old, item_set_integer(item, value));
@@ -375,6 +400,7 @@ struct item *keyspace_set_integer(struct command_call *call, struct item *item, 
 
 struct item *keyspace_edit_text(struct command_call *call, struct item *item, size_t size,
                                 struct text_range range, char **text) {
+    note_old_string(call->storages, call->db, item);
     struct view *view = call->storages->view;
     struct item *old = item;
     size_t old_size = item->flags & ITEM_INTEGER ? 0 : item_text(item).size;
@@ -401,6 +427,8 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
     uint64_t hash = hash_key(call, key);
     uint32_t position = table_find_hashed(database->table, key, hash);
     if (position == TABLE_NONE) {
+        if (UNLIKELY(storages->feeds.count > 0))
+            changes_note_old_string(storages, call->db, key, NULL);
         struct item *item = item_create_record(key, value, 0);
         key_usage_begin(&storages->access, item);
         position = table_add_hashed(database->table, item, hash);
@@ -417,6 +445,8 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
     } else if (UNLIKELY(storages->listening)) {
         events_tell_overwritten(storages, call->db, key, item_type_of(item), ITEM_RECORD);
     }
+    if (UNLIKELY(storages->feeds.count > 0))
+        changes_note_old_string(storages, call->db, key, expired ? NULL : item);
     mix_change(storages, CHANGE_REPLACE, call->db, position);
     if (LIKELY(!call->no_touch)) key_usage_note(&storages->access, item);
     if (item_type_of(item) == ITEM_RECORD) {
@@ -562,6 +592,7 @@ void keyspace_flush(struct command_call *call, uint8_t db) {
     mix_change(storages, CHANGE_FLUSH, db, table_size(database->table));
     if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_flush(&storages->touches, db);
     if (database->table != storages->no_keys) detach_database(storages, db);
+    changes_note_database(storages, db, "flushdb");
     if (UNLIKELY(storages->is_waited_for)) waiters_note_database(storages, db);
 }
 
@@ -582,6 +613,8 @@ void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b) {
     database_set_swap(&storages->with_field_deadlines, a, b);
     database_set_swap(&storages->unit_databases, a, b);
     swap_noted(storages, a, b);
+    changes_note_database(storages, a, "swapdb");
+    changes_note_database(storages, b, "swapdb");
     mix_change(storages, CHANGE_SWAP, a, b);
     if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_swap(&storages->touches, a, b);
     if (UNLIKELY(storages->is_waited_for)) {
@@ -605,6 +638,7 @@ void keyspace_changed(struct command_call *call, struct bytes key, const char *e
                       uint64_t detail) {
     struct storages *storages = call->storages;
     if (UNLIKELY(storages->listening | storages->tells_changes)) tell_changed(call, key, event);
+    if (changes_are_tracked(storages)) changes_note_event(call, key, event);
     uint64_t what = (uint64_t)call->command->id << 16 | (uint64_t)call->db << 8 | (uint8_t)event[0];
     if (UNLIKELY(storages->level < LEVEL_OF_TOUCHES)) {
         storages_mix_digest(storages, hash_chain(hash_bytes(key, what), detail));
@@ -632,6 +666,7 @@ void keyspace_changed_within(struct command_call *call, struct bytes key, const 
                              uint64_t detail) {
     struct storages *storages = call->storages;
     keyspace_signal(storages, call->db, key, event);
+    if (changes_are_tracked(storages)) changes_note_event(call, key, event);
     uint64_t what = (uint64_t)call->command->id << 16 | (uint64_t)call->db << 8 | (uint8_t)event[0];
     storages_mix_digest(storages, hash_chain(hash_bytes(key, what), detail));
 }

@@ -38,6 +38,8 @@ uint64_t storages_digest_begin(const struct storages *storages) {
     digest = source_state_digest(&storages->source, digest);
     if (storages->script_time_us != 0)
         digest = hash_chain(digest, (uint64_t)storages->script_time_us);
+    digest = effects_state_digest(&storages->effects.state, digest);
+    digest = feeds_digest(&storages->feeds, digest);
     digest = scripts_digest(&storages->scripts, digest);
     digest = libraries_digest(&storages->libraries, digest);
     return hash_chain(digest, (uint64_t)storages->now_ms);

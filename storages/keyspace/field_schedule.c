@@ -2,6 +2,7 @@
 #include "storages/keyspace/field_schedule.h"
 
 #include "base/hash.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -135,6 +136,8 @@ void field_schedule_note_expired(struct storages *storages, uint8_t db, struct i
     uint64_t key_hash = watch_ring_hash(db, key);
     storages->statistics.expired_fields += expired.count;
     keyspace_signal(storages, db, key, "hexpired");
+    if (changes_are_tracked(storages))
+        changes_note_expired_fields(storages, db, key, expired.count, buffer_bytes(&names->fields));
     subkeys_publish(storages, db, key, "hexpired", names);
     if (storages->tells_changes) outbox_note(&storages->outbox, LETTER_CHANGED, key, 0, 0);
     if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_change(&storages->touches, key_hash);
@@ -149,7 +152,7 @@ static uint64_t expire_kind(struct storages *storages, bool is_date, uint64_t *b
     struct deadline now = {storages->now_ms, false};
     struct deadline until =
         is_date ? (struct deadline){storages_wall_ms(storages, now), true} : now;
-    uint64_t count = 0;
+    uint64_t count = 0, began = storages->work.done;
     while (*budget > 0) {
         struct first_hash first = first_hash(storages, is_date);
         if (first.place == NULL || first.log_ms > storages->now_ms) break;
@@ -157,10 +160,13 @@ static uint64_t expire_kind(struct storages *storages, bool is_date, uint64_t *b
         struct table *table = storages->databases[first.db].table;
         if (storages->view != NULL) table_touch(table, table_find(table, item_key_span(item)));
         struct subkeys names = subkeys_init(&storages->settings);
+        names.is_enabled |= effects_are_on(storages);
+        names.feeds = changes_feeds_of(storages, first.db, item_key_span(item));
         struct expired_fields expired =
             hash_class(storages)->expire(item_value(item), until, budget, &names);
         field_schedule_note_expired(storages, first.db, item, expired, &names);
         count += expired.count;
+        if (changes_are_tracked(storages) && !changes_commit_expiry(storages, began)) *budget = 0;
     }
     return count;
 }

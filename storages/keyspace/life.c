@@ -94,6 +94,7 @@ struct storages *storages_create_with(const struct storages_catalog *catalog, ui
         storages->databases[db].table = storages->no_keys;
     struct emitter_observer observer = {event_channel_publish_subscription, storages};
     storages->emitter = emitter_create(&storages->rolling_digest, hash_seed, observer);
+    effects_init(&storages->effects, &storages->rolling_digest, &storages->now_ms);
     storages->waiters = waiters_create(storages);
     storages->followers = waiters_create(storages);
     return storages;
@@ -127,6 +128,8 @@ void storages_destroy(struct storages *storages) {
     waiters_destroy(storages->waiters);
     waiters_destroy(storages->followers);
     outbox_clear(&storages->outbox);
+    effects_clear(&storages->effects);
+    feeds_clear(&storages->feeds);
     watch_ring_clear(&storages->touches);
     scripts_clear(&storages->scripts);
     libraries_clear(&storages->libraries);
@@ -304,6 +307,8 @@ static void check_item(const struct storages *storages, const struct item *item)
 void storages_check(struct storages *storages) {
     CHECK(database_set_is_empty(&storages->unit_databases));
     CHECK(table_span(storages->no_keys) == 0);
+    CHECK(storages->effects.phase == ENCODER_IDLE);
+    CHECK(storages->feeds.changes.size == 0);
     emitter_check(storages->emitter);
     waiters_check(storages->waiters);
     waiters_check(storages->followers);

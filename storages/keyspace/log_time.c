@@ -1,4 +1,5 @@
 /* log_time.c: log time, its offset to wall time, and the expiry of keys. See storages.h. */
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/script_clock.h"
 #include "storages/keyspace/state.h"
@@ -60,9 +61,19 @@ static struct item *first_to_expire(const struct storages *storages, struct data
     return first;
 }
 
+/* A pause keeps the replication offset still, and so does a change of roles with a source. */
+static bool tends_effects(const struct storages *storages) {
+    return effects_are_on(storages) && storages->pause.mode == PAUSE_NONE &&
+           !source_is_followed(&storages->source);
+}
+
+int64_t storages_effects_deadline_ms(const struct storages *storages) {
+    return tends_effects(storages) ? effects_next_deadline_ms(&storages->effects) : INT64_MAX;
+}
+
 /* All spans that are due come before all dates. */
 uint64_t storages_expire(struct storages *storages, uint64_t max) {
-    uint64_t expired = 0;
+    uint64_t expired = 0, began = storages->work.done;
     if (UNLIKELY(storages->is_waited_for)) waiters_time_out(storages->waiters, storages->now_ms);
     pause_tend(&storages->pause, storages->now_ms);
     if (UNLIKELY(storages->pause.mode != PAUSE_NONE || source_is_followed(&storages->source)))
@@ -75,10 +86,13 @@ uint64_t storages_expire(struct storages *storages, uint64_t max) {
         if (item == NULL || storages_log_ms(storages, item_deadline(item)) > storages->now_ms)
             break;
         keyspace_expire_item(storages, db, item);
+        if (changes_are_tracked(storages) && !changes_commit_expiry(storages, began))
+            max = expired + 1;
     }
     storages->statistics.expired_keys_active += expired;
     expired += field_schedule_expire(storages, max - expired);
     storages_unit_end(storages);
+    if (tends_effects(storages)) effects_tend(&storages->effects);
     return expired;
 }
 
@@ -94,6 +108,8 @@ int64_t storages_next_deadline_ms(const struct storages *storages) {
     int64_t span_ms = span == NULL ? INT64_MAX : item_expiry(span)->deadline_ms;
     int64_t date_ms = date == NULL ? INT64_MAX : storages_log_ms(storages, item_deadline(date));
     int64_t field_ms = field_schedule_next_ms(storages);
+    int64_t effects_ms = storages_effects_deadline_ms(storages);
+    if (effects_ms < span_ms) span_ms = effects_ms;
     if (wait_ms < span_ms) span_ms = wait_ms;
     if (field_ms < span_ms) span_ms = field_ms;
     return span_ms < date_ms ? span_ms : date_ms;

@@ -1,6 +1,7 @@
 storages_sources += files(
   'accounts.c',
   'allowance.c',
+  'changes.c',
   'compatibility.c',
   'costs.c',
   'databases.c',

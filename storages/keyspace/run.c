@@ -1,6 +1,7 @@
 /* run.c: prefetches keys, runs a command and ends a command or transaction. See storages.h. */
 #include "base/hash.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
@@ -65,7 +66,10 @@ void storages_run(struct command_call *call) {
     }
     uint64_t began = storages->work.command_began = storages->work.done;
     size_t mark = call->reply->out == NULL ? 0 : call->reply->out->size;
-    meter_run(&storages->meter, call);
+    if (changes_are_tracked(storages))
+        changes_run(call);
+    else
+        meter_run(&storages->meter, call);
     if (UNLIKELY(storages->work.is_refused)) work_reply_refusal(call, mark);
     if (call->command->place != COMMAND_LOG || call->only_reads) return;
     if (!call->in_group) storages_unit_end(storages);
@@ -113,6 +117,7 @@ static inline void fill_holes(struct storages *storages) {
 }
 
 void storages_unit_end(struct storages *storages) {
+    if (changes_are_tracked(storages)) changes_commit(storages);
     if (UNLIKELY(storages->unit_serves)) waiters_serve(storages);
     fill_holes(storages);
     storages->work.unit_messages = 0;

@@ -4,6 +4,8 @@
 
 #include "base/table.h"
 #include "storages/acl/users.h"
+#include "storages/effects/encoder.h"
+#include "storages/effects/feeds.h"
 #include "storages/emitter/outbox.h"
 #include "storages/keyspace/catalog.h"
 #include "storages/keyspace/deadlines.h"
@@ -89,6 +91,11 @@ struct storages {
     void *engine; /* runs scripts; node-local */
     void (*destroy_engine)(void *engine);
     struct work work;
+    struct effects effects;
+    struct feeds feeds;
+    /* For changes.c: calls of keyspace_changed(); whether the command has called effect_open(). */
+    uint64_t change_count;
+    bool has_own_effect;
     struct storages_settings settings;
     struct key_usage access;
     bool runs_source; /* inside storages_run_from_source() */

@@ -46,6 +46,8 @@ uint64_t storages_expire(struct storages *storages, uint64_t max);
 /* The earliest deadline of all keys, fields and waiters in log time, INT64_MAX if none: the
  * leader's tick timer. */
 int64_t storages_next_deadline_ms(const struct storages *storages);
+/* The part of it that is due to the replication stream's next PING or its end (effects.h). */
+int64_t storages_effects_deadline_ms(const struct storages *storages);
 
 /* --- running ------------------------------------------------------------------------------- */
 

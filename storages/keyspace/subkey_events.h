@@ -8,9 +8,12 @@
 #include "storages/structures/event_classes.h"
 #include "storages/structures/settings.h"
 
+struct feeds;
+
 /* The fields of one event. */
 struct subkeys {
-    bool is_enabled;
+    bool is_enabled;      /* also set by a command that needs the fields for its effect */
+    struct feeds *feeds;  /* changes_feeds_of() the hash */
     struct buffer fields; /* each is a 32-bit size followed by its bytes */
 };
 

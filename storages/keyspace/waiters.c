@@ -11,6 +11,7 @@
 #include "base/table.h"
 #include "storages/acl/users.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -519,6 +520,21 @@ void waiters_move(struct waiters *waiters, struct storages *storages) {
     note_who_waits(storages);
 }
 
+/* As in Redis, the effects of each served client follow those of the unit that woke it. */
+static void run_served(struct command_call *call) {
+    struct storages *storages = call->storages;
+    if (!changes_are_tracked(storages) || call->only_reads) {
+        meter_run(&storages->meter, call);
+        return;
+    }
+    bool is_on = storages->effects.state.is_on;
+    if (storages->effects.injected_bugs & EFFECTS_BUG_NO_EFFECT_IN_SERVE)
+        storages->effects.state.is_on = false;
+    changes_run(call);
+    storages->effects.state.is_on = is_on;
+    changes_commit(storages);
+}
+
 /* The waiter's command runs once more. Its client hears the answer before it hears of what the
  * command has changed. False: there is no answer yet, since those before it left nothing. */
 static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes key) {
@@ -544,7 +560,7 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
         .serves = &key,
         .undo = waiter->is_deaf ? &undo : NULL,
     };
-    meter_run(&waiters->storages->meter, &call);
+    run_served(&call);
     memory_release(args);
     if (call.is_parked) {
         buffer_clear(&text);

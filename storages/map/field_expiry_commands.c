@@ -2,8 +2,10 @@
  *
  * Each write parses all its arguments, removes the due fields that it names, and only then looks at
  * the hash (map_access.h). A deadline that has already passed deletes the field, as HDEL does. */
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/field_arguments.h"
+#include "storages/map/map_effects.h"
 
 /* The per-field replies of HEXPIRE, HPERSIST and HTTL. */
 enum field_reply {
@@ -29,12 +31,18 @@ struct changes {
 static bool begin_write(struct map_write *write, const struct field_request *request) {
     uint64_t lookups = (uint64_t)request->fields.count + request->expected.count;
     if (!work_try(write->call, lookups * cost_of_map_lookup(write->map))) return false;
+    write->changed.is_enabled |= effects_are_on(write->call->storages);
     map_write_expire(write, request->expected);
     map_write_expire(write, request->fields);
     return true;
 }
 
-static void end_write(struct map_write *write, struct changes changes) {
+/* At most one of the counts is positive, and write->changed has those fields. */
+static void end_write(struct map_write *write, const struct field_request *request,
+                      struct changes changes) {
+    if (changes.set > 0) map_effect_deadline(write, changes.set, request->deadline);
+    if (changes.removed > 0) map_effect_deadline(write, changes.removed, no_deadline);
+    if (changes.deleted > 0) map_effect_delete(write, changes.deleted);
     if (changes.set > 0) map_write_changed(write, "hexpire", changes.set);
     if (changes.removed > 0) map_write_changed(write, "hpersist", changes.removed);
     if (changes.deleted > 0) map_write_changed(write, "hdel", changes.deleted);
@@ -52,6 +60,12 @@ static bool conditions_hold(const struct storages *storages, const struct field_
     return (request->conditions & IF_NO_DEADLINE) == 0;
 }
 
+static void note_new_deadline(struct map_write *write, struct bytes field) {
+    subkeys_add(&write->changed, field);
+    if (UNLIKELY(write->changed.feeds != NULL))
+        feeds_add_element(write->changed.feeds, (struct feed_element){.field = feed_value(field)});
+}
+
 /* Sets or removes the deadline of one field, as the request says. */
 static enum field_reply change_deadline(struct map_write *write,
                                         const struct field_request *request, struct bytes field,
@@ -62,7 +76,7 @@ static enum field_reply change_deadline(struct map_write *write,
     if (request->expiry == FIELD_EXPIRY_REMOVE) {
         if (old.at_ms < 0) return FIELD_HAS_NO_DEADLINE;
         map_write_set_deadline(write, position, no_deadline);
-        subkeys_add(&write->changed, field);
+        note_new_deadline(write, field);
         changes->removed++;
         return FIELD_CHANGED;
     }
@@ -72,7 +86,7 @@ static enum field_reply change_deadline(struct map_write *write,
         return FIELD_DELETED;
     }
     map_write_set_deadline(write, position, request->deadline);
-    subkeys_add(&write->changed, field);
+    note_new_deadline(write, field);
     changes->set++;
     return FIELD_CHANGED;
 }
@@ -85,7 +99,7 @@ static void change_deadlines(struct map_write *write, const struct field_request
         struct bytes field = field_list_at(request->fields, i);
         reply_integer(write->call->reply, change_deadline(write, request, field, &changes));
     }
-    end_write(write, changes);
+    end_write(write, request, changes);
 }
 
 static void expire(struct command_call *call, struct expiry_unit unit) {
@@ -179,7 +193,7 @@ static void run_hgetex(struct command_call *call) {
         if (request.expiry != FIELD_EXPIRY_UNSTATED)
             (void)change_deadline(&write, &request, field, &changes);
     }
-    end_write(&write, changes);
+    end_write(&write, &request, changes);
 }
 
 /* The value that follows a field among the arguments. */
@@ -220,14 +234,15 @@ static void set_values(struct map_write *write, const struct field_request *requ
     for (uint32_t i = 0; i < fields.count; i++)
         added += map_write_set(write, field_list_at(fields, i), value_at(fields, i),
                                keeps_deadlines ? NULL : &request->deadline);
+    if (!has_passed) map_effect_set(write, fields, keeps_deadlines);
     map_write_changed(write, "hset", added);
 
     struct changes changes = {.set = expires && !has_passed ? fields.count : 0};
     for (uint32_t i = 0; i < changes.set; i++)
-        subkeys_add(&write->changed, field_list_at(fields, i));
+        note_new_deadline(write, field_list_at(fields, i));
     for (uint32_t i = 0; has_passed && i < fields.count; i++)
         changes.deleted += map_write_delete(write, field_list_at(fields, i));
-    end_write(write, changes);
+    end_write(write, request, changes);
 }
 
 static void run_hsetex(struct command_call *call) {
@@ -253,7 +268,7 @@ static void run_hgetdel(struct command_call *call) {
         map_reply_value(call, is_allowed ? write.map : NULL, field);
         if (is_allowed) changes.deleted += map_write_delete(&write, field);
     }
-    end_write(&write, changes);
+    end_write(&write, &request, changes);
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */
@@ -261,7 +276,8 @@ static void run_hgetdel(struct command_call *call) {
 #define FIELD_COMMAND                                                                              \
     .level = LEVEL_OF_REDIS_8, .keys = {.first = 1, .last = 1, .step = 1}, .categories = "hash",   \
     .group = "hash", .complexity = "O(N) for N fields"
-#define FIELD_WRITE FIELD_COMMAND, .place = COMMAND_LOG, .flags = COMMAND_WRITE | COMMAND_FAST
+#define FIELD_WRITE                                                                                \
+    FIELD_COMMAND, .place = COMMAND_LOG, .effect = EFFECT_OWN, .flags = COMMAND_WRITE | COMMAND_FAST
 #define DEADLINE_WRITE FIELD_WRITE, .key_flags = "RW UPDATE", .since = "7.4.0"
 #define DEADLINE_READ                                                                              \
     FIELD_COMMAND, .arity = -5, .place = COMMAND_READ, .flags = COMMAND_READONLY | COMMAND_FAST,   \
@@ -351,6 +367,7 @@ static const struct command commands[] = {
      FIELD_COMMAND,
      .arity = -6,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .key_flags = "RW UPDATE",
      .since = "8.0.0",

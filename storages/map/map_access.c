@@ -2,6 +2,7 @@
 #include "storages/map/map_access.h"
 
 #include "base/hash.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/map_internal.h"
@@ -55,6 +56,7 @@ bool map_write_open(struct map_write *write, struct command_call *call) {
     struct item *item = keyspace_find_typed(call, call->args[1], ITEM_MAP, &wrong_type);
     *write = (struct map_write){call, item, item == NULL ? NULL : item_value(item),
                                 subkeys_init(storages_settings(call->storages))};
+    write->changed.feeds = changes_feeds_of(call->storages, call->db, call->args[1]);
     return !wrong_type;
 }
 
@@ -65,6 +67,7 @@ static void note_holes(const struct map_write *write) {
 static void expire_fields(struct map_write *write, struct field_list fields) {
     struct command_call *call = write->call;
     struct expired_fields expired = {0};
+    write->changed.is_enabled |= effects_are_on(call->storages);
     work_add(call->storages, fields.count * cost_of_map_lookup(write->map));
     for (uint32_t i = 0; i < fields.count; i++) {
         struct bytes field = field_list_at(fields, i);
@@ -96,6 +99,18 @@ static void note_deadline(const struct map_write *write, struct deadline deadlin
     storages_mix_digest(write->call->storages, map_deadline_code(deadline));
 }
 
+/* Before the field is set to `value`, or deleted if that is absent. */
+static __attribute__((noinline)) void report_to_feeds(const struct map_write *write,
+                                                      struct bytes field, struct feed_value value) {
+    struct feed_element element = {.field = feed_value(field), .new = value};
+    char scratch[NUMBER_TEXT_MAX];
+    struct bytes old;
+    work_add(write->call->storages, cost_of_map_lookup(write->map));
+    bool exists = map_get(write->map, field, &old, scratch);
+    if (exists) element.old = feed_value(old);
+    if (exists || value.form != FEED_ABSENT) feeds_add_element(write->changed.feeds, element);
+}
+
 bool map_write_set(struct map_write *write, struct bytes field, struct bytes value,
                    const struct deadline *deadline) {
     struct storages *storages = write->call->storages;
@@ -107,6 +122,7 @@ bool map_write_set(struct map_write *write, struct bytes field, struct bytes val
     bool has_deadlines = map_is_extended(map) || (deadline != NULL && deadline->at_ms >= 0);
     work_add(storages, COST_INSERT + cost_of_map_lookup(map));
     if (has_deadlines && deadline != NULL) note_deadline(write, *deadline);
+    if (UNLIKELY(write->changed.feeds != NULL)) report_to_feeds(write, field, feed_value(value));
     bool added = has_deadlines ? map_set_with_deadline(map, field, value, &limits, deadline)
                                : map_set(map, field, value, &limits);
     if (was_packed && !map_is_packed(map))
@@ -125,6 +141,8 @@ bool map_write_delete(struct map_write *write, struct bytes field) {
     if (map == NULL || map_size(map) == 0) return false;
     struct storages *storages = write->call->storages;
     work_add(storages, cost_of_map_lookup(map));
+    if (UNLIKELY(write->changed.feeds != NULL))
+        report_to_feeds(write, field, (struct feed_value){0});
     if (!map_delete(map, field, write->call->in_group)) return false;
     work_add(storages, COST_INSERT + (map_is_extended(map) ? cost_of_map_deadline(map) : 0));
     subkeys_add(&write->changed, field);

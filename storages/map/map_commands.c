@@ -7,6 +7,7 @@
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/map_access.h"
+#include "storages/map/map_effects.h"
 #include "storages/structures/settings.h"
 
 /* --- opening and closing ------------------------------------------------------------------- */
@@ -154,6 +155,8 @@ static void run_hincrbyfloat(struct command_call *call) {
     text = bytes_of(printed, number_print_long_double(printed, value));
     work_add(call->storages, COST_LONG_DOUBLE + text.size * COST_VISIT);
     map_write_set(&write, call->args[2], text, NULL);
+    const struct bytes pair[] = {call->args[2], text};
+    map_effect_set(&write, (struct field_list){pair, .count = 1, .step = 2}, true);
     changed(&write, "hincrbyfloat", hash_bytes(text, 0));
     reply_bulk(call->reply, text);
 }
@@ -461,6 +464,7 @@ static const struct command commands[] = {
      .run = run_hset,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 2,
@@ -477,6 +481,7 @@ static const struct command commands[] = {
      .run = run_hsetnx,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 2,
@@ -520,6 +525,7 @@ static const struct command commands[] = {
      .run = run_hmset,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 2,
@@ -610,6 +616,7 @@ static const struct command commands[] = {
      .run = run_hdel,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 2,
@@ -625,6 +632,7 @@ static const struct command commands[] = {
      .run = run_hincrby,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 2,
@@ -640,6 +648,7 @@ static const struct command commands[] = {
      .run = run_hincrbyfloat,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 2,

@@ -5,6 +5,7 @@
  * move. An open snapshot reads an entry's deadline when the entry is touched, so the table changes
  * or is touched before the tree changes. */
 #include "base/table.h"
+#include "storages/effects/feeds.h"
 #include "storages/keyspace/subkey_events.h"
 #include "storages/map/map_internal.h"
 
@@ -234,6 +235,13 @@ static bool is_due(struct deadline deadline, struct deadline until) {
            deadline.at_ms <= until.at_ms;
 }
 
+static void note_expired(struct subkeys *names, const struct map_pair *pair) {
+    subkeys_add(names, pair->field);
+    if (names->feeds == NULL) return;
+    feeds_add_element(names->feeds, (struct feed_element){.field = feed_value(pair->field),
+                                                          .old = feed_value(pair->value)});
+}
+
 /* From the end, where a deletion moves the least. */
 static uint32_t expire_packed(struct map *map, struct deadline until, uint64_t *budget,
                               struct subkeys *names) {
@@ -243,7 +251,7 @@ static uint32_t expire_packed(struct map *map, struct deadline until, uint64_t *
         if (!is_due(map_deadline_at(map, position), until) || !map_at(map, position, &pair))
             continue;
         spend(budget, PACKED_FIELD_EFFORT + map_size(map) / PACKED_FIELDS_PER_EFFORT);
-        subkeys_add(names, pair.field);
+        note_expired(names, &pair);
         remove_code(map, position);
         count += map_delete(map_pairs(map), pair.field, false);
     }
@@ -259,7 +267,10 @@ static uint32_t expire_table(struct map *map, struct deadline until, uint64_t *b
         if (!is_due(deadline_of_code(earliest), until)) break;
         uint32_t position = deadline_tree_earliest_position(map->tree, until.is_date);
         spend(budget, TABLE_FIELD_EFFORT);
-        subkeys_add(names, entry_field(table_at(map_pairs(map)->table, position)));
+        struct map_pair pair;
+        bool exists = map_at(map, position, &pair);
+        CHECK(exists);
+        note_expired(names, &pair);
         delete_entry(map, position, false);
     }
     return count;

@@ -6,6 +6,7 @@ storages_sources += files(
   'map_commands.c',
   'map_costs.c',
   'map_deadlines.c',
+  'map_effects.c',
   'rdb_map.c',
   'rdb_map_deadlines.c',
 )

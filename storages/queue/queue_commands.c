@@ -5,6 +5,7 @@
 #include "storages/queue/queue_commands.h"
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
@@ -78,6 +79,9 @@ static void push(struct command_call *call, enum queue_end end, bool only_existi
         if (!queue_accepts(call, call->args[i])) return;
     if (opened.item == NULL) queue_create_at(call, &opened);
     queue_push_all(opened.queue, end, call->args + 2, call->count - 2, queue_limit_for(call));
+    struct feeds *feeds = changes_feeds_of(call->storages, call->db, opened.key);
+    for (uint32_t i = 2; feeds != NULL && i < call->count; i++)
+        feeds_add_element(feeds, (struct feed_element){.new = feed_value(call->args[i])});
     queue_note_change(call, &opened, queue_push_event(end), call->args[call->count - 1]);
     reply_integer(call->reply, (int64_t)queue_size(opened.queue));
 }
@@ -329,6 +333,8 @@ static void run_lrem(struct command_call *call) {
     work_add(call->storages, units + removed * COST_INSERT);
     if (removed > 0) {
         queue_note_change(call, &opened, "lrem", call->args[3]);
+        if (wanted == INT64_MIN) /* Redis 8 refuses this count. */
+            EFFECT(call, BYTES("lrem"), opened.key, BYTES("0"), call->args[3]);
         queue_delete_if_empty(call, &opened);
     }
     reply_integer(call->reply, (int64_t)removed);
@@ -436,6 +442,7 @@ static const struct command queue_commands[] = {
      .run = run_lpush,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW INSERT",
@@ -451,6 +458,7 @@ static const struct command queue_commands[] = {
      .run = run_rpush,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW INSERT",
@@ -466,6 +474,7 @@ static const struct command queue_commands[] = {
      .run = run_lpushx,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW INSERT",
@@ -481,6 +490,7 @@ static const struct command queue_commands[] = {
      .run = run_rpushx,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW INSERT",
@@ -525,6 +535,7 @@ static const struct command queue_commands[] = {
      .run = run_lset,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW UPDATE",
@@ -556,6 +567,7 @@ static const struct command queue_commands[] = {
      .run = run_ltrim,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW DELETE",
@@ -570,6 +582,7 @@ static const struct command queue_commands[] = {
      .run = run_lrem,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW DELETE",
@@ -585,6 +598,7 @@ static const struct command queue_commands[] = {
      .run = run_linsert,
      .arity = 5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW INSERT",

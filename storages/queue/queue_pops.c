@@ -1,5 +1,6 @@
 /* queue_pops.c: the commands that take items from queues, and those that wait for them. */
 #include "base/hash.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/queue/queue_commands.h"
@@ -40,7 +41,9 @@ static void pop_one(struct command_call *call, const struct opened_queue *opened
     undo_begin(call, opened, end);
     undo_add(call, item);
     uint64_t hash = hash_bytes(item, 0);
+    changes_note_element(call, opened->key, (struct feed_element){.old = feed_value(item)});
     queue_drop(opened->queue, end, 1);
+    EFFECT(call, bytes_of_text(pop_event(end)), opened->key);
     keyspace_changed(call, opened->key, pop_event(end),
                      hash_chain(queue_size(opened->queue), hash));
     queue_delete_if_empty(call, opened);
@@ -56,13 +59,16 @@ static void pop_many(struct command_call *call, const struct opened_queue *opene
     struct queue_cursor cursor = queue_seek(opened->queue, end == QUEUE_HEAD ? 0 : size - 1);
     enum queue_end inwards = end == QUEUE_HEAD ? QUEUE_TAIL : QUEUE_HEAD;
     uint64_t hash = 0;
+    struct feeds *feeds = changes_feeds_of(call->storages, call->db, opened->key);
     for (uint64_t i = 0; i < popped; i++) {
         struct bytes item = queue_cursor_item(&cursor);
         reply_bulk(call->reply, item);
+        if (feeds != NULL) feeds_add_element(feeds, (struct feed_element){.old = feed_value(item)});
         if (i + 1 == popped) hash = hash_bytes(item, 0);
         queue_cursor_step(&cursor, inwards);
     }
     queue_drop(opened->queue, end, popped);
+    EFFECT(call, bytes_of_text(pop_event(end)), opened->key, EFFECT_INTEGER((int64_t)popped));
     keyspace_changed(call, opened->key, pop_event(end),
                      hash_chain(queue_size(opened->queue), hash));
     queue_delete_if_empty(call, opened);
@@ -159,11 +165,14 @@ static void run_lmpop(struct command_call *call) {
 
 /* --- moving -------------------------------------------------------------------------------- */
 
+/* Also reports the element for the pop's event, which comes next. */
 static void push_moved(struct command_call *call, struct opened_queue *target, enum queue_end to,
                        struct bytes item) {
     if (target->item == NULL) queue_create_at(call, target);
     queue_push(target->queue, to, item, queue_limit_for(call));
+    changes_note_element(call, target->key, (struct feed_element){.new = feed_value(item)});
     queue_note_change(call, target, queue_push_event(to), item);
+    changes_note_element(call, call->args[1], (struct feed_element){.old = feed_value(item)});
 }
 
 static void move(struct command_call *call, enum queue_end from, enum queue_end to) {
@@ -193,6 +202,10 @@ static void move(struct command_call *call, enum queue_end from, enum queue_end 
     }
     keyspace_changed(call, source.key, pop_event(from), hash_chain(queue_size(source.queue), hash));
     queue_delete_if_empty(call, &source);
+    if (call->count > 4) /* LMOVE and BLMOVE */
+        EFFECT(call, BYTES("lmove"), source.key, target.key, call->args[3], call->args[4]);
+    else
+        EFFECT(call, BYTES("rpoplpush"), source.key, target.key);
 }
 
 static void run_lmove(struct command_call *call) {
@@ -262,6 +275,7 @@ static const struct command commands[] = {
      .run = run_lpop,
      .arity = -2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS DELETE",
@@ -276,6 +290,7 @@ static const struct command commands[] = {
      .run = run_rpop,
      .arity = -2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS DELETE",
@@ -291,6 +306,7 @@ static const struct command commands[] = {
      .growth = GROWTH_MOVES,
      .arity = 5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_flags = "RW ACCESS DELETE; RW INSERT",
@@ -307,6 +323,7 @@ static const struct command commands[] = {
      .growth = GROWTH_MOVES,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_flags = "RW ACCESS DELETE; RW INSERT",
@@ -323,6 +340,7 @@ static const struct command commands[] = {
      .run = run_lmpop,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_MOVABLEKEYS,
      .keys = {.first = 0, .last = 0, .step = 0, .numkeys_at = 1},
      .key_flags = "RW ACCESS DELETE",
@@ -338,6 +356,7 @@ static const struct command commands[] = {
      .run = run_blpop,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_QUEUE,
      .flags = COMMAND_WRITE | COMMAND_NOSCRIPT | COMMAND_BLOCKING,
@@ -354,6 +373,7 @@ static const struct command commands[] = {
      .run = run_brpop,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_QUEUE,
      .flags = COMMAND_WRITE | COMMAND_NOSCRIPT | COMMAND_BLOCKING,
@@ -371,6 +391,7 @@ static const struct command commands[] = {
      .growth = GROWTH_MOVES,
      .arity = 6,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_QUEUE,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_NOSCRIPT | COMMAND_BLOCKING,
@@ -390,6 +411,7 @@ static const struct command commands[] = {
      .growth = GROWTH_MOVES,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_QUEUE,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_NOSCRIPT | COMMAND_BLOCKING,
@@ -409,6 +431,7 @@ static const struct command commands[] = {
      .run = run_blmpop,
      .arity = -5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_QUEUE,
      .flags = COMMAND_WRITE | COMMAND_BLOCKING | COMMAND_MOVABLEKEYS,

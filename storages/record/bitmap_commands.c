@@ -320,15 +320,21 @@ static uint64_t cost_of_bitop(const struct command_call *call, uint64_t combined
     return 4 * COST_KEY + cost_of_bytes(combined) + 2 * cost_of_new_bytes(size);
 }
 
-static void store_result(struct command_call *call, struct bytes result) {
+/* Redis 7.0 lacks the operations from BIT_DIFF on, so their effect is the result. */
+static void store_result(struct command_call *call, enum bit_operation operation,
+                         struct bytes result) {
     struct bytes key = call->args[2];
+    bool has_changed = true;
     if (result.size > 0) {
         struct item *item = keyspace_put_record(call, key, BYTES(""), false);
         keyspace_set_text(call, item, result, ITEM_TEXT_RAW);
         keyspace_changed(call, key, "set", result.size);
     } else if (keyspace_delete(call, key)) {
         keyspace_changed(call, key, "del", 0);
+    } else {
+        has_changed = false;
     }
+    if (has_changed && operation >= BIT_DIFF) record_effect(call, key);
     reply_integer(call->reply, (int64_t)result.size);
 }
 
@@ -350,7 +356,7 @@ static void run_bitop(struct command_call *call) {
     if (!work_try(call, cost_of_bitop(call, combined, size))) return;
     char *result = memory_allocate(size);
     combine_sources(call, operation, result, size);
-    store_result(call, bytes_of(result, size));
+    store_result(call, operation, bytes_of(result, size));
     memory_release(result);
 }
 
@@ -572,6 +578,7 @@ static const struct command commands[] = {
      .arity = 4,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE",
@@ -635,6 +642,7 @@ static const struct command commands[] = {
      .arity = -4,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 2, .last = -1, .step = 1},
      .key_flags = "OW UPDATE;RO ACCESS",
@@ -651,6 +659,7 @@ static const struct command commands[] = {
      .arity = -2,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .writes_with = "SET INCRBY",
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 1, .step = 1},

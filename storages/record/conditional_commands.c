@@ -24,6 +24,7 @@ static void delete_if(struct command_call *call, struct item *item,
     if (deletes) {
         keyspace_delete_item(call, item);
         keyspace_changed(call, call->args[1], "del", 0);
+        record_effect(call, call->args[1]);
     }
     reply_integer(call->reply, deletes);
 }
@@ -125,6 +126,7 @@ static void run_msetex(struct command_call *call) {
         struct item *item = keyspace_put_record(call, key, value, keep_deadline);
         if (deadline.at_ms >= 0) record_set_deadline(call, key, item, deadline);
         keyspace_changed(call, key, "set", record_value_detail(value)); /* Redis's order */
+        record_effect(call, key);
     }
     reply_integer(call->reply, 1);
 }
@@ -138,6 +140,7 @@ static const struct command commands[] = {
      .arity = -2,
      .level = LEVEL_OF_REDIS_8,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW DELETE VARIABLE_FLAGS",
@@ -153,6 +156,7 @@ static const struct command commands[] = {
      .arity = 3,
      .level = LEVEL_OF_REDIS_8,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS DELETE",
@@ -184,6 +188,7 @@ static const struct command commands[] = {
      .arity = -4,
      .level = LEVEL_OF_REDIS_8,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_MOVABLEKEYS,
      .keys = {.numkeys_at = 1, .step = 2},
      .key_flags = "OW UPDATE",

@@ -96,6 +96,8 @@ static void run_pfadd(struct command_call *call) {
     if (is_changed) hyperloglog_outdate_count(edited.value.data);
     edit_end(call, &edited);
     if (is_changed) keyspace_changed(call, call->args[1], "pfadd", digest);
+    /* A replica must not get a command that fails. */
+    if (is_changed && outcome == HYPERLOGLOG_CORRUPT) record_effect(call, call->args[1]);
     if (outcome == HYPERLOGLOG_CORRUPT)
         reply_error(call->reply, corrupt);
     else
@@ -292,6 +294,7 @@ static const struct command commands[] = {
      .arity = -2,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW INSERT",
@@ -307,6 +310,7 @@ static const struct command commands[] = {
      .arity = -2,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .writes_with = "",
      .flags = COMMAND_READONLY | COMMAND_MAY_REPLICATE,
      .keys = {.first = 1, .last = -1, .step = 1},
@@ -331,6 +335,7 @@ static const struct command commands[] = {
      .arity = -2,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_flags = "RW ACCESS INSERT;RO ACCESS",
@@ -347,6 +352,7 @@ static const struct command commands[] = {
      .arity = 3,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_ADMIN | COMMAND_INTERNAL,
      .keys = {.first = 2, .last = 2, .step = 1},
      .key_flags = "RW ACCESS",

@@ -121,16 +121,19 @@ static bool delete_if_expired(const struct increx *increx, struct item *item) {
     if (item != NULL) {
         keyspace_delete_item(call, item);
         keyspace_changed(call, call->args[1], "del", 0);
+        record_effect(call, call->args[1]);
     }
     return true;
 }
 
+/* Ends a write of the new value. */
 static void update_expiry(const struct increx *increx, struct item *item) {
     struct command_call *call = increx->call;
     if (sets_deadline(increx, item))
         record_set_deadline(call, call->args[1], item, increx->deadline);
     else if (increx->lifetime.options == SET_PERSIST)
         record_persist(call, item);
+    record_effect(call, call->args[1]);
 }
 
 /* --- the increment ---------------------------------------------------------------------------- */
@@ -232,6 +235,7 @@ static const struct command commands[] = {
      .arity = -2,
      .level = LEVEL_OF_REDIS_8,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE",

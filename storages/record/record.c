@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/expiry.h"
 #include "storages/keyspace/state.h"
@@ -105,6 +106,10 @@ static void run_set_with_options(struct command_call *call) {
     bool keep_deadline = request.options & SET_KEEPTTL || deadline.at_ms >= 0; /* changed below */
     item = put_record(call, key, call->args[2], keep_deadline);
     if (deadline.at_ms >= 0) record_set_deadline(call, key, item, deadline);
+    if (request.options & SET_KEEPTTL)
+        EFFECT(call, BYTES("set"), key, call->args[2], BYTES("KEEPTTL"));
+    else
+        record_effect(call, key);
     if (!get) reply_ok(call->reply);
 }
 
@@ -129,6 +134,7 @@ static void set_with_time_to_live(struct command_call *call, unsigned unit) {
     if (!set_options_deadline(call, &request, &deadline)) return;
     struct item *item = put_record(call, call->args[1], call->args[3], true);
     record_set_deadline(call, call->args[1], item, deadline);
+    record_effect(call, call->args[1]);
     reply_ok(call->reply);
 }
 
@@ -150,6 +156,7 @@ static void run_getset(struct command_call *call) {
     else
         reply_record(call->reply, item);
     put_record(call, call->args[1], call->args[2], false);
+    record_effect(call, call->args[1]);
 }
 
 static void run_getdel(struct command_call *call) {
@@ -164,6 +171,7 @@ static void run_getdel(struct command_call *call) {
     reply_record(call->reply, item);
     keyspace_delete_item(call, item);
     keyspace_changed(call, call->args[1], "del", 0);
+    record_effect(call, call->args[1]);
 }
 
 static void run_getex(struct command_call *call) {
@@ -183,10 +191,13 @@ static void run_getex(struct command_call *call) {
     if (request.options & (SET_EXAT | SET_PXAT) && expiry_has_passed(call, deadline)) {
         keyspace_delete_item(call, item);
         keyspace_changed(call, call->args[1], "del", 0);
+        record_effect(call, call->args[1]);
     } else if (deadline.at_ms >= 0) {
         record_set_deadline(call, call->args[1], item, deadline);
-    } else if (request.options & SET_PERSIST) {
+        EFFECT(call, BYTES("PEXPIREAT"), call->args[1], EFFECT_EXPIRY(call, deadline));
+    } else if (request.options & SET_PERSIST && item_deadline(item).at_ms >= 0) {
         record_persist(call, item);
+        EFFECT(call, BYTES("PERSIST"), call->args[1]);
     }
 }
 
@@ -290,6 +301,7 @@ static void run_incrbyfloat(struct command_call *call) {
     struct bytes printed = bytes_of(text, number_print_long_double(text, value));
     work_add(call->storages, printed.size * COST_VISIT);
     record_store_float(call, item, printed);
+    EFFECT(call, BYTES("set"), call->args[1], printed, BYTES("KEEPTTL"));
     reply_bulk(call->reply, printed);
 }
 
@@ -557,6 +569,7 @@ static const struct command commands[] = {
      .run = run_set,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE VARIABLE_FLAGS",
@@ -576,6 +589,7 @@ static const struct command commands[] = {
      .run = run_setnx,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "OW INSERT",
@@ -590,6 +604,7 @@ static const struct command commands[] = {
      .run = run_setex,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "OW UPDATE",
@@ -604,6 +619,7 @@ static const struct command commands[] = {
      .run = run_psetex,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "OW UPDATE",
@@ -618,6 +634,7 @@ static const struct command commands[] = {
      .run = run_getset,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE",
@@ -634,6 +651,7 @@ static const struct command commands[] = {
      .run = run_getdel,
      .arity = 2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS DELETE",
@@ -648,6 +666,7 @@ static const struct command commands[] = {
      .run = run_getex,
      .arity = -2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE",
@@ -679,6 +698,7 @@ static const struct command commands[] = {
      .run = run_mset,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = -1, .step = 2},
      .key_flags = "OW UPDATE",
@@ -694,6 +714,7 @@ static const struct command commands[] = {
      .run = run_msetnx,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = -1, .step = 2},
      .key_flags = "OW INSERT",
@@ -709,6 +730,7 @@ static const struct command commands[] = {
      .run = run_incr,
      .arity = 2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE",
@@ -723,6 +745,7 @@ static const struct command commands[] = {
      .run = run_decr,
      .arity = 2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE",
@@ -737,6 +760,7 @@ static const struct command commands[] = {
      .run = run_incrby,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE",
@@ -751,6 +775,7 @@ static const struct command commands[] = {
      .run = run_decrby,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE",
@@ -765,6 +790,7 @@ static const struct command commands[] = {
      .run = run_incrbyfloat,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS UPDATE",
@@ -779,6 +805,7 @@ static const struct command commands[] = {
      .run = run_append,
      .arity = 3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW INSERT",
@@ -847,6 +874,7 @@ static const struct command commands[] = {
      .growth = GROWTH_PADS,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW UPDATE",

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/state.h"
 
 struct bytes record_bytes(const struct item *item, char scratch[RECORD_SCRATCH_SIZE]) {
@@ -60,4 +61,17 @@ void record_persist(struct command_call *call, struct item *item) {
     if (item_deadline(item).at_ms < 0) return;
     keyspace_set_deadline(call, item, no_deadline);
     keyspace_changed(call, call->args[1], "persist", 0);
+}
+
+void record_effect(struct command_call *call, struct bytes key) {
+    if (!effects_are_on(call->storages)) return;
+    const struct item *item = keyspace_physical(call->storages, call->db, key);
+    char scratch[RECORD_SCRATCH_SIZE];
+    if (item == NULL)
+        EFFECT(call, BYTES("DEL"), key);
+    else if (item_deadline(item).at_ms < 0)
+        EFFECT(call, BYTES("set"), key, record_bytes(item, scratch));
+    else
+        EFFECT(call, BYTES("set"), key, record_bytes(item, scratch), BYTES("PXAT"),
+               EFFECT_EXPIRY(call, item_deadline(item)));
 }

@@ -23,3 +23,7 @@ struct item *record_store_float(struct command_call *call, struct item *item, st
 void record_set_deadline(struct command_call *call, struct bytes key, struct item *item,
                          struct deadline deadline);
 void record_persist(struct command_call *call, struct item *item);
+
+/* Emits the string at this key with its expiry, or DEL if the key is gone, as the effect of a
+ * command that has changed it. */
+void record_effect(struct command_call *call, struct bytes key);

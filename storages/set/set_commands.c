@@ -2,6 +2,7 @@
  */
 #include "base/hash.h"
 #include "storages/command/sample.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/work.h"
@@ -13,6 +14,16 @@
 /* The set under the key, for a read; NULL when absent or after WRONGTYPE (*wrong_type). */
 static struct set *open_set(struct command_call *call, bool *wrong_type) {
     return keyspace_open(call, call->args[1], ITEM_SET, wrong_type);
+}
+
+/* `feeds` may be NULL. */
+static void report_member(struct feeds *feeds, struct bytes member) {
+    if (UNLIKELY(feeds != NULL))
+        feeds_add_element(feeds, (struct feed_element){.field = feed_value(member)});
+}
+
+static struct feeds *feeds_of(struct command_call *call, uint32_t at) {
+    return changes_feeds_of(call->storages, call->db, call->args[at]);
 }
 
 static bool add_member(struct command_call *call, struct set *set, struct bytes member) {
@@ -52,8 +63,12 @@ static void run_sadd(struct command_call *call) {
         keyspace_add(call, call->args[1], ITEM_SET, set);
     }
     int64_t added = 0;
-    for (uint32_t i = 2; i < call->count; i++)
-        added += add_member(call, set, call->args[i]);
+    struct feeds *feeds = feeds_of(call, 1);
+    for (uint32_t i = 2; i < call->count; i++) {
+        if (!add_member(call, set, call->args[i])) continue;
+        report_member(feeds, call->args[i]);
+        added++;
+    }
     if (added > 0) changed(call, call->args[1], set, "sadd", (uint64_t)added);
     reply_integer(call->reply, added);
 }
@@ -65,8 +80,12 @@ static void run_srem(struct command_call *call) {
     int64_t removed = 0;
     if (item != NULL) {
         struct set *set = item_value(item);
-        for (uint32_t i = 2; i < call->count && set_size(set) > 0; i++)
-            removed += set_remove(set, call->args[i], call->in_group);
+        struct feeds *feeds = feeds_of(call, 1);
+        for (uint32_t i = 2; i < call->count && set_size(set) > 0; i++) {
+            if (!set_remove(set, call->args[i], call->in_group)) continue;
+            report_member(feeds, call->args[i]);
+            removed++;
+        }
         work_add(call->storages,
                  (call->count - 2) * cost_of_set_lookup(set) + (uint64_t)removed * COST_INSERT);
         if (removed > 0) {
@@ -83,8 +102,9 @@ static void move_into(struct command_call *call, struct set *destination) {
         destination = set_create(storages_hash_seed(call->storages));
         keyspace_add(call, call->args[2], ITEM_SET, destination);
     }
-    if (add_member(call, destination, call->args[3]))
-        changed(call, call->args[2], destination, "sadd", 1);
+    if (!add_member(call, destination, call->args[3])) return;
+    report_member(feeds_of(call, 2), call->args[3]);
+    changed(call, call->args[2], destination, "sadd", 1);
 }
 
 static void run_smove(struct command_call *call) {
@@ -107,6 +127,7 @@ static void run_smove(struct command_call *call) {
         reply_integer(call->reply, 0);
         return;
     }
+    report_member(feeds_of(call, 1), call->args[3]);
     changed(call, call->args[1], source, "srem", 1);
     settle(call, call->args[1], item);
     move_into(call, destination);
@@ -168,13 +189,36 @@ static uint32_t pick_one(struct command_call *call, const struct set *set, struc
     }
 }
 
-static void pop_one(struct command_call *call, struct set *set, struct random *random) {
-    struct bytes member;
-    char scratch[NUMBER_TEXT_MAX];
-    uint32_t position = pick_one(call, set, random, &member, scratch);
-    work_add(call->storages, cost_of_set_change(set));
-    reply_bulk(call->reply, member);
-    set_remove_at(set, position, call->in_group);
+/* Requires count <= size. */
+static void pop_members(struct command_call *call, struct item *item, uint32_t count) {
+    struct set *set = item_value(item);
+    struct random random = command_random(call);
+    struct feeds *feeds = feeds_of(call, 1);
+    struct effects *effects = NULL;
+    if (effects_are_on(call->storages)) {
+        effects = effect_open(call, 2 + (uint64_t)count);
+        effect_add_all(effects, (struct bytes[]){BYTES("SREM"), call->args[1]}, 2);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct bytes member;
+        char scratch[NUMBER_TEXT_MAX];
+        uint32_t position = pick_one(call, set, &random, &member, scratch);
+        work_add(call->storages, cost_of_set_change(set));
+        reply_bulk(call->reply, member);
+        report_member(feeds, member);
+        if (effects != NULL) effect_add(effects, member);
+        set_remove_at(set, position, call->in_group);
+    }
+    changed(call, call->args[1], set, "spop", random_next(&random));
+    settle(call, call->args[1], item);
+}
+
+static void report_all_members(struct feeds *feeds, const struct set *set) {
+    for (uint32_t i = 0; feeds != NULL && i < set_span(set); i++) {
+        struct bytes member;
+        char scratch[NUMBER_TEXT_MAX];
+        if (set_at(set, i, &member, scratch)) report_member(feeds, member);
+    }
 }
 
 /* Pops `count` members of an existing set, or all if it has fewer. */
@@ -184,17 +228,15 @@ static void pop_some(struct command_call *call, struct item *item, int64_t count
     if (count >= size) {
         reply_set(call->reply, size);
         reply_members(call, set);
+        report_all_members(feeds_of(call, 1), set);
+        EFFECT(call, BYTES("DEL"), call->args[1]);
         keyspace_changed(call, call->args[1], "spop", size);
         keyspace_delete_item(call, item);
         keyspace_changed(call, call->args[1], "del", 0);
         return;
     }
     reply_set(call->reply, (uint64_t)count);
-    struct random random = command_random(call);
-    for (int64_t i = 0; i < count; i++)
-        pop_one(call, set, &random);
-    changed(call, call->args[1], set, "spop", random_next(&random));
-    settle(call, call->args[1], item);
+    pop_members(call, item, (uint32_t)count);
 }
 
 static void run_spop_count(struct command_call *call) {
@@ -229,11 +271,7 @@ static void run_spop(struct command_call *call) {
         reply_null(call->reply);
         return;
     }
-    struct set *set = item_value(item);
-    struct random random = command_random(call);
-    pop_one(call, set, &random);
-    changed(call, call->args[1], set, "spop", random_next(&random));
-    settle(call, call->args[1], item);
+    pop_members(call, item, 1);
 }
 
 static void reply_repeated_picks(struct command_call *call, const struct set *set,
@@ -357,6 +395,7 @@ static const struct command commands[] = {
      .run = run_sadd,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 2,
@@ -373,6 +412,7 @@ static const struct command commands[] = {
      .run = run_srem,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 2,
@@ -445,6 +485,7 @@ static const struct command commands[] = {
      .run = run_spop,
      .arity = -2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS DELETE",
@@ -477,6 +518,7 @@ static const struct command commands[] = {
      .run = run_smove,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_flags = "RW ACCESS DELETE;RW INSERT",

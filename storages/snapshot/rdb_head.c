@@ -80,6 +80,25 @@ static void put_pause(struct rdb_head *head, struct rdb_output *output, const st
     rdb_put_aux(output, BYTES(RDB_AUX_PAUSE), buffer_bytes(&head->scratch));
 }
 
+/* Redis reads `repl-stream-db` when it loads the file as a replica. */
+static bool put_effects(struct rdb_head *head, struct rdb_output *output) {
+    const struct effects_state *state = &head->storages->effects.state;
+    if (!state->is_on) return true;
+    head->scratch.size = 0;
+    effects_state_print(state, &head->scratch);
+    rdb_put_aux_number(output, "repl-stream-db", state->db < 0 ? 0 : state->db);
+    rdb_put_aux(output, BYTES(RDB_AUX_EFFECTS), buffer_bytes(&head->scratch));
+    return true;
+}
+
+static bool put_feeds(struct rdb_head *head, struct rdb_output *output) {
+    if (head->storages->feeds.count == 0) return true;
+    head->scratch.size = 0;
+    feeds_save(&head->storages->feeds, &head->scratch);
+    rdb_put_aux(output, BYTES(RDB_AUX_FEEDS), buffer_bytes(&head->scratch));
+    return true;
+}
+
 static bool put_head(struct rdb_head *head, struct rdb_output *output) {
     const struct rdb_write_options *options = &head->options;
     if (head->step > 0) {
@@ -155,8 +174,8 @@ static bool put_libraries(struct rdb_head *head, struct rdb_output *output) {
 }
 
 static bool (*const sections[])(struct rdb_head *, struct rdb_output *) = {
-    put_head,    put_source,  put_touches, put_users,
-    put_waiters, put_emitter, put_scripts, put_libraries};
+    put_head,  put_effects, put_source,  put_touches, put_users,
+    put_feeds, put_waiters, put_emitter, put_scripts, put_libraries};
 
 /* --- the head --------------------------------------------------------------------------------- */
 

@@ -475,6 +475,9 @@ static bool take_head_field(struct rdb_reader *reader, struct bytes name, struct
         return watch_ring_load(&reader->storages->touches, value);
     if (bytes_equal(name, BYTES(RDB_AUX_USERS)))
         return users_load(&reader->storages->users, value, reader->storages->hash_seed);
+    if (bytes_equal(name, BYTES(RDB_AUX_EFFECTS)))
+        return effects_load(&reader->storages->effects, value);
+    if (bytes_equal(name, BYTES(RDB_AUX_FEEDS))) return feeds_load(&reader->storages->feeds, value);
     if (bytes_equal(name, BYTES(RDB_AUX_ROLLING_DIGEST)))
         return parse_digest(value, &reader->storages->rolling_digest);
     if (begins_with(name, setting))

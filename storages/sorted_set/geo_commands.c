@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
@@ -83,7 +84,13 @@ static void add_places(struct command_call *call, uint32_t first) {
         uint32_t own_count = call->count;
         call->args = args;
         call->count = count;
+        uint64_t changes = call->storages->change_count;
         sorted_set_run_zadd(call);
+        if (effects_are_on(call->storages) && call->storages->change_count != changes) {
+            struct effects *effects = effect_open(call, count);
+            effect_add(effects, BYTES("zadd"));
+            effect_add_all(effects, args + 1, count - 1);
+        }
         call->args = own_args;
         call->count = own_count;
     }
@@ -175,6 +182,7 @@ static const struct command commands[] = {
      .arity = -5,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW UPDATE",

@@ -370,7 +370,7 @@ static void store_found(const struct search *search) {
         if (!sorted_set_build(call, result, member_of(found), score, &limits)) break;
     }
     sorted_set_store(call, call->args[search->store_at], result,
-                     search->form == STORES ? "geosearchstore" : "georadiusstore");
+                     search->form == STORES ? "geosearchstore" : "georadiusstore", true);
 }
 
 static bool read_arguments(struct search *search) {
@@ -464,6 +464,7 @@ static const struct command commands[] = {
      .arity = -8,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_flags = "OW UPDATE;RO ACCESS",
@@ -481,6 +482,7 @@ static const struct command commands[] = {
      .arity = -6,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .writes_with = "STORE STOREDIST",
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_MOVABLEKEYS,
      .keys = {.first = 1, .last = 1, .step = 1, .behind = "STORE STOREDIST", .list_from = 6},
@@ -520,6 +522,7 @@ static const struct command commands[] = {
      .arity = -5,
      .level = LEVEL_OF_DATA,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .writes_with = "STORE STOREDIST",
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_MOVABLEKEYS,
      .keys = {.first = 1, .last = 1, .step = 1, .behind = "STORE STOREDIST", .list_from = 5},

@@ -336,7 +336,8 @@ static void run_algebra(struct command_call *call, struct algebra algebra) {
         if (algebra.only_counts) {
             reply_integer(call->reply, intersect(&algebra, NULL, NULL));
         } else if (algebra.stores) {
-            sorted_set_store(call, call->args[1], compute(call, &algebra), call->command->name);
+            sorted_set_store(call, call->args[1], compute(call, &algebra), call->command->name,
+                             algebra.aggregate == AGGREGATE_COUNT);
         } else {
             struct sorted_set *result = compute(call, &algebra);
             if (allowance_require(call, sorted_set_class.logical_size(result)))
@@ -432,6 +433,7 @@ static const struct command sorted_set_algebra_commands[] = {
      .growth = GROWTH_COPIES,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_MOVABLEKEYS,
      .keys = {.first = 1, .last = 1, .step = 1, .numkeys_at = 2},
      .key_flags = "OW UPDATE; RO ACCESS",
@@ -449,6 +451,7 @@ static const struct command sorted_set_algebra_commands[] = {
      .growth = GROWTH_COPIES,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_MOVABLEKEYS,
      .keys = {.first = 1, .last = 1, .step = 1, .numkeys_at = 2},
      .key_flags = "OW UPDATE; RO ACCESS",
@@ -467,6 +470,7 @@ static const struct command sorted_set_algebra_commands[] = {
      .growth = GROWTH_COPIES,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_MOVABLEKEYS,
      .keys = {.first = 1, .last = 1, .step = 1, .numkeys_at = 2},
      .key_flags = "OW UPDATE; RO ACCESS",

@@ -9,6 +9,7 @@
 #include "base/shortest_double.h"
 #include "storages/command/sample.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/scan.h"
@@ -57,8 +58,39 @@ void sorted_set_end_removal(struct command_call *call, const struct opened_sorte
     }
 }
 
+static void emit_result(struct command_call *call, struct bytes key,
+                        const struct sorted_set *result) {
+    if (!effects_are_on(call->storages)) return;
+    EFFECT(call, BYTES("DEL"), key);
+    struct effects *effects = effect_open(call, 2 + 2 * (uint64_t)sorted_set_size(result));
+    effect_add_all(effects, (struct bytes[]){BYTES("ZADD"), key}, 2);
+    struct sorted_set_walk walk = sorted_set_walk(result, 0, false);
+    for (struct sorted_set_entry entry; sorted_set_walk_next(&walk, &entry);) {
+        char text[NUMBER_DOUBLE_TEXT_MAX];
+        work_add(call->storages, cost_of_printing(entry.score));
+        effect_add(effects, bytes_of(text, number_print_double(text, entry.score)));
+        effect_add(effects, entry.member);
+    }
+}
+
+static struct feed_value score_for_feed(struct command_call *call, const double *score,
+                                        char text[static NUMBER_DOUBLE_TEXT_MAX]) {
+    if (score == NULL) return (struct feed_value){0};
+    work_add(call->storages, cost_of_printing(*score));
+    return feed_value(bytes_of(text, shortest_double_print(text, *score)));
+}
+
+void sorted_set_report(struct command_call *call, struct feeds *feeds, struct bytes member,
+                       struct score_change change) {
+    char old[NUMBER_DOUBLE_TEXT_MAX], new[NUMBER_DOUBLE_TEXT_MAX];
+    struct feed_element element = {.field = feed_value(member)};
+    element.old = score_for_feed(call, change.old, old);
+    element.new = score_for_feed(call, change.new, new);
+    feeds_add_element(feeds, element);
+}
+
 void sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
-                      const char *event) {
+                      const char *event, bool emits_result) {
     if (work_is_refused(call) || !allowance_require(call, sorted_set_class.logical_size(result))) {
         sorted_set_destroy(result);
         return;
@@ -67,9 +99,13 @@ void sorted_set_store(struct command_call *call, struct bytes key, struct sorted
     if (size > 0) {
         keyspace_put(call, key, ITEM_SORTED_SET, result);
         keyspace_changed(call, key, event, sorted_set_class.digest(result));
+        if (emits_result) emit_result(call, key, result);
     } else {
         sorted_set_destroy(result);
-        if (keyspace_delete(call, key)) keyspace_changed(call, key, "del", 0);
+        if (keyspace_delete(call, key)) {
+            keyspace_changed(call, key, "del", 0);
+            if (emits_result) EFFECT(call, BYTES("DEL"), key);
+        }
     }
     reply_integer(call->reply, size);
 }
@@ -159,12 +195,19 @@ static struct zadd_result put_pairs(struct command_call *call, struct sorted_set
     struct sorted_set_limits limits = sorted_set_limits_for(call);
     struct zadd_result result = {0};
     bool was_packed = sorted_set_is_packed(set);
+    struct feeds *feeds = changes_feeds_of(call->storages, call->db, call->args[1]);
     for (uint32_t i = 0; i < request->pairs; i++) {
         struct bytes member = call->args[request->first_score + 2 * i + 1];
         result.last_score = scores[i];
         work_add(call->storages, cost_of_sorted_set_change(set) +
                                      cost_of_parsing(call->args[request->first_score + 2 * i]));
+        double old, new;
+        bool has_old = UNLIKELY(feeds != NULL) && sorted_set_find(set, member, &old);
         result.last = sorted_set_put(set, member, &result.last_score, request->rules, &limits);
+        bool has_changed = result.last == SORTED_SET_ADDED || result.last == SORTED_SET_UPDATED;
+        if (UNLIKELY(feeds != NULL) && has_changed && sorted_set_find(set, member, &new))
+            sorted_set_report(call, feeds, member,
+                              (struct score_change){has_old ? &old : NULL, &new});
         result.added += result.last == SORTED_SET_ADDED;
         result.updated += result.last == SORTED_SET_UPDATED;
     }
@@ -230,8 +273,12 @@ static void run_zrem(struct command_call *call) {
     if (!sorted_set_open(call, call->args[1], &opened)) return;
     uint32_t removed = 0;
     uint64_t detail = 0;
+    struct feeds *feeds = changes_feeds_of(call->storages, call->db, opened.key);
     for (uint32_t i = 2; opened.item != NULL && i < call->count; i++) {
         work_add(call->storages, cost_of_sorted_set_lookup(opened.set));
+        double old;
+        if (UNLIKELY(feeds != NULL) && sorted_set_find(opened.set, call->args[i], &old))
+            sorted_set_report(call, feeds, call->args[i], (struct score_change){.old = &old});
         if (!sorted_set_remove(opened.set, call->args[i], call->in_group)) continue;
         work_add(call->storages, COST_INSERT + cost_of_sorted_set_seek(opened.set));
         removed += 1;
@@ -460,6 +507,7 @@ static const struct command sorted_set_commands[] = {
      .run = sorted_set_run_zadd,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 3,
@@ -478,6 +526,7 @@ static const struct command sorted_set_commands[] = {
      .run = run_zrem,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 2,
@@ -494,6 +543,7 @@ static const struct command sorted_set_commands[] = {
      .run = run_zincrby,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .element = 3,

@@ -26,9 +26,18 @@ void sorted_set_end_removal(struct command_call *call, const struct opened_sorte
                             const char *event, uint64_t detail);
 
 /* Puts a result, which passes to the keyspace, under the key and replies with its size; an empty
- * one deletes the key instead. */
+ * one deletes the key instead. `emits_result`: a replica cannot be relied on to compute the same.
+ */
 void sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
-                      const char *event);
+                      const char *event, bool emits_result);
+
+/* Reports a member to the change feeds. A score is NULL where there is none. */
+struct feeds;
+struct score_change {
+    const double *old, *new;
+};
+void sorted_set_report(struct command_call *call, struct feeds *feeds, struct bytes member,
+                       struct score_change change);
 
 /* The header for `count` members with or without scores, and one of them: in RESP2 scores stand
  * flat between the members, in RESP3 in pairs. */

@@ -2,6 +2,7 @@
  * that wait for them. */
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/sorted_set/sorted_set_commands.h"
@@ -26,6 +27,7 @@ static void take_members(struct command_call *call, const struct opened_sorted_s
     struct sorted_set_walk walk = sorted_set_walk(opened->set, from_max ? size - 1 : 0, from_max);
     struct sorted_set_entry entry;
     uint64_t detail = 0;
+    struct feeds *feeds = changes_feeds_of(call->storages, call->db, opened->key);
     undo_add(call, BYTES("zadd"));
     undo_add(call, opened->key);
     undo_add(call, BYTES("nx"));
@@ -34,6 +36,9 @@ static void take_members(struct command_call *call, const struct opened_sorted_s
         reply_bulk(call->reply, entry.member);
         sorted_set_reply_score(call, entry.score);
         undo_add_member(call, &entry);
+        if (feeds != NULL)
+            sorted_set_report(call, feeds, entry.member,
+                              (struct score_change){.old = &entry.score});
         if (i + 1 == count) detail = hash_bytes(entry.member, 0);
     }
     sorted_set_remove_span(call, opened->set, from_max ? size - count : 0, count);
@@ -119,11 +124,17 @@ static bool open_first(struct command_call *call, const struct pop_wish *wish,
     return true;
 }
 
+static struct bytes pop_name(bool from_max) {
+    return from_max ? BYTES("ZPOPMAX") : BYTES("ZPOPMIN");
+}
+
 static void pop_nested(struct command_call *call, const struct opened_sorted_set *opened,
                        const struct pop_wish *wish) {
     reply_array(call->reply, 2);
     reply_bulk(call->reply, opened->key);
-    pop_members(call, opened, wish->from_max, count_within(wish->count, opened->set), true);
+    uint32_t count = count_within(wish->count, opened->set);
+    pop_members(call, opened, wish->from_max, count, true);
+    EFFECT(call, pop_name(wish->from_max), opened->key, EFFECT_INTEGER(count));
 }
 
 static void run_zmpop(struct command_call *call) {
@@ -159,6 +170,7 @@ static void pop_one_or_wait(struct command_call *call, bool from_max) {
     reply_array(call->reply, 3);
     reply_bulk(call->reply, opened.key);
     take_members(call, &opened, from_max, 1, false);
+    EFFECT(call, pop_name(from_max), opened.key);
 }
 
 static void run_bzpopmin(struct command_call *call) {
@@ -184,6 +196,7 @@ static const struct command commands[] = {
      .run = run_zpopmin,
      .arity = -2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS DELETE",
@@ -199,6 +212,7 @@ static const struct command commands[] = {
      .run = run_zpopmax,
      .arity = -2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW ACCESS DELETE",
@@ -214,6 +228,7 @@ static const struct command commands[] = {
      .run = run_zmpop,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE | COMMAND_MOVABLEKEYS,
      .keys = {.first = 0, .last = 0, .step = 0, .numkeys_at = 1},
      .key_flags = "RW ACCESS DELETE",
@@ -229,6 +244,7 @@ static const struct command commands[] = {
      .run = run_bzpopmin,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_SORTED_SET,
      .flags = COMMAND_WRITE | COMMAND_NOSCRIPT | COMMAND_FAST | COMMAND_BLOCKING,
@@ -246,6 +262,7 @@ static const struct command commands[] = {
      .run = run_bzpopmax,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_SORTED_SET,
      .flags = COMMAND_WRITE | COMMAND_NOSCRIPT | COMMAND_FAST | COMMAND_BLOCKING,
@@ -263,6 +280,7 @@ static const struct command commands[] = {
      .run = run_bzmpop,
      .arity = -5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_WAITERS,
      .blocks_on = ITEM_SORTED_SET,
      .flags = COMMAND_WRITE | COMMAND_BLOCKING | COMMAND_MOVABLEKEYS,

@@ -5,6 +5,7 @@
 #include "storages/sorted_set/sorted_set_commands.h"
 
 #include "base/hash.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
 #include "storages/sorted_set/sorted_set.h"
@@ -213,7 +214,8 @@ static void store_span(struct command_call *call, const struct opened_sorted_set
         for (; span.count > 0 && sorted_set_walk_next(&walk, &entry); span.count--)
             if (!sorted_set_build(call, result, entry.member, entry.score, &limits)) break;
     }
-    sorted_set_store(call, call->args[1], result, "zrangestore");
+    /* A range of names is unspecified if the scores differ. */
+    sorted_set_store(call, call->args[1], result, "zrangestore", request->range.by == BY_MEMBER);
 }
 
 /* The range of the key at args[key_at]; its bounds follow, then the options. */
@@ -295,6 +297,9 @@ static void remove_range(struct command_call *call, enum range_by by) {
         sorted_set_remove_span(call, opened.set, span.start, span.count);
         sorted_set_end_removal(call, &opened, call->command->name,
                                hash_chain(span.start, span.count));
+        if (by == BY_MEMBER) /* Such a range is unspecified if the scores differ. */
+            EFFECT(call, BYTES("ZREMRANGEBYRANK"), opened.key, EFFECT_INTEGER(span.start),
+                   EFFECT_INTEGER((int64_t)span.start + span.count - 1));
     }
     reply_integer(call->reply, span.count);
 }
@@ -458,6 +463,7 @@ static const struct command sorted_set_range_commands[] = {
      .run = run_zremrangebyrank,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW DELETE",
@@ -473,6 +479,7 @@ static const struct command sorted_set_range_commands[] = {
      .run = run_zremrangebyscore,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW DELETE",
@@ -488,6 +495,7 @@ static const struct command sorted_set_range_commands[] = {
      .run = run_zremrangebylex,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .flags = COMMAND_WRITE,
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_flags = "RW DELETE",
@@ -504,6 +512,7 @@ static const struct command sorted_set_range_commands[] = {
      .growth = GROWTH_COPIES,
      .arity = -5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_flags = "OW UPDATE; RO ACCESS",

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "storages/keyspace/work.h"
 #include "storages/stream/stream_commands.h"
+#include "storages/stream/stream_effects.h"
 #include "storages/stream/stream_references.h"
 
 /* IDS numids id [id ...] */
@@ -52,6 +53,9 @@ struct deletion {
     struct stream_group *group; /* XACKDEL: acknowledges first */
     enum reference_policy policy;
     struct id_list list;
+    /* For the effects: */
+    struct buffer acknowledged, deleted;
+    struct released_references released;
 };
 
 static bool parse_deletion(struct command_call *call, uint32_t at, struct deletion *deletion) {
@@ -68,21 +72,28 @@ static bool parse_deletion(struct command_call *call, uint32_t at, struct deleti
     return true;
 }
 
-static enum outcome delete_one(struct command_call *call, const struct deletion *deletion,
+static enum outcome delete_one(struct command_call *call, struct deletion *deletion,
                                struct stream_id id) {
     bool acknowledges = deletion->group != NULL;
     work_add(call->storages, COST_PENDING + cost_of_stream_seek(deletion->stream, id));
     if (acknowledges && !stream_pending_remove(deletion->group, id)) return NOT_FOUND;
-    if (!references_release(call, deletion->stream, deletion->policy, id)) return STILL_REFERENCED;
-    return stream_delete(deletion->stream, id) || acknowledges ? DELETED : NOT_FOUND;
+    if (acknowledges) stream_collect_id(call, &deletion->acknowledged, id);
+    if (!references_release(call, deletion->stream, deletion->policy, id, &deletion->released))
+        return STILL_REFERENCED;
+    if (!stream_delete(deletion->stream, id)) return acknowledges ? DELETED : NOT_FOUND;
+    stream_collect_id(call, &deletion->deleted, id);
+    return DELETED;
 }
 
-static void delete_all(struct command_call *call, const struct deletion *deletion) {
+static void delete_all(struct command_call *call, struct deletion *deletion) {
     const struct stream *stream = deletion->stream;
     uint64_t length = stream->length;
     reply_array(call->reply, deletion->list.count);
     for (uint32_t i = 0; i < deletion->list.count; i++)
         reply_integer(call->reply, delete_one(call, deletion, deletion->list.ids[i]));
+    stream_effect_ack(call, deletion->group, &deletion->acknowledged);
+    references_emit(call, stream, &deletion->released);
+    stream_effect_delete(call, &deletion->deleted);
     uint64_t detail = hash_chain(stream->length, stream_groups_logical_size(stream->groups));
     if (stream->length < length)
         keyspace_changed(call, call->args[1], "xdel", detail);
@@ -212,6 +223,7 @@ static const struct command commands[] = {
      .run = run_xdelex,
      .arity = -5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_REDIS_8,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -227,6 +239,7 @@ static const struct command commands[] = {
      .run = run_xackdel,
      .arity = -6,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_REDIS_8,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -242,6 +255,7 @@ static const struct command commands[] = {
      .run = run_xnack,
      .arity = -7,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN_TO_REDIS_8,
      .level = LEVEL_OF_REDIS_8,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},

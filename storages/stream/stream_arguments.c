@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/waiters.h"
@@ -143,6 +144,7 @@ struct stream_consumer *stream_consumer_open(struct command_call *call, struct b
     work_add(call->storages,
              2 * COST_INSERT + cost_of_bytes(group->consumer_count * sizeof(void *)));
     consumer = stream_consumer_create(group, name, call->now_ms);
+    EFFECT(call, BYTES("XGROUP"), BYTES("CREATECONSUMER"), key, stream_group_name(group), name);
     if (storages_replies_as_redis_8(call->storages)) consumer->active_ms = stream_never_active;
     return consumer;
 }

@@ -6,6 +6,7 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
 #include "storages/stream/stream.h"
+#include "storages/stream/stream_effects.h"
 #include "storages/stream/stream_references.h"
 
 static const struct stream_id_form plain_id = {0};
@@ -112,6 +113,16 @@ static uint64_t trim(struct command_call *call, struct stream *stream,
     return trimmed;
 }
 
+/* A replica's blocks may be split differently, so it is told the exact length. */
+static uint64_t trim_and_emit(struct command_call *call, struct stream *stream,
+                              const struct trim_options *options) {
+    uint64_t trimmed = trim(call, stream, options);
+    if (trimmed > 0 && !references_look_at_groups(options->policy))
+        EFFECT(call, BYTES("xtrim"), call->args[1], BYTES("MAXLEN"), BYTES("="),
+               EFFECT_INTEGER((int64_t)stream->length));
+    return trimmed;
+}
+
 static void run_xtrim(struct command_call *call) {
     struct trim_options options = {0};
     bool wrong_type = false;
@@ -134,7 +145,7 @@ static void run_xtrim(struct command_call *call) {
     if (!check_options(call, &options)) return;
     struct stream *stream = stream_open(call, 1, &wrong_type);
     if (wrong_type || !can_afford_trim(call, stream, &options)) return;
-    reply_integer(call->reply, stream == NULL ? 0 : (int64_t)trim(call, stream, &options));
+    reply_integer(call->reply, stream == NULL ? 0 : (int64_t)trim_and_emit(call, stream, &options));
 }
 
 /* --- adding -------------------------------------------------------------------------------------
@@ -201,6 +212,39 @@ static bool fits(const struct command_call *call, uint32_t first) {
     return size <= STREAM_ENTRY_MAX;
 }
 
+/* `length`: of the stream after it was trimmed, or -1. */
+static void emit_xadd(struct command_call *call, struct stream_id id, uint32_t first,
+                      int64_t length) {
+    if (!effects_are_on(call->storages)) return;
+    uint32_t words = call->count - first;
+    struct effects *effects = effect_open(call, (uint64_t)words + (length < 0 ? 3 : 6));
+    effect_add_all(effects, (struct bytes[]){BYTES("xadd"), call->args[1]}, 2);
+    if (length >= 0)
+        effect_add_all(effects,
+                       (struct bytes[]){BYTES("MAXLEN"), BYTES("="), EFFECT_INTEGER(length)}, 3);
+    effect_add(effects, EFFECT_STREAM_ID(id));
+    effect_add_all(effects, call->args + first, words);
+}
+
+/* After the entry was added. An IDMP option is not passed on, because a replica that still has an
+ * older record would drop the entry as a duplicate. */
+static void finish_xadd(struct command_call *call, struct stream *stream, uint32_t first,
+                        const struct trim_options *options, const struct idmp_option *idmp) {
+    struct stream_id id = stream->last;
+    if (!idmp_option_is_given(idmp) && !references_look_at_groups(options->policy)) {
+        bool has_trimmed = trim(call, stream, options) > 0;
+        emit_xadd(call, id, first, has_trimmed ? (int64_t)stream->length : -1);
+        return;
+    }
+    emit_xadd(call, id, first, -1);
+    if (idmp_option_is_given(idmp) && effects_are_on(call->storages)) {
+        EFFECT(call, BYTES("XIDMPRECORD"), call->args[1], idmp->key.producer, idmp->key.iid,
+               EFFECT_STREAM_ID(id));
+        effects_note_need(&call->storages->effects, EFFECTS_NEED_REDIS_8_STREAMS);
+    }
+    (void)trim_and_emit(call, stream, options);
+}
+
 static void run_xadd(struct command_call *call) {
     struct trim_options options = {0};
     struct wanted_id wanted = {0};
@@ -245,7 +289,7 @@ static void run_xadd(struct command_call *call) {
         idmp_note_entry(call, stream, &wanted.idmp, id);
         stream_reply_id(call->reply, id);
         keyspace_changed(call, call->args[1], "xadd", hash_of(id));
-        (void)trim(call, stream, &options);
+        finish_xadd(call, stream, first, &options, &wanted.idmp);
         stream_note_news(call, call->args[1]);
     }
 }
@@ -415,6 +459,7 @@ static const struct command commands[] = {
      .run = run_xadd,
      .arity = -5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -435,6 +480,7 @@ static const struct command commands[] = {
      .run = run_xtrim,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -454,6 +500,7 @@ static const struct command commands[] = {
      .run = run_xdel,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -472,6 +519,7 @@ static const struct command commands[] = {
      .run = run_xsetid,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},

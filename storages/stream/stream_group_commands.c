@@ -6,6 +6,7 @@
 #include "storages/keyspace/work.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"
+#include "storages/stream/stream_effects.h"
 
 static const struct stream_id_form plain_id = {0};
 
@@ -89,6 +90,13 @@ static int64_t entries_read_of(const struct command_call *call, const struct xgr
                                                                     : wanted->entries_read;
 }
 
+/* Without the client's ENTRIESREAD, which Redis versions limit differently. */
+static void emit_creation(struct command_call *call, const struct stream_group *group) {
+    EFFECT(call, BYTES("xgroup"), BYTES("CREATE"), call->args[2], call->args[3],
+           EFFECT_STREAM_ID(group->last), BYTES("MKSTREAM"), BYTES("ENTRIESREAD"),
+           EFFECT_INTEGER(group->entries_read));
+}
+
 static void run_create(struct command_call *call) {
     enum { COUNT_MAX = 8 };
     struct xgroup wanted = {0};
@@ -107,8 +115,9 @@ static void run_create(struct command_call *call) {
         wanted.stream = stream_create_at(call, 2);
         keyspace_changed(call, call->args[2], "", 0);
     }
-    (void)stream_group_create(&wanted.stream->groups, call->args[3], id,
-                              entries_read_of(call, &wanted));
+    wanted.group = stream_group_create(&wanted.stream->groups, call->args[3], id,
+                                       entries_read_of(call, &wanted));
+    if (wanted.group->entries_read != wanted.entries_read) emit_creation(call, wanted.group);
     keyspace_changed_within(call, call->args[2], "xgroup-create", hash_chain(id.ms, id.sequence));
     reply_ok(call->reply);
 }
@@ -122,6 +131,7 @@ static void run_setid(struct command_call *call) {
         return;
     wanted.group->last = id;
     wanted.group->entries_read = entries_read_of(call, &wanted);
+    stream_effect_position(call, call->args[2], wanted.group);
     keyspace_changed_within(call, call->args[2], "xgroup-setid", hash_chain(id.ms, id.sequence));
     reply_ok(call->reply);
 }
@@ -315,7 +325,22 @@ struct claim {
     int64_t idle_ms, delivered_ms;    /* wanted at least; what counts as the time of delivery */
     int64_t deliveries;               /* -1: one more than before */
     bool forces, only_ids;
+    struct buffer taken, dropped; /* IDs for the effects */
 };
+
+static void emit_claim(struct command_call *call, struct claim *claim) {
+    int64_t deliveries_max = stream_deliveries_max(call->storages);
+    struct claim_effect effect = {
+        .key = call->args[1],
+        .group = claim->group,
+        .consumer = claim->consumer,
+        .delivered_ms = claim->delivered_ms,
+        .deliveries = claim->deliveries > deliveries_max ? deliveries_max : claim->deliveries,
+        .forces = claim->forces,
+        .only_ids = claim->only_ids};
+    stream_effect_claim(call, &effect, &claim->taken);
+    stream_effect_ack(call, claim->group, &claim->dropped);
+}
 
 static bool is_idle(const struct command_call *call, const struct claim *claim,
                     const struct stream_pending *pending) {
@@ -340,6 +365,7 @@ static void take(struct command_call *call, struct claim *claim, const struct st
     bool is_forced = claim->forces && stream_pending_find(claim->group, entry->id) == NULL;
     struct stream_pending *pending =
         stream_pending_give(claim->group, claim->consumer, entry->id, claim->delivered_ms);
+    stream_collect_id(call, &claim->taken, entry->id);
     if (is_forced) pending->deliveries = 1;
     if (claim->deliveries >= 0)
         pending->deliveries =
@@ -412,7 +438,8 @@ static void claim_ids(struct command_call *call, struct claim *claim, const stru
         struct stream_entry entry;
         work_add(call->storages, COST_PENDING + cost_of_stream_seek(claim->stream, ids[i]));
         if (!stream_find(claim->stream, ids[i], &entry)) {
-            (void)stream_pending_remove(claim->group, ids[i]);
+            if (stream_pending_remove(claim->group, ids[i]))
+                stream_collect_id(call, &claim->dropped, ids[i]);
             continue;
         }
         const struct stream_pending *pending = stream_pending_find(claim->group, ids[i]);
@@ -439,7 +466,10 @@ static void run_xclaim(struct command_call *call) {
     for (uint32_t at = 5 + count; at < call->count && good; at++)
         good = parse_claim_option(call, &at, &claim, &last);
     if (good) {
-        if (stream_id_compare(last, claim.group->last) > 0) claim.group->last = last;
+        if (stream_id_compare(last, claim.group->last) > 0) {
+            claim.group->last = last;
+            stream_effect_position(call, call->args[1], claim.group);
+        }
         /* A rewritten AOF declares a consumer only by its pending entries, which may be deleted.
          * Unlike a logged XCLAIM, such a command has no LASTID. */
         if (call->is_imported && stream_id_equal(last, stream_id_min))
@@ -447,6 +477,7 @@ static void run_xclaim(struct command_call *call) {
         else
             begin_claim(call, &claim);
         claim_ids(call, &claim, ids, count);
+        emit_claim(call, &claim);
         stream_note_claimable(call, call->args[1]);
     }
     memory_release(ids);
@@ -496,6 +527,7 @@ static void claim_idle(struct command_call *call, struct xautoclaim *wanted) {
         if (!stream_find(claim->stream, id, &entry)) {
             (void)stream_pending_remove(claim->group, id);
             buffer_append(&wanted->deleted, &id, sizeof(id));
+            stream_collect_id(call, &claim->dropped, id);
             count -= 1;
         } else if (is_idle(call, claim, pending)) {
             take(call, claim, &entry);
@@ -525,6 +557,7 @@ static void run_xautoclaim(struct command_call *call) {
     call->reply = &first;
     claim_idle(call, &wanted);
     call->reply = reply;
+    emit_claim(call, &wanted.claim);
     if (first.overflowed) reply_overflow(reply);
     reply_array(reply, 3);
     stream_reply_id(reply, wanted.next);
@@ -551,6 +584,7 @@ static const struct command commands[] = {
      .run = command_run_container,
      .arity = -2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
      .group = "stream",
      .since = "5.0.0",
      .complexity = "Depends on subcommand.",
@@ -560,6 +594,7 @@ static const struct command commands[] = {
      .run = run_create,
      .arity = -5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 2, .last = 2, .step = 1},
@@ -576,6 +611,7 @@ static const struct command commands[] = {
      .run = run_setid,
      .arity = -5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE,
      .keys = {.first = 2, .last = 2, .step = 1},
@@ -591,6 +627,7 @@ static const struct command commands[] = {
      .run = run_destroy,
      .arity = 4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE,
      .keys = {.first = 2, .last = 2, .step = 1},
@@ -607,6 +644,7 @@ static const struct command commands[] = {
      .run = run_createconsumer,
      .arity = 5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM,
      .keys = {.first = 2, .last = 2, .step = 1},
@@ -622,6 +660,7 @@ static const struct command commands[] = {
      .run = run_delconsumer,
      .arity = 5,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE,
      .keys = {.first = 2, .last = 2, .step = 1},
@@ -648,6 +687,7 @@ static const struct command commands[] = {
      .run = run_xack,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -688,6 +728,7 @@ static const struct command commands[] = {
      .run = run_xclaim,
      .arity = -6,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -707,6 +748,7 @@ static const struct command commands[] = {
      .run = run_xautoclaim,
      .arity = -6,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .level = LEVEL_OF_DATA,
      .flags = COMMAND_WRITE | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},

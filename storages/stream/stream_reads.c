@@ -13,6 +13,7 @@
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_claims.h"
 #include "storages/stream/stream_commands.h"
+#include "storages/stream/stream_effects.h"
 
 struct reading {
     bool by_group, has_group, no_ack;
@@ -288,11 +289,26 @@ static void reply_claimed_entry(struct command_call *call, const struct stream_e
     reply_integer(call->reply, pending == NULL ? 0 : pending->deliveries);
 }
 
+/* `is_first`: the entries were new. Otherwise their delivery counts went up by one. */
+static void emit_deliveries(struct command_call *call, const struct source *source,
+                            const struct stream_consumer *consumer, bool is_first,
+                            struct buffer *ids) {
+    struct claim_effect effect = {.key = source->key,
+                                  .group = source->group,
+                                  .consumer = consumer,
+                                  .delivered_ms = call->now_ms,
+                                  .deliveries = is_first ? 1 : -1,
+                                  .forces = is_first,
+                                  .only_ids = is_first};
+    stream_effect_claim(call, &effect, ids);
+}
+
 /* The entries that CLAIM found. They stay pending, also with NOACK. */
 static uint64_t reply_claims(struct command_call *call, struct reading *reading,
                              struct source *source, struct stream_consumer *consumer) {
     const struct stream_entry *entries = (const void *)reading->search.found.data;
     uint64_t count = reading->search.found.size / sizeof(*entries), replied = 0;
+    struct buffer ids = {0};
     for (bool has_room = true; has_room && replied < count; replied++) {
         const struct stream_entry *entry = &entries[replied];
         has_room = call->serves == NULL || take_room(call, reading, entry);
@@ -301,7 +317,9 @@ static uint64_t reply_claims(struct command_call *call, struct reading *reading,
         stream_count_delivery(
             call, stream_pending_give(source->group, consumer, entry->id, call->now_ms));
         consumer->active_ms = call->now_ms;
+        stream_collect_id(call, &ids, entry->id);
     }
+    emit_deliveries(call, source, consumer, false, &ids);
     return replied;
 }
 
@@ -311,6 +329,7 @@ static uint64_t reply_news(struct command_call *call, struct reading *reading,
                            struct source *source, struct stream_consumer *consumer) {
     uint64_t claimed = reply_claims(call, reading, source, consumer), replied = claimed;
     bool has_room;
+    struct buffer ids = {0};
     if (!source->has_entry || (replied > 0 && replied == (uint64_t)reading->count)) return replied;
     do {
         has_room = take_room(call, reading, &source->walk.entry);
@@ -324,9 +343,12 @@ static uint64_t reply_news(struct command_call *call, struct reading *reading,
             work_add(call->storages, 2 * COST_PENDING);
             stream_pending_give(source->group, consumer, id, call->now_ms)->deliveries = 1;
             consumer->active_ms = call->now_ms;
+            stream_collect_id(call, &ids, id);
         }
         replied += 1;
     } while (replied != (uint64_t)reading->count && has_room && stream_walk_next(&source->walk));
+    emit_deliveries(call, source, consumer, true, &ids);
+    stream_effect_position(call, source->key, source->group);
     stream_note_claimable(call, source->key);
     return replied;
 }
@@ -337,6 +359,7 @@ static uint64_t reply_history(struct command_call *call, const struct reading *r
                               const struct source *source, struct stream_consumer *consumer) {
     uint64_t replied = 0;
     struct stream_id after = source->after;
+    struct buffer ids = {0};
     if (!stream_id_step(&after, false)) return 0;
     for (struct id_cursor at = id_tree_seek(&consumer->pending, after);
          id_cursor_record(at) != NULL &&
@@ -354,7 +377,9 @@ static uint64_t reply_history(struct command_call *call, const struct reading *r
         stream_reply_entry(call->reply, &entry);
         /* It has this consumer already, so the tree that is being walked does not change. */
         stream_count_delivery(call, stream_pending_give(source->group, consumer, id, call->now_ms));
+        stream_collect_id(call, &ids, id);
     }
+    emit_deliveries(call, source, consumer, false, &ids);
     return replied;
 }
 
@@ -466,6 +491,10 @@ static void run_xread(struct command_call *call) {
     /* The consumer is created in every stream; the arguments account for its name once. */
     uint64_t names = reading.consumer.size * (reading.streams - 1);
     if (names > ALLOWANCE_MINIMUM_BYTES && !allowance_require(call, names)) return;
+    /* Up to four effects for each stream repeat the names. */
+    if (reading.by_group && !effects_are_affordable(call, 4 * (uint64_t)reading.streams,
+                                                    reading.group.size + reading.consumer.size))
+        return;
     reading.room_bytes = allowance_room(call);
     struct source *sources = memory_allocate(reading.streams * sizeof(*sources));
     bool good = true;
@@ -497,6 +526,7 @@ static const struct command commands[] = {
      .run = run_xread,
      .arity = -4,
      .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
      .writes_with = "",
      .may_write = never_writes,
      .waits_with = "BLOCK",
@@ -523,6 +553,7 @@ static const struct command commands[] = {
      .growth = GROWTH_DELIVERS,
      .arity = -7,
      .place = COMMAND_LOG,
+     .effect = EFFECT_OWN,
      .waits_with = "BLOCK",
      .level = LEVEL_OF_DATA,
      .blocks_on = ITEM_STREAM,

@@ -24,10 +24,20 @@ bool references_can_afford_trim(struct command_call *call, const struct stream *
                                 enum reference_policy policy,
                                 const struct stream_trim *trim) MUST_USE;
 
+/* The pending entries that DELREF has removed, for its effects. Zeroed: none. */
+struct released_references {
+    struct buffer *by_group; /* of struct stream_id; owned */
+};
 /* Applies the policy to an entry that is about to be deleted. False if the entry has to stay. */
 bool references_release(struct command_call *call, struct stream *stream,
-                        enum reference_policy policy, struct stream_id id);
+                        enum reference_policy policy, struct stream_id id,
+                        struct released_references *released);
+/* Emits an XACK for each group, and frees `released`. */
+void references_emit(struct command_call *call, const struct stream *stream,
+                     struct released_references *released);
 
-/* stream_trim() under the policy. */
+/* Whether the policy is DELREF or ACKED, which Redis 7.0 lacks. */
+bool references_look_at_groups(enum reference_policy policy);
+/* stream_trim() under the policy. Under those two it emits its own effects. */
 uint64_t references_trim(struct command_call *call, struct stream *stream,
                          enum reference_policy policy, const struct stream_trim *trim);

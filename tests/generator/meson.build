@@ -9,6 +9,6 @@ foreach function : ['allocate', 'allocate_zeroed', 'resize', 'release']
   counted += '-Wl,--wrap=memory_' + function
 endforeach
 generate = executable('generate', ['coverage.c', 'generate.c', 'limits.c', 'run.c', 'twins.c'],
-  link_with: [helpers['unit/replica_box.c'], helpers['simulator/disk.c']], link_args: counted,
+  link_with: [helpers['unit/replica_box.c'], helpers['simulator/disk.c'], helpers['unit/shadow.c']], link_args: counted,
   include_directories: root, dependencies: [generator], override_options: quickly)
 test('generate', generate, args: ['--units', '1000'], suite: 'generator', timeout: 300)

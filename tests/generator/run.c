@@ -6,12 +6,14 @@
 #include "resp/parse_reply.h"
 #include "src/server/commands/registry.h"
 #include "storages/acl/users.h"
+#include "storages/effects/effects.h"
 #include "storages/generic/eviction.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
 #include "tests/generator/coverage.h"
 #include "tests/generator/samples.h"
 #include "tests/generator/twins.h"
+#include "tests/unit/shadow.h"
 
 enum { STEP_UNITS_MAX = 6, EPISODE_UNITS = 50, KEYS_MAX = 200, UNPAUSES_MAX = 100, KEY_SIZE = 16 };
 
@@ -44,6 +46,13 @@ static const char compatibilities[] = "raft set redis-compatibility 0|"
                                       "raft set redis-compatibility 1 set-max-listpack-entries 128|"
                                       "raft set redis-compatibility 1 set-max-listpack-entries {d}";
 
+/* Mostly with effects, and often with a feed. Commands also hit the feed that is named k1. */
+static const char trackings[] = "raft effects on 0 1000|raft effects on 600000 100|"
+                                "raft effects on 0 5000;raft feed create feed match * maxlen 20|"
+                                "raft feed create k1 match k? maxlen 1{d} novalues|"
+                                "raft feed drop k1|raft feed drop k1;raft feed drop feed|"
+                                "raft feed drop k1;raft feed drop feed;raft effects off";
+
 /* A unit that has been sent in this step, and whose call under test has not run yet. */
 struct sent {
     struct unit_plan plan;
@@ -62,6 +71,7 @@ struct run {
     struct generator *generator;
     struct coverage *coverage;
     struct twins twins;
+    struct shadow *shadow; /* of node 1; NULL while effects are off */
     uint64_t random_units;
     uint32_t episode_sample;
     bool needs_setup;
@@ -441,8 +451,29 @@ static void switch_compatibility(struct run *run) {
     finish_requests(run);
 }
 
+/* Generated commands also turn effects off, and restarts end a node's backlog. */
+static void follow_effects(struct run *run) {
+    struct storages *leader = twins_storages(&run->twins, 1);
+    if (run->shadow != NULL && shadow_can_follow(run->shadow, leader)) {
+        const char *failure = shadow_follow(run->shadow, leader);
+        if (failure != NULL) fail("%s", failure);
+        return;
+    }
+    shadow_destroy(run->shadow);
+    run->shadow =
+        storages_effects_state(leader)->is_on ? shadow_create(run->registry, leader) : NULL;
+}
+
+static void switch_tracking(struct run *run) {
+    struct unit unit = unit_of_template(run->generator, trackings);
+    send_as_operator(run, &unit);
+    finish_requests(run);
+}
+
 static void between_steps(struct run *run) {
     struct generator *generator = run->generator;
+    follow_effects(run);
+    if (generator_one_in(generator, run->shadow == NULL ? 4 : 30)) switch_tracking(run);
     if (run->needs_setup && generator_one_in(generator, 6)) set_up(run);
     if (generator_one_in(generator, 40)) twins_run(&run->twins, generator_below(generator, 500000));
     if (key_count(run) > KEYS_MAX) flush_keys(run);
@@ -462,6 +493,7 @@ static void between_steps(struct run *run) {
 
 static bool limited_step(struct run *run) {
     limits_begin(step_limits);
+    follow_effects(run);
     bool has_sent = step(run);
     between_steps(run);
     struct usage used = limits_end(), *largest = &run->report->largest;
@@ -491,6 +523,7 @@ void run_seed(const struct run_options *options, struct run_report *report) {
     uint32_t missing = coverage_print_missing(run->coverage, stderr);
     if (missing > 0) fail("%u coverage goals were not met", missing);
 
+    shadow_destroy(run->shadow);
     twins_stop(&run->twins);
     coverage_destroy(run->coverage);
     generator_destroy(run->generator);

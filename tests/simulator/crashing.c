@@ -67,8 +67,12 @@ static void run_crash(struct command_call *call) {
     node->marker_at_crash = node->marker;
 }
 
-static const struct command crash_row = {
-    .id = COMMAND_ID_CRASH, .name = "crash", .run = run_crash, .arity = 2, .place = COMMAND_LOG};
+static const struct command crash_row = {.id = COMMAND_ID_CRASH,
+                                         .name = "crash",
+                                         .run = run_crash,
+                                         .arity = 2,
+                                         .place = COMMAND_LOG,
+                                         .effect = EFFECT_NONE};
 static const struct command_family crash_family = {&crash_row, 1};
 
 void crashing_create(struct world *world) {

@@ -87,6 +87,7 @@ static const struct command commands[] = {
      .run = users_run_delete,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
      .level = LEVEL_OF_USERS},
 };
 

@@ -7,10 +7,13 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/emitter/emitter.h"
+#include "storages/generic/feed_commands.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/structures/event_classes.h"
+#include "tests/unit/feed_model.h"
+#include "tests/unit/shadow.h"
 #include "tests/unit/view_box.h"
 
 enum { ARGS_MAX = 4096, STORAGES_COUNT = 2 };
@@ -18,7 +21,11 @@ enum { ARGS_MAX = 4096, STORAGES_COUNT = 2 };
 struct fixture {
     struct command_registry *registry;
     struct storages *storages[STORAGES_COUNT];
-    struct buffer out, answer, words;
+    /* Runs the same lines with effects and a feed. NULL after a bulk load. */
+    struct storages *leader;
+    struct shadow *shadow;
+    struct feed_model *model;
+    struct buffer out, answer, words, effects;
     uint64_t seed;
     int64_t deadline_met_ms;
     uint64_t origin, client;
@@ -44,6 +51,54 @@ static void read_view(struct fixture *fixture, size_t bytes) {
     fixture->view = NULL;
 }
 
+static void start_leader(struct fixture *fixture) {
+    struct storages *leader = fixture->leader = storages_create(5);
+    storages_raise_level(leader, LEVEL_NEWEST);
+    storages_set_now(leader, 1000);
+    effects_begin(storages_effects(leader), 1, (struct effects_timing){.ping_ms = INT64_MAX}, NULL);
+    fixture->shadow = shadow_create(fixture->registry, leader);
+    fixture->model = feed_model_create(fixture->registry, leader);
+}
+
+static void stop_leader(struct fixture *fixture) {
+    feed_model_destroy(fixture->model);
+    shadow_destroy(fixture->shadow);
+    storages_destroy(fixture->leader);
+    fixture->model = NULL;
+    fixture->shadow = NULL;
+    fixture->leader = NULL;
+}
+
+/* After each line, outside of a group. */
+static void check_followers(struct fixture *fixture, struct bytes line) {
+    struct storages *leader = fixture->leader;
+    if (leader == NULL || fixture->in_group) return;
+    for (struct letter letter; outbox_take(storages_outbox(leader), &letter);)
+        continue;
+    const char *failure = NULL;
+    if (shadow_can_follow(fixture->shadow, leader)) {
+        failure = shadow_follow(fixture->shadow, leader);
+        fixture->effects.size = 0;
+        buffer_append_format(&fixture->effects, "%s%c", shadow_effects(fixture->shadow), 0);
+    } else {
+        shadow_destroy(fixture->shadow);
+        fixture->shadow = shadow_create(fixture->registry, leader);
+    }
+    if (failure == NULL && fixture->model != NULL) failure = feed_model_follow(fixture->model);
+    cr_assert_null(failure, "after %.*s: %s", (int)line.size, line.data, failure);
+}
+
+struct storages *fixture_leader(struct fixture *fixture) {
+    feed_model_destroy(fixture->model);
+    if (fixture->model != NULL) feeds_remove(&fixture->leader->feeds, 0);
+    fixture->model = NULL;
+    return fixture->leader;
+}
+
+const char *fixture_effects(const struct fixture *fixture) {
+    return fixture->effects.size == 0 ? "" : fixture->effects.data;
+}
+
 struct fixture *fixture_create(void) {
     struct fixture *fixture = memory_allocate_zeroed(sizeof(*fixture));
     fixture->registry = command_registry_create();
@@ -57,6 +112,7 @@ struct fixture *fixture_create(void) {
     fixture->protocol = 2;
     fixture->origin = fixture->client = 1;
     fixture->checks = true;
+    start_leader(fixture);
     return fixture;
 }
 
@@ -66,7 +122,9 @@ void fixture_destroy(struct fixture *fixture) {
         read_view(fixture, 1 << 20);
     for (unsigned i = 0; i < STORAGES_COUNT; i++)
         storages_destroy(fixture->storages[i]);
+    stop_leader(fixture);
     command_registry_destroy(fixture->registry);
+    buffer_clear(&fixture->effects);
     buffer_clear(&fixture->out);
     buffer_clear(&fixture->answer);
     buffer_clear(&fixture->words);
@@ -87,6 +145,7 @@ int64_t fixture_deadline_met_ms(const struct fixture *fixture) {
 
 void fixture_set_checks(struct fixture *fixture, bool checks) {
     fixture->checks = checks;
+    if (!checks) stop_leader(fixture);
 }
 
 /* --- a line into words ---------------------------------------------------------------------- */
@@ -364,6 +423,19 @@ static void prefetch(const struct fixture *fixture, const struct storages *stora
                                       storages_key_hash(storages, args[i]), stage);
 }
 
+/* Its level may be higher, so a client may be blocked there that is not in the other two. */
+static void run_on_leader(struct fixture *fixture, const struct command *command,
+                          const struct bytes *args, uint32_t count) {
+    if (fixture->leader == NULL || command->place != COMMAND_LOG) return;
+    if (command->id == COMMAND_ID_RAFT_EFFECTS) return;
+    if (command->id == COMMAND_ID_RAFT_FEED && fixture->model != NULL) return;
+    struct reply nowhere = {.protocol = fixture->protocol};
+    if (command->blocks_on != 0)
+        waiters_remove_client(storages_waiters(fixture->leader), fixture->origin, fixture->client);
+    run_on(fixture, fixture->leader, command, args, count, &nowhere, false);
+    check_followers(fixture, args[0]);
+}
+
 const char *fixture_run_args(struct fixture *fixture, const struct bytes *args, uint32_t count) {
     fixture->out.size = 0;
     struct reply reply = {.out = &fixture->out, .protocol = fixture->protocol};
@@ -379,6 +451,7 @@ const char *fixture_run_args(struct fixture *fixture, const struct bytes *args, 
         struct buffer as_read = {0};
         run_as_read(fixture, command, args, count, &as_read);
         open_view(fixture);
+        run_on_leader(fixture, command, args, count);
         run_on(fixture, fixture->storages[1], command, args, count, &nowhere, false);
         run_on(fixture, fixture->storages[0], command, args, count, &reply, false);
         if (as_read.size > 0)
@@ -421,10 +494,27 @@ static const char *answer_with_letters(struct fixture *fixture, const char *form
     return fixture->answer.data;
 }
 
+static void instruct_leader(struct fixture *fixture, const char *line, size_t word,
+                            long long number) {
+    struct storages *leader = fixture->leader;
+    if (leader == NULL) return;
+    if (strncmp(line, "%now", word) == 0) storages_set_now(leader, number);
+    if (strncmp(line, "%gone", word) == 0)
+        storages_remove_client(leader, fixture->origin, fixture->client);
+    if (strncmp(line, "%closed", word) == 0) storages_remove_origin(leader, (uint64_t)number);
+    if (strncmp(line, "%expire", word) == 0) (void)storages_expire(leader, (uint64_t)number);
+    if (strncmp(line, "%end", word) == 0) {
+        storages_unit_end(leader);
+        fixture->in_group = false;
+    }
+    check_followers(fixture, bytes_of_text(line));
+}
+
 static const char *run_instruction(struct fixture *fixture, const char *line) {
     size_t word = strcspn(line, " ");
     long long number = line[word] == 0 ? 0 : atoll(line + word);
     uint64_t expired = 0;
+    instruct_leader(fixture, line, word, number);
     if (strncmp(line, "%now", word) == 0) {
         for (unsigned i = 0; i < STORAGES_COUNT; i++)
             storages_set_now(fixture->storages[i], number);

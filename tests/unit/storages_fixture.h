@@ -19,7 +19,10 @@
  * and with a prefetch of what the line names.
  * After each line both digests must be equal, reads must have changed nothing, and all invariants
  * must hold: so every test of a family is a test of determinism too. And a view is open across the
- * lines, whose file must be that of its beginning: so it is one of snapshots as well. */
+ * lines, whose file must be that of its beginning: so it is one of snapshots as well.
+ *
+ * A third storages, the leader, runs each line at the newest level with effects and a change feed.
+ * A model replica (shadow.h) and a model consumer (feed_model.h) must then have its data. */
 #pragma once
 
 #include "storages/keyspace/storages.h"
@@ -38,6 +41,11 @@ PRINTF_LIKE(2, 3) const char *fixture_format(struct fixture *fixture, const char
 
 struct storages *fixture_storages(struct fixture *fixture);
 const struct command_registry *fixture_registry(const struct fixture *fixture);
+/* The leader, whose feed ends at the first call so that its effects are those of the lines alone.
+ */
+struct storages *fixture_leader(struct fixture *fixture);
+/* The leader's effects of the last line, as shadow_effects() has them. */
+const char *fixture_effects(const struct fixture *fixture);
 /* The deadline that the last read met, 0 if none. */
 int64_t fixture_deadline_met_ms(const struct fixture *fixture);
 /* Without the checks after each line, for bulk loads. */

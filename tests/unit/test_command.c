@@ -467,6 +467,8 @@ static const struct {
     {657, "command|help"},
     {670, "raft"},
     {671, "raft|set"},
+    {687, "raft|feed"},
+    {688, "raft|effects"},
     {689, "raft|evict"},
     {695, "raft|user"},
     {696, "raft|password"},

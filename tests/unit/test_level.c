@@ -26,6 +26,7 @@ static const struct command newer_commands[] = {
      .run = run_newer,
      .arity = 2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE,
      .level = LEVEL_NEWEST},
 };

@@ -7,12 +7,18 @@
 
 static const struct command rows[] = {
     {.id = 990, .name = "client", .arity = -2, .place = COMMAND_SESSION},
-    {.id = 991, .name = "client|pause", .run = pause_run, .arity = -3, .place = COMMAND_LOG},
+    {.id = 991,
+     .name = "client|pause",
+     .run = pause_run,
+     .arity = -3,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE},
     {.id = 992,
      .name = "client|unpause",
      .run = pause_run_unpause,
      .arity = 2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
      .flags = COMMAND_IGNORES_PAUSE},
 };
 static const struct command_family family = {rows, COUNT_OF(rows)};

@@ -8,8 +8,12 @@
 #include "tests/unit/replica_box.h"
 
 /* ACL DELUSER, without the server. */
-static const struct command commands[] = {
-    {.id = 829, .name = "deluser", .run = users_run_delete, .arity = -3, .place = COMMAND_LOG}};
+static const struct command commands[] = {{.id = 829,
+                                           .name = "deluser",
+                                           .run = users_run_delete,
+                                           .arity = -3,
+                                           .place = COMMAND_LOG,
+                                           .effect = EFFECT_NONE}};
 static const struct command_family family = {commands, COUNT_OF(commands)};
 
 static struct replica_box box;

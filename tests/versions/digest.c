@@ -71,6 +71,7 @@ static const struct command server_commands[] = {
      .run = users_run_delete,
      .arity = -3,
      .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
      .level = LEVEL_OF_USERS},
 };
 static const struct command_family server_family = {server_commands, COUNT_OF(server_commands)};

@@ -104,6 +104,7 @@ static const struct command commands[] = {
      .run = run_crash,
      .arity = 2,
      .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
      .level = LEVEL_OF_SKIPS,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT,
      .group = "server",

@@ -1,0 +1,279 @@
+/* effects.c: see effects.h and encoder.h. */
+#include "storages/effects/effects.h"
+
+#include "base/hash.h"
+#include "base/number.h"
+#include "base/random.h"
+#include "storages/effects/encoder.h"
+
+enum {
+    /* A first effect beyond this size gets a MULTI, although no second one may follow. */
+    HELD_MAX = 256 << 10,
+    HEADER_MAX = NUMBER_TEXT_MAX + 3,
+};
+
+void effects_init(struct effects *effects, uint64_t *rolling_digest, const int64_t *now_ms) {
+    *effects = (struct effects){.now_ms = now_ms, .backlog_size = BACKLOG_SIZE_MIN};
+    effects->rolling_digest = rolling_digest;
+}
+
+void effects_clear(struct effects *effects) {
+    backlog_end(effects->backlog);
+    effects->backlog = NULL;
+    buffer_clear(&effects->held);
+    effects->state = (struct effects_state){0};
+}
+
+bool effects_load(struct effects *effects, struct bytes text) {
+    struct effects_state state;
+    if (effects->state.is_on || !effects_state_parse(text, &state)) return false;
+    effects->state = state;
+    effects->backlog = backlog_create(state.offset, effects->backlog_size);
+    return true;
+}
+
+struct backlog *effects_backlog(struct effects *effects) {
+    return effects->backlog;
+}
+
+void effects_set_backlog_size(struct effects *effects, uint64_t size) {
+    effects->backlog_size = size < BACKLOG_SIZE_MIN ? BACKLOG_SIZE_MIN : size;
+    if (effects->backlog != NULL) backlog_set_size(effects->backlog, effects->backlog_size);
+}
+
+void effects_inject_bugs(struct effects *effects, unsigned bugs) {
+    effects->injected_bugs = bugs;
+}
+
+/* --- encoding --------------------------------------------------------------------------------- */
+
+static void publish(struct effects *effects, struct bytes bytes) {
+    effects->state.hash = hash_bytes(bytes, effects->state.hash);
+    effects->state.offset += bytes.size;
+    backlog_append(effects->backlog, bytes);
+}
+
+static void publish_held(struct effects *effects) {
+    publish(effects, buffer_bytes(&effects->held));
+    effects->held.size = 0;
+}
+
+static inline char *put_header(char *at, char kind, uint64_t number) {
+    *at++ = kind;
+    if (number < 10) {
+        *at++ = (char)('0' + number);
+    } else if (number < 100) {
+        *at++ = (char)('0' + number / 10);
+        *at++ = (char)('0' + number % 10);
+    } else {
+        at += number_print_u64(at, number);
+    }
+    *at++ = '\r';
+    *at++ = '\n';
+    return at;
+}
+
+static inline char *put_bulk(char *at, struct bytes argument) {
+    at = put_header(at, '$', argument.size);
+    if (argument.size > 0) memcpy(at, argument.data, argument.size);
+    at += argument.size;
+    *at++ = '\r';
+    *at++ = '\n';
+    return at;
+}
+
+/* Requires that nothing is held that belongs before it. */
+static void publish_select(struct effects *effects, uint8_t db) {
+    char number[NUMBER_TEXT_MAX], text[4 * HEADER_MAX];
+    char *at = put_bulk(put_header(text, '*', 2), BYTES("SELECT"));
+    at = put_bulk(at, bytes_of(number, number_print_u64(number, db)));
+    publish(effects, bytes_of(text, (size_t)(at - text)));
+    effects->state.db = db;
+}
+
+static void open_multi(struct effects *effects) {
+    if (effects->state.db != effects->first_db) publish_select(effects, effects->first_db);
+    publish(effects, BYTES("*1\r\n$5\r\nMULTI\r\n"));
+    effects->phase = ENCODER_IN_MULTI;
+}
+
+static void hold_header(struct effects *effects, char kind, uint64_t number) {
+    char *at = buffer_reserve(&effects->held, HEADER_MAX);
+    effects->held.size += (size_t)(put_header(at, kind, number) - at);
+}
+
+void effect_begin(struct effects *effects, uint8_t db, uint64_t count) {
+    CHECK(effects->state.is_on);
+    CHECK(effects->arguments_left == 0);
+    if (LIKELY(effects->phase == ENCODER_IDLE)) {
+        effects->phase = ENCODER_HOLDS_FIRST;
+        effects->first_db = db;
+    } else {
+        if (effects->phase == ENCODER_HOLDS_FIRST) open_multi(effects);
+        if (effects->state.db != db) {
+            publish_held(effects);
+            publish_select(effects, db);
+        }
+    }
+    effects->arguments_left = count;
+    hold_header(effects, '*', count);
+}
+
+static __attribute__((noinline)) void add_beyond_held(struct effects *effects,
+                                                      struct bytes argument) {
+    if (effects->phase == ENCODER_HOLDS_FIRST) open_multi(effects);
+    hold_header(effects, '$', argument.size);
+    publish_held(effects);
+    publish(effects, argument);
+    buffer_append_bytes(&effects->held, BYTES("\r\n"));
+}
+
+static inline void add(struct effects *effects, struct bytes argument) {
+    enum { FRAMING = 8 };
+    effects->bytes_encoded += FRAMING + argument.size;
+    if (UNLIKELY(effects->held.size + argument.size > HELD_MAX)) {
+        add_beyond_held(effects, argument);
+        return;
+    }
+    char *at = buffer_reserve(&effects->held, HEADER_MAX + argument.size + 2);
+    effects->held.size += (size_t)(put_bulk(at, argument) - at);
+}
+
+void effect_add_all(struct effects *effects, const struct bytes *arguments, size_t count) {
+    CHECK(count <= effects->arguments_left);
+    effects->arguments_left -= count;
+    for (size_t i = 0; i < count; i++)
+        add(effects, arguments[i]);
+}
+
+void effect_add(struct effects *effects, struct bytes argument) {
+    effect_add_all(effects, &argument, 1);
+}
+
+void effect_add_integer(struct effects *effects, int64_t value) {
+    char text[NUMBER_TEXT_MAX];
+    effect_add(effects, bytes_of(text, number_print_i64(text, value)));
+}
+
+void effect_write(struct effects *effects, uint8_t db, const struct bytes *arguments,
+                  size_t count) {
+    effect_begin(effects, db, count);
+    effect_add_all(effects, arguments, count);
+}
+
+void effects_note_need(struct effects *effects, enum effects_need need) {
+    effects->needs |= 1u << need;
+}
+
+static void note_emission(struct effects *effects) {
+    effects->state.last_ms = *effects->now_ms;
+    *effects->rolling_digest = hash_chain(*effects->rolling_digest, effects->state.hash);
+}
+
+void effects_commit(struct effects *effects) {
+    if (effects->phase == ENCODER_IDLE) return;
+    CHECK(effects->arguments_left == 0);
+    if (effects->phase == ENCODER_IN_MULTI)
+        buffer_append_bytes(&effects->held, BYTES("*1\r\n$4\r\nEXEC\r\n"));
+    else if (UNLIKELY(effects->state.db != effects->first_db))
+        publish_select(effects, effects->first_db);
+    publish_held(effects);
+    effects->phase = ENCODER_IDLE;
+    note_emission(effects);
+    if (LIKELY(effects->needs == 0)) return;
+    for (unsigned need = 0; need < EFFECTS_NEEDS; need++)
+        if (effects->needs & 1u << need) effects->state.needed_until[need] = effects->state.offset;
+    effects->needs = 0;
+}
+
+/* --- the stream's life ------------------------------------------------------------------------ */
+
+static int64_t later_by(int64_t ms, int64_t span_ms) {
+    int64_t sum;
+    return __builtin_add_overflow(ms, span_ms, &sum) ? INT64_MAX : sum;
+}
+
+static void note_state(struct effects *effects) {
+    *effects->rolling_digest =
+        effects_state_digest(&effects->state, hash_chain(*effects->rolling_digest, 1));
+}
+
+/* Keeps the offset and the timing. */
+static void start_history(struct effects *effects, uint64_t seed) {
+    struct effects_state *state = &effects->state;
+    struct random random;
+    random_init(&random, seed);
+    for (unsigned i = 0; i < EFFECTS_ID_SIZE; i++)
+        state->id[i] = "0123456789abcdef"[random_below(&random, 16)];
+    state->hash = 0;
+    state->db = -1;
+    state->last_ms = *effects->now_ms;
+    backlog_end(effects->backlog);
+    effects->backlog = backlog_create(state->offset, effects->backlog_size);
+}
+
+void effects_begin(struct effects *effects, uint64_t seed, struct effects_timing timing,
+                   const struct effects_ancestor *ancestor) {
+    effects_end(effects);
+    struct effects_state *state = &effects->state;
+    state->is_on = true;
+    if (ancestor != NULL) {
+        CHECK(ancestor->id.size == EFFECTS_ID_SIZE);
+        /* A snapshot could not hold such an id. Its replicas then need a full sync. */
+        if (!bytes_have_space(ancestor->id)) memcpy(state->id2, ancestor->id.data, EFFECTS_ID_SIZE);
+        state->offset = state->offset2 = ancestor->offset;
+    }
+    start_history(effects, seed);
+    effects_renew(effects, timing);
+}
+
+void effects_renew(struct effects *effects, struct effects_timing timing) {
+    struct effects_state *state = &effects->state;
+    CHECK(state->is_on);
+    CHECK(timing.ping_ms > 0);
+    effects_commit(effects);
+    state->until_ms = timing.ttl_ms <= 0 ? INT64_MAX : later_by(*effects->now_ms, timing.ttl_ms);
+    state->ping_ms = timing.ping_ms;
+    state->db = -1;
+    note_state(effects);
+}
+
+void effects_end(struct effects *effects) {
+    if (!effects->state.is_on) return;
+    effects_commit(effects);
+    effects_clear(effects);
+    note_state(effects);
+}
+
+void effects_change_id(struct effects *effects, uint64_t seed) {
+    if (!effects->state.is_on) return;
+    effects_commit(effects);
+    effects->state.id2[0] = '\0';
+    effects->state.offset2 = 0;
+    start_history(effects, hash_bytes(bytes_of_text(effects->state.id), seed));
+    note_state(effects);
+}
+
+void effects_emit_keepalive(struct effects *effects, enum effects_keepalive keepalive) {
+    if (!effects->state.is_on) return;
+    effects_commit(effects);
+    publish(effects, keepalive == EFFECTS_PING
+                         ? BYTES("*1\r\n$4\r\nping\r\n")
+                         : BYTES("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"));
+    note_emission(effects);
+}
+
+int64_t effects_next_deadline_ms(const struct effects *effects) {
+    const struct effects_state *state = &effects->state;
+    if (!state->is_on) return INT64_MAX;
+    int64_t ping_ms = later_by(state->last_ms, state->ping_ms);
+    return ping_ms < state->until_ms ? ping_ms : state->until_ms;
+}
+
+void effects_tend(struct effects *effects) {
+    if (effects_next_deadline_ms(effects) > *effects->now_ms) return;
+    if (effects->state.until_ms <= *effects->now_ms)
+        effects_end(effects);
+    else
+        effects_emit_keepalive(effects, EFFECTS_PING);
+}

@@ -1,0 +1,6 @@
+storages_sources += files(
+  'backlog.c',
+  'effects.c',
+  'effects_state.c',
+  'feeds.c',
+)

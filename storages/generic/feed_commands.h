@@ -1,0 +1,11 @@
+/* feed_commands.h: RAFT FEED, and the entries of change feeds (docs/reference/change-feed.md). */
+#pragma once
+
+#include "storages/command/command.h"
+
+enum { COMMAND_ID_RAFT_FEED = 687 };
+
+extern const struct command_family feed_family;
+
+/* feed_entries.c: appends the waiting changes to the streams. For struct storages_catalog. */
+void feed_append_changes(struct storages *storages);

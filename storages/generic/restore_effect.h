@@ -1,0 +1,10 @@
+/* restore_effect.h: the effect of RESTORE. */
+#pragma once
+
+#include "storages/keyspace/keyspace.h"
+
+/* Whether the work budget allows restore_effect() for this value; see work_allows(). */
+bool restore_effect_is_affordable(struct command_call *call, const struct item *item) MUST_USE;
+/* For RESTORE, after it has stored its key. The client's payload may be in a format that the
+ * replica cannot read, so the value is encoded again. */
+void restore_effect(struct command_call *call);

@@ -8,7 +8,6 @@ import selectors
 import signal
 import socket
 import subprocess
-import sys
 import threading
 import time
 
@@ -216,7 +215,7 @@ class Writer:
     def __init__(self, library, settings, packages):
         self.library, self.key = library, f"queue:{library}"
         self.acknowledged, self.times, self.errors = [], [], []
-        program = {"redis-py": [sys.executable, os.path.join(HERE, "clients", "sentinel.py")],
+        program = {"redis-py": ["/usr/bin/python3", os.path.join(HERE, "clients", "sentinel.py")],
                    "sidekiq": ["ruby", os.path.join(HERE, "clients", "sentinel.rb")],
                    }.get(library, ["node", os.path.join(packages, "sentinel.mjs")])
         self.process = subprocess.Popen([*program, json.dumps({**settings, "library": library, "key": self.key})],
@@ -255,10 +254,10 @@ class Writers(list):
 
     def await_progress(self, writes=10):
         for writer, goal in [(writer, len(writer.acknowledged) + writes) for writer in self]:
-            try:
-                wait_until(lambda: len(writer.acknowledged) >= goal, "")
-            except TimeoutError:
-                raise TimeoutError(f"{writer.library} does not continue: {writer.errors[-3:]}") from None
+            with contextlib.suppress(TimeoutError):
+                wait_until(lambda: len(writer.acknowledged) >= goal or writer.process.poll() is not None, "")
+            if len(writer.acknowledged) < goal:
+                raise TimeoutError(f"{writer.library} does not continue: {writer.errors[-3:]}")
 
     def stop(self):
         for writer in self:
@@ -268,7 +267,11 @@ class Writers(list):
             writer.reader.join()
 
     def __enter__(self):
-        self.await_progress()
+        try:
+            self.await_progress()
+        except TimeoutError:
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_):

@@ -310,8 +310,10 @@ void client_flush(struct client *client, struct replica_moment moment) {
         return;
     }
     if (!client->write_blocked && has_unsent(client)) {
-        bool is_released = UNLIKELY(client->server->client_release != RELEASE_NONE) &&
-                           client->door == DOOR_PORT && release_begin(session, &client->stream);
+        bool may_release =
+            UNLIKELY(client->server->client_release != RELEASE_NONE) && client->door == DOOR_PORT;
+        if (may_release && release_waits(session, &client->release_wait_us, moment.now_us)) return;
+        bool is_released = may_release && release_begin(session, &client->stream);
         if (!write_once(client) || (is_released && release_finish(session, &client->stream))) {
             client_close_later(client);
             return;
@@ -328,6 +330,15 @@ void client_flush(struct client *client, struct replica_moment moment) {
     else if ((session_may_end(session) && !has_unsent(client)) ||
              (client->input_ended && is_answered(client)))
         client_close_later(client);
+}
+
+void clients_flush_waiting(struct server *server) {
+    struct replica_moment moment = server_moment(server);
+    for (struct client *client = server->clients; client != NULL; client = client->next) {
+        if (client->release_wait_us == 0) continue;
+        if (server->client_release != RELEASE_ALL) client->release_wait_us = 0;
+        client_flush(client, moment);
+    }
 }
 
 /* What was sent stands in the socket until the client's machine has room for it: that tells of a

@@ -22,6 +22,7 @@ struct client {
     uint64_t soft_limit_since_us; /* 0: below the soft output limit */
     uint64_t taken_bytes;         /* of its replies, when it was last looked at while stopping; */
     uint64_t taken_us;            /* and since when it has been as many; 0: not looked at yet */
+    uint64_t release_wait_us;     /* see release_waits() */
     enum client_door door;
     bool is_local;
     bool unauthenticated; /* counted as such */
@@ -63,6 +64,8 @@ void clients_close_marked(struct server *server);
 void clients_close_all(struct server *server);
 /* Writes what stands in the session's output: once, whatever the socket takes. */
 void client_flush(struct client *client, struct replica_moment moment);
+/* Tries again for the clients whose output release_waits() has kept back. */
+void clients_flush_waiting(struct server *server);
 /* Whether it has taken any of its replies since this was first asked, or in the last second. */
 bool client_takes_replies(struct client *client, uint64_t now_us);
 /* Reads again from those that back-pressure had stopped and that may go on. */

@@ -24,6 +24,16 @@ static bool is_between_requests(const struct session *session) {
            !session->monitors;
 }
 
+bool release_waits(const struct session *session, uint64_t *since_us, uint64_t now_us) {
+    const uint64_t wait_us = 50 * 1000;
+    const struct server *server = session->server;
+    bool applies = server->client_release == RELEASE_ALL;
+    if (applies && *since_us == 0 && is_between_requests(session)) *since_us = now_us;
+    if (applies && *since_us != 0 && now_us - *since_us < wait_us) return true;
+    *since_us = 0;
+    return false;
+}
+
 static void set_cork(const struct stream *stream, int is_on) {
     (void)setsockopt(stream->fd, IPPROTO_TCP, TCP_CORK, &is_on, sizeof(is_on));
 }

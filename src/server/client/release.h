@@ -8,6 +8,10 @@
 #include "src/server/net/stream.h"
 #include "src/server/state/server_state.h"
 
+/* Whether to keep a client's output back for now. A client may write a pipeline in several pieces,
+ * so under RELEASE_ALL the last reply waits 50 ms for the rest. *since_us is the client's, and
+ * nonzero while its output is kept back: the caller has to try again. */
+bool release_waits(const struct session *session, uint64_t *since_us, uint64_t now_us);
 /* Before a TCP client's output is written. Returns true if the connection should end with it; the
  * socket then holds back what is written until release_finish(). */
 bool release_begin(const struct session *session, const struct stream *stream);

@@ -7,6 +7,7 @@
 #include "src/server/cluster/node_figures.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/control.h"
+#include "src/server/sentinel/sentinel.h"
 
 /* Until another node's leadership shows, or who can't hand over knows it. */
 enum { HAND_OVER_ELECTIONS = 3 };
@@ -57,6 +58,11 @@ static bool has_handed_over(const struct server *server, uint64_t now_us) {
     return was_told && status.transfer_target == 0; /* There is nobody, or it was given up. */
 }
 
+static void set_release(struct server *server, enum client_release release) {
+    server->client_release = release;
+    clients_flush_waiting(server);
+}
+
 /* Sentinel clients stay with a former leader. Once another node leads, this one serves for a second
  * more: clients that listen for +switch-master move in its first half, and the others are released
  * in its second half. Those may ask this node's Sentinel port next, so it stays open to the end. */
@@ -71,8 +77,9 @@ static bool lingers(struct server *server, uint64_t now_us) {
         stop->linger_since_us = now_us;
     }
     if (now_us - stop->linger_since_us < half_us) return true;
-    server->client_release = RELEASE_ALL;
-    return now_us - stop->linger_since_us < 2 * half_us;
+    set_release(server, RELEASE_ALL);
+    /* Not every library goes on to the next Sentinel after a reset during a TLS handshake. */
+    return now_us - stop->linger_since_us < (sentinel_has_handshakes(server) ? 4 : 2) * half_us;
 }
 
 static bool may_stop_serving(struct server *server, uint64_t now_us) {
@@ -133,7 +140,7 @@ static bool is_owed(const struct client *client) {
 
 static void begin_draining(struct server *server) {
     server->stop_phase = STOP_DRAINING;
-    server->client_release = RELEASE_NONE;
+    set_release(server, RELEASE_NONE);
     listeners_close(server);
     for (struct client *client = server->clients; client != NULL; client = client->next)
         ev_io_stop(server->loop, &client->read_watcher);
@@ -195,7 +202,7 @@ bool server_serve_on(struct server *server) {
     if (server->stop_phase != STOP_HANDING_OVER) return false;
     server->stop_phase = STOP_NONE;
     server->stop->linger_since_us = 0;
-    server->client_release = RELEASE_NONE;
+    set_release(server, RELEASE_NONE);
     set_stopping(server, false);
     return true;
 }

@@ -72,6 +72,11 @@ static void begin_handshake(struct server *server, int fd) {
                     0);
 }
 
+bool sentinel_has_handshakes(const struct server *server) {
+    const struct tls_worker *handshakes = server->sentinel->handshakes;
+    return handshakes != NULL && tls_worker_count(handshakes) > 0;
+}
+
 static void on_acceptable(struct ev_loop *loop, struct ev_io *watcher, int events) {
     (void)events;
     const struct sentinel_listener *listener = watcher->data;

@@ -26,7 +26,7 @@ until IO.select([$stdin], nil, nil, settings['interval'])
   begin
     Sidekiq::Client.push('queue' => settings['key'].delete_prefix('queue:'), 'class' => 'Work', 'args' => [number])
     puts "ok #{number}"
-  rescue Redis::BaseError, OpenSSL::SSL::SSLError => e
+  rescue Redis::BaseError, OpenSSL::SSL::SSLError, SystemCallError => e
     puts "error #{number} #{e.inspect}"
   end
 end

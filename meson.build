@@ -41,4 +41,6 @@ subdir('storages')
 subdir('src')
 subdir('tests')
 
+install_data('scripts/monitoring/alerts.yml', 'scripts/monitoring/dashboard.json',
+  install_dir: get_option('datadir') / 'hamok/monitoring')
 install_data('scripts/certificates', install_dir: get_option('bindir'), rename: 'hamok-certificates')

@@ -34,6 +34,7 @@ if get_option('tests') and not get_option('fuzzing')
     'heap': [lua],
     'histogram': [base],
     'history': [base],
+    'http': [server],
     'hyperloglog': [storages],
     'integers': [base],
     'journal': [raft],

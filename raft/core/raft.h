@@ -393,6 +393,7 @@ struct raft_peer_status {
     uint64_t last_contact_us; /* a new leader counts from its own beginning */
     bool is_heard;            /* since then, or just before */
     uint64_t round_trip_us;   /* of heartbeats, smoothed; 0: none was answered yet */
+    uint64_t last_round_trip_us, round_trips; /* the latest measurement, and their number */
     uint32_t inflight;
     uint32_t unfit;
 };

@@ -39,6 +39,7 @@ struct raft_peer {
     uint64_t last_contact_us;    /* a new leader counts from its own beginning */
     bool is_heard;               /* since then, or just before */
     uint64_t round_trip_us;      /* smoothed; 0: no answer yet */
+    uint64_t last_round_trip_us, round_trips;
     struct raft_excuse excuse;
 
     uint64_t heartbeat_acknowledged; /* newest round it answered */

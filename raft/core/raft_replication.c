@@ -520,6 +520,8 @@ static void note_round_trip(const struct raft *raft, struct raft_peer *peer, uin
     if (!is_known) return;
     uint64_t took_us = raft->now_us - raft->sent_us[number % RAFT_SENT_RING];
     if (took_us == 0) took_us = 1;
+    peer->last_round_trip_us = took_us;
+    peer->round_trips++;
     peer->round_trip_us =
         peer->round_trip_us == 0 ? took_us : (7 * peer->round_trip_us + took_us + 7) / 8;
 }

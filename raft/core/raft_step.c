@@ -738,6 +738,8 @@ uint32_t raft_peers(const struct raft *raft, struct raft_peer_status *peers, uin
             .last_contact_us = peer->last_contact_us,
             .is_heard = peer->is_heard,
             .round_trip_us = peer->round_trip_us,
+            .last_round_trip_us = peer->last_round_trip_us,
+            .round_trips = peer->round_trips,
             .inflight = peer->inflight_count,
             .unfit = peer->unfit,
         };

@@ -61,6 +61,12 @@
         "The permissions of the Unix socket. If 0, the umask determines them.")                    \
     DIRECTIVE(UNIXSOCKETGROUP,                                                                     \
         "The group that owns the Unix socket. If empty, it is the group of the process.")          \
+    DIRECTIVE(HTTP_PORT,                                                                           \
+        "The TCP port for health probes, Prometheus metrics and the status page, or 0 for none. "  \
+        "It is read-only, and has neither authentication nor TLS.")                                \
+    DIRECTIVE(HTTP_BIND,                                                                           \
+        "The addresses on which http-port listens, in the form of bind. If empty, those that "     \
+        "bind has at start-up.")                                                                   \
     DIRECTIVE(TCP_BACKLOG, "The maximum number of connections waiting to be accepted.")            \
     DIRECTIVE(TCP_KEEPALIVE, "The TCP keepalive interval in seconds. 0 disables keepalive.")       \
     DIRECTIVE(TIMEOUT,                                                                             \

@@ -121,9 +121,19 @@ server_sources = files(
   'export/export_file.c',
   'export/export_options.c',
   'export/export_skips.c',
+  'http/charts.c',
+  'http/health.c',
+  'http/http.c',
+  'http/info_values.c',
+  'http/member_status.c',
+  'http/metrics.c',
+  'http/quoted.c',
+  'http/routes.c',
+  'http/status_json.c',
   'monitor/acl_log.c',
   'monitor/clock_warnings.c',
   'monitor/command_log.c',
+  'monitor/elections.c',
   'monitor/halt_log.c',
   'monitor/info.c',
   'monitor/info_fields.c',
@@ -183,6 +193,14 @@ server_sources = files(
   'state/server_state.c',
   'state/startup_report.c',
 )
+
+microhttpd = dependency('libmicrohttpd', version: '>=0.9.71', required: get_option('http'))
+server_dependencies += microhttpd
+server_sources += files(microhttpd.found() ? 'http/http_server.c' : 'http/http_server_disabled.c')
+server_sources += custom_target(output: 'status_page.h', capture: true,
+  input: ['http/page/status.html', 'http/page/status.css', 'http/page/status.js'],
+  command: [find_program('http/embed-page'), '@INPUT@'])
+
 server_lib = static_library('server', server_sources, include_directories: root, link_with: version_lib,
   dependencies: server_dependencies, c_args: server_arguments)
 server = declare_dependency(link_with: server_lib, include_directories: root,

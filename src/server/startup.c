@@ -24,7 +24,9 @@
 #include "src/server/control/more_databases.h"
 #include "src/server/control/stop.h"
 #include "src/server/event_loop.h"
+#include "src/server/http/http.h"
 #include "src/server/monitor/acl_log.h"
+#include "src/server/monitor/elections.h"
 #include "src/server/monitor/login_log.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/net/credentials.h"
@@ -190,6 +192,7 @@ bool server_open(struct server *server, struct buffer *error) {
     bootstrap_open(server);
     if (!open_credentials(server, error) || !listeners_open(server, error)) return false;
     if (!sentinel_open(server, error)) return false;
+    if (!http_open(server, error)) return false;
     if (!script_memory_open(server, error)) return false;
     if (!startup_open_identity(server, error)) return false;
     config_settle(&server->config, is_alone(server));
@@ -199,11 +202,13 @@ bool server_open(struct server *server, struct buffer *error) {
     server->readiness = readiness_create();
     server->profiles = profiles_create();
     uint64_t wanted = (uint64_t)CONFIG_NUMBER(&server->config, MAXCLIENTS);
-    server->maxclients = daemon_raise_files(&server->log, wanted);
+    server->maxclients =
+        daemon_raise_files(&server->log, wanted, http_descriptors(&server->config));
     CONFIG_NUMBER(&server->config, MAXCLIENTS) = (int64_t)server->maxclients; /* what is in force */
     server->observer = observer_create();
     more_databases_init(server);
     server->acl_log = acl_log_create();
+    server->elections = elections_create();
     server->login_log = login_log_create();
     struct replica_config described = describe_replica(server);
     if (!described.is_unfounded && !probe_check(server, &described.foreign_script_index, error))
@@ -240,6 +245,7 @@ bool server_open(struct server *server, struct buffer *error) {
 }
 
 void server_close(struct server *server) {
+    http_close(server);
     if (server->replica != NULL) clients_close_all(server);
     if (server->loop != NULL) listeners_close(server);
     sentinel_close(server);
@@ -266,6 +272,7 @@ void server_close(struct server *server) {
     if (server->registry != NULL) command_registry_destroy(server->registry);
     observer_destroy(server->observer);
     acl_log_destroy(server->acl_log);
+    elections_destroy(server->elections);
     login_log_destroy(server->login_log);
     if (server->loop != NULL) ev_loop_destroy(server->loop);
     event_loop_destroy(server->event_loop);

@@ -24,6 +24,7 @@ import manual
 import memory
 import newer
 import operations
+import scraping
 import scripting
 import servers
 import streaming
@@ -241,6 +242,7 @@ PARTS = {
     "waiting": waiting.measure_waiting,
     "scripts": scripting.measure_scripts,
     "users": limited.measure_users,
+    "http": scraping.measure_http,
     "tls": encrypted.measure_tls,
 }
 

@@ -59,6 +59,10 @@ if get_option('b_sanitize') == 'none'
       c_args: '-DHAMOK_@0@="@1@"'.format(library_name.to_upper(), library.full_path()), override_options: quickly)
     test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 120,
       suite: ['cluster'] + (name in threaded ? ['threaded'] : []), depends: [hamok_server, library])
+    if name == 'disk' and microhttpd.found()
+      test('status_page', find_program('test-status-page'), suite: ['cluster', 'once', 'long'], timeout: 400,
+        args: [hamok_server, library])
+    endif
   endforeach
   test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200,
     args: [hamok_server, shared_library('other_strtod', 'other_strtod.c')])
@@ -133,6 +137,12 @@ test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args
 test('examples', find_program('test-examples'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 test('certificates', find_program('test-certificates'), suite: 'cluster', timeout: 200, args: [hamok_server])
+if microhttpd.found()
+  test('http', find_program('test-http'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
+  test('metrics', find_program('test-metrics'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
+  test('prometheus', find_program('test-prometheus'), suite: ['cluster', 'once', 'long'], timeout: 400,
+    args: [hamok_server])
+endif
 test('user_text', find_program('test-user-text'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('workers', find_program('test-workers'), suite: libraries_too, timeout: 200, args: [hamok_server])
 test('crashes', find_program('test-crashes'), suite: 'cluster', timeout: 200, args: [hamok_server])

@@ -19,6 +19,7 @@
 #include "src/replica/state/snapshot_load.h"
 #include "src/replica/state/tracked_keys.h"
 #include "src/replica/state/watches.h"
+#include "src/replica/state/write_durations.h"
 
 struct table;
 struct rdb_reader;
@@ -545,6 +546,7 @@ struct replica {
     struct random random;
     struct replica_statistics statistics;
     struct reply_error_counts error_counts;
+    struct duration_buckets write_durations;
 };
 
 /* --- requests --------------------------------------------------------------------------------- */

@@ -89,6 +89,10 @@ struct replica_statistics *replica_statistics(struct replica *replica) {
     return &replica->statistics;
 }
 
+const struct duration_buckets *replica_write_durations(const struct replica *replica) {
+    return &replica->write_durations;
+}
+
 struct reply_error_counts *replica_error_counts(struct replica *replica) {
     return &replica->error_counts;
 }

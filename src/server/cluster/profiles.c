@@ -13,6 +13,7 @@ struct known_profile {
     bool is_known;
     char uuid[MEMBER_UUID_SIZE]; /* of the member that had the id when the profile arrived */
     struct profile profile;
+    uint64_t applied_at_arrival;
     uint64_t packet_us, sent_us;
 };
 
@@ -75,6 +76,7 @@ static void describe_self(const struct server *server, const struct member *self
         .tls_port = (uint16_t)CONFIG_NUMBER(config, TLS_PORT),
         .sentinel_port = (uint16_t)CONFIG_NUMBER(config, SENTINEL_PORT),
         .sentinel_tls_port = (uint16_t)CONFIG_NUMBER(config, SENTINEL_TLS_PORT),
+        .http_port = (uint16_t)CONFIG_NUMBER(config, HTTP_PORT),
         .applied_index = replica_applied_index(server->replica),
     };
     snprintf(profile->run_id, sizeof(profile->run_id), "%s", server->run_id);
@@ -115,6 +117,11 @@ uint64_t profiles_last_packet_us(const struct server *server, uint32_t id) {
     return server->profiles->of[id].packet_us;
 }
 
+uint64_t profiles_applied_at_arrival(const struct server *server, uint32_t id) {
+    CHECK(id <= RAFT_NODES_MAX);
+    return server->profiles->of[id].applied_at_arrival;
+}
+
 bool profiles_receive(struct server *server, uint32_t from, struct bytes packet,
                       enum error *error) {
     if (from > RAFT_NODES_MAX) return false;
@@ -128,6 +135,7 @@ bool profiles_receive(struct server *server, uint32_t from, struct bytes packet,
     *error = profile_decode(body, &known->profile);
     if (*error != ERROR_NONE) return true;
     known->is_known = true;
+    known->applied_at_arrival = replica_applied_index(server->replica);
     memcpy(known->uuid, member.uuid, MEMBER_UUID_SIZE);
     return true;
 }

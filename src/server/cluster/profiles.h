@@ -17,6 +17,9 @@ bool profiles_find(const struct server *server, const struct member *member,
                    struct profile *profile);
 /* When the last packet of any kind arrived from another node (clock_us()); 0: never. */
 uint64_t profiles_last_packet_us(const struct server *server, uint32_t id);
+/* This node's applied index when another node's last profile arrived, to compare with the one in
+ * it. */
+uint64_t profiles_applied_at_arrival(const struct server *server, uint32_t id);
 
 /* Call for every packet from a peer. Returns true if it was a profile, and then sets *error. */
 bool profiles_receive(struct server *server, uint32_t from, struct bytes packet, enum error *error);

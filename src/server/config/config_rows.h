@@ -42,6 +42,8 @@
     X(UNIXSOCKET, "unixsocket", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                \
     X(UNIXSOCKETPERM, "unixsocketperm", NULL, "0", 0, NULL, CONFIG_MODE)                           \
     X(ADMIN_SOCKET, "admin-socket", NULL, "no", 0, NULL, CONFIG_YES_NO)                            \
+    X(HTTP_PORT, "http-port", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 65535))                     \
+    X(HTTP_BIND, "http-bind", NULL, "", 0, NULL, CONFIG_LIST_OF(bind))                             \
     X(PROTECTED_MODE, "protected-mode", NULL, "yes", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)          \
     X(TCP_BACKLOG, "tcp-backlog", NULL, "511", 0, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))           \
     X(TCP_KEEPALIVE, "tcp-keepalive", NULL, "300",                                                 \

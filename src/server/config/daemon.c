@@ -138,9 +138,9 @@ void daemon_notify(const struct config *config, const struct log *log, const cha
 
 /* --- limits ---------------------------------------------------------------------------------- */
 
-uint64_t daemon_raise_files(const struct log *log, uint64_t clients) {
+uint64_t daemon_raise_files(const struct log *log, uint64_t clients, uint64_t extra_files) {
     struct rlimit limit;
-    rlim_t wanted = (rlim_t)clients + FILES_RESERVED;
+    rlim_t reserved = FILES_RESERVED + extra_files, wanted = (rlim_t)clients + reserved;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return clients;
     if (limit.rlim_cur >= wanted) return clients;
     rlim_t before = limit.rlim_cur;
@@ -160,7 +160,7 @@ uint64_t daemon_raise_files(const struct log *log, uint64_t clients) {
                  (unsigned long long)wanted, (unsigned long long)before);
         return clients;
     }
-    uint64_t fit = limit.rlim_cur > FILES_RESERVED ? limit.rlim_cur - FILES_RESERVED : 1;
+    uint64_t fit = limit.rlim_cur > reserved ? limit.rlim_cur - reserved : 1;
     log_line(
         log, LOG_LEVEL_WARNING,
         "Current maximum open files is %llu. maxclients has been reduced to %llu to compensate "

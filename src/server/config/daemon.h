@@ -22,8 +22,9 @@ void daemon_remove_pid(const struct config *config);
 bool daemon_is_supervised(const struct config *config);
 void daemon_notify(const struct config *config, const struct log *log, const char *state);
 
-/* Raises the soft limit on open files to what `clients` need; returns how many clients fit. */
-uint64_t daemon_raise_files(const struct log *log, uint64_t clients);
+/* Raises the soft limit on open files to what `clients`, the server and `extra_files` more need;
+ * returns how many clients fit. */
+uint64_t daemon_raise_files(const struct log *log, uint64_t clients, uint64_t extra_files);
 
 /* disable-thp: no transparent huge pages for this process. */
 void daemon_disable_huge_pages(const struct log *log);

@@ -7,6 +7,7 @@
 #include "src/server/client/listener.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/config/daemon.h"
+#include "src/server/http/http.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
@@ -58,7 +59,7 @@ static bool apply_listen(struct server *server, const struct config *wanted, str
 static bool apply_maxclients(struct server *server, const struct config *wanted,
                              struct buffer *error) {
     uint64_t number = (uint64_t)CONFIG_NUMBER(wanted, MAXCLIENTS);
-    uint64_t fit = daemon_raise_files(&server->log, number);
+    uint64_t fit = daemon_raise_files(&server->log, number, http_descriptors(wanted));
     if (fit < number) {
         buffer_append_format(error,
                              "The operating system is not able to handle the specified number of "

@@ -84,6 +84,7 @@ struct disk {
     uint64_t sync_us[RING_SIZE];
     uint64_t syncs_taken;
     struct histogram sync_times;
+    struct duration_buckets sync_durations;
 };
 
 /* --- the end --------------------------------------------------------------------------------- */
@@ -747,8 +748,11 @@ static bool poll_lanes(struct disk *disk, struct disk_completion *completion) {
 
 static void take_sync_times(struct disk *disk) {
     uint64_t syncs = atomic_load(&disk->syncs);
-    for (; disk->syncs_taken < syncs; disk->syncs_taken++)
-        histogram_add(&disk->sync_times, disk->sync_us[disk->syncs_taken % RING_SIZE] * 1000);
+    for (; disk->syncs_taken < syncs; disk->syncs_taken++) {
+        uint64_t took_us = disk->sync_us[disk->syncs_taken % RING_SIZE];
+        histogram_add(&disk->sync_times, took_us * 1000);
+        duration_buckets_add(&disk->sync_durations, took_us, 1);
+    }
 }
 
 bool disk_poll(struct disk *disk, struct disk_completion *completion) {
@@ -792,6 +796,10 @@ struct disk_figures disk_figures(const struct disk *disk) {
 
 uint64_t disk_sync_us(const struct disk *disk, double percent) {
     return histogram_percentile(&disk->sync_times, percent) / 1000;
+}
+
+const struct duration_buckets *disk_sync_durations(const struct disk *disk) {
+    return &disk->sync_durations;
 }
 
 void disk_reset_sync_times(struct disk *disk) {

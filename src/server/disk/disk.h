@@ -12,6 +12,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "base/duration_buckets.h"
 #include "raft/types/disk.h"
 #include "src/server/os/log.h"
 
@@ -56,3 +57,5 @@ struct disk_figures disk_figures(const struct disk *disk);
 /* So long, in us, `percent` of the log's syncs took at most, since the start or the last reset. */
 uint64_t disk_sync_us(const struct disk *disk, double percent);
 void disk_reset_sync_times(struct disk *disk);
+/* The same syncs since start-up, for metrics. Never reset. */
+const struct duration_buckets *disk_sync_durations(const struct disk *disk);

@@ -2,6 +2,8 @@
  * that is cut off asks for votes again and again: only its first attempt is told. */
 #include "src/server/monitor/role_log.h"
 
+#include "src/server/monitor/elections.h"
+
 /* "no heartbeat from node 2 for 812 ms" */
 static void print_cause(const struct raft_change *change, struct buffer *out) {
     buffer_append_format(out, "%s", raft_cause_text(change->cause));
@@ -66,6 +68,7 @@ void role_log_tell(struct server *server) {
         else
             print_role(&change, &line);
         print_cause(&change, &cause);
+        elections_note(server->elections, &change, buffer_bytes(&cause), server_moment(server));
         if (line.size > 0)
             log_line(&server->log, LOG_LEVEL_NOTICE, "%.*s: %.*s", (int)line.size, line.data,
                      (int)cause.size, cause.data);

@@ -66,6 +66,7 @@ static struct name_lookup *resolve(const char *host, const struct sockets_wanted
 /* One word of `bind`. */
 static bool open_word(const struct sockets_wanted *wanted, const char *word, const struct log *log,
                       struct sockets *sockets, struct buffer *error) {
+    const char *prefix = wanted->directive_prefix == NULL ? "" : wanted->directive_prefix;
     bool is_optional = word[0] == '-';
     if (is_optional) word++;
     const char *host = strcmp(word, "*") == 0 ? "0.0.0.0" : strcmp(word, "::*") == 0 ? "::" : word;
@@ -75,8 +76,8 @@ static bool open_word(const struct sockets_wanted *wanted, const char *word, con
     if (wrong != 0) {
         name_lookup_release(lookup);
         if (is_optional) return true;
-        buffer_append_format(error, "can't listen on '%s'%s: %s: correct the bind directive", word,
-                             wanted->purpose, gai_strerror(wrong));
+        buffer_append_format(error, "can't listen on '%s'%s: %s: correct the %sbind directive",
+                             word, wanted->purpose, gai_strerror(wrong), prefix);
         return false;
     }
     int fd = listen_at(found, wanted->backlog), reason = errno, family = found->ai_family;
@@ -92,11 +93,13 @@ static bool open_word(const struct sockets_wanted *wanted, const char *word, con
                  strerror(reason));
         return true;
     }
-    buffer_append_format(error, "can't listen on %s port %u%s: %s: %s", host, wanted->port,
-                         wanted->purpose, strerror(reason),
-                         reason == EADDRINUSE
-                             ? "stop the server that uses it, or choose another --port"
-                             : "correct the bind and port directives");
+    buffer_append_format(error, "can't listen on %s port %u%s: %s: ", host, wanted->port,
+                         wanted->purpose, strerror(reason));
+    if (reason == EADDRINUSE)
+        buffer_append_format(error, "stop the server that uses it, or choose another --%sport",
+                             prefix);
+    else
+        buffer_append_format(error, "correct the %sbind and %sport directives", prefix, prefix);
     return false;
 }
 

@@ -25,7 +25,9 @@ struct client;
 struct client_list;
 struct cluster_settings;
 struct credentials;
+struct elections;
 struct event_loop;
+struct http;
 struct initial_users;
 struct log_arguments;
 struct login_log;
@@ -169,6 +171,8 @@ struct server {
     struct log_arguments *user_arguments; /* scratch of acl_commands.c and logins.c */
     struct acl_log *acl_log;
     struct login_log *login_log;
+    struct elections *elections;
+    struct http *http; /* NULL without http-port */
     struct rate command_rate, input_rate, output_rate;
     uint64_t used_memory, peak_memory; /* bytes, as of the last look */
     uint64_t startup_memory;

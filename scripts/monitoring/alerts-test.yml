@@ -1,0 +1,332 @@
+# Tests of alerts.yml. Each alert is silent at first, and then fires for instance a only.
+# Run: promtool test rules alerts-test.yml
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: "HamokNoLeader: a short election on b and loading on c do not count"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_has_leader{instance="a"}', values: '1 1 0x5'}
+      - {series: 'hamok_has_leader{instance="b"}', values: '1 1 1 1 0 1'}
+      - {series: 'hamok_has_leader{instance="c"}', values: '0x6'}
+      - {series: 'hamok_state{instance="c",state="loading"}', values: '1x6'}
+    alert_rule_test:
+      - {alertname: HamokNoLeader, eval_time: 2m}
+      - alertname: HamokNoLeader
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "a has no leader and cannot serve clients."}
+
+  - name: "HamokNoQuorum: two of four is no majority, two of three is"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_voters{instance="a"}', values: '4x6'}
+      - {series: 'hamok_voters_up{instance="a"}', values: '2x6'}
+      - {series: 'hamok_state{instance="a",state="up"}', values: '1x6'}
+      - {series: 'hamok_voters{instance="b"}', values: '3x6'}
+      - {series: 'hamok_voters_up{instance="b"}', values: '2x6'}
+      - {series: 'hamok_state{instance="b",state="up"}', values: '1x6'}
+    alert_rule_test:
+      - {alertname: HamokNoQuorum, eval_time: 2m}
+      - alertname: HamokNoQuorum
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "a cannot reach a majority of the voters."}
+
+  - name: "HamokMemberDown: only the leader reports it"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_peer_up{instance="a",peer="2",address="h:6379"}', values: '0x30'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x30'}
+      - {series: 'hamok_peer_up{instance="b",peer="2",address="h:6379"}', values: '0x30'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '0x30'}
+    alert_rule_test:
+      - {alertname: HamokMemberDown, eval_time: 19m}
+      - alertname: HamokMemberDown
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", peer: "2", address: "h:6379"}
+            exp_annotations: {summary: "The leader cannot reach node 2 at h:6379."}
+
+  - name: "HamokScrapeFailing: only targets that were Hamok nodes"
+    interval: 1m
+    input_series:
+      - {series: 'up{instance="a"}', values: '1 0x20'}
+      - {series: 'hamok_members{instance="a"}', values: '3 stale'}
+      - {series: 'up{instance="b"}', values: '1 0x20'}
+    alert_rule_test:
+      - {alertname: HamokScrapeFailing, eval_time: 5m}
+      - alertname: HamokScrapeFailing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "a does not respond to Prometheus."}
+
+  - name: "HamokNodeFailed: repairing is no failure"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_state{instance="a",state="halted"}', values: '1x5'}
+      - {series: 'hamok_state{instance="b",state="repairing"}', values: '1x5'}
+    alert_rule_test:
+      - {alertname: HamokNodeFailed, eval_time: 0m}
+      - alertname: HamokNodeFailed
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a", state: "halted"}
+            exp_annotations: {summary: "a is halted. Run RAFT STATUS on it."}
+
+  - name: "HamokNotReady: a restart of five minutes does not count"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_ready{instance="a"}', values: '0x20'}
+      - {series: 'hamok_ready{instance="b"}', values: '0x5 1x15'}
+    alert_rule_test:
+      - {alertname: HamokNotReady, eval_time: 14m}
+      - alertname: HamokNotReady
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "a is not ready. See /readyz on it."}
+
+  - name: "HamokEventLoopBlocked: a command of three seconds does not count"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_event_loop_stall_seconds{instance="a"}', values: '0 0 45'}
+      - {series: 'hamok_event_loop_stall_seconds{instance="b"}', values: '0 3 3'}
+    alert_rule_test:
+      - {alertname: HamokEventLoopBlocked, eval_time: 1m}
+      - alertname: HamokEventLoopBlocked
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "The event loop of a has been blocked for over 30 seconds."}
+
+  - name: "HamokFrequentLeaderChanges: one failover does not count"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_leader_changes_seen_total{instance="a"}', values: '0+1x20'}
+      - {series: 'hamok_leader_changes_seen_total{instance="b"}', values: '1x5 2x15'}
+    alert_rule_test:
+      - {alertname: HamokFrequentLeaderChanges, eval_time: 5m}
+      - alertname: HamokFrequentLeaderChanges
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "a has seen four or more leader changes in 15 minutes."}
+
+  - name: "HamokFailedCommands: both kinds of reply add up"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_proposals_failed_total{instance="a",reply="clusterdown"}', values: '0+180x30'}
+      - {series: 'hamok_proposals_failed_total{instance="a",reply="unknown"}', values: '0+180x30'}
+      - {series: 'hamok_proposals_failed_total{instance="b",reply="clusterdown"}', values: '0+180x30'}
+    alert_rule_test:
+      - {alertname: HamokFailedCommands, eval_time: 14m}
+      - alertname: HamokFailedCommands
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "a returns -CLUSTERDOWN or -UNKNOWN over five times a second."}
+
+  - name: "HamokSlowFsync: a is slow, b is fast"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="a",le="0.064"}', values: '0+0x60'}
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="a",le="1.024"}', values: '0+600x60'}
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="a",le="+Inf"}', values: '0+600x60'}
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="b",le="0.064"}', values: '0+600x60'}
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="b",le="1.024"}', values: '0+600x60'}
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="b",le="+Inf"}', values: '0+600x60'}
+    alert_rule_test:
+      - {alertname: HamokSlowFsync, eval_time: 9m}
+      - alertname: HamokSlowFsync
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "The p99 fsync latency of a is above 0.5 s."}
+
+  - name: "HamokVerySlowFsync: a is slow, b is fast"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="a",le="0.064"}', values: '0+0x60'}
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="a",le="2.048"}', values: '0+600x60'}
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="a",le="+Inf"}', values: '0+600x60'}
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="b",le="0.064"}', values: '0+600x60'}
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="b",le="2.048"}', values: '0+600x60'}
+      - {series: 'hamok_log_fsync_duration_seconds_bucket{instance="b",le="+Inf"}', values: '0+600x60'}
+    alert_rule_test:
+      - {alertname: HamokVerySlowFsync, eval_time: 9m}
+      - alertname: HamokVerySlowFsync
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "The p99 fsync latency of a is above 1 s."}
+
+  - name: "HamokSlowWrites: a is slow, b is fast"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_write_duration_seconds_bucket{instance="a",le="0.064"}', values: '0+0x60'}
+      - {series: 'hamok_write_duration_seconds_bucket{instance="a",le="0.256"}', values: '0+600x60'}
+      - {series: 'hamok_write_duration_seconds_bucket{instance="a",le="+Inf"}', values: '0+600x60'}
+      - {series: 'hamok_write_duration_seconds_bucket{instance="b",le="0.064"}', values: '0+600x60'}
+      - {series: 'hamok_write_duration_seconds_bucket{instance="b",le="0.256"}', values: '0+600x60'}
+      - {series: 'hamok_write_duration_seconds_bucket{instance="b",le="+Inf"}', values: '0+600x60'}
+    alert_rule_test:
+      - {alertname: HamokSlowWrites, eval_time: 9m}
+      - alertname: HamokSlowWrites
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "The p99 write latency of a is above 150 ms."}
+
+  - name: "HamokSlowPeer: a is slow, b is fast"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_peer_round_trip_time_seconds_bucket{instance="a",peer="2",le="0.064"}', values: '0+0x60'}
+      - {series: 'hamok_peer_round_trip_time_seconds_bucket{instance="a",peer="2",le="0.256"}', values: '0+600x60'}
+      - {series: 'hamok_peer_round_trip_time_seconds_bucket{instance="a",peer="2",le="+Inf"}', values: '0+600x60'}
+      - {series: 'hamok_peer_round_trip_time_seconds_bucket{instance="b",peer="2",le="0.064"}', values: '0+600x60'}
+      - {series: 'hamok_peer_round_trip_time_seconds_bucket{instance="b",peer="2",le="0.256"}', values: '0+600x60'}
+      - {series: 'hamok_peer_round_trip_time_seconds_bucket{instance="b",peer="2",le="+Inf"}', values: '0+600x60'}
+    alert_rule_test:
+      - {alertname: HamokSlowPeer, eval_time: 9m}
+      - alertname: HamokSlowPeer
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", peer: "2"}
+            exp_annotations: {summary: "The p99 round trip from the leader to node 2 is above 150 ms."}
+
+  - name: "HamokFollowerLagging: a node that is down is not also lagging"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_peer_lag_seconds{instance="a",peer="2"}', values: '30x15'}
+      - {series: 'hamok_peer_up{instance="a",peer="2",address="h:6379"}', values: '1x15'}
+      - {series: 'hamok_peer_lag_seconds{instance="a",peer="3"}', values: '30x15'}
+      - {series: 'hamok_peer_up{instance="a",peer="3",address="i:6379"}', values: '0x15'}
+    alert_rule_test:
+      - {alertname: HamokFollowerLagging, eval_time: 9m}
+      - alertname: HamokFollowerLagging
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", peer: "2"}
+            exp_annotations: {summary: "Node 2 is over 10 seconds behind the leader."}
+
+  - name: "HamokDiskFull: by free space"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_disk_free_bytes{instance="a"}', values: '6 6 4x5'}
+      - {series: 'hamok_disk_size_bytes{instance="a"}', values: '100x7'}
+      - {series: 'hamok_disk_full{instance="a"}', values: '0x7'}
+    alert_rule_test:
+      - {alertname: HamokDiskFull, eval_time: 2m}
+      - alertname: HamokDiskFull
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "The disk of a is at least 95 % full."}
+
+  - name: "HamokDiskFull: by the node's own report"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_disk_full{instance="a"}', values: '0 0 1x5'}
+    alert_rule_test:
+      - {alertname: HamokDiskFull, eval_time: 2m}
+      - alertname: HamokDiskFull
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "The disk of a is at least 95 % full."}
+
+  - name: "HamokDiskFillingUp: b shrinks as fast but has much space left"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_disk_free_bytes{instance="a"}', values: '300-2x60'}
+      - {series: 'hamok_disk_size_bytes{instance="a"}', values: '1000x60'}
+      - {series: 'hamok_disk_free_bytes{instance="b"}', values: '900-4x60'}
+      - {series: 'hamok_disk_size_bytes{instance="b"}', values: '1000x60'}
+    alert_rule_test:
+      - {alertname: HamokDiskFillingUp, eval_time: 29m}
+      - alertname: HamokDiskFillingUp
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "At the present rate, the disk of a is full within four hours."}
+
+  - name: "HamokDiskLostData: a lapse"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_lapses_total{instance="a"}', values: '0 0 0 1 1'}
+      - {series: 'hamok_lapses_total{instance="b"}', values: '0x4'}
+    alert_rule_test:
+      - {alertname: HamokDiskLostData, eval_time: 2m}
+      - alertname: HamokDiskLostData
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "a reports that a disk lost synced data. See its server log."}
+
+  - name: "HamokDiskLostData: a repair after a recent start, but not an old one"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_repairs_total{instance="a"}', values: '_ _ _ 1 1'}
+      - {series: 'redis_uptime_in_seconds{instance="a"}', values: '_ _ _ 10 70'}
+      - {series: 'hamok_repairs_total{instance="b"}', values: '1x4'}
+      - {series: 'redis_uptime_in_seconds{instance="b"}', values: '9000+60x4'}
+    alert_rule_test:
+      - {alertname: HamokDiskLostData, eval_time: 2m}
+      - alertname: HamokDiskLostData
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "a reports that a disk lost synced data. See its server log."}
+
+  - name: "HamokSaveFailed: b is a real Redis"
+    interval: 1m
+    input_series:
+      - {series: 'redis_rdb_last_bgsave_status{instance="a"}', values: '0x20'}
+      - {series: 'hamok_members{instance="a"}', values: '3x20'}
+      - {series: 'redis_rdb_last_bgsave_status{instance="b"}', values: '0x20'}
+    alert_rule_test:
+      - {alertname: HamokSaveFailed, eval_time: 14m}
+      - alertname: HamokSaveFailed
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "The last snapshot or backup of a failed."}
+
+  - name: "HamokMemoryNearLimit: b evicts, and c has no limit"
+    interval: 1m
+    input_series:
+      - {series: 'redis_memory_used_bytes{instance="a"}', values: '95x9'}
+      - {series: 'redis_memory_max_bytes{instance="a"}', values: '100x9'}
+      - {series: 'hamok_members{instance="a"}', values: '3x9'}
+      - {series: 'redis_instance_info{instance="a",maxmemory_policy="noeviction"}', values: '1x9'}
+      - {series: 'redis_memory_used_bytes{instance="b"}', values: '95x9'}
+      - {series: 'redis_memory_max_bytes{instance="b"}', values: '100x9'}
+      - {series: 'hamok_members{instance="b"}', values: '3x9'}
+      - {series: 'redis_instance_info{instance="b",maxmemory_policy="allkeys-lru"}', values: '1x9'}
+      - {series: 'redis_memory_used_bytes{instance="c"}', values: '95x9'}
+      - {series: 'redis_memory_max_bytes{instance="c"}', values: '0x9'}
+      - {series: 'hamok_members{instance="c"}', values: '3x9'}
+      - {series: 'redis_instance_info{instance="c",maxmemory_policy="noeviction"}', values: '1x9'}
+    alert_rule_test:
+      - {alertname: HamokMemoryNearLimit, eval_time: 4m}
+      - alertname: HamokMemoryNearLimit
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "a uses over 90 % of maxmemory and does not evict keys."}
+
+  - name: "HamokCertificateExpiring: it expires 14 days and 5 minutes after the start"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_certificate_expiry_timestamp_seconds{instance="a"}', values: '1209900x9'}
+    alert_rule_test:
+      - {alertname: HamokCertificateExpiring, eval_time: 4m}
+      - alertname: HamokCertificateExpiring
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "The TLS certificate of a expires within 14 days."}

@@ -1,0 +1,138 @@
+# Prometheus alerting rules for Hamok. docs/operate/monitoring.md explains each alert.
+#
+# Every rule works on one node's series, so the rules do not depend on job names, and several clusters can share one
+# Prometheus. `and hamok_members` keeps a rule on redis_ metrics from matching real Redis servers.
+# Test with: promtool test rules alerts-test.yml
+groups:
+  - name: hamok-availability
+    rules:
+      - alert: HamokNoLeader
+        expr: hamok_has_leader == 0 unless ignoring (state) hamok_state{state=~"loading|joining|removed"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no leader and cannot serve clients."
+      - alert: HamokNoQuorum
+        expr: >-
+          hamok_voters_up <= floor(hamok_voters / 2)
+          and ignoring (state) hamok_state{state=~"up|repairing"}
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a majority of the voters."
+      - alert: HamokMemberDown
+        expr: hamok_peer_up == 0 and ignoring (peer, address) hamok_is_leader == 1
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader cannot reach node {{ $labels.peer }} at {{ $labels.address }}."
+      - alert: HamokScrapeFailing
+        expr: up == 0 and on (job, instance) last_over_time(hamok_members[1d])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond to Prometheus."
+      - alert: HamokNodeFailed
+        expr: hamok_state{state=~"damaged|halted"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is {{ $labels.state }}. Run RAFT STATUS on it."
+      - alert: HamokNotReady
+        expr: hamok_ready == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready. See /readyz on it."
+      - alert: HamokEventLoopBlocked
+        expr: hamok_event_loop_stall_seconds > 30
+        labels: {severity: critical}
+        annotations:
+          summary: "The event loop of {{ $labels.instance }} has been blocked for over 30 seconds."
+      - alert: HamokFrequentLeaderChanges
+        expr: increase(hamok_leader_changes_seen_total[15m]) >= 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has seen four or more leader changes in 15 minutes."
+      - alert: HamokFailedCommands
+        expr: sum without (reply) (rate(hamok_proposals_failed_total[5m])) > 5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} returns -CLUSTERDOWN or -UNKNOWN over five times a second."
+
+  - name: hamok-latency
+    rules:
+      - alert: HamokSlowFsync
+        expr: histogram_quantile(0.99, rate(hamok_log_fsync_duration_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 fsync latency of {{ $labels.instance }} is above 0.5 s."
+      - alert: HamokVerySlowFsync
+        expr: histogram_quantile(0.99, rate(hamok_log_fsync_duration_seconds_bucket[5m])) > 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The p99 fsync latency of {{ $labels.instance }} is above 1 s."
+      - alert: HamokSlowWrites
+        expr: histogram_quantile(0.99, rate(hamok_write_duration_seconds_bucket[5m])) > 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 write latency of {{ $labels.instance }} is above 150 ms."
+      - alert: HamokSlowPeer
+        expr: histogram_quantile(0.99, rate(hamok_peer_round_trip_time_seconds_bucket[5m])) > 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 round trip from the leader to node {{ $labels.peer }} is above 150 ms."
+      - alert: HamokFollowerLagging
+        expr: hamok_peer_lag_seconds > 10 and ignoring (address) hamok_peer_up == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.peer }} is over 10 seconds behind the leader."
+
+  - name: hamok-resources
+    rules:
+      - alert: HamokDiskFull
+        expr: hamok_disk_full == 1 or hamok_disk_free_bytes / hamok_disk_size_bytes < 0.05
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is at least 95 % full."
+      - alert: HamokDiskFillingUp
+        # The log grows and shrinks with each compaction, so a trend alone would give false alarms.
+        expr: >-
+          predict_linear(hamok_disk_free_bytes[4h], 4 * 3600) < 0
+          and hamok_disk_free_bytes / hamok_disk_size_bytes < 0.4
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "At the present rate, the disk of {{ $labels.instance }} is full within four hours."
+      - alert: HamokDiskLostData
+        expr: increase(hamok_lapses_total[1h]) > 0 or hamok_repairs_total > 0 and redis_uptime_in_seconds < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports that a disk lost synced data. See its server log."
+      - alert: HamokSaveFailed
+        expr: redis_rdb_last_bgsave_status == 0 and hamok_members
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last snapshot or backup of {{ $labels.instance }} failed."
+      - alert: HamokMemoryNearLimit
+        expr: >-
+          redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9 and hamok_members
+          and on (job, instance) redis_instance_info{maxmemory_policy="noeviction"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses over 90 % of maxmemory and does not evict keys."
+      - alert: HamokCertificateExpiring
+        expr: hamok_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The TLS certificate of {{ $labels.instance }} expires within 14 days."

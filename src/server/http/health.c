@@ -1,0 +1,165 @@
+/* health.c: see health.h. */
+#include "src/server/http/health.h"
+
+#include <stdio.h>
+
+static const struct {
+    const char *state;
+    struct health health;
+} state_cases[] = {
+    {"founding",
+     {"starting", "This node is waiting for the other nodes to bootstrap the cluster.",
+      "Start every node of the cluster list, and check that they can reach each other's peer port.",
+      "start/cluster.md"}},
+    {"joining",
+     {"starting", "This node is waiting to be admitted to the cluster.",
+      "If this lasts, read the server log: it names the command that admits the node.",
+      "operate/membership.md"}},
+    {"loading",
+     {"starting", "This node is loading its data.",
+      "No action is needed. Clients receive -LOADING until it has finished.", ""}},
+    {"repairing",
+     {"warning", "This node lost data on its disk and is re-replicating it.",
+      "Keep the other nodes running until the repair has finished, then check the disk.",
+      "operate/disaster-recovery.md"}},
+    {"halted",
+     {"critical", "This node is halted at a command that crashes the server.",
+      "Run RAFT STATUS to see the command and whether it can be skipped.",
+      "operate/crashing-commands.md"}},
+    {"damaged",
+     {"critical", "This node has stopped participating in the cluster.",
+      "Run RAFT STATUS or read the server log for the reason, then repair or replace the node.",
+      "operate/disaster-recovery.md"}},
+    {"removed",
+     {"critical", "This node has been removed from the cluster.",
+      "Point its clients at the remaining members, then stop it.", "operate/membership.md"}},
+};
+
+/* "Node 2 is", "Nodes 2 and 3 are", "Nodes 2, 3 and 5 are" */
+static void append_subject(struct buffer *out, uint32_t nodes) {
+    bool is_one = __builtin_popcount(nodes) == 1;
+    buffer_append_format(out, "%s", is_one ? "Node " : "Nodes ");
+    while (nodes != 0) {
+        int id = __builtin_ctz(nodes);
+        nodes &= nodes - 1;
+        int left = __builtin_popcount(nodes);
+        buffer_append_format(out, "%d%s", id, left == 0 ? "" : left == 1 ? " and " : ", ");
+    }
+    buffer_append_format(out, "%s", is_one ? " is" : " are");
+}
+
+static uint32_t tolerated_failures(const struct health_facts *facts) {
+    uint32_t quorum = facts->voters / 2 + 1;
+    return facts->voters_available > quorum ? facts->voters_available - quorum : 0;
+}
+
+static struct health describe_nodes(const struct health_facts *facts, uint32_t nodes,
+                                    const char *problem, struct health health) {
+    struct buffer text = {0};
+    uint32_t spare = tolerated_failures(facts);
+    append_subject(&text, nodes);
+    buffer_append_format(&text, " %s; the cluster is serving", problem);
+    if (spare == 0)
+        buffer_append_format(&text, ", but cannot tolerate another failure.");
+    else
+        buffer_append_format(&text, " and can tolerate %u more failure%s.", spare,
+                             spare == 1 ? "" : "s");
+    snprintf(health.summary, sizeof(health.summary), "%.*s", (int)text.size, text.data);
+    buffer_clear(&text);
+    return health;
+}
+
+static struct health describe_leaderless(const struct health_facts *facts) {
+    if (facts->voters_available > facts->voters / 2)
+        return (struct health){"warning", "The cluster is electing a leader.",
+                               "If this lasts, check the server logs for nodes that are loading, "
+                               "slow disks and a slow network.",
+                               "operate/restart-and-failover.md"};
+    struct health health = {"critical", "",
+                            "Restart the missing nodes or repair the network. Service resumes "
+                            "automatically when a majority is reachable.",
+                            "operate/disaster-recovery.md"};
+    snprintf(health.summary, sizeof(health.summary),
+             "No quorum: this node reaches only %u of %u voters, so it cannot serve.",
+             facts->voters_available, facts->voters);
+    return health;
+}
+
+static struct health describe_healthy(const struct health_facts *facts) {
+    struct health health = {"ok", "", "", ""};
+    uint32_t spare = tolerated_failures(facts);
+    if (facts->voters == 1)
+        snprintf(health.summary, sizeof(health.summary), "Healthy: a single node is serving.");
+    else if (spare == 0)
+        snprintf(health.summary, sizeof(health.summary),
+                 "Healthy, but a cluster of %u voters cannot tolerate a failure.", facts->voters);
+    else
+        snprintf(health.summary, sizeof(health.summary),
+                 "Healthy: the cluster is serving and can tolerate %u node failure%s.", spare,
+                 spare == 1 ? "" : "s");
+    return health;
+}
+
+/* The cluster has a leader, and all members are in order. */
+static struct health assess_resources(const struct health_facts *facts) {
+    if (facts->is_disk_low)
+        return (struct health){"warning", "This node's disk is almost full.",
+                               "Free disk space or enlarge the volume.", "operate/disks.md"};
+    if (facts->has_failed_save)
+        return (struct health){"warning", "The last snapshot or backup on this node failed.",
+                               "Read the server log for the cause, fix it, and run BGSAVE.",
+                               "operate/backup-and-restore.md"};
+    if (facts->has_expiring_certificate)
+        return (struct health){
+            "warning", "This node's TLS certificate has expired or expires within 14 days.",
+            "Replace the certificate file. The node reloads it automatically.", "operate/tls.md"};
+    return describe_healthy(facts);
+}
+
+static struct health assess_members(const struct health_facts *facts) {
+    if (facts->unreachable != 0)
+        return describe_nodes(
+            facts, facts->unreachable, "unreachable",
+            (struct health){"warning", "",
+                            "Restart unreachable nodes or repair the network. Replace a node only "
+                            "if its data is lost.",
+                            "operate/membership.md"});
+    if (facts->not_serving != 0)
+        return describe_nodes(
+            facts, facts->not_serving, "not ready",
+            (struct health){"warning", "",
+                            "Wait until all nodes are ready before you restart another one.",
+                            "operate/restart-and-failover.md"});
+    if (facts->lagging != 0)
+        return describe_nodes(facts, facts->lagging, "lagging",
+                              (struct health){"warning", "",
+                                              "Check the disk, CPU and network of lagging nodes.",
+                                              "operate/monitoring.md"});
+    return assess_resources(facts);
+}
+
+struct health health_assess(const struct health_facts *facts) {
+    if (facts->is_stopping)
+        return (struct health){"warning", "This node is shutting down.", "", ""};
+    for (size_t i = 0; i < COUNT_OF(state_cases); i++)
+        if (strcmp(facts->state, state_cases[i].state) == 0) return state_cases[i].health;
+    if (!facts->has_leader) return describe_leaderless(facts);
+    if (facts->refuses_writes)
+        return (struct health){
+            "critical", "Writes are refused because the disk is full.",
+            "Free disk space or enlarge the volume. Writes resume automatically.",
+            "operate/disks.md"};
+    if (facts->is_out_of_memory)
+        return (struct health){
+            "critical", "This node has reached maxmemory and refuses writes that add data.",
+            "Delete keys, raise maxmemory, or choose an eviction policy.", "reference/memory.md"};
+    if (facts->is_learner)
+        return (struct health){"starting", "This node is a learner and is catching up.",
+                               "No action is needed. It becomes a voter automatically.",
+                               "operate/membership.md"};
+    if (!facts->is_ready)
+        return (struct health){"starting", "This node is catching up with the leader.",
+                               "If this lasts, check its disk and its connection to the leader.",
+                               "operate/monitoring.md"};
+    return assess_members(facts);
+}

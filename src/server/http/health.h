@@ -1,0 +1,24 @@
+/* health.h: one sentence on the cluster's health, and what to do about it. No I/O. */
+#pragma once
+
+#include "base/buffer.h"
+
+/* Sets of nodes are bits 1 << id. */
+struct health_facts {
+    const char *state; /* INFO's raft_state */
+    bool is_stopping, has_leader, is_ready, is_learner;
+    uint32_t voters, voters_available; /* available: reachable, and serving if there is a leader */
+    uint32_t unreachable, not_serving, lagging;
+    bool refuses_writes; /* for lack of disk space */
+    bool is_disk_low, is_out_of_memory, has_failed_save, has_expiring_certificate;
+};
+
+struct health {
+    const char *level; /* "ok", "starting", "warning" or "critical" */
+    char summary[192];
+    const char *advice; /* empty if there is nothing to do */
+    const char *manual; /* the page that explains it, below docs/; or empty */
+};
+
+/* Describes the most serious problem. */
+struct health health_assess(const struct health_facts *facts);

@@ -1,0 +1,71 @@
+/* member_status.c: see member_status.h. */
+#include "src/server/http/member_status.h"
+
+#include <stdio.h>
+
+#include "src/server/cluster/profiles.h"
+
+/* Members send a profile every second, and a busy one sends notices. */
+enum { SILENCE_LIMIT_MS = 3000 };
+
+static void add_reachability(const struct server *server, bool has_profile,
+                             struct member_status *status) {
+    const struct node_figures *figures = &status->figures;
+    uint64_t packet_us = profiles_last_packet_us(server, figures->member.id);
+    if (!figures->is_self && packet_us != 0) status->silent_ms = (clock_us() - packet_us) / 1000;
+    /* Followers of an older version send each other nothing. */
+    bool sends_regularly = has_profile || figures->is_followed || figures->is_leader;
+    uint64_t limit_ms = SILENCE_LIMIT_MS + replica_timing(server->replica).election_us / 1000;
+    if (!figures->is_connected || (sends_regularly && status->silent_ms > limit_ms))
+        status->condition = MEMBER_UNREACHABLE;
+}
+
+static uint64_t distance(uint64_t ahead, uint64_t behind) {
+    return ahead > behind ? ahead - behind : 0;
+}
+
+/* The leader knows each follower's position. A follower compares applied indexes as of the arrival
+ * of a profile: another follower's with its own, and its own with the leader's. */
+static void add_lag(const struct server *server, const struct member_status *leader,
+                    struct member_status *status) {
+    const struct node_figures *figures = &status->figures;
+    if (figures->is_leader || figures->is_followed) {
+        status->has_lag = true;
+        status->lag_entries = figures->lag_entries;
+    } else if (figures->is_self) {
+        status->has_lag = leader->applied_index != 0;
+        status->lag_entries = distance(
+            leader->applied_index, profiles_applied_at_arrival(server, leader->figures.member.id));
+    } else {
+        uint64_t own_index = status->condition == MEMBER_UNREACHABLE
+                                 ? replica_applied_index(server->replica)
+                                 : profiles_applied_at_arrival(server, figures->member.id);
+        status->has_lag = status->applied_index != 0;
+        status->lag_entries = distance(own_index, status->applied_index);
+    }
+}
+
+void member_statuses_gather(const struct server *server, struct member_statuses *members) {
+    struct node_figures figures[RAFT_NODES_MAX];
+    const struct member_status *leader = NULL;
+    members->count = node_figures_list(server, figures);
+    members->voters = members->voters_reachable = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        struct member_status *status = &members->at[i];
+        struct profile profile;
+        bool has_profile = profiles_find(server, &figures[i].member, &profile);
+        *status = (struct member_status){.figures = figures[i],
+                                         .http_port = profile.http_port,
+                                         .applied_index = profile.applied_index};
+        snprintf(status->version, sizeof(status->version), "%s", profile.version);
+        if (has_profile && (!profile.serves || profile.is_stopping))
+            status->condition = MEMBER_NOT_SERVING;
+        add_reachability(server, has_profile, status);
+        if (figures[i].is_leader) leader = status;
+        if (figures[i].standing != RAFT_VOTER) continue;
+        members->voters++;
+        members->voters_reachable += status->condition != MEMBER_UNREACHABLE;
+    }
+    for (uint32_t i = 0; i < members->count && leader != NULL; i++)
+        add_lag(server, leader, &members->at[i]);
+}

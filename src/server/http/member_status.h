@@ -1,0 +1,29 @@
+/* member_status.h: the condition of each member as this node sees it, on a leader or a follower. */
+#pragma once
+
+#include "src/server/cluster/node_figures.h"
+
+enum member_condition {
+    MEMBER_UP,
+    MEMBER_NOT_SERVING, /* reachable, but loading, stopping or without a leader */
+    MEMBER_UNREACHABLE,
+};
+
+struct member_status {
+    struct node_figures figures;
+    enum member_condition condition;
+    char version[32];   /* empty: unknown */
+    uint16_t http_port; /* 0: none, or unknown */
+    bool has_lag;
+    uint64_t lag_entries;
+    uint64_t applied_index; /* as it last reported; 0: unknown */
+    uint64_t silent_ms;     /* since its last packet; 0: this node, or there has been none */
+};
+
+struct member_statuses {
+    struct member_status at[RAFT_NODES_MAX]; /* in the order of their ids */
+    uint32_t count;
+    uint32_t voters, voters_reachable;
+};
+
+void member_statuses_gather(const struct server *server, struct member_statuses *members);

@@ -1,0 +1,21 @@
+/* observation.h: the node's state at one moment, from which the event loop renders the metrics and
+ * the status. Valid until the server's state changes. */
+#pragma once
+
+#include "base/duration_buckets.h"
+#include "src/server/cluster/readiness.h"
+#include "src/server/http/info_values.h"
+#include "src/server/http/member_status.h"
+
+struct volume_space {
+    uint64_t free_bytes, size_bytes; /* size 0: unknown */
+};
+
+struct observation {
+    struct server *server;
+    struct info_values info;
+    struct member_statuses members;
+    struct readiness_report readiness;
+    struct volume_space volume;                 /* of the data directory */
+    const struct duration_buckets *round_trips; /* indexed by node id */
+};

@@ -1,0 +1,297 @@
+// Polls status.json and renders it. Text reaches the page only as text nodes: the Content-Security-Policy
+// makes every API that parses markup throw.
+"use strict";
+
+const POLL_MS = 1000, TIMEOUT_MS = 4000, STALL_MS = 2000, NONE = "–";
+const byId = (id) => document.getElementById(id);
+
+// --- DOM ---
+
+function fill(node, attributes, children) {
+  for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
+  node.append(...children.filter((child) => child !== null));
+  return node;
+}
+const html = (tag, attributes, ...children) => fill(document.createElement(tag), attributes, children);
+const svg = (tag, attributes, ...children) =>
+  fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
+
+// Replaces only the nodes that differ, so that selections and the focus survive an update.
+function patch(parent, children) {
+  const wanted = children.map((child) => (typeof child === "string" ? new Text(child) : child));
+  while (parent.childNodes.length > wanted.length) parent.lastChild.remove();
+  wanted.forEach((child, i) => {
+    const old = parent.childNodes[i];
+    if (!old) parent.append(child);
+    else if (old.cloneNode().isEqualNode(child.cloneNode())) patch(old, [...child.childNodes]);
+    else old.replaceWith(child);
+  });
+}
+
+// --- formats ---
+
+function scaled(value, base, units) {
+  let unit = 0;
+  for (; value >= 999.5 && unit < units.length - 1; unit++) value /= base;
+  return Number(value.toPrecision(3)) + units[unit];
+}
+const count = (value) => scaled(value, 1000, ["", "k", "M", "G"]);
+const bytes = (value) => scaled(value, 1024, [" B", " KiB", " MiB", " GiB", " TiB"]);
+const micros = (value) => (value === 0 ? "0" : scaled(value, 1000, [" µs", " ms", " s"]));
+const integer = (value) => value.toLocaleString("en-US");
+const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+function duration(ms) {
+  const seconds = Math.max(0, Math.floor(ms / 1000)), minutes = Math.floor(seconds / 60), hours = Math.floor(minutes / 60);
+  if (seconds < 60) return `${seconds} s`;
+  if (minutes < 60) return `${minutes} min`;
+  return hours < 48 ? `${hours} h ${minutes % 60} min` : `${Math.floor(hours / 24)} days`;
+}
+
+// --- health ---
+
+const LEVELS = { ok: "Healthy", starting: "Starting", warning: "Degraded", critical: "Critical" };
+const CONDITIONS = {
+  up: ["ok", "Up"],
+  lagging: ["warning", "Lagging"],
+  "not-serving": ["warning", "Not serving"],
+  unreachable: ["critical", "Unreachable"],
+};
+
+function renderHealth({ level, summary, advice, manual }, label = LEVELS[level]) {
+  byId("health").className = `card ${level}`;
+  patch(byId("level"), [label]);
+  patch(byId("summary"), [capitalized(summary.replace(/^Healthy: /, ""))]);
+  patch(byId("advice"), manual ? [`${advice} See `, html("code", {}, `docs/${manual}`), "."] : [advice]);
+  const color = getComputedStyle(byId("level")).color;
+  const icon = "data:image/svg+xml," + encodeURIComponent(
+    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 2 2"><circle cx="1" cy="1" r=".8" fill="${color}"/></svg>`);
+  if (byId("icon").href !== icon) byId("icon").href = icon;
+  document.title = `${label} · Hamok`;
+}
+
+function renderProgress(node) {
+  byId("progress").hidden = node.state !== "loading" || node.loading_total_bytes === 0;
+  if (byId("progress").hidden) return;
+  const percent = Math.min(100, Math.floor((100 * node.loaded_bytes) / node.loading_total_bytes));
+  const bar = html("div", {});
+  bar.style.width = `${percent}%`;
+  byId("progress").replaceChildren(html("div", { class: "meter" }, bar),
+    html("small", {}, `${percent} % · ${bytes(node.loaded_bytes)} of ${bytes(node.loading_total_bytes)}`));
+}
+
+// The members on a circle, with lines from the leader or, without one, from this node.
+function renderTopology({ node, members }) {
+  const radius = members.length === 1 ? 0 : 46, size = Math.min(17, 120 / members.length);
+  const points = members.map((member, i) => {
+    const angle = (2 * Math.PI * i) / members.length, y = members.length === 3 ? 76 : 65;
+    return { member, x: 75 + 1.1 * radius * Math.sin(angle), y: y - radius * Math.cos(angle) };
+  });
+  const hub = points.find(({ member }) => member.id === (node.leader || node.id));
+  const tone = (member) => CONDITIONS[member.condition][0];
+  patch(byId("topology"), [
+    ...points.filter((point) => hub && point !== hub).map(({ member, x, y }) =>
+      svg("line", { class: tone(member), x1: hub.x, y1: hub.y, x2: x, y2: y })),
+    ...points.map(({ member, x, y }) => svg("g", { class: `${tone(member)} ${member.role}` },
+      svg("circle", { cx: x, cy: y, r: size }), svg("text", { x, y: y + 4.5 }, `${member.id}`))),
+  ]);
+}
+
+// --- figures, members and elections ---
+
+function renderFigures(node) {
+  const figures = [
+    ["Keys", node.keys < 1e6 ? integer(node.keys) : count(node.keys)],
+    ["Clients", integer(node.clients)],
+    ["Term", integer(node.term)],
+    ["Commit index", node.commit_index < 1e7 ? integer(node.commit_index) : count(node.commit_index)],
+    ["Last save", node.saves ? `${duration(node.time_ms - 1000 * node.last_save_time)} ago` : NONE],
+    ["Uptime", duration(node.uptime_ms)],
+  ];
+  patch(byId("figures"), figures.map(([name, value]) => html("div", {}, html("dt", {}, name), html("dd", {}, value))));
+}
+
+const withPort = (host, port) => `${host.includes(":") ? `[${host}]` : host}:${port}`;
+
+function memberRow(member, node) {
+  const [tone, condition] = CONDITIONS[member.condition];
+  const isSelf = member.id === node.id, isDown = member.condition === "unreachable";
+  const hasPage = !isSelf && !isDown && member.http_port && /^[\w.:-]+$/.test(member.host);
+  const name = html("b", {}, `Node ${member.id}`);
+  const cell = (label, text) =>
+    html("td", { class: text ? "number" : "number muted unknown", "data-label": label }, text || NONE);
+  let lag = "";
+  if (member.role !== "leader" && member.lag_entries !== undefined) {
+    lag = `${integer(member.lag_entries)} ${member.lag_entries === 1 ? "entry" : "entries"}`;
+    if (member.lag_ms >= 1000) lag += ` · ${duration(member.lag_ms)}`;
+  }
+  return html("tr", {},
+    html("td", {}, hasPage ? html("a", { href: `http://${withPort(member.host, member.http_port)}/` }, name) : name,
+      html("code", {}, withPort(member.host, member.port)), isSelf ? html("small", { class: "tag" }, "this node") : null),
+    html("td", {}, html("span", { class: `pill ${tone}` }, condition),
+      isDown && member.silent_ms ? html("small", {}, `for ${duration(member.silent_ms)}`) : null),
+    html("td", { class: member.role }, capitalized(member.role)),
+    cell("Lag", lag),
+    cell("RTT", member.round_trip_us && !isDown ? micros(member.round_trip_us) : ""),
+    cell("Version", member.version));
+}
+
+function renderMembers({ node, members }) {
+  const empty = html("tr", {}, html("td", { class: "muted", colspan: 6 }, "This node is not a member of a cluster yet."));
+  patch(byId("members"), members.length ? members.map((member) => memberRow(member, node)) : [empty]);
+}
+
+function renderElections({ node, elections }) {
+  const rows = elections.map((election) => html("li", {},
+    html("time", { class: "muted", title: new Date(election.time_ms).toLocaleString() },
+      `${duration(node.time_ms - election.time_ms)} ago`),
+    html("span", {}, `Node ${election.leader} elected in term ${election.term}`),
+    html("span", { class: "muted" }, capitalized(election.cause || "first leader seen after start-up")),
+    html("span", { class: "muted" }, election.leaderless_ms ? `${micros(1000 * election.leaderless_ms)} without a leader` : "")));
+  patch(byId("elections"), rows.length ? rows : [html("li", {}, html("span", { class: "muted" }, "None yet."))]);
+}
+
+// --- charts ---
+
+const WIDTH = 1000, HEIGHT = 100;
+const CHARTS = [
+  {
+    title: "Throughput", format: count, note: () => "per second",
+    series: [["commands_per_second", "Commands on this node"], ["writes_per_second", "Cluster writes"]],
+  },
+  {
+    title: "Latency", format: micros, hasGaps: true, note: () => "on this node",
+    series: [["write_p99_us", "Write p99"], ["write_p50_us", "Write p50"], ["fsync_p99_us", "Fsync p99"]],
+  },
+  {
+    title: "Memory", format: bytes, isBinary: true,
+    note: (node) => (node.maxmemory_bytes ? `maxmemory ${bytes(node.maxmemory_bytes)}`
+      : `no maxmemory · ${bytes(node.system_memory_bytes)} total`),
+    series: [["memory_bytes", "Allocated"], ["rss_bytes", "Resident"]],
+  },
+  {
+    title: "Disk", format: bytes, isBinary: true,
+    note: (node) => (node.disk_size_bytes ? `${bytes(node.disk_free_bytes)} free of ${bytes(node.disk_size_bytes)}` : ""),
+    series: [["log_bytes", "Raft log"], ["snapshot_bytes", "Snapshot"]],
+  },
+];
+
+// The smallest round number at or above `highest` whose half is round too.
+function axisTop(highest, isBinary) {
+  const unit = isBinary ? 1024 ** Math.floor(Math.log2(Math.max(highest, 1024)) / 10) : 1;
+  const value = Math.max(highest / unit, 2), power = 10 ** Math.floor(Math.log10(value));
+  const top = [1, 2, 3, 4, 6, 8, 10].map((step) => step * power).find((step) => step >= value);
+  return unit * (isBinary && top >= 1000 ? 1024 : top);
+}
+
+function seriesPaths(chart, values, xs, top, index) {
+  const runs = [[]];
+  values.forEach((value, i) => {
+    if (chart.hasGaps && value === 0) runs.push([]);
+    else runs.at(-1).push([xs[i].toFixed(1), (HEIGHT * (1 - value / top)).toFixed(1)]);
+  });
+  const drawn = runs.filter((run) => run.length);
+  const area = drawn.map((run) => `M${run[0][0]},${HEIGHT}L${run.join("L")}V${HEIGHT}Z`).join("");
+  return svg("g", { class: `series${index}` },
+    index === 0 ? svg("path", { class: "area", d: area }) : null,
+    svg("path", { class: "curve", d: drawn.map((run) => `M${run.join("L")}h0`).join("") }));
+}
+
+let pointer = null; // its position within a plot, from 0 to 1; all charts follow it
+
+function chartCard(chart, { node, charts }) {
+  const times = charts.uptime_ms, end = times.at(-1);
+  const span = Math.max(30000, end - times[0]);
+  const xs = times.map((time) => WIDTH * (1 - (end - time) / span));
+  const shown = pointer === null ? times.length - 1 : Math.max(0, xs.findLastIndex((x) => x <= pointer * WIDTH));
+  const top = axisTop(Math.max(...chart.series.flatMap(([key]) => charts[key])), chart.isBinary);
+  const labels = (name, texts) => html("div", { class: name }, ...texts.map((text) => html("span", {}, text)));
+  const ago = (ms) => (ms < 120000 ? `${Math.round(ms / 1000)} s ago` : `${Number((ms / 60000).toFixed(1))} min ago`);
+  const clock = new Date(node.time_ms - node.uptime_ms + times[shown]).toLocaleTimeString();
+  return html("section", { class: "card chart" },
+    html("h2", {}, chart.title, html("small", {}, pointer === null ? chart.note(node) : clock)),
+    html("div", { class: "legend" }, ...chart.series.map(([key, name], i) => {
+      const value = charts[key][shown];
+      return html("div", { class: `series${i}` }, html("small", {}, name),
+        html("b", {}, chart.hasGaps && value === 0 ? NONE : chart.format(value)));
+    })),
+    html("div", { class: "plot", "aria-hidden": true },
+      labels("scale", [chart.format(top), chart.format(top / 2), "0"]),
+      svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none" },
+        svg("path", { class: "grid", d: [0, HEIGHT / 2, HEIGHT].map((y) => `M0,${y}H${WIDTH}`).join("") }),
+        ...chart.series.map(([key], i) => seriesPaths(chart, charts[key], xs, top, i)).reverse(),
+        pointer === null ? null : svg("path", { class: "cursor", d: `M${xs[shown]},0V${HEIGHT}` }))),
+    labels("times", [ago(span), ago(span / 2), "now"]));
+}
+
+let latest = null, receivedAt = 0;
+
+function renderCharts() {
+  patch(byId("charts"), CHARTS.map((chart) => chartCard(chart, latest)));
+}
+
+function followPointer(event) {
+  const box = event.type === "pointermove" && event.target.closest(".plot")?.getBoundingClientRect();
+  pointer = box ? (event.clientX - box.left) / box.width : null;
+  renderCharts();
+}
+byId("charts").addEventListener("pointermove", followPointer);
+byId("charts").addEventListener("pointerleave", followPointer);
+
+// --- polling ---
+
+function renderFreshness(tone, text) {
+  document.body.classList.toggle("stale", tone !== "ok");
+  byId("live").className = tone;
+  patch(byId("live"), [text]);
+}
+
+function render(status) {
+  const { node } = status;
+  patch(byId("identity"), [node.id ? `Node ${node.id} · ${node.role} · ${node.version}` : node.version]);
+  if (status.stalled_ms < STALL_MS) {
+    renderFreshness("ok", "Live");
+    renderHealth(status.health);
+  } else {
+    renderFreshness("warning", "Blocked");
+    renderHealth({
+      level: "warning", summary: `This node's event loop has been blocked for ${duration(status.stalled_ms)}.`,
+      advice: "A slow command or script is probably running. When it has finished, check SLOWLOG.",
+    });
+  }
+  renderProgress(node);
+  renderTopology(status);
+  renderFigures(node);
+  renderMembers(status);
+  renderCharts();
+  renderElections(status);
+  byId("details").hidden = false;
+}
+
+function renderOffline() {
+  renderFreshness("critical", latest ? `Last update ${duration(Date.now() - receivedAt)} ago` : "No data");
+  byId("progress").hidden = true;
+  renderHealth({
+    level: "critical", summary: "This node is not responding.",
+    advice: "It may be down, starting or unreachable from here. Open another member's page to see the cluster's state.",
+  }, "No connection");
+}
+
+async function fetchStatus() {
+  try {
+    const response = await fetch("status.json", { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    return response.ok ? await response.json() : null;
+  } catch {
+    return null;
+  }
+}
+
+async function poll() {
+  const status = await fetchStatus();
+  setTimeout(poll, POLL_MS);
+  if (!status) return renderOffline();
+  latest = status;
+  receivedAt = Date.now();
+  render(status);
+}
+poll();

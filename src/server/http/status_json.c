@@ -1,0 +1,197 @@
+/* status_json.c: see status_json.h. Hosts are the only text that comes from users. Error texts such
+ * as RAFT STATUS's `trouble` are left out, because they may quote keys and paths. */
+#include "src/server/http/status_json.h"
+
+#include "src/server/cluster/status.h"
+#include "src/server/http/health.h"
+#include "src/server/http/quoted.h"
+#include "src/server/monitor/elections.h"
+
+enum {
+    LAGGING_SECONDS = 10,
+    DISK_LOW_DIVISOR = 20, /* less than 5 % is free */
+    CERTIFICATE_WARNING_SECONDS = 14 * 24 * 3600,
+};
+
+/* --- JSON ------------------------------------------------------------------------------------ */
+
+static void separate(struct buffer *out) {
+    if (out->size > 0 && strchr("{[", out->data[out->size - 1]) == NULL)
+        buffer_append_byte(out, ',');
+}
+
+static void put_raw(struct buffer *out, const char *name, const char *value) {
+    separate(out);
+    buffer_append_format(out, "\"%s\":%s", name, value);
+}
+
+static void put_number(struct buffer *out, const char *name, uint64_t value) {
+    separate(out);
+    buffer_append_format(out, "\"%s\":%llu", name, (unsigned long long)value);
+}
+
+static void put_flag(struct buffer *out, const char *name, bool value) {
+    put_raw(out, name, value ? "true" : "false");
+}
+
+static void put_text(struct buffer *out, const char *name, const char *value) {
+    put_raw(out, name, "");
+    quoted_append(out, bytes_of_text(value));
+}
+
+/* --- health ---------------------------------------------------------------------------------- */
+
+static bool is_lagging(const struct member_status *member, const struct charts *charts) {
+    if (member->figures.is_followed) return member->figures.lag_ms / 1000 >= LAGGING_SECONDS;
+    return member->applied_index != 0 &&
+           member->applied_index < charts_value(charts, CHART_APPLIED_INDEX, LAGGING_SECONDS);
+}
+
+/* A follower sees the connection to a dead leader close before its election timeout passes. */
+static bool has_reachable_leader(const struct member_statuses *members) {
+    for (uint32_t i = 0; i < members->count; i++)
+        if (members->at[i].figures.is_leader) return members->at[i].condition != MEMBER_UNREACHABLE;
+    return false;
+}
+
+static void add_member_facts(const struct observation *now, const struct charts *charts,
+                             struct health_facts *facts) {
+    for (uint32_t i = 0; i < now->members.count; i++) {
+        const struct member_status *member = &now->members.at[i];
+        uint32_t bit = 1u << member->figures.member.id;
+        bool votes = member->figures.standing == RAFT_VOTER;
+        if (member->figures.is_self) facts->is_learner = !votes;
+        if (member->condition == MEMBER_UNREACHABLE) {
+            facts->unreachable |= bit;
+        } else if (member->condition == MEMBER_NOT_SERVING && facts->has_leader) {
+            facts->not_serving |= bit;
+        } else {
+            facts->voters_available += votes;
+            if (is_lagging(member, charts)) facts->lagging |= bit;
+        }
+    }
+}
+
+static void put_health(const struct observation *now, const struct charts *charts,
+                       struct buffer *out) {
+    const struct server *server = now->server;
+    uint64_t expiry_s = info_values_number(&now->info, "tls_certificate_expires");
+    struct health_facts facts = {
+        .state = status_state_name(server),
+        .is_stopping = server->stop_phase != STOP_NONE,
+        .has_leader = has_reachable_leader(&now->members),
+        .is_ready = now->readiness.is_ready,
+        .voters = now->members.voters,
+        .refuses_writes = server->write_refusal != NULL,
+        .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
+        .is_out_of_memory = server->over_memory,
+        .has_failed_save =
+            bytes_equal(info_values_text(&now->info, "rdb_last_bgsave_status"), BYTES("err")),
+        .has_expiring_certificate =
+            expiry_s != 0 && expiry_s < server->wall_ms / 1000 + CERTIFICATE_WARNING_SECONDS,
+    };
+    add_member_facts(now, charts, &facts);
+    struct health health = health_assess(&facts);
+    put_raw(out, "health", "{");
+    put_text(out, "level", health.level);
+    put_text(out, "summary", health.summary);
+    put_text(out, "advice", health.advice);
+    put_text(out, "manual", health.manual);
+    buffer_append_byte(out, '}');
+}
+
+/* --- this node, the members, the elections --------------------------------------------------- */
+
+static uint64_t count_keys(const struct server *server) {
+    const struct storages *storages = replica_storages(server->replica);
+    uint64_t keys = 0;
+    for (unsigned db = 0; db < storages_database_count(storages); db++)
+        keys += storages_db_size(storages, (uint8_t)db);
+    return keys;
+}
+
+static void put_node(const struct observation *now, struct buffer *out) {
+    static const char *const info_numbers[][2] = {
+        {"id", "raft_node_id"},
+        {"port", "tcp_port"},
+        {"leader", "raft_leader_id"},
+        {"term", "raft_current_term"},
+        {"commit_index", "raft_commit_index"},
+        {"clients", "connected_clients"},
+        {"maxmemory_bytes", "maxmemory"},
+        {"system_memory_bytes", "total_system_memory"},
+        {"loaded_bytes", "loading_loaded_bytes"},
+        {"loading_total_bytes", "loading_total_bytes"},
+        {"saves", "rdb_saves"},
+        {"last_save_time", "rdb_last_save_time"},
+    };
+    const struct server *server = now->server;
+    put_raw(out, "node", "{");
+    put_text(out, "version", HAMOK_VERSION);
+    put_text(out, "state", status_state_name(server));
+    put_text(out, "role", status_role_name(server));
+    put_flag(out, "ready", now->readiness.is_ready);
+    put_number(out, "time_ms", wall_clock_ms());
+    put_number(out, "uptime_ms", (clock_us() - server->started_us) / 1000);
+    put_number(out, "keys", count_keys(server));
+    put_number(out, "disk_free_bytes", now->volume.free_bytes);
+    put_number(out, "disk_size_bytes", now->volume.size_bytes);
+    for (size_t i = 0; i < COUNT_OF(info_numbers); i++)
+        put_number(out, info_numbers[i][0], info_values_number(&now->info, info_numbers[i][1]));
+    buffer_append_byte(out, '}');
+}
+
+static const char *role_name(const struct node_figures *figures) {
+    if (figures->is_leader) return "leader";
+    return figures->standing == RAFT_VOTER ? "follower" : "learner";
+}
+
+/* What this node does not know is left out. */
+static void put_member(const struct member_status *member, const struct charts *charts,
+                       struct buffer *out) {
+    static const char *const conditions[] = {[MEMBER_UP] = "up",
+                                             [MEMBER_NOT_SERVING] = "not-serving",
+                                             [MEMBER_UNREACHABLE] = "unreachable"};
+    const struct node_figures *figures = &member->figures;
+    bool lags = member->condition == MEMBER_UP && is_lagging(member, charts);
+    separate(out);
+    buffer_append_byte(out, '{');
+    put_number(out, "id", figures->member.id);
+    put_text(out, "host", figures->member.host);
+    put_number(out, "port", figures->member.port);
+    put_text(out, "role", role_name(figures));
+    put_text(out, "condition", lags ? "lagging" : conditions[member->condition]);
+    if (member->version[0] != '\0') put_text(out, "version", member->version);
+    if (member->http_port != 0) put_number(out, "http_port", member->http_port);
+    if (member->has_lag) put_number(out, "lag_entries", member->lag_entries);
+    if (figures->is_followed) put_number(out, "lag_ms", figures->lag_ms);
+    if (figures->round_trip_us != 0) put_number(out, "round_trip_us", figures->round_trip_us);
+    if (member->silent_ms != 0) put_number(out, "silent_ms", member->silent_ms);
+    buffer_append_byte(out, '}');
+}
+
+static void put_election(const struct election *election, struct buffer *out) {
+    separate(out);
+    buffer_append_byte(out, '{');
+    put_number(out, "time_ms", election->wall_ms);
+    put_number(out, "term", election->term);
+    put_number(out, "leader", election->leader);
+    put_number(out, "leaderless_ms", election->leaderless_ms);
+    put_text(out, "cause", election->cause);
+    buffer_append_byte(out, '}');
+}
+
+void status_json_write(const struct observation *now, const struct charts *charts,
+                       struct buffer *out) {
+    put_health(now, charts, out);
+    put_node(now, out);
+    put_raw(out, "members", "[");
+    for (uint32_t i = 0; i < now->members.count; i++)
+        put_member(&now->members.at[i], charts, out);
+    buffer_append_byte(out, ']');
+    const struct elections *elections = now->server->elections;
+    put_raw(out, "elections", "[");
+    for (uint32_t i = 0; i < elections->count; i++)
+        put_election(&elections->recent[i], out);
+    buffer_append_byte(out, ']');
+}

@@ -1,0 +1,9 @@
+/* status_json.h: the contents of /status.json that the event loop provides. */
+#pragma once
+
+#include "src/server/http/charts.h"
+
+/* Appends the members `health`, `node`, `members` and `elections` of a JSON object, without its
+ * braces. */
+void status_json_write(const struct observation *now, const struct charts *charts,
+                       struct buffer *out);

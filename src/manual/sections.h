@@ -299,6 +299,20 @@
     DIRECTIVE(RAFT_LOG_RETAIN,                                                                     \
         "How much of the Raft log is kept on disk after compaction, for followers that lag "       \
         "behind.")                                                                                 \
+    SECTION("Redis replicas")                                                                      \
+    DIRECTIVE(REPL_BACKLOG_SIZE,                                                                   \
+        "How much of the replication stream this node keeps for partial syncs. It keeps at "       \
+        "least 16 MB. The backlog does not count towards maxmemory.")                              \
+    DIRECTIVE(REPL_BACKLOG_TTL,                                                                    \
+        "How long the cluster continues the replication stream after the last Redis replica has "  \
+        "left, in seconds. 0 means forever.")                                                      \
+    DIRECTIVE(REPL_PING_REPLICA_PERIOD,                                                            \
+        "An idle replication stream gets a PING after this many seconds.")                         \
+    DIRECTIVE(REPL_TIMEOUT,                                                                        \
+        "A replication connection is closed after this many seconds without progress.")            \
+    DIRECTIVE(REPL_CHECK_FEATURES,                                                                 \
+        "Whether to refuse a Redis replica that may be too old for the data, such as hash "        \
+        "fields with an expiry. Set it to no for Redis 7.4, which cannot be told from 7.0.")       \
     SECTION("Limits and timeouts")                                                                 \
     DIRECTIVE(CLIENT_OUTPUT_BUFFER_LIMIT,                                                          \
         "A hard limit, a soft limit and a number of seconds for each client class (normal, "       \

@@ -22,6 +22,8 @@ replica_sources = files(
   'halt/halt.c',
   'halt/halt_decision.c',
   'operations.c',
+  'psync/replconf.c',
+  'psync/resync.c',
   'recovery.c',
   'reload.c',
   'replay.c',

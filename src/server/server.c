@@ -37,6 +37,8 @@
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
+#include "src/server/psync/own_command.h"
+#include "src/server/psync/psync.h"
 #include "src/server/replication/migration.h"
 #include "src/server/sentinel/sentinel.h"
 
@@ -91,6 +93,7 @@ static void hand_out_packets(struct server *server) {
  * long turn made the question wait for the next one. */
 static void end_own_session(struct server *server, struct session *session) {
     if (session->output.size == 0 && session->ending == SESSION_STAYS) return;
+    if (own_command_has_session(session)) return;
     if (more_databases_take_reply(server, session)) return;
     if (evictor_take_reply(server->evictor, session)) return;
     if (migrations_hear(server, session) || config_transaction_take_reply(server, session)) return;
@@ -284,6 +287,7 @@ static void end_turn(struct server *server) {
     if (note_level(server)) saver_tend(server->saver);
     verifier_tend(server->verifier);
     hold_if_behind(server);
+    bool psync_goes_on = psync_tend(server);
     if (server->closing != NULL) clients_close_marked(server);
     if (server->paused != NULL) clients_resume(server);
     note_state(server);
@@ -292,7 +296,7 @@ static void end_turn(struct server *server) {
     bool stop_goes_on = server_tend_stop(server);
     sentinel_tend(server);
     set_replica_timer(server);
-    if (stop_goes_on) ev_idle_start(server->loop, &server->event_loop->no_wait);
+    if (stop_goes_on || psync_goes_on) ev_idle_start(server->loop, &server->event_loop->no_wait);
     bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */
     if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))
         ev_break(server->loop, EVBREAK_ALL);
@@ -391,6 +395,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     evictor_look(server->evictor);
     storages_set_access_clock(replica_storages(server->replica), (uint32_t)(now_us / 1000000));
     saver_cron(server->saver);
+    psync_cron(server);
     membership_cron(server);
     rate_sample(&server->command_rate, clients_commands_processed(server), now_us);
     rate_sample(&server->input_rate, server->statistics.input_bytes, now_us);

@@ -39,6 +39,7 @@
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
+#include "src/server/psync/psync.h"
 #include "src/server/replication/migration.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/startup_identity.h"
@@ -220,6 +221,7 @@ bool server_open(struct server *server, struct buffer *error) {
     server->saver = saver_create(server);
     server->evictor = evictor_create(server);
     server->verifier = verifier_create(server);
+    psync_open(server);
     event_loop_start(server);
     if (!bootstrap_resume(server, error)) return false;
     if (!startup_import_data(server, error)) return false;
@@ -266,6 +268,7 @@ void server_close(struct server *server) {
                     replica_state(server->replica) == REPLICA_RUNNING;
     if (server->disk != NULL) disk_close(server->disk);
     if (is_clean) unsynced_end();
+    psync_close(server, is_clean);
     if (server->replica != NULL) replica_destroy(server->replica);
     marker_file_close(server);
     script_memory_close(server);

@@ -208,6 +208,11 @@ uint16_t rights_number(const struct rights *rights, const struct command *comman
                        const struct bytes *args, uint32_t count) {
     const struct command_rights *row = &rights->of[command->id];
     if (UNLIKELY(row->counts_as != 0)) return row->counts_as;
+    /* Below its script_level, rules know a command by its number among the foreign ones. */
+    if (UNLIKELY(row->name == NULL)) {
+        uint16_t foreign = rights_find(rights, bytes_of_text(command->name));
+        if (foreign != 0) return foreign;
+    }
     if (LIKELY(!row->splits) || count < 2) return command->id;
     struct buffer name = {0};
     buffer_append_format(&name, "%s|", command->name);

@@ -24,6 +24,7 @@ import manual
 import memory
 import newer
 import operations
+import replicated
 import scraping
 import scripting
 import servers
@@ -243,6 +244,7 @@ PARTS = {
     "scripts": scripting.measure_scripts,
     "users": limited.measure_users,
     "http": scraping.measure_http,
+    "replica": replicated.measure_replica,
     "tls": encrypted.measure_tls,
 }
 

@@ -158,6 +158,20 @@ test('replies', find_program('test-replies'), suite: ['cluster', 'once'], timeou
 test('skips', find_program('test-skips'), suite: 'cluster', timeout: 300, args: [hamok_server])
 test('migrate', find_program('test-migrate'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 
+# Real replicas behind Hamok. HAMOK_REDIS_8 and HAMOK_VALKEY name the newer servers.
+psync = find_program('test-psync')
+psync_data = find_program('test-psync-data')
+test('psync_links', psync, suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server, 'backups', 'protocol'])
+test('psync_replicas', psync, suite: ['cluster', 'once', 'full'], timeout: 300,
+  args: [hamok_server, 'output_limit', 'unsynced_restart', 'partial_sync', 'field_expiry', 'failover'])
+test('psync_data', psync_data, suite: ['corpus', 'once', 'full'], timeout: 300, args: [hamok_server])
+foreach name, replica_option : {'redis_7': [], 'redis_8': ['--replica', 'HAMOK_REDIS_8'], 'valkey': ['--replica', 'HAMOK_VALKEY']}
+  test('psync_all_' + name, psync, suite: ['cluster', 'long'] + (name == 'redis_7' ? [] : ['once']), timeout: 600,
+    args: [hamok_server] + replica_option)
+  test('psync_data_' + name, psync_data, suite: ['corpus', 'once', 'long'], timeout: 1200,
+    args: [hamok_server, '--corpus', '--sequences', '400'] + replica_option)
+endforeach
+
 # What Redis answers (tests/corpus), asked of one node and of a follower of three: one command after
 # another, so the disk is memory where the system has such a directory. Most of the time they listen whether
 # more comes than should, so both run at once.

@@ -26,6 +26,7 @@ fuzz_targets = {
   'lua_pattern': [lua, ['src/lua/lib/library_pattern.c']],
   'lua_struct': [lua, ['src/lua/lib/library_struct.c']],
   'profile': [founding, ['src/server/peer/profile.c']],
+  'psync': [replica, ['src/replica/psync/replconf.c', 'storages/snapshot/rdb_outline.c']],
   'raft_message': [raft, ['raft/core/message.c']],
   'rdb': [storages, ['base/lzf.c', 'storages/rdb/rdb_codec.c', 'storages/rdb/rdb_input.c',
     'storages/map/rdb_map.c', 'storages/map/rdb_map_deadlines.c', 'storages/rdb/rdb_packed.c', 'storages/queue/rdb_queue.c', 'storages/snapshot/rdb_read.c',

@@ -23,10 +23,12 @@ simulate = executable('simulate',
     'planted.c',
     'presence.c',
     'publishing.c',
+    'replicating.c',
     'simulate.c',
     'streams.c',
     'world.c',
     '../torture/news.c',
+    '../unit/shadow.c',
   ],
   include_directories: root, dependencies: [replica])
 

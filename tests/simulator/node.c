@@ -366,7 +366,7 @@ static bool write_output(struct world *world, struct node *node) {
     struct session *session = replica_next_dirty(node->replica);
     if (session == NULL) return false;
     if (session->owner == NULL) {
-        crashing_hear(world, node, session);
+        (world->crashing != NULL ? crashing_hear : replicating_hear)(world, node, session);
         return true;
     }
     clients_output(world, session);
@@ -483,6 +483,7 @@ static void step(struct world *world, struct node *node) {
         node->turn_began_us = world->now_us;
         operate(world, node);
         if (world->crashing != NULL) crashing_tend(world, node);
+        if (world->replicating != NULL) replicating_tend(world, node);
         node->events_left = (uint32_t)world_between(world, 1, 16);
         node->phase = PHASE_EVENTS;
         break;

@@ -327,6 +327,7 @@ static void set_up(struct world *world) {
     choose_config(world);
     faults_choose(world);
     crashing_create(world);
+    replicating_create(world);
     network_calm(world);
     (void)clients_create(world);
     for (uint32_t id = 1; id <= world->node_count; id++) {
@@ -349,6 +350,7 @@ static void tear_down(struct world *world) {
     appending_destroy(world);
     counting_destroy(world);
     crashing_destroy(world);
+    replicating_destroy(world);
     caching_destroy(world);
     granting_destroy(world);
     jobs_destroy(world);

@@ -12,7 +12,7 @@
  *   members.c  the operator: adds, removes and replaces nodes
  *   clients.c  what clients ask, and the history of what they were told; beside it more
  *              workloads: appending.c, caching.c, counting.c, granting.c, jobs.c, presence.c,
- *              publishing.c, streams.c
+ *              publishing.c, replicating.c, streams.c
  *   crashing.c commands that kill the node that applies them
  *   checks.c   what must hold after each step
  *
@@ -135,6 +135,9 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(rosters_compared)                                                                            \
     X(leader_events)                                                                               \
     X(member_events)                                                                               \
+    X(full_syncs)                                                                                  \
+    X(partial_syncs)                                                                               \
+    X(effect_bytes_compared)                                                                       \
     X(apply_crashes)                                                                               \
     X(skips_automatic)                                                                             \
     X(skips_forced)                                                                                \
@@ -374,6 +377,7 @@ struct world {
     struct streams *streams;
     struct publishing *publishing;
     struct presence *presence;
+    struct replicating *replicating; /* NULL: not in this seed */
     struct checks *checks;
     uint64_t log_ms; /* the latest stamp of an entry that any node has ever applied */
 };
@@ -587,6 +591,12 @@ bool crashing_has_rewritten(const struct world *world);
 uint64_t crashing_patience_us(const struct world *world);
 void crashing_judge(struct world *world);
 void crashing_destroy(struct world *world);
+
+/* replicating.c: tend and hear only in seeds that have it */
+void replicating_create(struct world *world);
+void replicating_destroy(struct world *world);
+void replicating_tend(struct world *world, struct node *node); /* at a turn's beginning */
+void replicating_hear(struct world *world, struct node *node, struct session *session);
 
 /* evicting.c */
 bool evicting_is_wanted(struct world *world); /* now, by chance */

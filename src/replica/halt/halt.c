@@ -5,6 +5,7 @@
  * includes a command that the log has skipped. */
 #include "base/hash.h"
 #include "src/replica/halt/halt_internal.h"
+#include "storages/effects/effects.h"
 
 enum {
     WRITE_RETRY_US = 1000 * 1000,
@@ -277,11 +278,15 @@ void replica_look_ahead(struct replica *replica) {
 /* The decision took effect at the command. A snapshot takes the command out of future replays. */
 void replica_apply_decision(struct replica *replica, const char *image) {
     struct skip decision;
-    if (!skip_of_entry(image, &decision))
+    if (!skip_of_entry(image, &decision)) {
         replica_fail(replica, "entry %llu of the log is a malformed decision to skip a command",
                      (unsigned long long)entry_index(image));
-    else if (skip_omits_command(&decision))
-        replica_snapshots_want(replica);
+        return;
+    }
+    if (skip_omits_command(&decision)) replica_snapshots_want(replica);
+    /* A node that has applied the command may have sent its effects to a Redis replica. */
+    if (decision.kind == SKIP_FORCED)
+        effects_change_id(storages_effects(replica->storages), replica->applied_hash);
 }
 
 /* --- snapshots ------------------------------------------------------------------------------- */

@@ -155,6 +155,7 @@ static void close_now(struct client *client) {
         server->client_list->last = client->previous;
     server->client_count--;
     server->client_list->commands_gone += client->session->commands_processed;
+    if (client->on_closed != NULL) client->on_closed(client);
     migrations_forget(server, client->session);
     config_transaction_forget(server, client->session);
     replica_client_close(server->replica, client->session);
@@ -190,6 +191,7 @@ static bool is_answered(const struct client *client) {
 
 enum config_client_class client_class(const struct client *client) {
     const struct session *session = client->session;
+    if (UNLIKELY(client->is_replica)) return CONFIG_CLASS_REPLICA;
     return session->subscriptions > 0 ? CONFIG_CLASS_PUBSUB : CONFIG_CLASS_NORMAL;
 }
 
@@ -587,7 +589,7 @@ static bool is_timed_out(const struct client *client, uint64_t now_us) {
     uint64_t idle_s = (now_us - client->active_us) / 1000000;
     uint64_t timeout_s = (uint64_t)CONFIG_NUMBER(config, TIMEOUT);
     uint64_t unauthenticated_s = (uint64_t)CONFIG_NUMBER(config, UNAUTHENTICATED_TIMEOUT);
-    bool waits = client->session->monitors || client_class(client) == CONFIG_CLASS_PUBSUB ||
+    bool waits = client->session->monitors || client_class(client) != CONFIG_CLASS_NORMAL ||
                  client->session->pending_count > 0;
     if (timeout_s != 0 && !waits && idle_s > timeout_s) return true;
     return client->unauthenticated && unauthenticated_s != 0 &&
@@ -645,6 +647,7 @@ void client_append_flags(const struct client *client, struct buffer *out) {
     const struct session *session = client->session;
     size_t before = out->size;
     if (client->session->monitors) buffer_append_byte(out, 'O');
+    if (client->is_replica) buffer_append_byte(out, 'S');
     if (client_class(client) == CONFIG_CLASS_PUBSUB) buffer_append_byte(out, 'P');
     if (session->in_multi) buffer_append_byte(out, 'x');
     if (session->is_parked || session->waits_locally || session->is_stopped)
@@ -699,9 +702,10 @@ void client_describe(const struct client *client, struct buffer *out) {
                          session->input.capacity - session->input.size);
     buffer_append_format(out, " argv-mem=0 multi-mem=%zu rbs=%zu rbp=0 obl=%zu oll=0 omem=%zu",
                          session->multi.capacity, session->output.capacity, unsent_bytes(client),
-                         unsent_bytes(client));
+                         unsent_bytes(client) + (size_t)client->replica_lag_bytes);
     if (as_redis_8)
-        buffer_append_format(out, " omem-shared=0 omem-unshared=%zu", unsent_bytes(client));
+        buffer_append_format(out, " omem-shared=%llu omem-unshared=%zu",
+                             (unsigned long long)client->replica_lag_bytes, unsent_bytes(client));
     buffer_append_format(
         out, " tot-mem=%zu events=%s%s cmd=%s user=%.*s redir=%lld resp=%u", total,
         ev_is_active(&client->read_watcher) ? "r" : "", client->write_blocked ? "w" : "",

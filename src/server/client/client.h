@@ -32,6 +32,12 @@ struct client {
     bool closing;
     bool no_evict;
     bool follows_redirects; /* CLIENT CAPA redirect */
+
+    /* src/server/psync/link.h */
+    struct psync_link *psync_link;            /* NULL: it has sent no replication command */
+    void (*on_closed)(struct client *client); /* frees that; or NULL */
+    bool is_replica;                          /* it has sent SYNC or PSYNC */
+    uint64_t replica_lag_bytes;               /* of the stream, not yet in its output buffer */
 };
 
 static inline struct session *call_session(const struct command_call *call) {

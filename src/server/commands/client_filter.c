@@ -5,7 +5,7 @@
 #include "storages/acl/users.h"
 #include "storages/structures/settings.h"
 
-enum client_type { TYPE_NORMAL, TYPE_PUBSUB, TYPE_REPLICATION };
+enum client_type { TYPE_NORMAL, TYPE_PUBSUB, TYPE_REPLICA, TYPE_PRIMARY };
 
 /* The flags of Redis and Valkey, including those that no client has here. */
 static const char known_flags[] = "AbBcdeEiIMNOPrRStTuUx";
@@ -61,14 +61,13 @@ static bool parse_ids(struct command_call *call, struct client_condition *condit
     return false;
 }
 
-/* Peers are not clients, so no client is of a replication type. */
+/* Peers are not clients, so only Redis replicas have a replication type. */
 static bool parse_type(struct command_call *call, struct bytes name, int64_t *type) {
     static const struct {
         const char *name;
         enum client_type type;
-    } types[] = {{"normal", TYPE_NORMAL},      {"pubsub", TYPE_PUBSUB},
-                 {"slave", TYPE_REPLICATION},  {"replica", TYPE_REPLICATION},
-                 {"master", TYPE_REPLICATION}, {"primary", TYPE_REPLICATION}};
+    } types[] = {{"normal", TYPE_NORMAL},   {"pubsub", TYPE_PUBSUB},  {"slave", TYPE_REPLICA},
+                 {"replica", TYPE_REPLICA}, {"master", TYPE_PRIMARY}, {"primary", TYPE_PRIMARY}};
     for (size_t i = 0; i < COUNT_OF(types); i++) {
         if (!bytes_equal_ignoring_case(name, bytes_of_text(types[i].name))) continue;
         *type = types[i].type;
@@ -229,6 +228,7 @@ static bool meets(const struct client *client, enum client_field field,
     case CLIENT_FIELD_ID:
         return has_id(client, condition);
     case CLIENT_FIELD_TYPE:
+        if (client->is_replica) return condition->number == TYPE_REPLICA;
         return condition->number ==
                (client_class(client) == CONFIG_CLASS_PUBSUB ? TYPE_PUBSUB : TYPE_NORMAL);
     case CLIENT_FIELD_ADDR:

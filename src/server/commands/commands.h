@@ -22,6 +22,7 @@ const struct command_family *acl_family(void);
 const struct command_family *shard_family(void);
 const struct command_family *save_family(void);
 const struct command_family *migrate_family(void);
+const struct command_family *psync_family(void);  /* SYNC, PSYNC, REPLCONF */
 const struct command_family *memory_family(void); /* MEMORY, but for a key's; MODULE */
 const struct command_family *raft_family(void);
 const struct command_family *raft_member_family(void);
@@ -37,6 +38,8 @@ bool commands_turn_is_long(const struct session *session);
 extern const char commands_still_loading[];
 /* Replica's admission (replica_config.admit): NOAUTH, OOM, DEBUG's lock. NULL: go on. */
 const char *commands_admit(struct session *session, const struct command *command);
+/* A Redis replica may send only replication commands. False: it is being disconnected. */
+bool commands_admit_from_replica(struct client *client, const struct command *command);
 /* Its "OOM" is to be of now (replica_config.look_at_memory). */
 void commands_look_at_memory(const struct session *session);
 /* Its question about a session that awaits its user (replica_config.log_in): a certificate says who

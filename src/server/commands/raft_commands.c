@@ -12,6 +12,7 @@
 #include "src/server/commands/commands.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/persistence/saver.h"
+#include "src/server/psync/handover.h"
 
 /* What a command waits for at most, where its client does not say. */
 enum { TRANSFER_ELECTIONS = 3, VERIFY_TIMEOUT_MS = 60 * 1000 };
@@ -597,10 +598,28 @@ static void operate(struct command_call *call, struct replica_operation operatio
     reply_ok(call->reply);
 }
 
+/* False if the command does not concern a Redis replica. */
+static bool fail_over_to_redis(struct command_call *call, const struct failover *failover) {
+    struct handover *handover = call_server(call)->handover;
+    struct handover_request request = {.has_target = failover->has_target,
+                                       .host = failover->host,
+                                       .port = failover->port,
+                                       .timeout_ms = failover->timeout_ms,
+                                       .force = failover->force};
+    if (failover->abort ? !handover_abort(handover) : !handover_is_meant(handover, &request))
+        return false;
+    if (failover->abort)
+        reply_ok(call->reply);
+    else
+        handover_begin(handover, &request, call->reply);
+    return true;
+}
+
 static void run_failover(struct command_call *call) {
     struct server *server = call_server(call);
     struct failover failover = {0};
     if (!read_failover(call, &failover)) return;
+    if (fail_over_to_redis(call, &failover)) return;
     bool leads = status_is_leader(server);
     bool is_under_way = leads && raft_transfer_target(replica_raft(server->replica)) != 0;
     if (failover.abort && is_under_way) {

@@ -47,7 +47,10 @@ const char *commands_admit(struct session *session, const struct command *comman
         return "ERR DEBUG command not allowed. If the enable-debug-command option is set to "
                "\"local\", you can run it from a local connection, otherwise you need to set this "
                "option in the configuration file, and then restart the server.";
-    const struct client *client = session->owner;
+    struct client *client = session->owner;
+    if (client != NULL && UNLIKELY(client->is_replica) &&
+        !commands_admit_from_replica(client, command))
+        return "ERR Replica can't interact with the keyspace";
     if (UNLIKELY((command->flags & COMMAND_SUBSTITUTE) != 0) && client != NULL)
         return "ERR nodes write this into the log for their clients: use ACL SETUSER, ACL LOAD or "
                "CONFIG SET requirepass";

@@ -7,6 +7,7 @@
 #include "src/server/monitor/info.h"
 #include "src/server/os/version.h"
 #include "src/server/persistence/saver.h"
+#include "src/server/psync/psync.h"
 #include "storages/keyspace/compatibility.h"
 
 /* --- INFO ------------------------------------------------------------------------------------ */
@@ -20,13 +21,17 @@ static void run_info(struct command_call *call) {
 
 /* --- ROLE ------------------------------------------------------------------------------------ */
 
+static int64_t own_offset(const struct server *server) {
+    return (int64_t)psync_offset_at(server, replica_applied_index(server->replica));
+}
+
 static void reply_master_role(struct command_call *call, const struct server *server) {
     struct raft_peer_status peers[RAFT_NODES_MAX];
     bool leads = status_is_leader(server); /* only a leader knows how far the others are */
     uint32_t count = leads ? raft_peers(replica_raft(server->replica), peers, RAFT_NODES_MAX) : 0;
     reply_array(call->reply, 3);
     reply_bulk_text(call->reply, "master");
-    reply_integer(call->reply, (int64_t)replica_applied_index(server->replica));
+    reply_integer(call->reply, own_offset(server));
     size_t mark = reply_deferred_open(call->reply);
     uint64_t shown = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -35,9 +40,10 @@ static void reply_master_role(struct command_call *call, const struct server *se
         reply_array(call->reply, 3);
         reply_bulk_text(call->reply, member->host);
         reply_bulk_integer(call->reply, member->port);
-        reply_bulk_integer(call->reply, (int64_t)peers[i].match_index);
+        reply_bulk_integer(call->reply, (int64_t)psync_offset_at(server, peers[i].match_index));
         shown++;
     }
+    shown += psync_reply_replicas(server, call->reply);
     reply_deferred_array(call->reply, mark, shown);
 }
 
@@ -55,7 +61,7 @@ static void run_role(struct command_call *call) {
     reply_bulk_text(call->reply, leader == NULL ? "" : leader->host);
     reply_integer(call->reply, leader == NULL ? 0 : leader->port);
     reply_bulk_text(call->reply, leader == NULL ? "connect" : "connected");
-    reply_integer(call->reply, (int64_t)replica_applied_index(server->replica));
+    reply_integer(call->reply, own_offset(server));
 }
 
 /* --- the others ------------------------------------------------------------------------------ */

@@ -329,13 +329,15 @@
     X(REPLICA_LAZY_FLUSH, "replica-lazy-flush", "slave-lazy-flush", "no",                          \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPL_TIMEOUT, "repl-timeout", NULL, "60",                                                    \
-      CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_INTEGER_OF(1, INT32_MAX))                    \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, INT32_MAX))                                       \
     X(REPL_PING_REPLICA_PERIOD, "repl-ping-replica-period", "repl-ping-slave-period", "10",        \
-      CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_INTEGER_OF(1, INT32_MAX))                    \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, INT32_MAX))                                       \
     X(REPL_BACKLOG_SIZE, "repl-backlog-size", NULL, "1mb",                                         \
-      CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_MEMORY_OF(1, INT64_MAX))                     \
+      CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1, INT64_MAX))                                        \
     X(REPL_BACKLOG_TTL, "repl-backlog-ttl", NULL, "3600",                                          \
-      CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_INTEGER_OF(0, INT64_MAX))                    \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                                       \
+    X(REPL_CHECK_FEATURES, "repl-check-features", NULL, "yes",                                     \
+      CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
     X(REPL_DISKLESS_SYNC, "repl-diskless-sync", NULL, "yes",                                       \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPL_DISKLESS_SYNC_DELAY, "repl-diskless-sync-delay", NULL, "5",                             \

@@ -7,6 +7,7 @@
 #define MARKER_FILE_NAME "apply-marker" /* marker_file.h */
 #define PROBE_FILE_NAME "lua-probe"     /* probe_file.h */
 #define ADMIN_SOCKET_NAME "admin.sock"
+#define UNSYNCED_STREAM_NAME "unsynced-stream" /* fork_guard.h */
 
 /* What makes a node of the directory: all but the lock, the mark of unsynced.h and a socket,
  * which are a process's. */

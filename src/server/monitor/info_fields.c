@@ -25,6 +25,9 @@
 #include "src/server/peer/watchdog.h"
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/saver.h"
+#include "src/server/psync/handover.h"
+#include "src/server/psync/link.h"
+#include "src/server/psync/psync.h"
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/waiters.h"
@@ -141,7 +144,7 @@ static const struct info_field server_fields[] = {
 
 /* --- Clients --------------------------------------------------------------------------------- */
 
-DEFINE_NUMBER(connected_clients, facts->server->client_count)
+DEFINE_NUMBER(connected_clients, facts->server->client_count - psync_replica_count(facts->server))
 DEFINE_NUMBER(maxclients, facts->server->maxclients)
 DEFINE_NUMBER(max_input, facts->server->max_input_bytes)
 DEFINE_NUMBER(max_output, facts->server->max_output_bytes)
@@ -275,6 +278,7 @@ static void print_allocator(const struct info_facts *facts, struct buffer *out) 
     (void)facts;
     buffer_append_format(out, "%s", memory_allocator());
 }
+DEFINE_NUMBER(backlog_bytes, server_backlog_memory(facts->server))
 static uint64_t clients_memory(const struct info_facts *facts) {
     uint64_t bytes = 0;
     for (const struct client *client = facts->server->clients; client != NULL;
@@ -327,7 +331,9 @@ static const struct info_field memory_fields[] = {
     TEXT("mem_fragmentation_bytes", print_fragmentation_bytes),
     NUMBER("mem_not_counted_for_evict", memory_not_counted),
     NUMBER("mem_clients_normal", clients_memory),
-    CONSTANT("mem_clients_slaves", "0", "peers are no clients"),
+    CONSTANT("mem_clients_slaves", "0", "replicas read from the backlog"),
+    NUMBER("mem_replication_backlog", backlog_bytes),
+    NUMBER("mem_total_replication_buffers", backlog_bytes),
     CONSTANT("mem_cluster_links", "0", "peers are no Redis Cluster bus"),
     NUMBER("mem_raft_inflight", inflight_bytes),
     TEXT("mem_allocator", print_allocator),
@@ -495,6 +501,11 @@ DEFINE_NUMBER(evicted_keys, facts->storages->evicted_keys)
 DEFINE_NUMBER(keyspace_hits, facts->storages->keyspace_hits)
 DEFINE_NUMBER(keyspace_misses, facts->storages->keyspace_misses)
 
+DEFINE_NUMBER(full_syncs, facts->server->statistics.full_syncs)
+DEFINE_NUMBER(partial_syncs, facts->server->statistics.partial_syncs)
+DEFINE_NUMBER(failed_partial_syncs, facts->server->statistics.failed_partial_syncs)
+DEFINE_NUMBER(replica_output_bytes, facts->server->statistics.replica_output_bytes)
+
 static void print_input_rate(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%.2f", (double)rate_of(&facts->server->input_rate) / 1024);
 }
@@ -524,12 +535,13 @@ static const struct info_field stats_fields[] = {
     NUMBER("instantaneous_ops_per_sec", operations_per_second),
     NUMBER("total_net_input_bytes", input_bytes),
     NUMBER("total_net_output_bytes", output_bytes),
+    NUMBER("total_net_repl_output_bytes", replica_output_bytes),
     TEXT("instantaneous_input_kbps", print_input_rate),
     TEXT("instantaneous_output_kbps", print_output_rate),
     NUMBER("rejected_connections", connections_rejected),
-    CONSTANT("sync_full", "0", "no replica of Redis's kind is served"),
-    CONSTANT("sync_partial_ok", "0", "no replica of Redis's kind is served"),
-    CONSTANT("sync_partial_err", "0", "no replica of Redis's kind is served"),
+    NUMBER("sync_full", full_syncs),
+    NUMBER("sync_partial_ok", partial_syncs),
+    NUMBER("sync_partial_err", failed_partial_syncs),
     NUMBER("expired_keys", expired_keys),
     NUMBER("expired_keys_active", expired_keys_active),
     NUMBER("expired_subkeys", expired_fields),
@@ -567,11 +579,54 @@ static const struct info_field stats_fields[] = {
 
 /* --- Replication ----------------------------------------------------------------------------- */
 
+static const struct effects_state *stream_of(const struct info_facts *facts) {
+    return storages_effects_state(replica_storages(facts->server->replica));
+}
+
 static void print_replication_id(const struct info_facts *facts, struct buffer *out) {
+    if (stream_of(facts)->is_on) {
+        buffer_append_format(out, "%s", stream_of(facts)->id);
+        return;
+    }
     char text[41];
     identity_print_id(facts->server->identity.cluster, IDENTITY_ID_SIZE, text);
     memcpy(text + 2 * IDENTITY_ID_SIZE, "00000000", 9);
     buffer_append_format(out, "%s", text);
+}
+
+static void print_previous_id(const struct info_facts *facts, struct buffer *out) {
+    const char *id = stream_of(facts)->id2;
+    buffer_append_format(out, "%s", id[0] == '\0' ? LINK_NO_ID : id);
+}
+static void print_previous_offset(const struct info_facts *facts, struct buffer *out) {
+    const struct effects_state *stream = stream_of(facts);
+    buffer_append_format(out, "%lld", stream->id2[0] == '\0' ? -1 : (long long)stream->offset2 + 1);
+}
+DEFINE_NUMBER(own_offset,
+              psync_offset_at(facts->server, replica_applied_index(facts->server->replica)))
+
+static const struct backlog *backlog_of(const struct info_facts *facts) {
+    return effects_backlog(storages_effects(replica_storages(facts->server->replica)));
+}
+static uint64_t backlog_size(const struct info_facts *facts) {
+    uint64_t size = (uint64_t)CONFIG_NUMBER(facts->config, REPL_BACKLOG_SIZE);
+    return size > BACKLOG_SIZE_MIN ? size : BACKLOG_SIZE_MIN;
+}
+static uint64_t backlog_first_byte(const struct info_facts *facts) {
+    return backlog_of(facts) == NULL ? 0 : backlog_first_offset(backlog_of(facts)) + 1;
+}
+static uint64_t backlog_length(const struct info_facts *facts) {
+    const struct backlog *backlog = backlog_of(facts);
+    return backlog == NULL ? 0 : backlog_end_offset(backlog) - backlog_first_offset(backlog);
+}
+DEFINE_NUMBER(has_backlog, backlog_of(facts) != NULL)
+
+static void print_redis_replicas(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "connected_slaves:%u\r\n", psync_replica_count(facts->server));
+    psync_print_replicas(facts->server, 0, out);
+}
+static void print_replica_failure(const struct info_facts *facts, struct buffer *out) {
+    psync_print_last_failure(facts->server, out);
 }
 
 static void print_master_host(const struct info_facts *facts, struct buffer *out) {
@@ -592,12 +647,12 @@ static const struct info_field follower_fields[] = {
     NUMBER("master_port", master_port),
     TEXT("master_link_status", print_link_status),
     CONSTANT("master_sync_in_progress", "0", "what is missing comes with the log"),
-    NUMBER("slave_read_repl_offset", applied_index),
-    NUMBER("slave_repl_offset", applied_index),
+    NUMBER("slave_read_repl_offset", own_offset),
+    NUMBER("slave_repl_offset", own_offset),
     NUMBER("slave_priority", slave_priority),
     CONSTANT("slave_read_only", "0", "every node takes writes"),
     CONSTANT("replica_announced", "1", "every node knows every other"),
-    CONSTANT("connected_slaves", "0", "followers have none of their own"),
+    LINES(print_redis_replicas),
 };
 
 static void print_master(const struct info_facts *facts, struct buffer *out) {
@@ -610,12 +665,16 @@ static void print_master(const struct info_facts *facts, struct buffer *out) {
         uint64_t lag_s = peers[i].last_contact_us == 0
                              ? 0
                              : (facts->now_us - peers[i].last_contact_us) / 1000000;
-        buffer_append_format(&lines, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=%llu\r\n",
-                             shown++, member->host, member->port,
-                             (unsigned long long)peers[i].match_index, (unsigned long long)lag_s);
+        buffer_append_format(
+            &lines, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=%llu\r\n", shown++,
+            member->host, member->port,
+            (unsigned long long)psync_offset_at(facts->server, peers[i].match_index),
+            (unsigned long long)lag_s);
     }
-    buffer_append_format(out, "role:master\r\nconnected_slaves:%u\r\n", shown);
+    buffer_append_format(out, "role:master\r\nconnected_slaves:%u\r\n",
+                         shown + psync_replica_count(facts->server));
     buffer_append_bytes(out, buffer_bytes(&lines));
+    psync_print_replicas(facts->server, shown, out);
     buffer_clear(&lines);
 }
 
@@ -627,6 +686,11 @@ static struct info_fields role_fields(const struct info_facts *facts) {
 }
 
 static void print_failover_state(const struct info_facts *facts, struct buffer *out) {
+    const char *to_redis = handover_state_name(facts->server->handover);
+    if (to_redis != NULL) {
+        buffer_append_format(out, "%s", to_redis);
+        return;
+    }
     struct raft_status status = {0};
     if (facts->raft != NULL) raft_get_status(facts->raft, &status);
     buffer_append_format(out, "%s",
@@ -639,10 +703,14 @@ static const struct info_field replication_fields[] = {
     CHOICE(role_fields),
     TEXT("master_failover_state", print_failover_state),
     TEXT("master_replid", print_replication_id),
-    CONSTANT("master_replid2", "0000000000000000000000000000000000000000",
-             "the cluster keeps its id"),
-    NUMBER("master_repl_offset", applied_index),
-    CONSTANT("second_repl_offset", "-1", "the cluster keeps its id"),
+    TEXT("master_replid2", print_previous_id),
+    NUMBER("master_repl_offset", own_offset),
+    TEXT("second_repl_offset", print_previous_offset),
+    NUMBER("repl_backlog_active", has_backlog),
+    NUMBER("repl_backlog_size", backlog_size),
+    NUMBER("repl_backlog_first_byte_offset", backlog_first_byte),
+    NUMBER("repl_backlog_histlen", backlog_length),
+    TEXT("repl_last_replica_error", print_replica_failure),
 };
 
 /* --- CPU ------------------------------------------------------------------------------------- */

@@ -203,6 +203,10 @@ bool saver_yields(struct saver *saver) {
     return saver->scribe == NULL || !snapshot_thread_reads(saver->scribe);
 }
 
+void saver_hurry(struct saver *saver) {
+    if (saver->scribe != NULL) snapshot_thread_hurry(saver->scribe);
+}
+
 bool saver_is_behind(const struct saver *saver) {
     return saver->scribe != NULL && snapshot_thread_is_behind(saver->scribe);
 }

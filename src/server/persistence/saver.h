@@ -26,6 +26,8 @@ bool saver_is_busy(const struct saver *saver);
 /* Somebody else wants to read the state: true if that is free, or has just been given up for it.
  * Then another snapshot follows, which goes on to its end. */
 bool saver_yields(struct saver *saver) MUST_USE;
+/* A client waits for the snapshot in progress, if there is one: snapshot_thread_hurry(). */
+void saver_hurry(struct saver *saver);
 /* snapshot_thread_is_behind() */
 bool saver_is_behind(const struct saver *saver);
 

@@ -28,3 +28,7 @@ struct replica_output_limits output_limits_of(const struct config *config, uint6
         .pubsub_bytes = limit_of(config, CONFIG_CLASS_PUBSUB, memory_bytes),
     };
 }
+
+uint64_t output_limit_of_replicas(const struct config *config, uint64_t memory_bytes) {
+    return limit_of(config, CONFIG_CLASS_REPLICA, memory_bytes);
+}

@@ -10,3 +10,5 @@ enum { OUTPUT_LIMIT_MIN_BYTES = 64 * 1024 };
 /* The hard limits of client-output-buffer-limit. A class without one gets a limit that follows from
  * maxmemory and from `memory_bytes`, the memory that the process may use. */
 struct replica_output_limits output_limits_of(const struct config *config, uint64_t memory_bytes);
+/* The same for Redis replicas, whose unsent output is their lag in the backlog. */
+uint64_t output_limit_of_replicas(const struct config *config, uint64_t memory_bytes);

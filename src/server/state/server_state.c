@@ -4,6 +4,7 @@
 #include "base/chunk.h"
 #include "src/lua/runner.h"
 #include "src/server/os/memory_usage.h"
+#include "storages/effects/effects.h"
 
 /* --- clocks -------------------------------------------------------------------------------------
  */
@@ -67,10 +68,18 @@ static bool shrink_images(const struct server *server) {
     return true;
 }
 
+uint64_t server_backlog_memory(const struct server *server) {
+    if (server->replica == NULL) return 0;
+    const struct backlog *backlog =
+        effects_backlog(storages_effects(replica_storages(server->replica)));
+    return backlog == NULL ? 0 : backlog_memory(backlog);
+}
+
 uint64_t server_counted_memory(const struct server *server) {
     uint64_t used = server->used_memory, images = images_size(server);
     uint64_t reserve = image_reserve(server);
     uint64_t uncounted = LOG_UNCOUNTED_BYTES + (images < reserve ? images : reserve);
+    uncounted += server_backlog_memory(server); /* Each eviction would add to it. */
     return used > uncounted ? used - uncounted : 0;
 }
 

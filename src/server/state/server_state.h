@@ -28,6 +28,7 @@ struct credentials;
 struct elections;
 struct event_loop;
 struct http;
+struct handover;
 struct initial_users;
 struct log_arguments;
 struct login_log;
@@ -36,6 +37,8 @@ struct observer;
 struct peers;
 struct readiness;
 struct profiles;
+struct psync;
+struct psync_links;
 struct saver;
 struct sentinel;
 struct stop;
@@ -77,6 +80,7 @@ struct server_statistics { /* reset by CONFIG RESETSTAT */
     uint64_t connections_received, connections_rejected;
     uint64_t input_bytes, output_bytes, reads, writes;
     uint64_t query_limit_closes, output_limit_closes;
+    uint64_t full_syncs, partial_syncs, failed_partial_syncs, replica_output_bytes;
     uint64_t refusals[REFUSAL_REASONS];
 };
 
@@ -110,6 +114,9 @@ struct server {
     struct disk *disk;
     struct saver *saver;
     struct verifier *verifier;
+    struct psync *psync;             /* Redis replicas: psync.h */
+    struct psync_links *psync_links; /* link.h */
+    struct handover *handover;
     struct more_databases more_databases;
     struct peers *peers;                 /* NULL in a cluster of one */
     struct watchdog *watchdog;           /* so is this */
@@ -198,6 +205,8 @@ void server_ask(struct server *server, struct session *own, struct bytes request
 struct session *server_propose(struct server *server, const struct bytes *args, uint32_t count);
 /* Asks the allocator; decides whether maxmemory is reached. */
 void server_look_at_memory(struct server *server);
+/* Of the replication stream for Redis replicas, in bytes. */
+uint64_t server_backlog_memory(const struct server *server);
 /* What counts for maxmemory, as of the last look. */
 uint64_t server_counted_memory(const struct server *server);
 

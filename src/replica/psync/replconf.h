@@ -1,0 +1,35 @@
+/* replconf.h: what a Redis replica or redis-cli declares with REPLCONF, and the parser for it. */
+#pragma once
+
+#include "resp/reply.h"
+
+enum { REPLCONF_HOST_SIZE = 256 };
+
+/* The contents of the RDB file (rdb-filter-only). */
+enum replconf_filter { FILTER_NONE, FILTER_FUNCTIONS, FILTER_EMPTY };
+
+struct replconf {                  /* zeroed: nothing was declared */
+    char host[REPLCONF_HOST_SIZE]; /* ip-address; "": use the connection's */
+    uint16_t port;                 /* listening-port */
+    bool is_server;                /* it has sent listening-port, which redis-cli does not */
+    bool accepts_eof_mark;         /* capa eof */
+    bool accepts_new_id;           /* capa psync2 */
+    bool is_redis_8;               /* capa rdb-channel-repl */
+    uint32_t valkey_major;         /* version, which only Valkey sends; otherwise 0 */
+    bool is_rdb_only;
+    enum replconf_filter filter;
+};
+
+enum replconf_result {
+    REPLCONF_STORED,
+    REPLCONF_ACK,     /* *offset is set. The command has no reply */
+    REPLCONF_IGNORED, /* GETACK, or an ACK without a valid offset. No reply either */
+    REPLCONF_INVALID, /* the error is in `reply`, and nothing has changed */
+};
+
+/* `args` are those after the command's name. */
+enum replconf_result replconf_parse(struct replconf *replconf, const struct bytes *args,
+                                    uint32_t count, uint64_t *offset, struct reply *reply);
+
+/* The effects that the replica can apply, as a mask of 1 << enum effects_need. */
+unsigned replconf_supported_needs(const struct replconf *replconf);

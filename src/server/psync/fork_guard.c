@@ -1,0 +1,59 @@
+/* fork_guard.c: see fork_guard.h. */
+#include "src/server/psync/fork_guard.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "src/server/disk/own_files.h"
+#include "src/server/os/directory.h"
+#include "storages/effects/effects.h"
+
+enum { RETRY_US = 1000 * 1000 };
+
+void fork_guard_init(struct fork_guard *guard) {
+    bool has_marker = access(UNSYNCED_STREAM_NAME, F_OK) == 0;
+    *guard = (struct fork_guard){.has_marker = has_marker, .needs_new_id = has_marker};
+}
+
+bool fork_guard_tend(struct fork_guard *guard, struct server *server, uint64_t now_us) {
+    if (guard->command.session != NULL) {
+        enum own_command_status status = own_command_poll(server, &guard->command);
+        if (status == OWN_COMMAND_FAILED) guard->retry_us = now_us + RETRY_US;
+        if (status != OWN_COMMAND_SUCCEEDED) return false;
+        log_line(
+            &server->log, LOG_LEVEL_NOTICE,
+            "Changed the replication ID, because this node stopped with unsynced writes. Redis "
+            "replicas need a full sync");
+        guard->needs_new_id = false;
+        return true;
+    }
+    if (!replica_serves(server->replica) || now_us < guard->retry_us) return false;
+    guard->needs_new_id = storages_effects_state(replica_storages(server->replica))->is_on;
+    if (guard->needs_new_id) own_command_send(server, &guard->command, "RAFT EFFECTS NEWID");
+    return true;
+}
+
+/* The loop waits for the disk here, at most once in the life of the process. */
+static bool create_marker(void) {
+    int file = open(UNSYNCED_STREAM_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (file < 0) return false;
+    close(file);
+    int directory = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0) return false;
+    bool is_synced = directory_sync(directory);
+    close(directory);
+    return is_synced;
+}
+
+bool fork_guard_permits_streaming(struct fork_guard *guard, const struct server *server) {
+    if (guard->has_marker || CONFIG_NUMBER(&server->config, APPENDFSYNC) == CONFIG_SYNC_ALWAYS)
+        return true;
+    /* A member of a larger cluster refuses to start if it may have lost writes (unsynced.h). */
+    if (replica_members(server->replica)->count > 1) return true;
+    guard->has_marker = create_marker();
+    return guard->has_marker;
+}
+
+void fork_guard_note_clean_stop(const struct fork_guard *guard) {
+    if (guard->has_marker && !guard->needs_new_id) (void)unlink(UNSYNCED_STREAM_NAME);
+}

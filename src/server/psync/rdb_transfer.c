@@ -1,0 +1,245 @@
+/* rdb_transfer.c: see rdb_transfer.h. */
+#include "src/server/psync/rdb_transfer.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/crc64.h"
+#include "base/memory.h"
+#include "src/replica/state/snapshot.h"
+#include "src/server/os/priority.h"
+#include "src/server/os/thread.h"
+#include "src/server/peer/identity.h"
+#include "storages/keyspace/storages.h"
+#include "storages/rdb/rdb_format.h"
+#include "storages/snapshot/rdb_convert.h"
+
+enum { PIECE_SIZE = 256 << 10, EOF_MARK_SIZE = 40, NICE = 10 };
+
+/* Storing a stage publishes the fields that the thread wrote before. */
+enum stage { STAGE_OPENING, STAGE_SENDING, STAGE_ENDED };
+
+struct rdb_transfer {
+    enum rdb_transfer_format format;
+    pthread_t thread;
+    int loop_fd, thread_fd;
+    _Atomic int owners; /* the loop and the thread */
+    _Atomic int stage;
+
+    struct rdb_outline outline; /* from STAGE_SENDING on */
+    bool has_eof_mark;          /* likewise */
+    char error[256];            /* from STAGE_ENDED on */
+
+    /* The thread's. */
+    int file;
+    uint64_t file_size;
+    char piece[PIECE_SIZE];
+};
+
+static void release(struct rdb_transfer *transfer) {
+    if (atomic_fetch_sub(&transfer->owners, 1) == 1) memory_release(transfer);
+}
+
+/* --- the thread ------------------------------------------------------------------------------- */
+
+static bool fail(struct rdb_transfer *transfer, const char *reason) {
+    (void)snprintf(transfer->error, sizeof(transfer->error), "can't read " SNAPSHOT_NAME ": %s",
+                   reason);
+    return false;
+}
+
+/* Up to a piece of the file's bytes in [offset, end). */
+static bool read_piece(struct rdb_transfer *transfer, uint64_t offset, uint64_t end,
+                       struct bytes *piece) {
+    size_t wanted = end - offset < PIECE_SIZE ? end - offset : PIECE_SIZE;
+    ssize_t size = pread(transfer->file, transfer->piece, wanted, (off_t)offset);
+    if (size <= 0) return fail(transfer, size < 0 ? strerror(errno) : "the file is truncated");
+    *piece = bytes_of(transfer->piece, (size_t)size);
+    return true;
+}
+
+/* False if the loop has closed its end. */
+static bool send_bytes(const struct rdb_transfer *transfer, struct bytes bytes) {
+    while (bytes.size > 0) {
+        ssize_t size = send(transfer->thread_fd, bytes.data, bytes.size, MSG_NOSIGNAL);
+        if (size < 0 && errno != EINTR) return false;
+        if (size > 0) bytes = bytes_slice(bytes, (size_t)size, SIZE_MAX);
+    }
+    return true;
+}
+
+static bool read_outline(struct rdb_transfer *transfer) {
+    struct rdb_outline_reader reader = {0};
+    enum rdb_progress progress = RDB_NEED_MORE;
+    uint64_t end = transfer->file_size - RDB_CRC_SIZE;
+    struct bytes piece;
+    bool is_readable = true;
+    while (is_readable && progress == RDB_NEED_MORE) {
+        uint64_t before = reader.offset;
+        is_readable = read_piece(transfer, before, end, &piece);
+        if (is_readable) progress = rdb_outline_feed(&reader, piece);
+        if (progress == RDB_NEED_MORE && reader.offset == before) progress = RDB_FAILED;
+    }
+    transfer->outline = reader.outline;
+    rdb_outline_reader_clear(&reader);
+    return is_readable && (progress == RDB_DONE || fail(transfer, "the file is corrupt"));
+}
+
+static bool open_snapshot(struct rdb_transfer *transfer) {
+    struct stat status;
+    transfer->file = open(SNAPSHOT_NAME, O_RDONLY | O_CLOEXEC);
+    if (transfer->file < 0 || fstat(transfer->file, &status) != 0)
+        return fail(transfer, strerror(errno));
+    transfer->file_size = (uint64_t)status.st_size;
+    if (transfer->file_size <= RDB_HEADER_SIZE + RDB_CRC_SIZE)
+        return fail(transfer, "the file is truncated");
+    return read_outline(transfer);
+}
+
+/* Sends `head` in place of the file's first `skipped` bytes, and a new checksum. */
+static bool send_copy(struct rdb_transfer *transfer, struct bytes head, uint64_t skipped) {
+    uint64_t end = transfer->file_size - RDB_CRC_SIZE;
+    uint64_t size = head.size + transfer->file_size - skipped;
+    char line[32];
+    (void)snprintf(line, sizeof(line), "$%llu\r\n", (unsigned long long)size);
+    if (!send_bytes(transfer, bytes_of_text(line)) || !send_bytes(transfer, head)) return false;
+
+    struct crc64 of_file, of_copy;
+    crc64_init(&of_file);
+    crc64_init(&of_copy);
+    crc64_add(&of_copy, head);
+    struct bytes piece;
+    for (uint64_t offset = 0; offset < end; offset += piece.size) {
+        if (!read_piece(transfer, offset, offset < skipped ? skipped : end, &piece)) return false;
+        crc64_add(&of_file, piece);
+        if (offset < skipped) continue;
+        crc64_add(&of_copy, piece);
+        if (!send_bytes(transfer, piece)) return false;
+    }
+    if (!read_piece(transfer, end, transfer->file_size, &piece)) return false;
+    if (!bytes_equal(piece, bytes_of(&of_file.sum, RDB_CRC_SIZE)))
+        return fail(transfer, "its checksum is wrong");
+    return send_bytes(transfer, bytes_of(&of_copy.sum, RDB_CRC_SIZE));
+}
+
+static bool send_data_only(struct rdb_transfer *transfer) {
+    const struct rdb_outline *outline = &transfer->outline;
+    struct buffer head = {0};
+    rdb_write_replica_head(outline->version, &outline->effects, &head);
+    bool is_sent = send_copy(transfer, buffer_bytes(&head), outline->head_size);
+    buffer_clear(&head);
+    return is_sent;
+}
+
+static bool send_converter_output(struct rdb_transfer *transfer, struct rdb_converter *converter,
+                                  struct buffer *out) {
+    struct bytes piece;
+    for (uint64_t offset = 0; offset < transfer->file_size; offset += piece.size) {
+        if (!read_piece(transfer, offset, transfer->file_size, &piece)) return false;
+        if (!rdb_converter_feed(converter, piece, out))
+            return fail(transfer, rdb_converter_error(converter));
+        if (!send_bytes(transfer, buffer_bytes(out))) return false;
+        out->size = 0;
+    }
+    if (!rdb_converter_end(converter, out)) return fail(transfer, rdb_converter_error(converter));
+    return send_bytes(transfer, buffer_bytes(out));
+}
+
+/* The length is not known in advance, so a random mark ends the payload. Expired keys and fields
+ * are kept, because the stream deletes them. */
+static bool send_converted(struct rdb_transfer *transfer) {
+    char random[EOF_MARK_SIZE / 2], mark[EOF_MARK_SIZE + 1];
+    uint64_t hash_seed;
+    entropy_fill(random, sizeof(random));
+    entropy_fill(&hash_seed, sizeof(hash_seed));
+    identity_print_id(random, sizeof(random), mark);
+
+    struct rdb_convert_options options = {.target = RDB_FOR_VALKEY,
+                                          .storages = storages_create(hash_seed),
+                                          .stream = &transfer->outline.effects};
+    struct rdb_converter *converter = rdb_converter_create(&options);
+    struct buffer out = {0};
+    buffer_append_format(&out, "$EOF:%s\r\n", mark);
+    bool is_sent = send_converter_output(transfer, converter, &out) &&
+                   send_bytes(transfer, bytes_of_text(mark));
+    buffer_clear(&out);
+    rdb_converter_destroy(converter);
+    storages_destroy(options.storages);
+    return is_sent;
+}
+
+static bool send_payload(struct rdb_transfer *transfer) {
+    transfer->has_eof_mark = transfer->format == TRANSFER_FOR_VALKEY &&
+                             transfer->outline.version >= RDB_VERSION_FIELD_EXPIRY;
+    atomic_store(&transfer->stage, STAGE_SENDING);
+    if (transfer->has_eof_mark) return send_converted(transfer);
+    if (transfer->format == TRANSFER_UNCHANGED) return send_copy(transfer, BYTES(""), 0);
+    return send_data_only(transfer);
+}
+
+static void *run(void *argument) {
+    struct rdb_transfer *transfer = argument;
+    priority_lower(NICE);
+    bool is_sent = open_snapshot(transfer) && send_payload(transfer);
+    if (!is_sent && transfer->error[0] == '\0') (void)fail(transfer, strerror(errno));
+    atomic_store(&transfer->stage, STAGE_ENDED);
+    close(transfer->thread_fd);
+    if (transfer->file >= 0) close(transfer->file);
+    release(transfer);
+    return NULL;
+}
+
+/* --- the loop --------------------------------------------------------------------------------- */
+
+struct rdb_transfer *rdb_transfer_start(enum rdb_transfer_format format) {
+    int pair[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) return NULL;
+    struct rdb_transfer *transfer = memory_allocate_zeroed(sizeof(*transfer));
+    transfer->format = format;
+    transfer->loop_fd = pair[0];
+    transfer->thread_fd = pair[1];
+    transfer->file = -1;
+    atomic_init(&transfer->owners, 2);
+    atomic_init(&transfer->stage, STAGE_OPENING);
+    if (thread_start(&transfer->thread, "hamok-psync", run, transfer)) return transfer;
+    close(pair[0]);
+    close(pair[1]);
+    memory_release(transfer);
+    errno = EAGAIN;
+    return NULL;
+}
+
+void rdb_transfer_destroy(struct rdb_transfer *transfer) {
+    if (transfer == NULL) return;
+    close(transfer->loop_fd);
+    thread_release(transfer->thread);
+    release(transfer);
+}
+
+int rdb_transfer_descriptor(const struct rdb_transfer *transfer) {
+    return transfer->loop_fd;
+}
+
+ssize_t rdb_transfer_read(struct rdb_transfer *transfer, char *at, size_t size) {
+    return recv(transfer->loop_fd, at, size, MSG_DONTWAIT);
+}
+
+const struct rdb_outline *rdb_transfer_outline(const struct rdb_transfer *transfer) {
+    CHECK(atomic_load(&transfer->stage) >= STAGE_SENDING);
+    return &transfer->outline;
+}
+
+bool rdb_transfer_has_eof_mark(const struct rdb_transfer *transfer) {
+    CHECK(atomic_load(&transfer->stage) >= STAGE_SENDING);
+    return transfer->has_eof_mark;
+}
+
+const char *rdb_transfer_error(const struct rdb_transfer *transfer) {
+    CHECK(atomic_load(&transfer->stage) == STAGE_ENDED);
+    return transfer->error[0] == '\0' ? NULL : transfer->error;
+}

@@ -296,6 +296,11 @@
         "scripts and other expensive commands. 0 disables this trigger.")                          \
     DIRECTIVE(RAFT_SNAPSHOT_MEMORY,                                                                \
         "The memory that a snapshot may use for data that is modified while it is being written.") \
+    DIRECTIVE(RAFT_HISTORY,                                                                        \
+        "For how long old snapshots and Raft log files are kept for a point-in-time restore, "     \
+        "such as 30m, 24h or 7d. 0 disables the history. It shrinks when the disk runs short.")    \
+    DIRECTIVE(RAFT_HISTORY_MAX_SIZE,                                                               \
+        "The disk space that raft-history may use. The oldest part is deleted first.")             \
     DIRECTIVE(RAFT_LOG_RETAIN,                                                                     \
         "How much of the Raft log is kept on disk after compaction, for followers that lag "       \
         "behind.")                                                                                 \

@@ -152,10 +152,16 @@ static bool write_server_page(const char *path) {
              "Check the configuration and the files that it names, and exit with status 0 or 1. "
              "Nothing is written and no port is opened, so it is safe beside a running node.");
     put_item("--export FILE",
-             "Load the snapshot and the Raft log of the stopped node in --dir, and write its data "
-             "to FILE in RDB format. The data directory is only read. --until and --until-index "
-             "stop at an earlier time or log entry, for point-in-time recovery or to save the "
-             "intact part of a corrupt log. --skip omits commands that crash the export.");
+             "Load the snapshot and the Raft log of the node in --dir, and write its data "
+             "to FILE in RDB format, or to standard output if FILE is -. The data directory is "
+             "only read, and the node may be running. --until (Unix time or ISO 8601), "
+             "--until-index and --before stop at an earlier time, log entry or command, for a "
+             "point-in-time restore or to save the intact part of a corrupt log. The directive "
+             "raft-history determines how far back they reach. --skip omits commands that crash "
+             "the export.");
+    put_item("--list",
+             "Print the period that the node in --dir can restore, and each FLUSHALL, FLUSHDB and "
+             "SWAPDB in it, with the --before option that makes an export stop before it.");
     put_item("--convert-dump IN OUT",
              "Convert the RDB file IN for another server and write it to OUT. A dump needs this if "
              "it has hash fields with an expiry. --for valkey keeps their expiry in the format of "

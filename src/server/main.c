@@ -38,8 +38,9 @@ static int print_help(void) {
            "Usage: hamok-server [/path/to/redis.conf] [--directive value ...] [-]\n"
            "       hamok-server - (read the configuration from standard input)\n"
            "       hamok-server [/path/to/redis.conf] [--directive value ...] --check-config\n"
-           "       hamok-server --dir DIR --export FILE [--until UNIX-TIME | --until-index N]\n"
-           "                    [--skip INDEX[:RECORD],...]\n"
+           "       hamok-server --dir DIR --export FILE [--skip INDEX[:RECORD],...]\n"
+           "                    [--until TIME | --until-index N | --before INDEX[:RECORD]]\n"
+           "       hamok-server --dir DIR --list\n"
            "       hamok-server --convert-dump IN OUT --for valkey|redis-7.0\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
@@ -51,7 +52,10 @@ static int print_help(void) {
            "                                           bootstrap these three, or join them\n"
            "  hamok-server --port 7004 --dir n4 --join h1:7001\n"
            "                                           join a running cluster\n"
-           "  hamok-server --dir n1 --export dump.rdb  export a stopped node's data\n");
+           "  hamok-server --dir n1 --export dump.rdb  export a node's data\n"
+           "  hamok-server --dir n1 --list             find a FLUSHALL in the history\n"
+           "  hamok-server --dir n1 --export dump.rdb --until 2023-11-14T22:13:20Z\n"
+           "                                           export the data as it was at that time\n");
     return 0;
 }
 

@@ -3,6 +3,7 @@ config_sources = files(
   'config/config.c',
   'config/config_lines.c',
   'config/config_text.c',
+  'config/time_text.c',
 )
 config_lib = static_library('config', config_sources, include_directories: root)
 config = declare_dependency(link_with: config_lib, include_directories: root, dependencies: [base, libm])
@@ -120,8 +121,16 @@ server_sources = files(
   'export/convert_dump.c',
   'export/export.c',
   'export/export_file.c',
+  'export/export_list.c',
   'export/export_options.c',
+  'export/export_replay.c',
   'export/export_skips.c',
+  'export/export_source.c',
+  'history/archive.c',
+  'history/catalog.c',
+  'history/catalog_scan.c',
+  'history/history.c',
+  'history/retention.c',
   'http/charts.c',
   'http/health.c',
   'http/http.c',

@@ -22,6 +22,7 @@
 #include "src/server/control/more_databases.h"
 #include "src/server/control/stop.h"
 #include "src/server/event_loop.h"
+#include "src/server/history/history.h"
 #include "src/server/monitor/clock_warnings.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/monitor/login_log.h"
@@ -396,6 +397,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     storages_set_access_clock(replica_storages(server->replica), (uint32_t)(now_us / 1000000));
     saver_cron(server->saver);
     psync_cron(server);
+    history_update(server->history);
     membership_cron(server);
     rate_sample(&server->command_rate, clients_commands_processed(server), now_us);
     rate_sample(&server->input_rate, server->statistics.input_bytes, now_us);

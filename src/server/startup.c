@@ -24,6 +24,7 @@
 #include "src/server/control/more_databases.h"
 #include "src/server/control/stop.h"
 #include "src/server/event_loop.h"
+#include "src/server/history/history.h"
 #include "src/server/http/http.h"
 #include "src/server/monitor/acl_log.h"
 #include "src/server/monitor/elections.h"
@@ -184,6 +185,7 @@ bool server_open(struct server *server, struct buffer *error) {
     }
     if (disk_open(server->directory, &server->log, &server->disk, error) != ERROR_NONE)
         return false;
+    server->history = history_create(server);
     /* Before the identity: a start that fails at a command's name, at its users, at a certificate
      * or at a busy port must not found a cluster of one. */
     server->registry = command_registry_create();
@@ -243,6 +245,7 @@ bool server_open(struct server *server, struct buffer *error) {
     initial_users_begin(server);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
+    history_update(server->history);
     return true;
 }
 
@@ -267,6 +270,7 @@ void server_close(struct server *server) {
     bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
                     replica_state(server->replica) == REPLICA_RUNNING;
     if (server->disk != NULL) disk_close(server->disk);
+    history_destroy(server->history);
     if (is_clean) unsynced_end();
     psync_close(server, is_clean);
     if (server->replica != NULL) replica_destroy(server->replica);

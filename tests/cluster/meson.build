@@ -55,6 +55,10 @@ endforeach
 if get_option('b_sanitize') == 'none'
   foreach name, library_name : {'trace': 'tracer', 'disk': 'faulty_disk', 'clocks': 'shifted_clock'}
     library = shared_library(library_name, library_name + '.c')
+    if name == 'clocks'
+      test('point_in_time_long', find_program('test-history'), suite: ['cluster', 'once', 'long'], timeout: 600,
+        args: [hamok_server, '--long', library])
+    endif
     program = executable('test_cluster_' + name, 'test_' + name + '.c', dependencies: harness,
       c_args: '-DHAMOK_@0@="@1@"'.format(library_name.to_upper(), library.full_path()), override_options: quickly)
     test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 120,
@@ -134,6 +138,7 @@ foreach name : ['databases', 'server-options', 'typed-names', 'stream-pipelines'
 endforeach
 test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('examples', find_program('test-examples'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 test('certificates', find_program('test-certificates'), suite: 'cluster', timeout: 200, args: [hamok_server])

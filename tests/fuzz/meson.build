@@ -39,6 +39,7 @@ fuzz_targets = {
     'src/lua/vm/values.c']],
   'sentinel': [sentinel, ['src/sentinel/session.c', 'src/sentinel/connection_commands.c', 'src/sentinel/discovery.c',
     'src/sentinel/subscriptions.c']],
+  'time_text': [config, ['src/server/config/time_text.c']],
   'users': [storages, ['storages/acl/command_rights.c', 'storages/acl/command_rules.c', 'storages/acl/user.c',
     'storages/acl/acl_check.c', 'storages/acl/database_rules.c']],
   'skips': [replica, ['src/replica/state/skips.c']],

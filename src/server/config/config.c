@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/server/config/config_text.h"
+#include "src/server/config/time_text.h"
 #include "src/server/os/log.h"
 #include "storages/structures/event_classes.h"
 
@@ -108,6 +109,16 @@ static const char *config_list_save(const struct bytes *arguments, uint32_t coun
             return "Invalid save parameters";
         append_word(text, arguments[i]);
     }
+    return NULL;
+}
+
+static const char *config_list_duration(const struct bytes *arguments, uint32_t count,
+                                        struct bytes before, struct buffer *text) {
+    (void)before;
+    int64_t duration_ms;
+    if (count != 1 || !time_text_parse_duration(arguments[0], &duration_ms))
+        return "argument must be a duration of at most 3650d, such as 90s, 30m, 24h or 7d";
+    append_word(text, arguments[0]);
     return NULL;
 }
 

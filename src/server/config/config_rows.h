@@ -476,6 +476,9 @@
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 86400000))                                        \
     X(RAFT_SNAPSHOT_MEMORY, "raft-snapshot-memory", NULL, "32mb",                                  \
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(64 * 1024, INT64_MAX))                                \
+    X(RAFT_HISTORY, "raft-history", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_TEXT_OF(duration))     \
+    X(RAFT_HISTORY_MAX_SIZE, "raft-history-max-size", NULL, "10gb",                                \
+      CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                                        \
     X(RAFT_LOG_RETAIN, "raft-log-retain", NULL, "256mb",                                           \
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))
 /* clang-format on */

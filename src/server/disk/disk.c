@@ -77,6 +77,7 @@ struct disk {
     uint32_t append_generation;
     struct disk_file *list; /* of the last LIST */
     char *zeros;
+    struct disk_keeper keeper; /* zeroed: none */
 
     _Atomic uint64_t appends, append_bytes, syncs, reads, read_bytes, sync_us_last, sync_us_max;
     /* How long each sync took, from the log thread to the loop's. Every one belongs to a completion
@@ -317,6 +318,15 @@ static uint32_t run_log(struct lane *lane, uint32_t waiting) {
 
 /* --- the file lane --------------------------------------------------------------------------- */
 
+static void offer_to_keeper(const struct disk *disk, const char *name) {
+    if (disk->keeper.release != NULL) disk->keeper.release(disk->keeper.context, name);
+}
+
+/* Returns the bytes that the keeper still holds. */
+static uint64_t make_room(const struct disk *disk, uint64_t size) {
+    return disk->keeper.make_room == NULL ? 0 : disk->keeper.make_room(disk->keeper.context, size);
+}
+
 /* Where a file system writes to another place each time, the room that a file has is worth nothing,
  * and each append needs some. A new file can be spared that on btrfs; our records have checksums of
  * their own. Others don't know the flag, or how not to. */
@@ -363,6 +373,7 @@ static bool ask_for_room(int fd, uint64_t size) {
 /* What an interrupted creation has left under the name may have another one, given by a backup. */
 static int make_file_of_zeros(struct disk *disk, const char *name, uint64_t size) {
     unlinkat(disk->directory, name, 0);
+    (void)make_room(disk, size);
     int fd = open_file(disk->directory, name, O_WRONLY | O_CREAT | O_EXCL);
     if (fd < 0) return -1;
     write_in_place(fd);
@@ -379,6 +390,7 @@ static int make_file_of_zeros(struct disk *disk, const char *name, uint64_t size
  * changes: under that one a crash would find a damaged log. False: it is still there. */
 static bool take_old_file(struct disk *disk, const struct disk_request *request, const char *name,
                           int *fd) {
+    offer_to_keeper(disk, request->old);
     if (renameat(disk->directory, request->old, disk->directory, name) != 0) return errno == ENOENT;
     atomic_fetch_add(&disk->generation, 1);
     sync_directory(disk);
@@ -423,6 +435,7 @@ static enum error write_file(struct disk *disk, const struct disk_request *reque
 }
 
 static enum error rename_file(struct disk *disk, const struct disk_request *request) {
+    offer_to_keeper(disk, request->target);
     int old = shrink_open(disk->directory, request->target);
     if (renameat(disk->directory, request->name, disk->directory, request->target) != 0) {
         enum error error = error_of_errno();
@@ -436,6 +449,7 @@ static enum error rename_file(struct disk *disk, const struct disk_request *requ
 }
 
 static enum error remove_file(struct disk *disk, const struct disk_request *request) {
+    offer_to_keeper(disk, request->name);
     int old = shrink_open(disk->directory, request->name);
     if (unlinkat(disk->directory, request->name, 0) != 0) {
         enum error error = error_of_errno();
@@ -448,13 +462,15 @@ static enum error remove_file(struct disk *disk, const struct disk_request *requ
     return ERROR_NONE;
 }
 
-/* Some file systems report no size (ramfs, some FUSE drivers). Root may use reserved blocks. */
+/* Some file systems report no size (ramfs, some FUSE drivers). Root may use reserved blocks. The
+ * keeper's files count as free, so that they never make the node throttle writes. */
 static void measure_free_space(const struct disk *disk, struct disk_completion *completion) {
+    uint64_t kept = make_room(disk, 0);
     struct statvfs volume;
     if (fstatvfs(disk->directory, &volume) != 0 || volume.f_blocks == 0) return;
     uint64_t blocks = geteuid() == 0 ? volume.f_bfree : volume.f_bavail;
     completion->has_free_bytes = true;
-    completion->free_bytes = blocks * volume.f_frsize + shrink_pending_bytes();
+    completion->free_bytes = blocks * volume.f_frsize + shrink_pending_bytes() + kept;
 }
 
 static void list_directory(struct disk *disk, struct disk_completion *completion) {
@@ -486,9 +502,8 @@ static void list_directory(struct disk *disk, struct disk_completion *completion
     measure_free_space(disk, completion);
 }
 
-static uint32_t run_files(struct lane *lane, uint32_t waiting) {
-    (void)waiting;
-    const struct disk_request *request = request_at(lane, lane->taken);
+static struct disk_completion run_file_request(struct lane *lane,
+                                               const struct disk_request *request) {
     struct disk_completion completion = {.number = request->number};
     switch (request->call) {
     case DISK_CREATE:
@@ -507,6 +522,19 @@ static uint32_t run_files(struct lane *lane, uint32_t waiting) {
         list_directory(lane->disk, &completion);
         break;
     }
+    return completion;
+}
+
+static uint32_t run_files(struct lane *lane, uint32_t waiting) {
+    (void)waiting;
+    const struct disk_request *request = request_at(lane, lane->taken);
+    const struct disk_keeper *keeper = &lane->disk->keeper;
+    struct disk_completion completion = run_file_request(lane, request);
+    /* After a failed sync, a second one may succeed although the data is lost. */
+    bool may_repeat = request->call != DISK_WRITE || !request->sync;
+    if (completion.error == ERROR_DISK_FULL && keeper->give_up != NULL &&
+        keeper->give_up(keeper->context) && may_repeat)
+        completion = run_file_request(lane, request);
     lane_done(lane, &completion);
     return 1;
 }
@@ -722,6 +750,10 @@ void disk_close(struct disk *disk) {
 }
 
 /* --- the loop's side ------------------------------------------------------------------------- */
+
+void disk_set_keeper(struct disk *disk, const struct disk_keeper *keeper) {
+    disk->keeper = *keeper;
+}
 
 int disk_descriptor(const struct disk *disk) {
     return disk->event;

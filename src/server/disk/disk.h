@@ -28,6 +28,20 @@ enum error disk_open(const char *directory, const struct log *log, struct disk *
 /* Waits for all open requests, ends the threads, unlocks. NULL is allowed. */
 void disk_close(struct disk *disk);
 
+/* Keeps files that the node no longer needs, in space that it gives back on demand (history.h).
+ * The file thread calls these functions. */
+struct disk_keeper {
+    /* The file is about to be removed, replaced or reused. */
+    void (*release)(void *context, const char *name);
+    /* `size` bytes are about to be allocated. Returns how many bytes it still keeps. */
+    uint64_t (*make_room)(void *context, uint64_t size);
+    /* The disk is full. Returns whether it has released anything. */
+    bool (*give_up)(void *context);
+    void *context;
+};
+/* Before the first request. */
+void disk_set_keeper(struct disk *disk, const struct disk_keeper *keeper);
+
 /* Readable while completions wait. */
 int disk_descriptor(const struct disk *disk);
 

@@ -1,5 +1,5 @@
-/* export.h: hamok-server --export: writes an RDB file from a stopped node's snapshot and Raft log,
- * and changes nothing in its directory. */
+/* export.h: hamok-server --export and --list: replays a node's snapshots and Raft log to write an
+ * RDB file or to find a mistake, and changes nothing in its directory. */
 #pragma once
 
 /* Takes the arguments without the program's name, and returns the exit status. */

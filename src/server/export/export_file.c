@@ -43,6 +43,10 @@ static bool is_same_file(const char *one, const char *other) {
 
 bool export_file_prepare(struct export_file *file, const char *name, const char *data_directory,
                          struct buffer *error) {
+    file->is_standard_output = data_directory != NULL && strcmp(name, "-") == 0;
+    if (file->is_standard_output)
+        return !isatty(STDOUT_FILENO) ||
+               refuse("standard output", "it is a terminal: redirect it to a file", error);
     if (!resolve(file, name)) return refuse(name, strerror(errno), error);
     if (data_directory != NULL && is_same_file(file->directory, data_directory))
         return refuse(name, "an export never changes the data directory: choose a path outside it",
@@ -99,5 +103,8 @@ bool export_file_replace(const struct export_file *file, export_producer *produc
 
 bool export_file_write(const struct export_file *file, const struct storages *storages,
                        struct buffer *error) {
+    if (file->is_standard_output)
+        return write_rdb(STDOUT_FILENO, storages, error) ||
+               refuse("standard output", strerror(errno), error);
     return export_file_replace(file, write_rdb, storages, error);
 }

@@ -12,6 +12,7 @@ struct storages;
 struct export_file {
     char directory[PATH_MAX]; /* absolute */
     char path[PATH_MAX];      /* absolute */
+    bool is_standard_output;  /* the name is "-" */
 };
 
 /* Resolves `name` and checks, before the slow part begins, that it can be written and lies outside

@@ -2,58 +2,54 @@
 #include "src/server/export/export_options.h"
 
 #include "base/number.h"
+#include "src/server/config/time_text.h"
 
 enum option {
     OPTION_DIR,
     OPTION_EXPORT,
     OPTION_UNTIL,
     OPTION_UNTIL_INDEX,
+    OPTION_BEFORE,
     OPTION_SKIP,
+    OPTION_LIST,
     OPTION_COUNT
 };
 static const char *const option_names[OPTION_COUNT] = {
-    [OPTION_DIR] = "--dir",     [OPTION_EXPORT] = "--export",
-    [OPTION_UNTIL] = "--until", [OPTION_UNTIL_INDEX] = "--until-index",
-    [OPTION_SKIP] = "--skip",
+    [OPTION_DIR] = "--dir",       [OPTION_EXPORT] = "--export",
+    [OPTION_UNTIL] = "--until",   [OPTION_UNTIL_INDEX] = "--until-index",
+    [OPTION_BEFORE] = "--before", [OPTION_SKIP] = "--skip",
+    [OPTION_LIST] = "--list",
 };
-
-/* In the year 5138. A larger number is almost certainly in milliseconds. */
-static const double UNIX_TIME_MAX_S = 1e11;
 
 bool export_is_requested(int count, char **arguments) {
     for (int i = 0; i < count; i++)
-        if (strcmp(arguments[i], option_names[OPTION_EXPORT]) == 0) return true;
+        if (strcmp(arguments[i], option_names[OPTION_EXPORT]) == 0 ||
+            strcmp(arguments[i], option_names[OPTION_LIST]) == 0)
+            return true;
     return false;
 }
 
 static bool collect(int count, char **arguments, const char *values[OPTION_COUNT],
                     struct buffer *error) {
-    for (int i = 0; i < count; i += 2) {
+    for (int i = 0; i < count; i++) {
         int option = 0;
         while (option < OPTION_COUNT && strcmp(arguments[i], option_names[option]) != 0)
             option++;
-        const char *value = i + 1 < count ? arguments[i + 1] : "";
+        const char *name = arguments[i];
+        const char *value = option == OPTION_LIST ? "yes" : ++i < count ? arguments[i] : "";
         const char *problem = NULL;
         if (option == OPTION_COUNT)
-            problem = "cannot be used with --export: see --help";
+            problem = "cannot be used with --export or --list: see --help";
         else if (value[0] == '\0' || strncmp(value, "--", 2) == 0)
             problem = "requires a value";
         else if (values[option] != NULL)
             problem = "is given twice";
         if (problem != NULL) {
-            buffer_append_format(error, "'%s' %s", arguments[i], problem);
+            buffer_append_format(error, "'%s' %s", name, problem);
             return false;
         }
         values[option] = value;
     }
-    return true;
-}
-
-static bool parse_time(const char *text, int64_t *time_ms) {
-    double seconds;
-    if (!number_parse_double(bytes_of_text(text), &seconds)) return false;
-    if (seconds < 0 || seconds > UNIX_TIME_MAX_S) return false;
-    *time_ms = (int64_t)(seconds * 1000 + 0.5);
     return true;
 }
 
@@ -79,22 +75,40 @@ static bool parse_skips(const char *text, struct export_options *options) {
     }
 }
 
+static bool parse_before(const char *text, struct export_options *options) {
+    struct export_skip position;
+    if (!parse_skip(bytes_of_text(text), &position)) return false;
+    options->until_index = position.index - 1;
+    options->before_record = position.record == EXPORT_ANY_RECORD ? 0 : position.record;
+    return true;
+}
+
 bool export_options_parse(int count, char **arguments, struct export_options *options,
                           struct buffer *error) {
     const char *values[OPTION_COUNT] = {0};
     if (!collect(count, arguments, values, error)) return false;
     *options = (struct export_options){.directory = values[OPTION_DIR],
                                        .file = values[OPTION_EXPORT],
+                                       .lists = values[OPTION_LIST] != NULL,
                                        .until_index = UINT64_MAX,
                                        .until_ms = INT64_MAX};
     const char *time = values[OPTION_UNTIL], *index = values[OPTION_UNTIL_INDEX];
-    const char *problem = NULL;
+    const char *before = values[OPTION_BEFORE], *problem = NULL;
     if (options->directory == NULL)
-        problem = "--export requires --dir, the data directory of a stopped node";
+        problem = options->lists ? "--list requires --dir, the data directory of a node"
+                                 : "--export requires --dir, the data directory of a node";
+    else if (options->lists &&
+             (options->file != NULL || time != NULL || index != NULL || before != NULL))
+        problem = "--list cannot be used with --export, --until, --until-index or --before";
+    else if (before != NULL && (time != NULL || index != NULL))
+        problem = "give either --before or another limit, not both";
+    else if (before != NULL && !parse_before(before, options))
+        problem = "--before requires INDEX or INDEX:RECORD, as --list prints it";
     else if (time != NULL && index != NULL)
         problem = "give either --until or --until-index, not both";
-    else if (time != NULL && !parse_time(time, &options->until_ms))
-        problem = "--until requires a Unix time in seconds, such as 1700000000 or 1700000000.25";
+    else if (time != NULL && !time_text_parse_moment(bytes_of_text(time), &options->until_ms))
+        problem = "--until requires a Unix time in seconds, such as 1700000000.25, or "
+                  "ISO 8601 with a time zone, such as 2023-11-14T22:13:20Z";
     else if (index != NULL && !number_parse_u64(bytes_of_text(index), &options->until_index))
         problem = "--until-index requires the index of a Raft log entry, such as 1234";
     else if (values[OPTION_SKIP] != NULL && !parse_skips(values[OPTION_SKIP], options))

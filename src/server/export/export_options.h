@@ -1,4 +1,4 @@
-/* export_options.h: the command line of hamok-server --export. */
+/* export_options.h: the command line of hamok-server --export and --list. */
 #pragma once
 
 #include "base/buffer.h"
@@ -13,13 +13,15 @@ struct export_skip {
 
 struct export_options {
     const char *directory, *file; /* lent from the arguments */
+    bool lists;                   /* --list: there is no file */
     uint64_t until_index;         /* the last entry to apply; UINT64_MAX: no limit */
+    uint32_t before_record;       /* also apply the records before this one of the next entry */
     struct export_skip skips[EXPORT_SKIPS_MAX];
     uint32_t skip_count;
     int64_t until_ms; /* the latest wall time to apply; INT64_MAX: no limit */
 };
 
-/* Whether the arguments, without the program's name, contain --export. */
+/* Whether the arguments, without the program's name, contain --export or --list. */
 bool export_is_requested(int count, char **arguments);
 /* False, with the reason in `error`, if the arguments are invalid. */
 bool export_options_parse(int count, char **arguments, struct export_options *options,

@@ -17,6 +17,7 @@
 #include "src/server/cluster/status.h"
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
+#include "src/server/history/history.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/monitor/observer.h"
 #include "src/server/net/credentials.h"
@@ -861,6 +862,10 @@ static void print_digest(const struct info_facts *facts, struct buffer *out) {
 DEFINE_NUMBER(raft_log_entries,
               facts->raft == NULL ? 0 : raft_last_index(facts->raft) - raft_base_index(facts->raft))
 DEFINE_NUMBER(raft_log_bytes, journal_log_bytes(replica_journal(facts->server->replica)))
+DEFINE_NUMBER(raft_history_since, history_figures(facts->server->history).since_s)
+DEFINE_NUMBER(raft_history_first_index, history_figures(facts->server->history).first_index)
+DEFINE_NUMBER(raft_history_bytes, history_figures(facts->server->history).bytes)
+DEFINE_NUMBER(raft_history_gaps, history_figures(facts->server->history).gaps)
 
 static void print_transfer(const struct info_facts *facts, struct buffer *out) {
     static const char *const names[] = {
@@ -913,6 +918,10 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_log_entries", raft_log_entries),
     NUMBER("raft_first_index", raft_first_index),
     NUMBER("raft_log_bytes", raft_log_bytes),
+    NUMBER("raft_history_since", raft_history_since),
+    NUMBER("raft_history_first_index", raft_history_first_index),
+    NUMBER("raft_history_bytes", raft_history_bytes),
+    NUMBER("raft_history_gaps", raft_history_gaps),
     LINES(print_transfer),
     NUMBER("raft_current_index", raft_current_index),
     NUMBER("raft_durable_index", raft_persisted),

@@ -98,13 +98,22 @@ void marker_file_close(struct server *server) {
     server->apply_marker = NULL;
 }
 
-bool marker_file_find_crash(uint64_t index, uint32_t *record) {
-    struct marker_page page;
+static bool read_page(struct marker_page *page) {
     int fd = open(MARKER_FILE_NAME, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return false;
-    bool is_read = read(fd, &page, sizeof(page)) == sizeof(page) && page.owner.format == FORMAT;
+    bool is_read = read(fd, page, sizeof(*page)) == sizeof(*page) && page->owner.format == FORMAT;
     close(fd);
-    if (!is_read) return false;
+    return is_read;
+}
+
+uint64_t marker_file_completed_index(void) {
+    struct marker_page page;
+    return read_page(&page) ? page.marker.completed_index : 0;
+}
+
+bool marker_file_find_crash(uint64_t index, uint32_t *record) {
+    struct marker_page page;
+    if (!read_page(&page)) return false;
     apply_marker_recover(&page.marker);
     const struct apply_crash *crash = apply_marker_find(&page.marker, index, 1);
     if (crash != NULL) *record = crash->position.record;

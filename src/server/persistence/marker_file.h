@@ -16,3 +16,5 @@ void marker_file_close(struct server *server); /* after the replica is destroyed
 /* For an export: the record of this entry at which the stopped node in the working directory
  * crashed. False: the file names none. */
 bool marker_file_find_crash(uint64_t index, uint32_t *record);
+/* For an export: the last entry that the node in the current directory has applied; 0: unknown. */
+uint64_t marker_file_completed_index(void);

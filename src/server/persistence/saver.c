@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/server/history/history.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/thread.h"
 #include "src/server/os/version.h"
@@ -75,6 +76,7 @@ static void begin(struct saver *saver) {
     };
     saver->changes = replica_statistics(server->replica)->commands_changing;
     saver->used_memory = options.used_memory;
+    history_update(server->history);
     saver->is_for_save = saver->is_saving;
     saver->began_us = clock_us();
     saver->figures.began_ms = wall_clock_ms();

@@ -27,6 +27,7 @@ struct cluster_settings;
 struct credentials;
 struct elections;
 struct event_loop;
+struct history;
 struct http;
 struct handover;
 struct initial_users;
@@ -113,6 +114,7 @@ struct server {
     struct apply_marker *apply_marker; /* marker_file.h; NULL: there is no file */
     struct disk *disk;
     struct saver *saver;
+    struct history *history;
     struct verifier *verifier;
     struct psync *psync;             /* Redis replicas: psync.h */
     struct psync_links *psync_links; /* link.h */

@@ -1,0 +1,149 @@
+/* export_list.c: see export_list.h.
+ *
+ * Only a replay shows what a script called, and whether a logged command took effect. So the whole
+ * history is replayed with a registry in which the listed commands report themselves. */
+#include "src/server/export/export_list.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/printable.h"
+#include "src/replica/state/batch.h"
+#include "src/server/config/time_text.h"
+#include "storages/acl/users.h"
+
+enum listed { LISTED_FLUSHALL, LISTED_FLUSHDB, LISTED_SWAPDB, LISTED_COUNT };
+static const char *const listed_names[LISTED_COUNT] = {"flushall", "flushdb", "swapdb"};
+
+struct lister;
+
+struct listed_command {
+    struct command row; /* first: a call's `command` points here */
+    command_function *run;
+    struct lister *lister;
+};
+
+struct lister {
+    struct listed_command commands[LISTED_COUNT];
+    struct export_replay replay;
+    uint64_t found;
+};
+
+/* --- commands --------------------------------------------------------------------------------- */
+
+static void describe_command(struct buffer *line, enum listed listed,
+                             const struct command_call *call, uint64_t removed) {
+    if (listed == LISTED_SWAPDB) {
+        buffer_append_format(line, "SWAPDB %.*s %.*s", (int)call->args[1].size, call->args[1].data,
+                             (int)call->args[2].size, call->args[2].data);
+        return;
+    }
+    if (listed == LISTED_FLUSHDB)
+        buffer_append_format(line, "FLUSHDB of database %u", call->db);
+    else
+        buffer_append_format(line, "FLUSHALL");
+    buffer_append_format(line, " removed %" PRIu64 " keys", removed);
+}
+
+static void print_command(struct lister *lister, enum listed listed,
+                          const struct command_call *call, uint64_t removed) {
+    const struct export_replay *replay = &lister->replay;
+    const struct apply_marker *marker = replay_marker(replay->replay);
+    struct command_record record;
+    bool has_record =
+        marker->running > 0 && batch_find_command(replay->image, marker->running - 1, &record);
+    struct buffer line = {0};
+    buffer_append_format(&line, "%s  --before %" PRIu64 ":%u  ",
+                         time_text_of(export_replay_time_ms(replay)).text,
+                         entry_index(replay->image), has_record ? marker->running - 1 : 0);
+    describe_command(&line, listed, call, removed);
+    if (has_record) {
+        buffer_append_format(&line, " (%s%suser ",
+                             marker->command != call->command->id ? "in a script, " : "",
+                             record.id == RECORD_EXEC ? "in MULTI, " : "");
+        printable_append(&line, storages_user_name(call->storages, call->user));
+        buffer_append_byte(&line, ')');
+    }
+    printf("%.*s\n", (int)line.size, line.data);
+    fflush(stdout);
+    buffer_clear(&line);
+    lister->found++;
+}
+
+static void run_listed(struct command_call *call) {
+    const struct listed_command *command =
+        (const struct listed_command *)(const void *)call->command;
+    struct lister *lister = command->lister;
+    uint32_t errors = call->reply->errors;
+    uint64_t keys = export_count_keys(call->storages);
+    command->run(call);
+    if (call->reply->errors == errors)
+        print_command(lister, (enum listed)(command - lister->commands), call,
+                      keys - export_count_keys(call->storages));
+}
+
+static struct command_registry *create_registry(struct lister *lister,
+                                                const struct command_registry *original) {
+    struct command_registry *registry = command_registry_create();
+    for (uint32_t i = 0; i < command_registry_count(original); i++) {
+        const struct command *row = command_registry_at(original, i);
+        for (enum listed listed = 0; listed < LISTED_COUNT; listed++) {
+            if (strcmp(row->name, listed_names[listed]) != 0) continue;
+            struct listed_command *command = &lister->commands[listed];
+            *command = (struct listed_command){.row = *row, .run = row->run, .lister = lister};
+            command->row.run = run_listed;
+            row = &command->row;
+        }
+        command_registry_add(registry, &(struct command_family){.commands = row, .count = 1});
+    }
+    return registry;
+}
+
+/* --- periods ---------------------------------------------------------------------------------- */
+
+static void print_boundary(const struct export_replay *replay, const char *text) {
+    printf("%s  --until-index %" PRIu64 "  %s\n", time_text_of(export_replay_time_ms(replay)).text,
+           replay_position(replay->replay).index, text);
+    fflush(stdout);
+}
+
+bool export_list(const struct export_source *source, const struct export_options *options,
+                 const struct replica_config *config, struct buffer *problem) {
+    struct lister lister = {0};
+    struct command_registry *registry = create_registry(&lister, config->registry);
+    struct replica_config own = *config;
+    own.registry = registry;
+    struct export_replay *replay = &lister.replay;
+    bool has_period = false;
+    uint64_t listed_index = 0;
+    for (uint32_t i = 0; i < source->catalog.bases.count; i++) {
+        const struct history_file *base = &source->catalog.bases.at[i];
+        if (!catalog_can_start(&source->catalog, base)) continue;
+        /* After a received snapshot that the log had reached, the log may still start anew. */
+        uint32_t first = catalog_first_segment(&source->catalog, base->index);
+        bool restarts = first != CATALOG_NONE && source->catalog.segments.at[first].restarts;
+        if (has_period && base->index < listed_index + !restarts) continue;
+        *replay = (struct export_replay){
+            .source = source, .options = options, .config = &own, .base = base};
+        bool is_intact = export_replay_prepare(replay);
+        if (is_intact) {
+            print_boundary(replay,
+                           has_period ? "the history continues after a gap" : "the history begins");
+            is_intact = export_replay_run(replay);
+            print_boundary(replay, "the history ends");
+            listed_index = replay_position(replay->replay).index;
+            has_period = true;
+        }
+        if (!is_intact)
+            fprintf(stderr, "hamok-server: warning: %.*s\n", (int)replay->problem.size,
+                    replay->problem.data);
+        export_replay_clear(replay);
+    }
+    command_registry_destroy(registry);
+    if (!has_period)
+        buffer_append_format(problem, "it has no usable snapshot, and its Raft log does not start "
+                                      "from the beginning: use another node's directory");
+    else if (lister.found == 0)
+        printf("The history has no FLUSHALL, FLUSHDB or SWAPDB\n");
+    return has_period;
+}

@@ -1,0 +1,225 @@
+/* export_replay.c: see export_replay.h. */
+#include "src/server/export/export_replay.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "src/replica/state/batch.h"
+#include "src/server/disk/own_files.h"
+#include "src/server/os/crash.h"
+
+enum { PIECE_SIZE = 1 << 20 };
+
+static bool fail(struct export_replay *replay, const char *format, ...) PRINTF_LIKE(2, 3);
+static bool fail(struct export_replay *replay, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    buffer_append_format_list(&replay->problem, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+/* --- the snapshot ----------------------------------------------------------------------------- */
+
+static const char *feed_snapshot(struct snapshot_load *load, int fd) {
+    char *piece = memory_allocate(PIECE_SIZE);
+    const char *problem = NULL;
+    while (problem == NULL && !snapshot_load_is_complete(load)) {
+        ssize_t size = pread(fd, piece, PIECE_SIZE, (off_t)load->fed);
+        if (size > 0)
+            problem = snapshot_load_feed(load, bytes_of(piece, (size_t)size));
+        else
+            problem = size < 0 ? strerror(errno) : "it is truncated";
+    }
+    memory_release(piece);
+    return problem;
+}
+
+static bool load_base(struct export_replay *replay) {
+    const struct history_file *base = replay->base;
+    const struct identity *identity = &replay->source->identity;
+    if (base == NULL || base->kind == HISTORY_EMPTY_STATE)
+        return identity->initial == 0 ||
+               fail(replay, SNAPSHOT_NAME " is missing, and the log lacks the data that the "
+                                          "cluster started with: export another node's directory");
+    snapshot_load_begin(&replay->load, base->size, replay->config->hash_seed, identity->cluster);
+    const char *problem = feed_snapshot(&replay->load, base->fd);
+    if (problem != NULL)
+        return fail(replay, "%s%s is corrupt or unreadable (%s): export another node's directory%s",
+                    base->is_live ? "" : HISTORY_DIRECTORY "/", base->name, problem,
+                    base->is_live
+                        ? " or, if log-0000000001 still exists, a copy without " SNAPSHOT_NAME
+                        : "");
+    const struct snapshot_head *head = &replay->load.head;
+    replay->snapshot = head->position;
+    replay->is_received = memcmp(head->node_uuid, identity->node, sizeof(head->node_uuid)) != 0;
+    return true;
+}
+
+/* --- the first pass --------------------------------------------------------------------------- */
+
+static void compare_with_snapshot(struct export_replay *replay, struct raft_position position) {
+    const struct raft_position *snapshot = &replay->snapshot;
+    if (snapshot->index > 0 && position.index == snapshot->index)
+        replay->log_differs = position.term != snapshot->term || position.hash != snapshot->hash;
+}
+
+static bool inspect_entry(void *context, const char *image) {
+    struct export_replay *replay = context;
+    if (entry_index(image) > replay->source->last_index) return false;
+    replay->last_index = entry_index(image);
+    export_skips_inspect(&replay->skips, replay->options, image);
+    compare_with_snapshot(
+        replay, (struct raft_position){entry_index(image), entry_term(image), entry_hash(image)});
+    return true;
+}
+
+/* False if the node stopped after it received the snapshot and before it discarded its old log. */
+static bool log_continues_snapshot(const struct export_replay *replay) {
+    return !replay->log_differs && replay->last_index >= replay->snapshot.index;
+}
+
+static bool fail_corrupt(struct export_replay *replay) {
+    const struct offline_log_report *report = &replay->report;
+    if (report->start.index > replay->snapshot.index || report->error != ERROR_DAMAGED)
+        return fail(replay, "%s: export another node's directory", report->problem);
+    uint64_t intact = log_continues_snapshot(replay) ? replay->last_index : replay->snapshot.index;
+    return fail(replay,
+                "the Raft log is corrupt (%s): export another node's directory, or accept the loss "
+                "of later writes with --until-index %" PRIu64,
+                report->problem, intact);
+}
+
+/* The recovery reports the missing segments after a gap as corruption. Uncommitted entries before
+ * a gap may have been replaced by another leader's. */
+static void cut_off_end(struct export_replay *replay) {
+    struct offline_log_report *report = &replay->report;
+    if (replay->log.ends_in_gap && report->reached_last_file) report->error = ERROR_NONE;
+    if (replay->last_index >= replay->source->last_index) report->error = ERROR_NONE;
+    uint64_t committed = report->commit_index > replay->snapshot.index ? report->commit_index
+                                                                       : replay->snapshot.index;
+    bool is_past = replay->base != NULL && !replay->base->is_live;
+    bool is_cut_short = replay->log.ends_in_gap || (is_past && report->error != ERROR_NONE);
+    if (is_cut_short && replay->last_index > committed) replay->last_index = committed;
+}
+
+static bool inspect_log(struct export_replay *replay) {
+    struct offline_log_report *report = &replay->report;
+    replay->log = export_source_log(replay->source, replay->base);
+    *report = export_source_visit(replay->source, &replay->log, replay->snapshot.index,
+                                  (struct offline_log_visitor){inspect_entry, replay});
+    if (replay->last_index == 0) replay->last_index = report->start.index;
+    compare_with_snapshot(replay, report->start);
+    if (report->start.index > replay->snapshot.index) return fail_corrupt(replay);
+    cut_off_end(replay);
+    if (report->error != ERROR_NONE && report->error != ERROR_DAMAGED) return fail_corrupt(replay);
+    if (log_continues_snapshot(replay) || replay->is_received || report->error != ERROR_NONE)
+        return true;
+    if (replay->log_differs)
+        return fail(replay, "the Raft log and %s do not belong together", replay->base->name);
+    if (replay->log.ends_in_gap) return true;
+    report->error = ERROR_DAMAGED;
+    snprintf(report->problem, sizeof(report->problem), "it ends at index %" PRIu64 ", before %s",
+             replay->last_index, replay->base->name);
+    return true;
+}
+
+bool export_replay_prepare(struct export_replay *replay) {
+    if (!load_base(replay) || !inspect_log(replay)) return false;
+    replay->replay = replay_create(replay->config, &replay->load);
+    return true;
+}
+
+/* --- the second pass -------------------------------------------------------------------------- */
+
+static bool apply_image(struct export_replay *replay, const char *image) {
+    if (replay->first_script_index == 0 && batch_has_script(image, replay->config->registry))
+        replay->first_script_index = entry_index(image);
+    crash_note_applied(entry_index(image) - 1);
+    replay->image = image;
+    const char *problem = replay_apply(replay->replay, image);
+    replay->image = NULL;
+    return problem == NULL || fail(replay, "%s", problem);
+}
+
+/* Applies a copy of the entry that ends before the record. A command's result depends only on the
+ * header and the records before it, so it is the same as in the whole entry. */
+static void apply_before_record(struct export_replay *replay, const char *image, uint32_t ordinal) {
+    struct command_record record;
+    struct entry_header header;
+    entry_header_read(image, &header);
+    if (!batch_find_command(image, ordinal, &record)) {
+        (void)fail(replay, "--before names no command or transaction in entry %" PRIu64,
+                   header.index);
+        return;
+    }
+    struct buffer copy = {0};
+    buffer_append(&copy, image, (size_t)(record.sizes - COMMAND_RECORD_SIZE - image));
+    header.body_size = (uint32_t)(copy.size - ENTRY_HEADER_SIZE);
+    header.count = ordinal;
+    entry_header_write(copy.data, &header);
+    (void)apply_image(replay, copy.data);
+    buffer_clear(&copy);
+}
+
+static int64_t wall_ms(const struct export_replay *replay, int64_t log_ms) {
+    return log_ms + storages_offset_ms(replay_storages(replay->replay));
+}
+
+static bool apply_entry(void *context, const char *image) {
+    struct export_replay *replay = context;
+    const struct export_options *options = replay->options;
+    uint64_t index = entry_index(image);
+    if (index <= replay_position(replay->replay).index) return true;
+    if (index > replay->last_index) return false;
+    replay->reached_limit = index > options->until_index ||
+                            wall_ms(replay, (int64_t)entry_stamp_ms(image)) > options->until_ms;
+    if (!replay->reached_limit) return apply_image(replay, image) && index < replay->last_index;
+    if (options->before_record > 0) apply_before_record(replay, image, options->before_record);
+    return false;
+}
+
+bool export_replay_run(struct export_replay *replay) {
+    const struct export_options *options = replay->options;
+    const char *problem = export_skips_install(&replay->skips, options, replay->replay);
+    if (problem != NULL) return fail(replay, "%s", problem);
+    crash_watch_apply(&(struct crash_apply){.marker = replay_marker(replay->replay),
+                                            .registry = replay->config->registry});
+    if (log_continues_snapshot(replay) && replay->last_index > replay->snapshot.index) {
+        struct offline_log_report report =
+            export_source_visit(replay->source, &replay->log, replay->snapshot.index,
+                                (struct offline_log_visitor){apply_entry, replay});
+        if (report.error != ERROR_NONE) replay->report = report;
+    }
+    if (replay->problem.size > 0) return false;
+    if (options->before_record == 0 &&
+        replay_position(replay->replay).index == options->until_index)
+        replay->reached_limit = true;
+    return replay->reached_limit || replay->report.error == ERROR_NONE || fail_corrupt(replay);
+}
+
+int64_t export_replay_time_ms(const struct export_replay *replay) {
+    int64_t log_ms = storages_now_ms(replay_storages(replay->replay));
+    return log_ms == 0 && replay->base != NULL ? replay->base->wall_ms : wall_ms(replay, log_ms);
+}
+
+void export_replay_clear(struct export_replay *replay) {
+    crash_watch_apply(&(struct crash_apply){0});
+    export_skips_clear(&replay->skips);
+    replay_destroy(replay->replay);
+    storages_destroy(snapshot_load_end(&replay->load));
+    buffer_clear(&replay->log.files);
+    buffer_clear(&replay->problem);
+    *replay = (struct export_replay){0};
+}
+
+uint64_t export_count_keys(const struct storages *storages) {
+    uint64_t keys = 0;
+    for (unsigned db = 0; db < storages_database_count(storages); db++)
+        keys += storages_db_size(storages, (uint8_t)db);
+    return keys;
+}

@@ -1,0 +1,41 @@
+/* export_replay.h: one replay of an export: from a base, through the log, up to a limit.
+ *
+ * It loads the snapshot and then reads the log twice. The first pass only inspects the entries, so
+ * that corruption and skipped commands are known before anything is applied. */
+#pragma once
+
+#include "src/server/export/export_skips.h"
+#include "src/server/export/export_source.h"
+
+struct export_replay {
+    /* Set by the caller, and lent. The rest starts zeroed. */
+    const struct export_source *source;
+    const struct export_options *options;
+    const struct replica_config *config;
+    const struct history_file *base; /* NULL: the node has no snapshot */
+
+    struct buffer problem; /* why a function returned false */
+    struct replay *replay; /* the state, after export_replay_prepare() */
+    const char *image;     /* the entry that is being applied, or NULL */
+    bool reached_limit;
+    uint64_t first_script_index; /* of the applied entries; 0: none */
+    struct export_log log;
+    struct offline_log_report report;
+
+    struct snapshot_load load;
+    struct raft_position snapshot; /* index 0: there is none */
+    bool is_received;              /* another node wrote the snapshot */
+    uint64_t last_index;           /* of the entries that may be applied */
+    bool log_differs;              /* it has another entry at the snapshot's index */
+    struct export_skips skips;
+};
+
+/* Loads the base and inspects the log. If it fails, an older base may still work. */
+bool export_replay_prepare(struct export_replay *replay) MUST_USE;
+/* Applies the log up to the limit of the options, or to its end. A gap is an end, not an error. */
+bool export_replay_run(struct export_replay *replay) MUST_USE;
+/* The wall time of the state. */
+int64_t export_replay_time_ms(const struct export_replay *replay);
+void export_replay_clear(struct export_replay *replay);
+
+uint64_t export_count_keys(const struct storages *storages);

@@ -1,0 +1,25 @@
+/* history.h: the directive raft-history: keeps old snapshots and log segments for a point-in-time
+ * restore (docs/internals/history.md).
+ *
+ * The disk's file thread reports the files that it releases and the space that it needs. A thread
+ * of the history's own applies the limits in between. The event loop only exchanges numbers with
+ * them, and never waits for either. */
+#pragma once
+
+#include "src/server/state/server_state.h"
+
+/* After disk_open(), and before the first disk request. */
+struct history *history_create(struct server *server);
+/* After disk_close(). NULL is allowed. */
+void history_destroy(struct history *history);
+
+/* Passes on the directives, the log time and the node's need for space. Call it regularly, and
+ * before a snapshot begins. */
+void history_update(struct history *history);
+
+/* All zero without a history. */
+struct history_figures {
+    uint64_t since_s; /* the earliest Unix time that can be restored, rounded up */
+    uint64_t first_index, bytes, gaps;
+};
+struct history_figures history_figures(const struct history *history);

@@ -19,6 +19,8 @@ LEFT_OUT = {
 CREATING, FOLLOWING = 8, 24  # steps of a sequence
 # Leave what chance or time has chosen; so their keys go afterwards.
 CHOOSING = {"spop"}
+# Compute scores, so they cannot be used where all members must have the same one.
+AGGREGATING = {"zunionstore", "zinterstore", "zdiffstore"}
 # Answer with as many elements as they are asked for, also when the key has fewer.
 REPEATING = {"srandmember", "hrandfield", "zrandmember"}
 # Answer, now and then, in the order of a hash table, though COMMAND does not say so.
@@ -62,8 +64,8 @@ class Sequences:
             groups[0] = group
         keys = values.Keys(groups)
         keys.have_one_score = "sorted-set" in groups and "geo" not in groups and chance.random() < 0.4
-        common = [command for command in self.commands
-                  if command.group in groups and (keys.have_one_score or "lex" not in command.name)]
+        common = [command for command in self.commands if command.group in groups and
+                  (command.name not in AGGREGATING if keys.have_one_score else "lex" not in command.name)]
         creating = [command for command in common if creates(command)]
         common += self.favored * (len(common) // max(len(self.favored), 1))
         others = [command for command in self.commands if command.group not in FAMILIES]

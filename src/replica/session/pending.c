@@ -241,6 +241,11 @@ void immediate_end(struct replica *replica, struct session *session, struct imme
     }
 }
 
+static void note_compatibility(const struct replica *replica, struct command_call *call) {
+    call->replies_as_redis_8 =
+        call->command->place == COMMAND_LOCAL && storages_replies_as_redis_8(replica->storages);
+}
+
 void session_run_call(struct replica *replica, struct command_call *call, uint64_t name_case,
                       struct buffer *own) {
     struct request request = {.command = call->command,
@@ -248,6 +253,7 @@ void session_run_call(struct replica *replica, struct command_call *call, uint64
                               .name_case = name_case,
                               .count = call->count,
                               .db = call->db};
+    note_compatibility(replica, call);
     struct reply_extent before = reply_extent(call->reply);
     uint64_t began_ns = observe_begin(replica);
     if (own == NULL)
@@ -290,8 +296,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     call.origin = replica->origin;
     call.session = session;
     call.waited_us = waited_us;
-    call.replies_as_redis_8 =
-        command->place == COMMAND_LOCAL && storages_replies_as_redis_8(replica->storages);
+    note_compatibility(replica, &call);
     call.only_reads = command->place == COMMAND_LOG;
     call.notes_reads = request->is_tracked;
     call.is_trial = request->is_trial;

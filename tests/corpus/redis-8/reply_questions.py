@@ -86,7 +86,7 @@ section("replies", "cjson keeps empty arrays", (script(text) for text in (
     "return cjson.encode(setmetatable({a=1}, {__is_cjson_array=true}))",
     "return cjson.encode(setmetatable({}, {__is_cjson_array=false}))")), protocols=(2,))
 
-section("replies", "optional keys", "COMMAND GETKEYS PFMERGE only")
+section("replies", "optional keys", "COMMAND GETKEYS PFMERGE only\nMULTI\nCOMMAND GETKEYS PFMERGE only\nEXEC")
 
 section("replies", "ACL LOG", """
 ACL LOG RESET

@@ -69,3 +69,15 @@ void effects_end(struct effects *effects);
 void effects_change_id(struct effects *effects, uint64_t seed);
 enum effects_keepalive { EFFECTS_PING, EFFECTS_GETACK /* REPLCONF GETACK * */ };
 void effects_emit_keepalive(struct effects *effects, enum effects_keepalive keepalive);
+
+/* --- for struct storages ---------------------------------------------------------------------- */
+
+void effects_init(struct effects *effects, uint64_t *rolling_digest, const int64_t *now_ms);
+void effects_clear(struct effects *effects);
+/* Takes the value of RDB_AUX_EFFECTS. False if it is corrupt. */
+bool effects_load(struct effects *effects, struct bytes text) MUST_USE;
+
+/* When effects_tend() has something to do, in log time; INT64_MAX: never. */
+int64_t effects_next_deadline_ms(const struct effects *effects);
+/* Ends the stream or emits a PING, if that is due. */
+void effects_tend(struct effects *effects);

@@ -7,7 +7,8 @@
  * The bytes and the running hash are replicated state. Changing them needs a feature level. */
 #pragma once
 
-#include "storages/effects/effects.h"
+#include "storages/effects/backlog.h"
+#include "storages/effects/effects_state.h"
 
 /* Part of struct storages. */
 struct effects {
@@ -27,16 +28,6 @@ struct effects {
     uint64_t arguments_left; /* of the present effect */
 };
 
-void effects_init(struct effects *effects, uint64_t *rolling_digest, const int64_t *now_ms);
-void effects_clear(struct effects *effects);
-/* Takes the value of RDB_AUX_EFFECTS. False if it is corrupt. */
-bool effects_load(struct effects *effects, struct bytes text) MUST_USE;
-
-/* When effects_tend() has something to do, in log time; INT64_MAX: never. */
-int64_t effects_next_deadline_ms(const struct effects *effects);
-/* Ends the stream or emits a PING, if that is due. */
-void effects_tend(struct effects *effects);
-
 /* --- these require that effects are on -------------------------------------------------------- */
 
 /* Exactly `count` arguments must follow, the command's name included. */
@@ -50,3 +41,5 @@ void effect_write(struct effects *effects, uint8_t db, const struct bytes *argum
 void effects_note_need(struct effects *effects, enum effects_need need);
 
 void effects_commit(struct effects *effects);
+/* A command that changes nothing and needs no database, already in RESP. Commits first. */
+void effects_write_raw(struct effects *effects, struct bytes bytes);

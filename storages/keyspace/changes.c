@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/subkey_events.h"
 #include "storages/keyspace/work.h"
 
 struct effects *storages_effects(struct storages *storages) {
@@ -46,11 +47,8 @@ bool effects_are_affordable(struct command_call *call, uint64_t count, uint64_t 
 }
 
 void effect_add_subkeys(struct effects *effects, struct bytes names) {
-    while (names.size > 0) {
-        struct bytes name = bytes_slice(names, sizeof(uint32_t), load_u32(names.data));
+    for (struct bytes name; subkeys_take(&names, &name);)
         effect_add(effects, name);
-        names = bytes_slice(names, sizeof(uint32_t) + name.size, SIZE_MAX);
-    }
 }
 
 /* The row of a subcommand is named "container|subcommand", and args[1] is the subcommand. */
@@ -89,11 +87,11 @@ static void append_to_feeds(struct storages *storages) {
 
 void changes_run(struct command_call *call) {
     struct storages *storages = call->storages;
-    if (call->command->effect <= EFFECT_NONE || call->only_reads) {
+    if (call->command->place != COMMAND_LOG || call->only_reads) {
         meter_run(&storages->meter, call);
         return;
     }
-    if (storages->effects.state.is_on)
+    if (storages->effects.state.is_on && call->command->effect != EFFECT_NONE)
         run_with_effect(call);
     else
         meter_run(&storages->meter, call);
@@ -187,11 +185,11 @@ void changes_note_key(struct storages *storages, uint8_t db, struct bytes key, c
     if (mask != 0) add_change(storages, mask, feed_value(key), event);
 }
 
-void changes_note_database(struct storages *storages, uint8_t db, const char *event) {
+void changes_note_database(struct storages *storages, uint8_t db, const char *name) {
     uint32_t mask = 0;
     for (uint32_t i = 0; i < storages->feeds.count; i++)
         if (storages->feeds.at[i].db == db) mask |= 1u << i;
-    if (mask != 0) add_change(storages, mask, (struct feed_value){0}, event);
+    if (mask != 0) add_change(storages, mask, (struct feed_value){0}, name);
 }
 
 /* --- expiry ----------------------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/number.h"
+#include "storages/effects/effects.h"
 #include "storages/keyspace/state.h"
 
 static inline bool effects_are_on(const struct storages *storages) {
@@ -79,7 +80,8 @@ void changes_note_expired_fields(struct storages *storages, uint8_t db, struct b
                                  uint32_t count, struct bytes names);
 /* An event that no command causes. */
 void changes_note_key(struct storages *storages, uint8_t db, struct bytes key, const char *event);
-void changes_note_database(struct storages *storages, uint8_t db, const char *event);
+/* An event that only feeds have, such as "flushdb". */
+void changes_note_database(struct storages *storages, uint8_t db, const char *name);
 
 /* Adds the fields in subkeys.fields to the open effect. */
 void effect_add_subkeys(struct effects *effects, struct bytes names);

@@ -3,6 +3,7 @@
 #include "storages/keyspace/storages.h"
 
 #include "base/memory.h"
+#include "storages/effects/effects.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/publish.h"

@@ -29,6 +29,14 @@ static inline void subkeys_add(struct subkeys *subkeys, struct bytes field) {
     buffer_append_bytes(&subkeys->fields, field);
 }
 
+/* `rest` begins as the bytes of subkeys.fields. False at the end. */
+static inline bool subkeys_take(struct bytes *rest, struct bytes *field) {
+    if (rest->size == 0) return false;
+    *field = bytes_slice(*rest, sizeof(uint32_t), load_u32(rest->data));
+    *rest = bytes_slice(*rest, sizeof(uint32_t) + field->size, SIZE_MAX);
+    return true;
+}
+
 /* The slow path of subkeys_publish(). */
 void subkeys_publish_fields(struct storages *storages, uint8_t db, struct bytes key,
                             const char *event, struct subkeys *subkeys);

@@ -41,7 +41,7 @@ static bool begin_write(struct map_write *write, const struct field_request *req
 static void end_write(struct map_write *write, const struct field_request *request,
                       struct changes changes) {
     if (changes.set > 0) map_effect_deadline(write, changes.set, request->deadline);
-    if (changes.removed > 0) map_effect_deadline(write, changes.removed, no_deadline);
+    if (changes.removed > 0) map_effect_persist(write, changes.removed);
     if (changes.deleted > 0) map_effect_delete(write, changes.deleted);
     if (changes.set > 0) map_write_changed(write, "hexpire", changes.set);
     if (changes.removed > 0) map_write_changed(write, "hpersist", changes.removed);

@@ -4,14 +4,14 @@
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/field_schedule.h"
 
-/* "NAME key [option] FIELDS count", to which the caller adds `words` arguments. */
+/* "NAME key option FIELDS count", to which the caller adds `words` arguments. */
 static struct effects *open_with_fields(struct command_call *call, struct bytes name,
                                         struct bytes option, uint32_t count, uint64_t words) {
-    struct effects *effects = effect_open(call, 4 + (uint64_t)(option.size > 0) + words);
+    struct effects *effects = effect_open(call, 5 + words);
     effects_note_need(effects, EFFECTS_NEED_FIELD_EXPIRY);
     effect_add(effects, name);
     effect_add(effects, call->args[1]);
-    if (option.size > 0) effect_add(effects, option);
+    effect_add(effects, option);
     effect_add(effects, BYTES("FIELDS"));
     effect_add_integer(effects, count);
     return effects;
@@ -59,10 +59,22 @@ void map_effect_delete(const struct map_write *write, uint32_t count) {
 void map_effect_deadline(const struct map_write *write, uint32_t count, struct deadline deadline) {
     struct command_call *call = write->call;
     if (!effects_are_on(call->storages)) return;
-    struct effects *effects =
-        deadline.at_ms >= 0 ? open_expiry(call, deadline, count)
-                            : open_with_fields(call, BYTES("HPERSIST"), BYTES(""), count, count);
-    effect_add_subkeys(effects, buffer_bytes(&write->changed.fields));
+    effect_add_subkeys(open_expiry(call, deadline, count), buffer_bytes(&write->changed.fields));
+}
+
+/* HSET removes the expiry too. A Redis 8 replica that lags ignores HPERSIST for a field whose
+ * expiry has passed by its own clock, and would lose that field. */
+void map_effect_persist(const struct map_write *write, uint32_t count) {
+    if (!effects_are_on(write->call->storages)) return;
+    struct effects *effects = open_plain(write->call, BYTES("HSET"), 2 * (uint64_t)count);
+    struct bytes rest = buffer_bytes(&write->changed.fields);
+    for (struct bytes field, value; subkeys_take(&rest, &field);) {
+        char scratch[NUMBER_TEXT_MAX];
+        bool exists = map_get(write->map, field, &value, scratch);
+        CHECK(exists);
+        effect_add(effects, field);
+        effect_add(effects, value);
+    }
 }
 
 void map_effect_whole(struct command_call *call, const struct map *map) {

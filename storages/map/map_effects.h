@@ -1,6 +1,6 @@
 /* map_effects.h: the effects of commands on the hash under their first argument.
  *
- * Only HPEXPIREAT, HPERSIST and HSETEX KEEPTTL are newer than Redis 7.0, and they are emitted only
+ * Only HPEXPIREAT and HSETEX KEEPTTL are newer than Redis 7.0, and they are emitted only
  * for fields that have an expiry. Redis 8 and Valkey 9 both accept these forms. Each function does
  * nothing while effects are off. */
 #pragma once
@@ -12,8 +12,8 @@ void map_effect_set(const struct map_write *write, struct field_list fields, boo
 
 /* These name the `count` fields in write->changed, which must have been collected. */
 void map_effect_delete(const struct map_write *write, uint32_t count);
-/* With no_deadline, the expiry was removed. */
 void map_effect_deadline(const struct map_write *write, uint32_t count, struct deadline deadline);
+void map_effect_persist(const struct map_write *write, uint32_t count);
 
 /* Replaces the key with this hash. Requires that effects are on. */
 void map_effect_whole(struct command_call *call, const struct map *map);

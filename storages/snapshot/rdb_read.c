@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/effects/effects.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/allowance.h"

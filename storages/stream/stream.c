@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "storages/keyspace/costs.h"
 #include "storages/stream/idmp.h"
 #include "storages/stream/stream_groups.h"
@@ -208,6 +209,13 @@ uint64_t stream_trim_filtered(struct stream *stream, const struct stream_trim *t
         record = record_of(next);
     }
     return trimmed;
+}
+
+struct bytes stream_print_id(char scratch[static STREAM_ID_TEXT_MAX], struct stream_id id) {
+    size_t size = number_print_u64(scratch, id.ms);
+    scratch[size++] = '-';
+    size += number_print_u64(scratch + size, id.sequence);
+    return bytes_of(scratch, size);
 }
 
 struct stream_id stream_first_id(const struct stream *stream) {

@@ -56,6 +56,10 @@ uint64_t stream_trim(struct stream *stream, const struct stream_trim *trim);
 uint64_t stream_trim_filtered(struct stream *stream, const struct stream_trim *trim,
                               struct stream_filter *filter);
 
+/* "ms-sequence", printed into scratch. */
+enum { STREAM_ID_TEXT_MAX = 2 * 24 + 1 };
+struct bytes stream_print_id(char scratch[static STREAM_ID_TEXT_MAX], struct stream_id id);
+
 /* The first entry's ID; 0-0 if there is none. */
 struct stream_id stream_first_id(const struct stream *stream);
 

@@ -197,13 +197,6 @@ int64_t stream_estimate_read(const struct command_call *call, const struct strea
 /* --- replies and times --------------------------------------------------------------------------
  */
 
-struct bytes stream_print_id(char scratch[static STREAM_ID_TEXT_MAX], struct stream_id id) {
-    size_t size = number_print_u64(scratch, id.ms);
-    scratch[size++] = '-';
-    size += number_print_u64(scratch + size, id.sequence);
-    return bytes_of(scratch, size);
-}
-
 void stream_reply_id(struct reply *reply, struct stream_id id) {
     char text[STREAM_ID_TEXT_MAX];
     reply_bulk(reply, stream_print_id(text, id));

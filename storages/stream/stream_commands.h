@@ -74,9 +74,6 @@ int64_t stream_estimate_read(const struct command_call *call, const struct strea
 /* --- replies and times --------------------------------------------------------------------------
  */
 
-/* "ms-sequence", printed into scratch. */
-enum { STREAM_ID_TEXT_MAX = 2 * 24 + 1 };
-struct bytes stream_print_id(char scratch[static STREAM_ID_TEXT_MAX], struct stream_id id);
 void stream_reply_id(struct reply *reply, struct stream_id id);
 /* [ID, [name, value, …]] */
 void stream_reply_entry(struct reply *reply, const struct stream_entry *entry);

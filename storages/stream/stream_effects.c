@@ -1,5 +1,6 @@
 /* stream_effects.c: see stream_effects.h. */
 #include "storages/stream/stream_effects.h"
+#include "storages/keyspace/storages.h"
 
 struct words {
     const struct bytes *at;
@@ -26,8 +27,9 @@ void stream_effect_claim(struct command_call *call, const struct claim_effect *c
     const struct bytes head[] = {BYTES("XCLAIM"), claim->key, stream_group_name(claim->group),
                                  stream_consumer_name(claim->consumer), BYTES("0")};
     char time[NUMBER_TEXT_MAX], deliveries[NUMBER_TEXT_MAX];
-    struct bytes options[6] = {
-        BYTES("TIME"), effect_print_integer(time, stream_wall_ms(call, claim->delivered_ms))};
+    int64_t wall_ms =
+        storages_wall_ms(call->storages, (struct deadline){claim->delivered_ms, false});
+    struct bytes options[6] = {BYTES("TIME"), effect_print_integer(time, wall_ms)};
     size_t count = 2;
     if (claim->deliveries >= 0) {
         options[count++] = BYTES("RETRYCOUNT");

@@ -5,7 +5,8 @@
 #pragma once
 
 #include "storages/keyspace/changes.h"
-#include "storages/stream/stream_commands.h"
+#include "storages/stream/stream.h"
+#include "storages/stream/stream_groups.h"
 
 /* `ids` is a buffer of struct stream_id. It stays empty while effects are off. */
 static inline void stream_collect_id(const struct command_call *call, struct buffer *ids,

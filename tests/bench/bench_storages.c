@@ -2,6 +2,8 @@
  *
  *     build/tests/bench_storages [commands [word]]     default: a million of each; only lines with
  *                                                       the word
+ *     build/tests/bench_storages commands word effects|feed   with effects on, or a feed of all
+ * keys
  *
  * CPU time, so that a busy machine disturbs less. For judging one change against another on a quiet
  * machine, not for comparing with anything else: scripts/bench does that. Random keys and members
@@ -12,6 +14,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/keyspace/changes.h"
 #include "storages/keyspace/storages.h"
 
 enum { BATCH = 32, KEYS = 10000000, MEMBERS = 200000, VALUE_SIZE = 256, ARGS_MAX = 22 };
@@ -265,6 +268,16 @@ static void run_line(struct bench *bench, const struct line *line, uint64_t coun
     if (has_random_key(line)) run(bench, line, commands, true);
 }
 
+static void track_changes(struct storages *storages, const char *how) {
+    if (strcmp(how, "effects") == 0) {
+        effects_begin(storages_effects(storages), 1, (struct effects_timing){.ping_ms = 1}, NULL);
+        return;
+    }
+    struct feed *feed = feeds_add(&storages->feeds, 0, BYTES("feed"), BYTES("*"));
+    feed->length_max = 10000;
+    feed->has_values = true;
+}
+
 int main(int argc, char **argv) {
     uint64_t count = argc > 1 ? strtoull(argv[1], NULL, 10) : 1000000;
     memset(value, 'v', VALUE_SIZE);
@@ -272,6 +285,7 @@ int main(int argc, char **argv) {
     bench.keys = count < KEYS ? count : KEYS;
     random_init(&bench.random, 1);
     storages_register(bench.registry);
+    if (argc > 3) track_changes(bench.storages, argv[3]);
     printf("%-32s %22.1f MB resident\n", "empty", resident_bytes() / 1e6);
     for (size_t i = 0; i < COUNT_OF(lines); i++)
         if (argc < 3 || strstr(lines[i].title, argv[2]) != NULL) run_line(&bench, &lines[i], count);

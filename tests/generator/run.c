@@ -72,6 +72,7 @@ struct run {
     struct coverage *coverage;
     struct twins twins;
     struct shadow *shadow; /* of node 1; NULL while effects are off */
+    uint64_t steps, followed_steps;
     uint64_t random_units;
     uint32_t episode_sample;
     bool needs_setup;
@@ -495,6 +496,9 @@ static bool limited_step(struct run *run) {
     limits_begin(step_limits);
     follow_effects(run);
     bool has_sent = step(run);
+    run->steps++;
+    run->followed_steps +=
+        run->shadow != NULL && shadow_can_follow(run->shadow, twins_storages(&run->twins, 1));
     between_steps(run);
     struct usage used = limits_end(), *largest = &run->report->largest;
     if (used.bytes > largest->bytes) largest->bytes = used.bytes;
@@ -523,6 +527,7 @@ void run_seed(const struct run_options *options, struct run_report *report) {
     uint32_t missing = coverage_print_missing(run->coverage, stderr);
     if (missing > 0) fail("%u coverage goals were not met", missing);
 
+    if (run->followed_steps < run->steps / 2) fail("the shadow has checked too few steps");
     shadow_destroy(run->shadow);
     twins_stop(&run->twins);
     coverage_destroy(run->coverage);

@@ -141,7 +141,7 @@ const struct sample samples[] = {
                "xreadgroup group g1 c1 streams {key} >|"
                "xgroup create {key} g0 0;xreadgroup group g0 c0 claim 0 streams {key} >;"
                "xnack {key} g0 fail ids 2 {d}-1 0-1;xidmprecord {key} p0 i0 0-1;"
-               "xidmprecord {key} p1 i{d} {d}-1",
+               "xidmprecord {key} p1 i{d}{d} 1-1",
      .deletion = "xdel {key} 0-1|xdel {key} {d}-1 1-1|xtrim {key} maxlen 2|xtrim {key} maxlen 0|"
                  "xack {key} g0 1-1;xgroup delconsumer {key} g0 c0|xgroup destroy {key} g0|"
                  "xackdel {key} g0 delref ids 1 0-1|xtrim {key} maxlen 1 acked",

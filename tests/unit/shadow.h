@@ -4,6 +4,7 @@
  * Functions return NULL, or a description of the failure that is valid until the next call. */
 #pragma once
 
+#include "storages/effects/effects.h"
 #include "storages/keyspace/storages.h"
 
 struct shadow;

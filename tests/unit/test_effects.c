@@ -102,7 +102,7 @@ static const struct effect_case hash_cases[] = {
     {"hexpire h 1 fields 2 a none", "HPEXPIREAT h 2000 FIELDS 1 a"},
     {"hpexpire h 500 nx fields 2 a b", "HPEXPIREAT h 1500 FIELDS 1 b"},
     {"hincrbyfloat h a 1", "HSETEX h KEEPTTL FIELDS 1 a 3.5"},
-    {"hpersist h fields 2 a c", "HPERSIST h FIELDS 1 a"},
+    {"hpersist h fields 2 a c", "HSET h a 3.5"},
     {"hexpireat h 3 fields 1 a", "HPEXPIREAT h 3000 FIELDS 1 a"},
     {"hpexpireat h 1 fields 1 c", "HDEL h c"},
     {"hgetex h fields 1 a", ""},

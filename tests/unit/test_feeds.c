@@ -109,6 +109,42 @@ Test(feeds, number_and_names_are_limited) {
     close_box(&box);
 }
 
+Test(feeds, need_read_permission_for_all_keys) {
+    static const struct fixture_case cases[] = {
+        {"%level 10", NULL},
+        {"raft user default allchannels resetkeys ~mine:*", "+OK"},
+        {"raft feed create mine:f match * maxlen 5",
+         "-NOPERM creating a feed requires read permission for all keys"},
+        {"raft user default allchannels %R~*", "+OK"},
+        {"raft feed create mine:f match * maxlen 5", "+OK"},
+    };
+    RUN_CASES(cases);
+}
+
+Test(feeds, only_count_while_the_cluster_follows_a_source) {
+    struct feed_box box = open_box("match * maxlen 5");
+    struct storages *storages = storages_create(1);
+    struct buffer saved = {0};
+    feeds_save(&fixture_storages(box.fixture)->feeds, &saved);
+    cr_assert(feeds_load(&storages->feeds, buffer_bytes(&saved)));
+    storages->source.phase = SOURCE_STREAMING;
+    const struct bytes args[] = {BYTES("set"), BYTES("k"), BYTES("v")};
+    struct reply nowhere = {.protocol = 2};
+    storages_run_from_source(
+        &(struct command_call){.command = command_find(fixture_registry(box.fixture), args[0]),
+                               .storages = storages,
+                               .args = args,
+                               .count = COUNT_OF(args),
+                               .reply = &nowhere,
+                               .in_group = true});
+    storages_unit_end(storages);
+    cr_expect_eq(storages_db_size(storages, 0), 1);
+    cr_expect_eq(storages->feeds.at[0].count, 1);
+    storages_destroy(storages);
+    buffer_clear(&saved);
+    close_box(&box);
+}
+
 Test(feeds, strings) {
     static const struct fixture_case cases[] = {
         {"set k 1", "n=1 tx=1 key=k event=set new=1"},

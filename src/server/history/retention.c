@@ -47,7 +47,8 @@ static uint64_t keep_from(struct catalog *catalog, uint32_t oldest,
         bool is_repeated = i + 1 < catalog->bases.count && base[1].index == base->index;
         if (first == CATALOG_NONE || is_repeated) continue;
         uint32_t run = catalog_run_end(catalog, first);
-        if (run == previous_run && !is_far_from(catalog, base, previous, limits)) continue;
+        bool continues_run = previous != NULL && run == previous_run;
+        if (continues_run && !is_far_from(catalog, base, previous, limits)) continue;
         bytes += keep(base);
         for (uint32_t segment = first; segment <= run; segment++)
             bytes += keep(&catalog->segments.at[segment]);

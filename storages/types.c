@@ -24,6 +24,7 @@
 #include "storages/sorted_set/geo_commands.h"
 #include "storages/sorted_set/sorted_set.h"
 #include "storages/sorted_set/sorted_set_commands.h"
+#include "storages/source/source_commands.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"
 
@@ -61,6 +62,7 @@ static const struct command_family *const families[] = {
     &eviction_family, /* after its container */
     &effects_family,
     &feed_family,
+    &source_family,
     &sort_family,
     &sorted_set_algebra_family,
     &sorted_set_family,

@@ -102,6 +102,8 @@ if get_option('tests') and not get_option('fuzzing')
     'snapshot': [replica],
     'sizes': [storages],
     'sort': [storages],
+    'source': [replica],
+    'source_simulation': [replica],
     'sorted_set': [storages, libm],
     'sorted_sets': [storages],
     'subscriptions': [replica],
@@ -179,6 +181,8 @@ if get_option('tests') and not get_option('fuzzing')
     'set': command_lines,
     'snapshot': ['unit/replica_box.c', 'simulator/disk.c'],
     'sort': command_lines,
+    'source': ['unit/source_box.c', 'unit/replica_box.c', 'simulator/disk.c'],
+    'source_simulation': ['simulator/source_model.c', 'unit/replica_box.c', 'simulator/disk.c'],
     'sorted_sets': command_lines,
     'time': ['unit/replica_box.c', 'simulator/disk.c'],
     'tracking': ['unit/replica_box.c', 'simulator/disk.c'],
@@ -207,6 +211,10 @@ if get_option('tests') and not get_option('fuzzing')
     test(name, run_criterion, args: [program], suite: 'unit', timeout: 300,
       env: {'TEST_DATA': meson.current_source_dir() / 'data',
         'TEST_SCENARIOS': meson.current_source_dir() / 'scenarios', 'SCRIPTS': meson.project_source_root() / 'scripts'})
+    if name == 'source_simulation'
+      test('source_simulation_long', run_criterion, args: [program], suite: ['unit', 'long'], timeout: 900,
+        env: {'SOURCE_SEEDS': '3000'})
+    endif
     if name == 'journal'
       test('journal_of_cells', run_criterion, args: [program], suite: 'unit', timeout: 300,
         env: {'HAMOK_TEST_CELLS': 'yes'})

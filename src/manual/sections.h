@@ -95,6 +95,17 @@
     DIRECTIVE(REPLICA_ANNOUNCE_PORT,                                                               \
         "The port that is reported to Sentinel clients in place of port, or of tls-port if that "  \
         "is the only one. Set it behind port forwarding.")                                         \
+    SECTION("Following a Redis")                                                                   \
+    DIRECTIVE(REPLICAOF,                                                                           \
+        "The host and port of a Redis that a new cluster follows. It applies only at bootstrap; "  \
+        "afterwards, use the command REPLICAOF.")                                                  \
+    DIRECTIVE(MASTERUSER, "The ACL user with which this node logs in to the source.")              \
+    DIRECTIVE(MASTERAUTH,                                                                          \
+        "The password with which this node logs in to the source. Set it on every node, because "  \
+        "the leader connects.")                                                                    \
+    DIRECTIVE(REPLICA_PRIORITY,                                                                    \
+        "The priority that a Redis Sentinel reads from INFO while the cluster has a complete copy "\
+        "of its source. With 0, it never promotes this node.")                                     \
     SECTION("TLS")                                                                                 \
     DIRECTIVE(TLS_PORT,                                                                            \
         "The TCP port for TLS clients, or 0 for none. If port is 0, the peer port is this port + " \
@@ -119,7 +130,8 @@
         "Whether this node uses TLS for its outgoing connections to other nodes. An incoming "     \
         "connection uses TLS if the connecting node does.")                                        \
     DIRECTIVE(TLS_REPLICATION,                                                                     \
-        "Equivalent to tls-cluster, because nodes replicate over the same connections.")           \
+        "Whether this node uses TLS to connect to the source that REPLICAOF names. It also has "   \
+        "the effect of tls-cluster.")                                                              \
     DIRECTIVE(TLS_CLIENT_CERT_FILE,                                                                \
         "The certificate that this node presents on outgoing connections. If empty, it uses "      \
         "tls-cert-file.")                                                                          \

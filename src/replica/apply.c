@@ -10,6 +10,7 @@
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/tracking.h"
+#include "src/replica/source/source_apply.h"
 #include "storages/keyspace/waiters.h"
 
 /* Keys that one entry may expire: the rest waits for the next entry. */
@@ -618,6 +619,7 @@ static void apply_entry(struct replica *replica, const char *image) {
     replica->time.present_told_us = 0;
     if (replica->origin != 0) replica_follow_stamp(replica, header.stamp_ms, false);
     if (header.type == ENTRY_NOOP) replica_announce_leader(replica, &header);
+    if (header.type == ENTRY_NOOP) source_apply_new_term(replica);
     if (header.type == ENTRY_CONFIG) apply_config(replica, image);
     if (header.type != ENTRY_DATA) return;
     if (header.semantics > 1) {
@@ -651,6 +653,9 @@ static void apply_entry(struct replica *replica, const char *image) {
         break;
     case REPLICA_ENTRY_RELEASE:
         replica_apply_release(replica, entry_body(image));
+        break;
+    case REPLICA_ENTRY_SOURCE:
+        source_apply_entry(replica, &header, entry_body(image));
         break;
     case REPLICA_ENTRY_SKIP:
         replica_apply_decision(replica, image);

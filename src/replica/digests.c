@@ -69,7 +69,7 @@ enum error replica_receive_digest(struct replica *replica, uint32_t from, struct
 /* While the log is read nobody listens; and one at a time: a node that is slow sits one out. */
 void replica_note_verify(struct replica *replica) {
     if (replica->state != REPLICA_RUNNING || replica->digests.verify_phase != VERIFY_NONE) return;
-    if (!replica_state_is_settled(replica)) return;
+    if (!replica_state_is_settled(replica) || replica_loads_source(replica)) return;
     replica->digests.verify_phase = VERIFY_DUE;
     replica->digests.verify_index = replica->applied_index;
 }

@@ -40,7 +40,10 @@
 #include "src/server/persistence/verifier.h"
 #include "src/server/psync/own_command.h"
 #include "src/server/psync/psync.h"
+#include "src/server/replication/initial_source.h"
 #include "src/server/replication/migration.h"
+#include "src/server/replication/promotion.h"
+#include "src/server/replication/source.h"
 #include "src/server/sentinel/sentinel.h"
 
 /* A turn may give rise to more output and more requests; after so many rounds the sockets get
@@ -96,6 +99,8 @@ static void end_own_session(struct server *server, struct session *session) {
     if (session->output.size == 0 && session->ending == SESSION_STAYS) return;
     if (own_command_has_session(session)) return;
     if (more_databases_take_reply(server, session)) return;
+    if (promotions_take_reply(server, session) || initial_source_take_reply(server, session))
+        return;
     if (evictor_take_reply(server->evictor, session)) return;
     if (migrations_hear(server, session) || config_transaction_take_reply(server, session)) return;
     if (initial_users_take_reply(server, session) || auth_cache_take_reply(server, session)) return;
@@ -121,6 +126,8 @@ static bool flush_sessions(struct server *server, struct replica_moment moment) 
 static void set_replica_timer(struct server *server) {
     struct event_loop *state = server->event_loop;
     uint64_t deadline_us = replica_deadline_us(server->replica);
+    uint64_t source_us = source_deadline_us(server);
+    if (source_us < deadline_us) deadline_us = source_us;
     uint64_t now_us = deadline_us == 0 ? 0 : clock_us();
     if (deadline_us <= now_us) {
         ev_idle_start(server->loop, &state->no_wait);
@@ -147,7 +154,8 @@ static void purge_unloaded_data(struct server *server) {
 
 static void note_transfers(struct server *server) {
     status_log_transfers(&server->event_loop->status_log, server);
-    if (!replica_is_unloaded(server->replica)) server->loaded_us = server->turn_began_us;
+    if (!replica_is_unloaded(server->replica) && server_source(server)->phase != SOURCE_LOADING)
+        server->loaded_us = server->turn_began_us;
     purge_unloaded_data(server);
 }
 
@@ -206,6 +214,8 @@ static void note_state(struct server *server) {
     if (runs) note_transfers(server);
     if (server->founding_waits) cluster_settings_tend(server);
     if (server->first_users_wait) initial_users_tend(server);
+    if (server->initial_source.is_pending) initial_source_tend(server);
+    if (server->promotions != NULL) promotions_tend(server);
     if (server->plan != NULL) bootstrap_tend(server);
     auth_cache_tend(server);
     if (server->more_databases.wanted != 0) more_databases_tend(server);
@@ -278,6 +288,7 @@ static void hold_if_behind(struct server *server) {
 }
 
 static void end_turn(struct server *server) {
+    source_tend(server);
     hand_out(server);
     for (int round = 0; round < ROUNDS_MAX; round++) {
         struct replica_moment moment = server_moment(server);

@@ -41,7 +41,10 @@
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
 #include "src/server/psync/psync.h"
+#include "src/server/replication/initial_source.h"
 #include "src/server/replication/migration.h"
+#include "src/server/replication/promotion.h"
+#include "src/server/replication/source.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/startup_identity.h"
 #include "src/server/state/output_limits.h"
@@ -222,6 +225,7 @@ bool server_open(struct server *server, struct buffer *error) {
     server->replica = replica_create(&described, server_moment(server));
     server->saver = saver_create(server);
     server->evictor = evictor_create(server);
+    server->source = source_driver_create(server);
     server->verifier = verifier_create(server);
     psync_open(server);
     event_loop_start(server);
@@ -243,6 +247,7 @@ bool server_open(struct server *server, struct buffer *error) {
     if (server->peers != NULL) cluster_start(server);
     auth_cache_open(server);
     initial_users_begin(server);
+    initial_source_begin(server);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     history_update(server->history);
@@ -264,6 +269,8 @@ void server_close(struct server *server) {
     saver_destroy(server->saver);
     evictor_destroy(server->evictor);
     migrations_clear(server);
+    promotions_clear(server);
+    source_driver_destroy(server->source);
     config_transaction_clear(server);
     verifier_destroy(server->verifier);
     import_destroy(server->import);

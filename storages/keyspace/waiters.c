@@ -402,6 +402,11 @@ bool waiters_unblock(struct waiters *waiters, uint64_t origin, uint64_t client,
     return true;
 }
 
+void waiters_unblock_all(struct waiters *waiters, const char *error) {
+    while (waiters->first != NULL)
+        dismiss(waiters, waiters->first, error);
+}
+
 /* Its arguments, to be released. */
 static struct bytes *take_arguments(const struct waiter *waiter) {
     struct bytes *args = memory_allocate((waiter->count + 1) * sizeof(*args));

@@ -88,6 +88,8 @@ struct blocking_keys waiters_count_keys(const struct storages *storages);
 /* One of them is answered without having got anything; false: the client is none of them. */
 bool waiters_unblock(struct waiters *waiters, uint64_t origin, uint64_t client,
                      enum command_unblocking how);
+/* All of them get this error. */
+void waiters_unblock_all(struct waiters *waiters, const char *error);
 /* They belong to this state now: what is there of what they wait for is ready. */
 void waiters_move(struct waiters *waiters, struct storages *storages);
 

@@ -154,6 +154,7 @@ static state_function state_opcode;
 static char form_of_key(struct rdb_reader *reader) {
     char form = reader->forms_at < RDB_FORMS_KEYS ? reader->forms[reader->forms_at++] : 0;
     reader->is_date = form == 'D' || form == 'r' || form == 't';
+    reader->is_date |= reader->options.has_absolute_expiry && reader->has_deadline;
     return form == 'D' ? 0 : (char)(form & ~0x20);
 }
 
@@ -804,11 +805,12 @@ struct rdb_reader *rdb_reader_create(const struct rdb_read_options *options) {
     struct rdb_reader *reader = memory_allocate_zeroed(sizeof(*reader));
     reader->options = *options;
     reader->storages = options->storages;
-    reader->loader = (struct rdb_loader){.input = &reader->input,
-                                         .storages = options->storages,
-                                         .source.level = LEVEL_NEWEST,
-                                         .now_ms = options->now_ms,
-                                         .literal = options->mode == RDB_LITERAL};
+    reader->loader =
+        (struct rdb_loader){.input = &reader->input,
+                            .storages = options->storages,
+                            .source.level = options->level != 0 ? options->level : LEVEL_NEWEST,
+                            .now_ms = options->now_ms,
+                            .literal = options->mode == RDB_LITERAL};
     reader->state = state_header;
     reader->forms_at = RDB_FORMS_KEYS;
     crc64_init(&reader->crc);

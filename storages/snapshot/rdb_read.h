@@ -35,6 +35,10 @@ struct rdb_read_options {
     bool goes_on;         /* something else stands behind the end: rdb_reader_rest() */
     /* RDB_IMPORT: our AUX fields for the level, users and settings are kept as pairs. */
     bool keeps_configuration;
+    /* RDB_IMPORT into a running cluster: the feature level whose formats are accepted (0: the
+     * newest), and whether expiry times stay absolute. */
+    uint32_t level;
+    bool has_absolute_expiry;
     /* RDB_IMPORT, optional: is lent each key in turn, and the storages keep none. */
     void (*visit)(void *context, uint8_t db, const struct item *item);
     void *context;

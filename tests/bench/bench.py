@@ -18,6 +18,7 @@ import time
 import discovery
 import encrypted
 import families
+import following
 import growth
 import limited
 import manual
@@ -240,6 +241,8 @@ PARTS = {
     "snapshot": operations.measure_snapshot,
     "stream": streaming.measure_stream,
     "restart": operations.measure_restart,
+    "following": following.measure_following,
+    "full-sync": following.measure_full_sync,
     "waiting": waiting.measure_waiting,
     "scripts": scripting.measure_scripts,
     "users": limited.measure_users,

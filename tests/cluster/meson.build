@@ -127,6 +127,18 @@ foreach name, options : {'': [], '_thorough': ['--thorough'], '_tls': ['--thorou
     args: [hamok_server, meson.project_build_root() / 'npm'] + options)
 endforeach
 
+# Following a Redis with REPLICAOF.
+test('source_link', find_program('test-source'), suite: 'cluster', timeout: 300, args: [hamok_server])
+test('source_data', find_program('test-source-data'), suite: ['corpus', 'once', 'full'], timeout: 300,
+  args: [hamok_server])
+foreach name, source : {'': [], '_redis_6': ['--source', 'HAMOK_REDIS_6'], '_redis_8': ['--source', 'HAMOK_REDIS_8'],
+                        '_valkey': ['--source', 'HAMOK_VALKEY']}
+  test('source_link_slow' + name, find_program('test-source'), suite: ['cluster', 'once', 'long'], timeout: 600,
+    args: [hamok_server, '--slow'] + source)
+  test('source_corpus' + name, find_program('test-source-data'), suite: ['corpus', 'once', 'long'], timeout: 1800,
+    args: [hamok_server, '--corpus', '--sequences', '300'] + source)
+endforeach
+
 test('users', find_program('test-users'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('renamed', find_program('test-renamed'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('doors', find_program('test-doors'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])

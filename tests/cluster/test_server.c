@@ -210,7 +210,7 @@ Test(server, refuses_a_wrong_start_in_one_line_that_says_the_mend, .fini = end) 
         {OPTIONS("--dir", cluster->nodes[0].directory), "is in use by process"},
         {OPTIONS("--rename-command", "NOSUCH", ""), "No such command in rename-command"},
         {OPTIONS("--tls-port", "7000"), "tls-cert-file is required"},
-        {OPTIONS("--replicaof", "127.0.0.1", "7000"), "--cluster"},
+        {OPTIONS("--replicaof", "127.0.0.1"), "the source's host and port"},
         {OPTIONS("--port", "60000", "--cluster", "127.0.0.1:60000,127.0.0.1:60001"), "55535"},
         {OPTIONS("--raft-election-timeout", "60"), "it must be at least twice the interval"},
         {OPTIONS("--sentinel"), "--sentinel is not supported"},

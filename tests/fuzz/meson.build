@@ -43,6 +43,7 @@ fuzz_targets = {
   'users': [storages, ['storages/acl/command_rights.c', 'storages/acl/command_rules.c', 'storages/acl/user.c',
     'storages/acl/acl_check.c', 'storages/acl/database_rules.c']],
   'skips': [replica, ['src/replica/state/skips.c']],
+  'source': [replica, ['src/replica/source/source_replies.c', 'src/replica/source/source_stream.c']],
   'snapshot_packets': [replica, ['src/replica/snapshot/snapshot_receive.c', 'src/replica/snapshot/snapshot_resume.c',
     'src/replica/snapshot/snapshot_send.c']],
 }
@@ -55,6 +56,7 @@ fuzz_sources = {
   'lua_pattern': ['lua_program.c'],
   'lua_struct': ['lua_program.c'],
   'snapshot_packets': ['../simulator/disk.c'],
+  'source': ['../unit/source_box.c', '../unit/replica_box.c', '../simulator/disk.c'],
 }
 
 foreach name, row : fuzz_targets

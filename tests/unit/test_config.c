@@ -296,8 +296,7 @@ Test(config, refuses_wrong_lines_and_says_how_to_mend_them, .init = begin, .fini
          "non-ASCII look-alike character, retype it"},
         {"list-max-ziplist-value", "wrong number of arguments"},
         {"user", "wrong number of arguments"},
-        {"replicaof h 1",
-         "nodes replicate through Raft: remove it, and give every node the same --cluster list"},
+        {"replicaof h 65536", "give the source's host and port"},
         {"cluster h1", "give the same list on every node, as in --cluster "
                        "10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379"},
         {"include", "wrong number of arguments"},

@@ -270,6 +270,8 @@ static const char *why_refused(struct replica *replica, struct session *session,
                                           : command);
     if (text == NULL && login_is_provisional(replica, session))
         text = provisional_login_refusal(replica, session, command);
+    if (text == NULL && UNLIKELY(source_is_followed(storages_source(replica->storages))))
+        text = session_source_refusal(replica, session, command);
     bool is_new = text == NULL && request_level(request) > storages_level(replica->storages);
     /* Which level the log has come to is known when it is read. */
     bool is_logged = command->place == COMMAND_LOG || command->place == COMMAND_SESSION;

@@ -95,3 +95,17 @@ const char *session_refusal(struct replica *replica, struct session *session,
     const char *text = session_admission(replica, session, command);
     return text != NULL ? text : replica_closed_to(replica, command);
 }
+
+/* The apply would refuse the command too. This node may be behind a cut-over, so it catches up
+ * before it refuses a write. */
+const char *session_source_refusal(struct replica *replica, struct session *session,
+                                   const struct command *command) {
+    bool may_write = (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0;
+    bool has_waited =
+        replica->now.now_us - session->last_active_us >= replica->config.unsealed_wait_us;
+    if (may_write && source_is_changing_roles(storages_source(replica->storages)) && !has_waited)
+        return session_not_yet;
+    const char *text = storages_source_refusal(replica->storages, command);
+    bool may_be_stale = text != NULL && may_write && session_is_outdated(replica, session);
+    return may_be_stale ? session_not_yet : text;
+}

@@ -283,6 +283,9 @@ static inline const char *replica_closed_to(const struct replica *replica,
         return NULL;
     return replica_why_closed(replica, command);
 }
+/* While the cluster follows a source: -READONLY, -LOADING, session_not_yet or NULL. */
+const char *session_source_refusal(struct replica *replica, struct session *session,
+                                   const struct command *command);
 
 /* --- subscriptions.c -------------------------------------------------------------------------- */
 /* Notes what the client will be subscribed to when this command is done. */

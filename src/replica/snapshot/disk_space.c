@@ -153,6 +153,9 @@ static void update_compaction(struct replica *replica, uint64_t log_bytes) {
     const struct disk_budget *budget = &space->budget;
     uint64_t retained = retained_index(replica);
     uint64_t reachable = lower(retained, replica->applied_index);
+    /* No new snapshot can be expected before a full sync ends. */
+    if (replica_loads_source(replica))
+        reachable = lower(reachable, replica->snapshots.position.index);
     bool is_tight = log_bytes >= budget->throttle_from || journal_is_full(replica->journal);
     bool is_needed =
         space->is_measured && is_tight && journal_can_compact(replica->journal, reachable);

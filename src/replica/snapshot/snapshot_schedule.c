@@ -1,5 +1,6 @@
 /* snapshot_schedule.c: decides when the next snapshot is due. */
 #include "src/replica/snapshot/snapshot_internal.h"
+#include "src/replica/state/source_planted.h"
 #include "storages/keyspace/storages.h"
 
 void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t apply_us) {
@@ -70,6 +71,9 @@ void replica_set_snapshot_limits(struct replica *replica, struct replica_snapsho
 }
 
 bool replica_snapshot_may_begin(const struct replica *replica) {
+    if (replica_loads_source(replica) &&
+        !(replica->config.planted_source & SOURCE_PLANTED_SNAPSHOT))
+        return false;
     bool receives = replica->receiver.phase > REPLICA_RECEIVE_FETCHING || replica->is_unloaded;
     /* One that was received may be ahead of the state, if this node leads all the same. */
     bool has_come_as_far =

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "src/replica/state/source_entry.h"
 #include "src/replica/state/watches.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/storages.h"
@@ -151,8 +152,9 @@ bool batch_find_command(const char *image, uint32_t ordinal, struct command_reco
 }
 
 bool batch_has_script(const char *image, const struct command_registry *registry) {
-    if (!entry_is_of_kind(image, REPLICA_ENTRY_BATCH)) return false;
-    struct bytes body = entry_body(image);
+    bool is_of_source = entry_is_of_kind(image, REPLICA_ENTRY_SOURCE);
+    if (!entry_is_of_kind(image, REPLICA_ENTRY_BATCH) && !is_of_source) return false;
+    struct bytes body = is_of_source ? source_entry_records(entry_body(image)) : entry_body(image);
     struct command_record record;
     while (command_record_read(body, &record) == ERROR_NONE) {
         const struct command *command = command_by_id(registry, record.id);

@@ -44,14 +44,15 @@ enum command_record_flag {
 /* What a data entry is to the replica: the low byte of the header's flags. */
 enum replica_entry_kind {
     REPLICA_ENTRY_BATCH = 1,
-    REPLICA_ENTRY_ORIGIN,     /* opens an origin; body: origins.h */
-    REPLICA_ENTRY_TICK,       /* moves log time; empty body */
-    REPLICA_ENTRY_VERIFY = 8, /* every node tells its full digest here; empty body */
-    REPLICA_ENTRY_LEVEL,      /* from here on it is this one: u32 (level.c) */
-    REPLICA_ENTRY_CLOCK,      /* wall time is log time and this: i64 (time.c) */
-    REPLICA_ENTRY_HEARD = 12, /* whom the leader hears: u32, bits 1 << node (liveness.c) */
-    REPLICA_ENTRY_RELEASE,    /* an origin's clients are given up: u64 (liveness.c) */
-    REPLICA_ENTRY_SKIP,       /* a decision about a command that crashes the apply (skips.h) */
+    REPLICA_ENTRY_ORIGIN,      /* opens an origin; body: origins.h */
+    REPLICA_ENTRY_TICK,        /* moves log time; empty body */
+    REPLICA_ENTRY_VERIFY = 8,  /* every node tells its full digest here; empty body */
+    REPLICA_ENTRY_LEVEL,       /* from here on it is this one: u32 (level.c) */
+    REPLICA_ENTRY_CLOCK,       /* wall time is log time and this: i64 (time.c) */
+    REPLICA_ENTRY_HEARD = 12,  /* whom the leader hears: u32, bits 1 << node (liveness.c) */
+    REPLICA_ENTRY_RELEASE,     /* an origin's clients are given up: u64 (liveness.c) */
+    REPLICA_ENTRY_SKIP,        /* a decision about a command that crashes the apply (skips.h) */
+    REPLICA_ENTRY_SOURCE = 20, /* data or news from a Redis that is followed (source_entry.h) */
 };
 
 static inline bool entry_is_of_kind(const char *image, enum replica_entry_kind kind) {

@@ -24,6 +24,7 @@
 #include "src/replica/state/snapshot.h"
 #include "storages/acl/acl_check.h"
 #include "storages/keyspace/storages.h"
+#include "storages/structures/source_state.h"
 
 struct command_registry;
 
@@ -165,6 +166,7 @@ struct replica_config {
     size_t query_buffer_limit;
     uint64_t tracked_keys_max; /* tracking.h; 0: no limit */
     uint32_t planted;
+    uint32_t planted_source; /* enum source_planted */
 
     /* Asked before a command is accepted, after arity: NULL, or an error text ("NOAUTH …", "OOM …",
      * "LOADING …"), or session_not_yet. Pure drivers may leave it NULL. */

@@ -588,6 +588,11 @@ static inline struct command_call replica_call(const struct replica *replica, ui
     };
 }
 
+/* The reader of a full sync is in no snapshot and no digest, so neither may begin. */
+static inline bool replica_loads_source(const struct replica *replica) {
+    return storages_source(replica->storages)->phase == SOURCE_LOADING;
+}
+
 /* --- packets.c -------------------------------------------------------------------------------- */
 
 /* The numbers are the wire's: new ones at the end, and presence.c says since which version. */

@@ -24,6 +24,7 @@
 #include "src/server/peer/address.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/replication/migration.h"
+#include "src/server/replication/promotion.h"
 #include "src/server/state/output_limits.h"
 #include "storages/acl/users.h"
 #include "storages/structures/settings.h"
@@ -157,6 +158,7 @@ static void close_now(struct client *client) {
     server->client_list->commands_gone += client->session->commands_processed;
     if (client->on_closed != NULL) client->on_closed(client);
     migrations_forget(server, client->session);
+    promotions_forget(server, client->session);
     config_transaction_forget(server, client->session);
     replica_client_close(server->replica, client->session);
     stream_close(&client->stream);

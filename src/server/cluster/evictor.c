@@ -52,7 +52,8 @@ static bool leads(const struct server *server) {
 static bool policy_evicts(const struct server *server) {
     struct storages *storages = replica_storages(server->replica);
     return storages_settings(storages)->maxmemory_policy != EVICT_NOTHING &&
-           storages_level(storages) >= LEVEL_OF_EVICTION;
+           storages_level(storages) >= LEVEL_OF_EVICTION &&
+           !source_is_followed(storages_source(storages));
 }
 
 /* The next to go are asked about ahead of need, since each answer takes a moment. */

@@ -22,7 +22,8 @@ const struct command_family *acl_family(void);
 const struct command_family *shard_family(void);
 const struct command_family *save_family(void);
 const struct command_family *migrate_family(void);
-const struct command_family *psync_family(void);  /* SYNC, PSYNC, REPLCONF */
+const struct command_family *psync_family(void); /* SYNC, PSYNC, REPLCONF */
+const struct command_family *replicaof_family(void);
 const struct command_family *memory_family(void); /* MEMORY, but for a key's; MODULE */
 const struct command_family *raft_family(void);
 const struct command_family *raft_member_family(void);

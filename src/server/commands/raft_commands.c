@@ -496,6 +496,10 @@ static void run_verify(struct command_call *call) {
     struct session *session = call->session;
     uint64_t timeout_us;
     if (!read_verify_timeout(call, &timeout_us)) return;
+    if (session->wait_number == 0 && storages_source(call->storages)->phase == SOURCE_LOADING) {
+        reply_error(call->reply, REPLY_LOADING_SOURCE);
+        return;
+    }
     if (session->wait_number == 0) {
         session->wait_number =
             replica_operate(server->replica, &(struct replica_operation){.kind = REPLICA_VERIFY});

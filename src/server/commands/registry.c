@@ -27,6 +27,7 @@ void registry_fill(struct command_registry *registry) {
     command_registry_add(registry, save_family());
     command_registry_add(registry, migrate_family());
     command_registry_add(registry, psync_family());
+    command_registry_add(registry, replicaof_family());
     command_registry_add(registry, memory_family());
     command_registry_add(registry, raft_family());
     command_registry_add(registry, raft_member_family());

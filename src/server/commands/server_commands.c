@@ -5,6 +5,7 @@
 #include "src/server/commands/commands.h"
 #include "src/server/control/stop.h"
 #include "src/server/monitor/info.h"
+#include "src/server/monitor/source_info.h"
 #include "src/server/os/version.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/psync.h"
@@ -49,6 +50,10 @@ static void reply_master_role(struct command_call *call, const struct server *se
 
 static void run_role(struct command_call *call) {
     const struct server *server = call_server(call);
+    if (source_is_followed(storages_source(call->storages))) {
+        source_info_reply_role(storages_source(call->storages), call->reply);
+        return;
+    }
     if (status_is_master(server)) {
         reply_master_role(call, server);
         return;

@@ -230,6 +230,11 @@ static const char *config_list_replicaof(const struct bytes *arguments, uint32_t
     if (count == 2 && bytes_equal_ignoring_case(arguments[0], BYTES("no")) &&
         bytes_equal_ignoring_case(arguments[1], BYTES("one")))
         return NULL;
+    if (is_nothing(arguments, count)) return NULL;
+    uint64_t port;
+    if (count != 2 || !number_parse_u64(arguments[1], &port) || port > UINT16_MAX ||
+        arguments[0].size == 0 || bytes_have_space(arguments[0]))
+        return "give the source's host and port";
     append_words(text, arguments, count);
     return NULL;
 }

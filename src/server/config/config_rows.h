@@ -302,20 +302,18 @@
       "2097152", CONFIG_MUTABLE | CONFIG_HIDDEN, "dumps are read in chunks of a fixed size",       \
       CONFIG_INTEGER_OF(1024, INT32_MAX))                                                          \
     /* replication of Redis's kind */                                                              \
-    X(REPLICAOF, "replicaof", "slaveof", "",                                                       \
-      CONFIG_REFUSED, "nodes replicate through Raft: remove it, "                                  \
-      "and give every node the same --cluster list", CONFIG_LIST_OF(replicaof))                    \
+    X(REPLICAOF, "replicaof", "slaveof", "", 0, NULL, CONFIG_LIST_OF(replicaof))                   \
     X(MASTERUSER, "masteruser", "primaryuser", "",                                                 \
-      CONFIG_MUTABLE | CONFIG_SECRET, CONFIG_NOTE_REPLICATION, CONFIG_ANY_TEXT)                    \
+      CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                                       \
     X(MASTERAUTH, "masterauth", "primaryauth", "",                                                 \
-      CONFIG_MUTABLE | CONFIG_SECRET, CONFIG_NOTE_REPLICATION, CONFIG_ANY_TEXT)                    \
+      CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                                       \
     X(MASTERAUTH_FILE, "masterauth-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                      \
     X(REPLICA_READ_ONLY, "replica-read-only", "slave-read-only", "no",                             \
       CONFIG_FIXED, "every node accepts writes", CONFIG_YES_NO)                                    \
     X(REPLICA_SERVE_STALE_DATA, "replica-serve-stale-data", "slave-serve-stale-data", "yes",       \
       CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
     X(REPLICA_PRIORITY, "replica-priority", "slave-priority", "100",                               \
-      CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_INTEGER_OF(0, INT32_MAX))                    \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     X(REPLICA_ANNOUNCED, "replica-announced", NULL, "yes",                                         \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPLICA_ANNOUNCE_IP, "replica-announce-ip", "slave-announce-ip", "",                         \

@@ -44,6 +44,7 @@ bool bootstrap_resume(struct server *server, struct buffer *error) {
 
 void bootstrap_tend(struct server *server) {
     if (!server->has_served || server->founding_waits || initial_users_are_pending(server)) return;
+    if (server->initial_source.is_pending) return;
     server->plan = NULL;
     if (!bootstrap_remove_file())
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't remove %s/" BOOTSTRAP_FILE_NAME ": %s",

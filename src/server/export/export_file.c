@@ -14,6 +14,7 @@
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
 #include "storages/snapshot/rdb_write.h"
+#include "storages/structures/source_state.h"
 
 enum { PIECE_SIZE = 1 << 20 };
 #define TEMPORARY_SUFFIX ".XXXXXX"
@@ -103,6 +104,11 @@ bool export_file_replace(const struct export_file *file, export_producer *produc
 
 bool export_file_write(const struct export_file *file, const struct storages *storages,
                        struct buffer *error) {
+    if (storages_source(storages)->phase == SOURCE_LOADING)
+        return refuse(file->is_standard_output ? "standard output" : file->path,
+                      "at this point the cluster is in the middle of a full sync from its source, "
+                      "and has only a part of the data",
+                      error);
     if (file->is_standard_output)
         return write_rdb(STDOUT_FILENO, storages, error) ||
                refuse("standard output", strerror(errno), error);

@@ -20,6 +20,7 @@
 #include "src/server/history/history.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/monitor/observer.h"
+#include "src/server/monitor/source_info.h"
 #include "src/server/net/credentials.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/version.h"
@@ -29,6 +30,7 @@
 #include "src/server/psync/handover.h"
 #include "src/server/psync/link.h"
 #include "src/server/psync/psync.h"
+#include "src/server/replication/source.h"
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/waiters.h"
@@ -348,7 +350,8 @@ static const struct info_field memory_fields[] = {
 static uint64_t is_loading(const struct info_facts *facts) {
     enum replica_state state = replica_state(facts->server->replica);
     return state == REPLICA_RECOVERING || state == REPLICA_FOUNDING ||
-           replica_is_unloaded(facts->server->replica);
+           replica_is_unloaded(facts->server->replica) ||
+           server_source(facts->server)->phase == SOURCE_LOADING;
 }
 
 static void print_loading(const struct info_facts *facts, struct buffer *out) {
@@ -364,6 +367,10 @@ static void print_loading(const struct info_facts *facts, struct buffer *out) {
         done = snapshot.receive_phase >= REPLICA_RECEIVE_LOADING ? snapshot.verified : 0;
         total = snapshot.receive_total;
         began_us = server->loaded_us;
+    } else if (replica_state(server->replica) == REPLICA_RUNNING) { /* a full sync */
+        done = server_source(server)->loaded_bytes;
+        total = server_source(server)->total_bytes;
+        if (server->loaded_us != 0) began_us = server->loaded_us;
     }
     uint64_t took_us = facts->now_us - began_us, left = total > done ? total - done : 0;
     buffer_append_format(
@@ -585,6 +592,10 @@ static const struct effects_state *stream_of(const struct info_facts *facts) {
 }
 
 static void print_replication_id(const struct info_facts *facts, struct buffer *out) {
+    if (server_source(facts->server)->id[0] != '\0' && !stream_of(facts)->is_on) {
+        buffer_append_format(out, "%s", server_source(facts->server)->id);
+        return;
+    }
     if (stream_of(facts)->is_on) {
         buffer_append_format(out, "%s", stream_of(facts)->id);
         return;
@@ -681,7 +692,19 @@ static void print_master(const struct info_facts *facts, struct buffer *out) {
 
 static const struct info_field master_fields[] = {LINES(print_master)};
 
+static const struct info_field source_fields[] = {LINES(source_info_print)};
+
+static void print_source_state(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s", source_phase_name(server_source(facts->server)->phase));
+}
+static void print_source_error(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s", server_source(facts->server)->error);
+}
+DEFINE_NUMBER(source_lag, source_lag_bytes(server_source(facts->server)))
+
 static struct info_fields role_fields(const struct info_facts *facts) {
+    if (source_is_followed(server_source(facts->server)))
+        return (struct info_fields)FIELDS(source_fields);
     if (status_is_master(facts->server)) return (struct info_fields)FIELDS(master_fields);
     return (struct info_fields)FIELDS(follower_fields);
 }
@@ -702,6 +725,9 @@ static void print_failover_state(const struct info_facts *facts, struct buffer *
 
 static const struct info_field replication_fields[] = {
     CHOICE(role_fields),
+    TEXT("source_state", print_source_state),
+    TEXT("source_error", print_source_error),
+    NUMBER("source_lag_bytes", source_lag),
     TEXT("master_failover_state", print_failover_state),
     TEXT("master_replid", print_replication_id),
     TEXT("master_replid2", print_previous_id),

@@ -134,7 +134,8 @@ void psync_cron(struct server *server) {
 uint64_t psync_offset_at(const struct server *server, uint64_t index) {
     const struct psync *psync = server->psync;
     const struct effects_state *effects = effects_of(server);
-    if (!effects->is_on) return index;
+    const struct source_state *source = storages_source(replica_storages(server->replica));
+    if (!effects->is_on) return source_is_followed(source) ? source->offset : index;
     if (index >= replica_applied_index(server->replica)) return effects->offset;
     uint64_t count = strcmp(psync->sampled_id, effects->id) == 0 ? psync->sample_count : 0;
     for (uint64_t age = 1; age <= count && age <= OFFSET_SAMPLES; age++) {

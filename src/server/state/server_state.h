@@ -96,6 +96,12 @@ struct more_databases {
     uint64_t propose_us;     /* the earliest time of the next proposal */
 };
 
+struct initial_source {
+    bool is_pending;
+    struct session *session; /* of the proposal in flight, or NULL */
+    uint64_t propose_us;     /* the earliest time of the next proposal */
+};
+
 struct server {
     struct ev_loop *loop;
     struct config config;
@@ -136,6 +142,10 @@ struct server {
     struct evictor *evictor;
     void *script_region; /* script_memory.h */
     uint32_t script_probes[HANDSHAKE_PROBES];
+    struct source_driver *source;
+    struct initial_source initial_source;
+    struct promotion *promotions;              /* in progress: promotion.h */
+    struct bytes replicaof_args[5];            /* scratch of replicaof_commands.c */
     struct migration *migrations;              /* under way: migration.h */
     struct config_transaction *joint_settings; /* likewise: config_transaction.h */
     const char *redis_log; /* aof_import.h; NULL: there is none, or it does not count */

@@ -1,0 +1,148 @@
+/* link_internal.h: the fields of a link, shared by the files that implement source_link.h. */
+#pragma once
+
+#include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/source/source_link.h"
+#include "src/replica/source/source_replies.h"
+#include "src/replica/source/source_stream.h"
+#include "src/replica/state/source_entry.h"
+#include "src/replica/state/source_planted.h"
+#include "storages/source/source.h"
+
+enum { IN_FLIGHT_MAX = 64 }; /* entries with data */
+
+/* The state of the replication connection. */
+enum link_step {
+    LINK_IDLE,
+    LINK_GREETING, /* awaits the replies to AUTH, PING and REPLCONF */
+    LINK_PSYNC,    /* awaits its reply */
+    LINK_FILE_HEADER,
+    LINK_FILE,
+    LINK_FILE_APPLYING, /* the stream's database is known only when the file is loaded */
+    LINK_STREAM,
+};
+
+struct source_probe {
+    bool awaits_auth, awaits_info;
+    bool is_refused;   /* the source's ACL does not allow it: only a cut-over tries again */
+    uint64_t asked_us; /* the latest request; 0: none yet */
+    uint64_t requests, outcomes;
+    uint64_t requests_before_phase; /* only later ones count for REPLICAOF NO ONE */
+    /* The latest outcome. An empty ID means that it failed. */
+    char id[SOURCE_ID_SIZE + 1];
+    uint64_t offset;
+};
+
+/* What the link knows about one generation of the source state, in one term as leader. */
+struct link_session {
+    uint64_t term, generation; /* term 0: the link is inactive */
+    enum source_phase phase;   /* as last seen, and since when */
+    uint64_t phase_us;
+    uint64_t retry_us;
+    uint32_t failures, failed_syncs; /* in a row */
+
+    enum link_step step;
+    uint32_t replies_left, replies_seen;
+    bool has_sent_auth;
+    char id[SOURCE_ID_SIZE + 1]; /* of this connection's stream */
+    uint64_t sync_offset;
+    struct source_file file;
+    bool snapshot_was_wanted; /* when the full sync began */
+    uint64_t start_index;     /* of this connection's BEGIN or LINK */
+    uint64_t acked_offset, acked_us;
+    bool has_acked;
+    bool is_starved; /* everything in the input that can be processed has been */
+    uint64_t out_of_memory_us, disk_full_us; /* since when; 0: it is not */
+
+    bool may_be_promoted;        /* HANDING_OVER: some leader may have sent PSYNC … FAILOVER */
+    bool may_have_been_promoted; /* the same, before this connection */
+    bool has_sent_failover;      /* on this connection */
+    bool is_source_a_master;     /* HANDING_OVER: so a plain PSYNC follows */
+    bool is_confirmed;           /* TAKING_OVER */
+    uint64_t progress_offset, progress_us; /* ENDING: the applied offset, and since when */
+
+    struct source_probe probe;
+};
+
+struct source_link {
+    struct replica *replica;
+    const struct source_settings *settings; /* during source_link_tend() */
+    struct source_connection connections[SOURCE_CHANNELS];
+    uint64_t connection_count;
+    struct link_session session;
+    struct source_stream stream;
+
+    uint64_t proposed_index; /* of the latest entry */
+    struct {
+        uint64_t index;
+        size_t size;
+    } in_flight[IN_FLIGHT_MAX]; /* a ring */
+    uint32_t in_flight_first, in_flight_count;
+    size_t in_flight_bytes;
+
+    uint64_t idle_term; /* the latest term in which this node led and nothing was followed */
+    uint64_t tended_us, tended_index;
+    bool has_work; /* for the next iteration */
+};
+
+static inline const struct source_state *link_source(const struct source_link *link) {
+    return storages_source(link->replica->storages);
+}
+
+static inline uint64_t link_now_us(const struct source_link *link) {
+    return link->replica->now.now_us;
+}
+
+static inline bool link_is_planted(const struct source_link *link, enum source_planted bug) {
+    return (link->replica->config.planted_source & bug) != 0;
+}
+
+/* Whether every entry that the link has proposed is applied. */
+static inline bool link_is_settled(const struct source_link *link) {
+    return link->proposed_index <= link->replica->applied_index;
+}
+
+/* --- link_io.c: connections and proposals ----------------------------------------------------- */
+
+/* Starts a new connection, with AUTH if there is a password. Returns whether there is one. */
+bool source_link_open(struct source_link *link, enum source_channel channel);
+void source_link_close(struct source_link *link, enum source_channel channel);
+struct bytes source_link_input(const struct source_link *link, enum source_channel channel);
+/* `rest` is the end of source_link_input(). */
+void source_link_keep_input(struct source_link *link, enum source_channel channel,
+                            struct bytes rest);
+void source_link_send(struct source_link *link, enum source_channel channel,
+                      const struct bytes *args, uint32_t count);
+
+/* Fills in the generation. */
+void source_link_propose(struct source_link *link, struct source_entry entry);
+/* Whether an entry with this much data may be proposed now. */
+bool source_link_has_room(struct source_link *link, size_t size);
+
+/* These three close the replication connection. After the first it is opened again later. */
+void source_link_fail(struct source_link *link, struct bytes reason);
+void source_link_stop(struct source_link *link, enum source_stop kind, struct bytes reason);
+void source_link_end(struct source_link *link, struct bytes error);
+/* source_link_fail() with a line from the source after the reason. */
+void source_link_fail_with_reply(struct source_link *link, const char *reason, struct bytes reply);
+
+/* --- link_probe.c ----------------------------------------------------------------------------- */
+
+void source_link_tend_probe(struct source_link *link);
+/* The latest offset that the source is known to have reached, and at least `offset`. */
+uint64_t source_link_source_offset(const struct source_link *link, uint64_t offset);
+
+/* --- link_handshake.c ------------------------------------------------------------------------- */
+
+void source_link_connect(struct source_link *link);
+/* Processes one line of a step before LINK_FILE. */
+void source_link_take_reply(struct source_link *link, struct bytes line);
+/* Whether this is the ID of the outgoing stream of a takeover. */
+bool source_link_is_own_id(const struct source_link *link, struct bytes id);
+
+/* --- link_transfer.c -------------------------------------------------------------------------- */
+
+/* Proposes what has arrived of the file or the stream, as far as there is room. */
+void source_link_transfer(struct source_link *link);
+void source_link_begin_stream(struct source_link *link);
+void source_link_acknowledge(struct source_link *link);

@@ -1,0 +1,183 @@
+/* source_apply.c: see source_apply.h.
+ *
+ * A leader proposes entries without waiting for those before them, and a client's REPLICAOF may
+ * come in between. An entry that does not fit the state that it finds is therefore ignored. */
+#include "src/replica/source/source_apply.h"
+
+#include "base/hash.h"
+#include "src/replica/state/replica_internal.h"
+#include "src/replica/state/source_entry.h"
+#include "src/replica/state/source_planted.h"
+#include "storages/source/source.h"
+
+#define IN(phase) (1u << SOURCE_##phase)
+#define CHANGING_ROLES (IN(ENDING) | IN(TAKING_OVER) | IN(HANDING_OVER))
+
+/* The phases in which each step applies. */
+static const unsigned phases_of_step[SOURCE_STEPS] = {
+    [SOURCE_BEGIN] = IN(CONNECTING) | IN(STREAMING) | IN(TAKING_OVER) | IN(HANDING_OVER),
+    [SOURCE_PIECE] = IN(LOADING),
+    [SOURCE_LOADED] = IN(LOADING),
+    [SOURCE_ABORT] = IN(LOADING),
+    [SOURCE_LINK] = IN(STREAMING) | CHANGING_ROLES,
+    [SOURCE_UNLINK] = IN(CONNECTING) | IN(STREAMING) | CHANGING_ROLES,
+    [SOURCE_RUN] = IN(STREAMING) | IN(ENDING),
+    [SOURCE_STOP] = IN(CONNECTING) | IN(LOADING) | IN(STREAMING) | CHANGING_ROLES,
+    [SOURCE_TAKE_OVER] = IN(STREAMING),
+    [SOURCE_END] = CHANGING_ROLES,
+};
+
+static bool fits_state(const struct replica *replica, const struct source_entry *entry) {
+    const struct source_state *source = storages_source(replica->storages);
+    if (entry->generation != source->generation) return false;
+    if ((phases_of_step[entry->step] & 1u << source->phase) == 0) return false;
+    if (entry->step == SOURCE_PIECE) return entry->from == source->loaded_bytes;
+    bool continues_stream =
+        entry->step == SOURCE_RUN || entry->step == SOURCE_LINK || entry->step == SOURCE_TAKE_OVER;
+    /* This test makes each byte of the stream run once. */
+    return !continues_stream || entry->from == source->offset ||
+           (replica->config.planted_source & SOURCE_PLANTED_RUN_TWICE) != 0;
+}
+
+static void fail_malformed(struct replica *replica, const struct entry_header *header) {
+    replica_fail(replica, "entry %llu of the log contains a malformed command",
+                 (unsigned long long)header->index);
+}
+
+/* False: the following has stopped. */
+static bool run_record(struct replica *replica, const struct command_record *record,
+                       const struct command *command, uint64_t seed, struct buffer *scratch) {
+    struct bytes *args = replica_args(replica, record->count);
+    args[0] = bytes_of_text(command->name);
+    command_record_arguments(record, args + 1);
+    struct request request = {
+        .command = command, .args = args, .count = record->count + 1, .db = record->db};
+    struct command_call call = replica_call(replica, 0, &request, NULL);
+    call.seed = seed;
+    call.in_group = true;
+    replica->halt.marker->command = record->id;
+    replica->statistics.commands_applied++;
+    replica->statistics.commands_changing += (command->flags & COMMAND_WRITE) != 0;
+    return source_run(&call, scratch);
+}
+
+static bool run_records(struct replica *replica, const struct entry_header *header,
+                        struct bytes records, struct buffer *scratch) {
+    struct storages *storages = replica->storages;
+    for (uint64_t ordinal = 0; records.size > 0; ordinal++) {
+        struct command_record record;
+        bool is_read = command_record_read(records, &record) == ERROR_NONE &&
+                       (record.flags & RECORD_GROUP) == 0;
+        const struct command *command =
+            is_read ? command_by_id(replica->config.registry, record.id) : NULL;
+        if (command == NULL ||
+            !source_may_send(command, record.count + 1, storages_level(storages))) {
+            fail_malformed(replica, header); /* The leader has checked all this. */
+            return false;
+        }
+        if (!run_record(replica, &record, command, hash_chain(header->seed, ordinal), scratch))
+            return false;
+        if (record.flags & RECORD_IN_GROUP)
+            storages_limit_holes(storages);
+        else
+            storages_unit_end(storages);
+        records = bytes_slice(records, record.size, SIZE_MAX);
+    }
+    return true;
+}
+
+static void apply_run(struct replica *replica, const struct entry_header *header,
+                      const struct source_entry *entry) {
+    struct buffer scratch = {0};
+    if (replica->config.planted_source & SOURCE_PLANTED_OWN_EXPIRY)
+        source_expire_wrongly(replica->storages);
+    source_note_heard(replica->storages, entry->source_offset);
+    if (run_records(replica, header, entry->data, &scratch))
+        source_advance(replica->storages, entry->to, entry->detail);
+    buffer_clear(&scratch);
+}
+
+static void apply_step(struct replica *replica, const struct entry_header *header,
+                       const struct source_entry *entry) {
+    struct storages *storages = replica->storages;
+    switch (entry->step) {
+    case SOURCE_BEGIN:
+        source_begin_sync(storages, &(struct source_sync){.id = entry->data,
+                                                          .offset = entry->from,
+                                                          .total_bytes = entry->to});
+        break;
+    case SOURCE_PIECE:
+        source_note_heard(storages, entry->source_offset);
+        source_load(storages, entry->data);
+        break;
+    case SOURCE_LOADED:
+        source_finish_sync(storages);
+        replica->statistics.commands_changing++; /* for the save points */
+        break;
+    case SOURCE_ABORT:
+        source_abort_sync(storages, entry->data);
+        break;
+    case SOURCE_LINK:
+        source_note_linked(storages, entry->data);
+        break;
+    case SOURCE_UNLINK:
+        source_note_unlinked(storages, entry->data);
+        break;
+    case SOURCE_RUN:
+        apply_run(replica, header, entry);
+        break;
+    case SOURCE_STOP:
+        source_stop(storages, (enum source_stop)entry->detail, entry->data);
+        break;
+    case SOURCE_TAKE_OVER:
+        source_begin_takeover(storages, header->seed);
+        break;
+    case SOURCE_END:
+        source_end(storages, header->seed, entry->data);
+        break;
+    case SOURCE_STEPS:
+        break;
+    }
+}
+
+/* For crash handling, the whole entry is one command, at record 0. Following cannot continue
+ * without it, so a decision to skip it stops the following. */
+static void apply_unless_skipped(struct replica *replica, const struct entry_header *header,
+                                 const struct source_entry *entry) {
+    struct apply_position position = {header->index, header->hash, 0};
+    if (UNLIKELY(skips_find(&replica->halt.skips, position) != NULL)) {
+        replica->statistics.commands_skipped++;
+        source_stop(replica->storages, SOURCE_STOP_BROKEN,
+                    BYTES("data from the source crashed the server: see the server log"));
+        return;
+    }
+    struct apply_marker *marker = replica->halt.marker;
+    marker->index = header->index;
+    marker->hash = header->hash;
+    marker->command = RECORD_CANCELLED;
+    marker->running = 1;
+    apply_step(replica, header, entry);
+    storages_unit_end(replica->storages);
+    marker->running = 0;
+}
+
+void source_apply_entry(struct replica *replica, const struct entry_header *header,
+                        struct bytes body) {
+    struct storages *storages = replica->storages;
+    struct source_entry entry;
+    if (storages_level(storages) < LEVEL_OF_REPLICATION || !source_entry_read(body, &entry)) {
+        fail_malformed(replica, header);
+        return;
+    }
+    if (!fits_state(replica, &entry)) return;
+    apply_unless_skipped(replica, header, &entry);
+    storages_mix_digest(storages, hash_chain(header->body_hash, storages_source(storages)->phase));
+    /* Idle followers would otherwise show the new state only after the next heartbeat. */
+    bool is_bulk = entry.step == SOURCE_RUN || entry.step == SOURCE_PIECE;
+    if (replica->leading && !is_bulk) replica->notify_nodes = UINT32_MAX;
+}
+
+void source_apply_new_term(struct replica *replica) {
+    if (source_is_followed(storages_source(replica->storages)))
+        source_note_unlinked(replica->storages, (struct bytes){0});
+}

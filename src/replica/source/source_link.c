@@ -1,0 +1,313 @@
+/* source_link.c: see source_link.h. Decides when to connect, to give up and to end.
+ *
+ * A connection is opened only when all of the link's entries are applied, and with them those of
+ * earlier leaders. The source state then says exactly where the stream must resume. */
+#include "base/memory.h"
+#include "src/replica/source/link_internal.h"
+
+enum {
+    TEND_US = 20 * 1000,
+    GREETING_TIMEOUT_US = 5 * 1000 * 1000, /* or repl-timeout, if that is shorter */
+    /* Memory or disk space may be short for a moment. The link waits this long before it stops. */
+    SHORTAGE_US = 2 * 1000 * 1000,
+    /* The source normally confirms a takeover sooner. After that, the link asks it. */
+    CONFIRMATION_US = 200 * 1000,
+    /* REPLICAOF NO ONE waits this long for the source's offset, */
+    ENDING_PROBE_US = 1000 * 1000,
+    ENDING_QUIET_US = 100 * 1000,     /* without one, until the stream has been quiet this long, */
+    ENDING_LIMIT_US = 3 * 1000 * 1000 /* and at most this long for anything else. */
+};
+
+struct source_link *source_link_create(struct replica *replica) {
+    struct source_link *link = memory_allocate_zeroed(sizeof(*link));
+    link->replica = replica;
+    return link;
+}
+
+static void reset(struct source_link *link) {
+    source_link_close(link, SOURCE_REPLICATION);
+    source_link_close(link, SOURCE_PROBE);
+    link->session = (struct link_session){0};
+}
+
+void source_link_destroy(struct source_link *link) {
+    if (link == NULL) return;
+    reset(link);
+    memory_release(link);
+}
+
+/* --- the session ------------------------------------------------------------------------------ */
+
+static bool leads_with_current_state(const struct source_link *link) {
+    const struct replica *replica = link->replica;
+    return replica->state == REPLICA_RUNNING && replica->leading && !replica->stopping &&
+           !replica_is_halted(replica) &&
+           (replica->applied_term == replica->leading_term ||
+            link_is_planted(link, SOURCE_PLANTED_RUN_TWICE));
+}
+
+static void note_phase(struct source_link *link) {
+    struct link_session *session = &link->session;
+    const struct source_state *source = link_source(link);
+    session->phase = source->phase;
+    session->phase_us = session->progress_us = link_now_us(link);
+    session->is_confirmed = false;
+    if (source->phase == SOURCE_TAKING_OVER)
+        session->retry_us = link_now_us(link) + CONFIRMATION_US;
+    if (source->phase != SOURCE_ENDING) return;
+    session->retry_us = 0;
+    session->probe.requests_before_phase = session->probe.requests;
+    if (session->step == LINK_FILE_HEADER) source_link_close(link, SOURCE_REPLICATION);
+}
+
+/* Returns whether the link is active. */
+static bool follow_state(struct source_link *link) {
+    const struct replica *replica = link->replica;
+    const struct source_state *source = link_source(link);
+    struct link_session *session = &link->session;
+    bool leads = leads_with_current_state(link);
+    if (leads && !source_is_followed(source)) link->idle_term = replica->leading_term;
+    if (LIKELY(!leads || !source_is_followed(source) || source->phase == SOURCE_STOPPED)) {
+        if (session->term != 0) reset(link);
+        return false;
+    }
+    if (session->term != replica->leading_term || session->generation != source->generation) {
+        reset(link);
+        session->term = replica->leading_term;
+        session->generation = source->generation;
+        session->may_be_promoted = link->idle_term != replica->leading_term;
+        /* The entries of an earlier session are applied, lost, or of another generation. */
+        link->proposed_index = 0;
+        link->in_flight_count = 0;
+        link->in_flight_bytes = 0;
+    }
+    if (session->phase != source->phase) note_phase(link);
+    return true;
+}
+
+/* --- the replication connection --------------------------------------------------------------- */
+
+/* Whether the apply has ignored entries of this connection, because a command came between. */
+static bool was_ignored(const struct source_link *link) {
+    const struct link_session *session = &link->session;
+    const struct source_state *source = link_source(link);
+    if (session->step < LINK_FILE || session->start_index > link->replica->applied_index)
+        return false;
+    if (session->step == LINK_FILE) return source->phase != SOURCE_LOADING;
+    if (!link_is_settled(link) || link_is_planted(link, SOURCE_PLANTED_RUN_TWICE)) return false;
+    uint64_t offset =
+        session->step == LINK_STREAM ? link->stream.taken.offset : session->sync_offset;
+    return !source->is_linked || source->offset != offset || strcmp(source->id, session->id) != 0;
+}
+
+static void read_handshake(struct source_link *link) {
+    struct link_session *session = &link->session;
+    while (session->step >= LINK_GREETING && session->step <= LINK_FILE_HEADER) {
+        struct bytes input = source_link_input(link, SOURCE_REPLICATION), line;
+        enum source_parse status = source_take_line(&input, &line);
+        if (status == SOURCE_MALFORMED) {
+            source_link_fail(link, BYTES("the source does not speak the Redis protocol"));
+            return;
+        }
+        /* The line points into the input, so that must not be freed yet. */
+        struct source_connection *connection = &link->connections[SOURCE_REPLICATION];
+        connection->consumed = connection->input.size - input.size;
+        session->is_starved = status == SOURCE_NEED_MORE;
+        if (session->is_starved) return;
+        source_link_take_reply(link, line);
+    }
+}
+
+/* A failure takes effect only when the input is used up: the source may never send it again. */
+static void watch_connection(struct source_link *link) {
+    struct source_connection *connection = &link->connections[SOURCE_REPLICATION];
+    uint64_t timeout_us = link->settings->timeout_us;
+    if (link->session.step == LINK_GREETING && timeout_us > GREETING_TIMEOUT_US)
+        timeout_us = GREETING_TIMEOUT_US;
+    if (link->session.step == LINK_IDLE || !link->session.is_starved) return;
+    struct buffer text = {0};
+    if (link->session.step == LINK_FILE)
+        buffer_append_bytes(&text, BYTES("the RDB file is incomplete: "));
+    if (connection->failure.size > 0) {
+        buffer_append_bytes(&text, buffer_bytes(&connection->failure));
+        source_link_fail(link, buffer_bytes(&text));
+    } else if (link_now_us(link) - connection->heard_us >= timeout_us) {
+        buffer_append_format(&text, "the source has sent nothing for %llu s",
+                             (unsigned long long)(timeout_us / 1000000));
+        source_link_fail(link, buffer_bytes(&text));
+    }
+    buffer_clear(&text);
+}
+
+/* Whether the condition has held for SHORTAGE_US. */
+static bool has_lasted(const struct source_link *link, bool holds, uint64_t *since_us) {
+    if (!holds) *since_us = 0;
+    if (holds && *since_us == 0) *since_us = link_now_us(link);
+    return holds && link_now_us(link) - *since_us >= SHORTAGE_US;
+}
+
+/* Nothing may be evicted, and during a full sync the log cannot be compacted. */
+static void watch_resources(struct source_link *link) {
+    struct replica *replica = link->replica;
+    struct link_session *session = &link->session;
+    bool is_loading = session->step == LINK_FILE;
+    bool lacks_memory = session->step >= LINK_FILE && link->settings->is_out_of_memory &&
+                        session->start_index <= replica->applied_index &&
+                        !storages_free_some(replica->storages, 0);
+    if (has_lasted(link, lacks_memory, &session->out_of_memory_us))
+        source_link_stop(
+            link, SOURCE_STOP_RESUMABLE,
+            BYTES("the leader uses more than maxmemory: raise it, then repeat REPLICAOF"));
+    else if (has_lasted(link, is_loading && journal_is_full(replica->journal),
+                        &session->disk_full_us))
+        source_link_stop(link, SOURCE_STOP_RESUMABLE,
+                         BYTES("the leader's disk has no space for the source's RDB file"));
+    else if (is_loading && replica->snapshots.is_wanted && !session->snapshot_was_wanted)
+        source_link_fail(link,
+                         BYTES("the full sync was interrupted because a node needs a snapshot"));
+}
+
+static void start_if_due(struct source_link *link) {
+    if (link->session.step != LINK_IDLE || !link_is_settled(link)) return;
+    if (link_source(link)->phase == SOURCE_LOADING)
+        source_link_fail(link, BYTES("the leader changed during the full sync"));
+    else if (link_now_us(link) >= link->session.retry_us)
+        source_link_connect(link);
+}
+
+/* --- cut-over --------------------------------------------------------------------------------- */
+
+static bool stream_is_quiet(const struct source_link *link, uint64_t span_us) {
+    return link->session.is_starved &&
+           link_now_us(link) - link->connections[SOURCE_REPLICATION].heard_us >= span_us;
+}
+
+/* The source's offset is not known: whether everything that it has sent has been proposed. */
+static bool has_drained(const struct source_link *link, bool probe_has_failed) {
+    const struct link_session *session = &link->session;
+    uint64_t waited_us = link_now_us(link) - session->phase_us;
+    if (waited_us >= ENDING_LIMIT_US) return true;
+    if (!probe_has_failed && waited_us < ENDING_PROBE_US) return false;
+    if (session->step == LINK_IDLE) return session->retry_us > link_now_us(link);
+    return stream_is_quiet(link, ENDING_QUIET_US);
+}
+
+/* REPLICAOF NO ONE. Entries in flight come before the end in the log. */
+static void tend_ending(struct source_link *link) {
+    struct link_session *session = &link->session;
+    const struct source_state *source = link_source(link);
+    const struct source_probe *probe = &session->probe;
+    if (source->offset != session->progress_offset) session->progress_us = link_now_us(link);
+    session->progress_offset = source->offset;
+    bool has_outcome = probe->outcomes > probe->requests_before_phase;
+    bool knows_offset = has_outcome && strcmp(probe->id, source->id) == 0;
+    bool is_stuck = link_now_us(link) - session->progress_us >= ENDING_LIMIT_US &&
+                    (session->step != LINK_STREAM || stream_is_quiet(link, ENDING_LIMIT_US));
+    if (knows_offset ? source->offset >= probe->offset : has_drained(link, has_outcome))
+        source_link_end(link, (struct bytes){0});
+    else if (knows_offset && is_stuck)
+        source_link_stop(
+            link, SOURCE_STOP_RESUMABLE,
+            BYTES("the source has writes that it did not send before REPLICAOF NO ONE"));
+}
+
+static void tend_takeover(struct source_link *link) {
+    const struct link_session *session = &link->session;
+    if (session->step >= LINK_FILE_HEADER) return; /* The source has stayed master. */
+    if (session->is_confirmed || source_link_is_own_id(link, bytes_of_text(session->probe.id)) ||
+        link_is_planted(link, SOURCE_PLANTED_END_EARLY))
+        source_link_end(link, (struct bytes){0});
+}
+
+static void tend_cut_over(struct source_link *link) {
+    if (link->session.step == LINK_IDLE && !link_is_settled(link)) return;
+    if (link->session.phase == SOURCE_ENDING) tend_ending(link);
+    if (link->session.phase == SOURCE_TAKING_OVER) tend_takeover(link);
+}
+
+static const char *why_no_takeover(struct source_link *link,
+                                   const struct source_failover *failover) {
+    const struct source_state *source = link_source(link);
+    if (!source_is_followed(source)) return "ERR PSYNC FAILOVER can't be sent to a master.";
+    if (!bytes_equal(failover->id, bytes_of_text(source->id)))
+        return "ERR PSYNC FAILOVER replid must match my replid.";
+    if (!follow_state(link) || replica_is_handing_over(link->replica))
+        return "ERR PSYNC FAILOVER must be sent to the leader of the cluster";
+    return source->phase == SOURCE_STREAMING ? NULL : "ERR PSYNC FAILOVER needs a complete copy";
+}
+
+enum source_takeover source_link_take_over(struct source_link *link,
+                                           const struct source_failover *failover, uint64_t *ticket,
+                                           const char **error) {
+    const struct source_state *source = link_source(link);
+    if (*ticket != 0) {
+        /* A refusal is always safe: the source stays master, and the cluster finds that out. */
+        *error = "ERR the cluster could not take over";
+        if (link->replica->applied_index < *ticket)
+            return link->replica->leading ? SOURCE_TAKEOVER_WAIT : SOURCE_TAKEOVER_REFUSED;
+        bool is_taking_over =
+            source->phase == SOURCE_TAKING_OVER && source->offset + 1 == failover->next_offset;
+        bool has_ended_early = link_is_planted(link, SOURCE_PLANTED_END_EARLY);
+        return is_taking_over || has_ended_early ? SOURCE_TAKEOVER_ACCEPTED
+                                                 : SOURCE_TAKEOVER_REFUSED;
+    }
+    *error = why_no_takeover(link, failover);
+    if (*error != NULL) return SOURCE_TAKEOVER_REFUSED;
+    if (!link_is_settled(link)) return SOURCE_TAKEOVER_WAIT;
+    if (source->offset + 1 != failover->next_offset) {
+        *error = "ERR PSYNC FAILOVER offset must match my offset";
+        return SOURCE_TAKEOVER_REFUSED;
+    }
+    source_link_propose(link,
+                        (struct source_entry){.step = SOURCE_TAKE_OVER, .from = source->offset});
+    source_link_close(link, SOURCE_REPLICATION);
+    link->has_work = true;
+    *ticket = link->proposed_index;
+    return SOURCE_TAKEOVER_WAIT;
+}
+
+void source_link_confirm_takeover(struct source_link *link) {
+    if (!follow_state(link) || link->session.phase != SOURCE_TAKING_OVER) return;
+    link->session.is_confirmed = link->has_work = true;
+}
+
+/* --- each iteration --------------------------------------------------------------------------- */
+
+static void note_input(struct source_link *link) {
+    struct source_connection *connection = &link->connections[SOURCE_REPLICATION];
+    if (connection->has_input || !link->session.is_starved)
+        connection->heard_us = link_now_us(link);
+    connection->has_input = false;
+}
+
+void source_link_tend(struct source_link *link, const struct source_settings *settings,
+                      struct replica_moment moment) {
+    link->has_work = false;
+    link->tended_index = link->replica->applied_index;
+    link->tended_us = moment.now_us;
+    if (source_is_followed(link_source(link))) replica_begin_event(link->replica, moment);
+    if (LIKELY(!follow_state(link))) return;
+    /* A new entry would delay the transfer of leadership. */
+    if (replica_is_handing_over(link->replica)) return;
+    link->settings = settings;
+    note_input(link);
+    source_link_tend_probe(link);
+    if (was_ignored(link)) source_link_close(link, SOURCE_REPLICATION);
+    read_handshake(link);
+    watch_resources(link);
+    source_link_transfer(link);
+    source_link_acknowledge(link);
+    watch_connection(link);
+    tend_cut_over(link);
+    start_if_due(link);
+    link->settings = NULL;
+}
+
+uint64_t source_link_deadline_us(const struct source_link *link) {
+    const struct replica *replica = link->replica;
+    if (LIKELY(!source_is_followed(link_source(link)) && link->session.term == 0))
+        return UINT64_MAX;
+    if (link->has_work || (replica->leading && link->tended_index != replica->applied_index))
+        return 0;
+    return link->session.term == 0 ? UINT64_MAX : link->tended_us + TEND_US;
+}

@@ -1,0 +1,13 @@
+/* source_planted.h: injected bugs, by which tests/unit/test_source_simulation.c proves that it
+ * finds them. Bits of replica_config.planted_source, which is 0 in every build that serves. */
+#pragma once
+
+enum source_planted {
+    /* A new leader resumes before it has applied its log, and the apply does not check offsets. */
+    SOURCE_PLANTED_RUN_TWICE = 1 << 0,
+    SOURCE_PLANTED_ACK_EARLY = 1 << 1,  /* the proposed offset is acknowledged */
+    SOURCE_PLANTED_FORGET_DB = 1 << 2,  /* a resumed stream starts in database 0 */
+    SOURCE_PLANTED_OWN_EXPIRY = 1 << 3, /* keys expire by log time */
+    SOURCE_PLANTED_SNAPSHOT = 1 << 4,   /* a snapshot may begin during a full sync */
+    SOURCE_PLANTED_END_EARLY = 1 << 5,  /* a takeover ends without the source's confirmation */
+};

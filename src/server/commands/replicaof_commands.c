@@ -1,0 +1,92 @@
+/* replicaof_commands.c: REPLICAOF and SLAVEOF. The log's part is in storages/source/. */
+#include "src/server/commands/commands.h"
+#include "src/server/replication/promotion.h"
+#include "storages/source/source_commands.h"
+
+enum { ID_REPLICAOF = 785, ID_SLAVEOF };
+
+static bool is_loopback(struct bytes host) {
+    return bytes_equal(host, BYTES("127.0.0.1")) || bytes_equal(host, BYTES("::1")) ||
+           bytes_equal_ignoring_case(host, BYTES("localhost"));
+}
+
+static bool is_same_host(struct bytes host, const char *other) {
+    return bytes_equal_ignoring_case(host, bytes_of_text(other)) ||
+           (is_loopback(host) && is_loopback(bytes_of_text(other)));
+}
+
+/* After a promotion, a Sentinel tells the other nodes to follow the promoted one. */
+static bool is_member(const struct server *server, struct source_address address) {
+    const struct members *members = replica_members(server->replica);
+    for (uint32_t i = 0; members != NULL && i < members->count; i++)
+        if (members->at[i].port == address.port && is_same_host(address.host, members->at[i].host))
+            return true;
+    return is_loopback(address.host) && address.port == config_own_port(&server->config);
+}
+
+/* Sets the call's substitute, which its caller proposes unless it is removed again. */
+static void substitute(struct command_call *call) {
+    struct bytes *args = call_server(call)->replicaof_args;
+    bool is_slaveof = call->command->id == ID_SLAVEOF;
+    args[0] = BYTES("raft");
+    args[1] = bytes_of_text(call->command->name);
+    memcpy(args + 2, call->args + 1, (call->count - 1) * sizeof(*args));
+    call->instead = command_by_id(call->registry,
+                                  is_slaveof ? COMMAND_ID_RAFT_SLAVEOF : COMMAND_ID_RAFT_REPLICAOF);
+    call->instead_args = args;
+    call->instead_count = call->count + 1;
+}
+
+static void promote(struct command_call *call) {
+    struct server *server = call_server(call);
+    substitute(call);
+    if (call->is_alone) return; /* The caller refuses it, or asks again. */
+    if (call->in_group) {
+        promotion_expect(server);
+        return;
+    }
+    promotion_begin(server, call->session, call->instead_args, call->instead_count);
+    call->instead = NULL;
+    call->later = true;
+}
+
+static void run_replicaof(struct command_call *call) {
+    struct promotion *promotion = promotion_of(call_server(call), call->session);
+    if (promotion != NULL) {
+        promotion_reply(promotion, call);
+        return;
+    }
+    struct source_request request;
+    const char *problem = source_parse_request(call->args + 1, call->count - 1, &request);
+    if (problem != NULL)
+        reply_error(call->reply, problem);
+    else if (request.is_no_one)
+        promote(call);
+    else if (is_member(call_server(call), request.address))
+        reply_ok(call->reply);
+    else
+        substitute(call);
+}
+
+#define REPLICAOF_ROW                                                                              \
+    .run = run_replicaof, .arity = -3, .place = COMMAND_SESSION, .waits = true,                    \
+    .level = LEVEL_OF_REPLICATION,                                                                 \
+    .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_STALE | COMMAND_NO_ASYNC_LOADING,          \
+    .group = "server", .complexity = "O(1)",                                                       \
+    .summary = "Make the cluster follow a Redis, or accept writes again",                          \
+    .arguments = "s:host i:port o:option?(t:discard=DISCARD t:force=FORCE)"
+
+static const struct command commands[] = {
+    {.id = ID_REPLICAOF, .name = "replicaof", .since = "5.0.0", REPLICAOF_ROW},
+    {.id = ID_SLAVEOF,
+     .name = "slaveof",
+     .since = "1.0.0",
+     .deprecated_since = "5.0.0",
+     .replaced_by = "`REPLICAOF`",
+     REPLICAOF_ROW},
+};
+
+const struct command_family *replicaof_family(void) {
+    static const struct command_family family = {commands, COUNT_OF(commands)};
+    return &family;
+}

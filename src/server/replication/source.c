@@ -1,0 +1,135 @@
+/* source.c: see source.h. */
+#include "src/server/replication/source.h"
+
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "src/server/persistence/saver.h"
+#include "src/server/replication/source_socket.h"
+
+struct source_driver {
+    struct source_link *link;
+    struct source_socket *sockets[SOURCE_CHANNELS];
+    struct source_state logged; /* as of the last line in the server log */
+};
+
+struct source_driver *source_driver_create(struct server *server) {
+    struct source_driver *driver = memory_allocate_zeroed(sizeof(*driver));
+    driver->link = source_link_create(server->replica);
+    for (enum source_channel channel = 0; channel < SOURCE_CHANNELS; channel++)
+        driver->sockets[channel] = source_socket_create(server, driver->link, channel);
+    return driver;
+}
+
+void source_driver_destroy(struct source_driver *driver) {
+    if (driver == NULL) return;
+    for (enum source_channel channel = 0; channel < SOURCE_CHANNELS; channel++)
+        source_socket_destroy(driver->sockets[channel]);
+    source_link_destroy(driver->link);
+    memory_release(driver);
+}
+
+/* --- the server log --------------------------------------------------------------------------- */
+
+static void log_phase(const struct log *log, const struct source_state *source) {
+    switch (source->phase) {
+    case SOURCE_NONE:
+        log_line(log, LOG_LEVEL_NOTICE,
+                 "The cluster no longer follows a source and accepts writes");
+        break;
+    case SOURCE_CONNECTING:
+        log_line(log, LOG_LEVEL_NOTICE, "Source %s:%u: waiting for a full sync", source->host,
+                 source->port);
+        break;
+    case SOURCE_LOADING:
+        log_line(log, LOG_LEVEL_NOTICE, "Source %s:%u: loading its RDB file in place of all data",
+                 source->host, source->port);
+        break;
+    case SOURCE_STREAMING:
+        log_line(log, LOG_LEVEL_NOTICE, "Source %s:%u: the copy is complete up to offset %" PRIu64,
+                 source->host, source->port, source->offset);
+        break;
+    case SOURCE_STOPPED:
+        log_line(log, LOG_LEVEL_WARNING, "Source %s:%u: following has stopped: %s", source->host,
+                 source->port, source->error);
+        break;
+    case SOURCE_ENDING:
+    case SOURCE_TAKING_OVER:
+    case SOURCE_HANDING_OVER:
+    case SOURCE_PHASES:
+        log_line(log, LOG_LEVEL_NOTICE, "Source %s:%u: cut-over in progress (%s)", source->host,
+                 source->port, source_phase_name(source->phase));
+        break;
+    }
+}
+
+static void log_changes(struct server *server) {
+    const struct source_state *source = server_source(server);
+    struct source_state *logged = &server->source->logged;
+    if (replica_state(server->replica) != REPLICA_RUNNING) return;
+    if (LIKELY(!source_is_followed(source) && !source_is_followed(logged))) return;
+    bool is_new_phase = source->phase != logged->phase || source->generation != logged->generation;
+    bool is_new_error = strcmp(source->error, logged->error) != 0;
+    if (!is_new_phase && !is_new_error && source->is_linked == logged->is_linked) return;
+    if (is_new_error && source->error[0] != '\0' && source->phase != SOURCE_STOPPED &&
+        source_is_followed(source))
+        log_line(&server->log, LOG_LEVEL_WARNING, "Source %s:%u: the link is down: %s",
+                 source->host, source->port, source->error);
+    if (is_new_phase)
+        log_phase(&server->log, source);
+    else if (source->is_linked && !logged->is_linked)
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Source %s:%u: the link is up at offset %" PRIu64,
+                 source->host, source->port, source->offset);
+    *logged = *source;
+}
+
+/* --- the link --------------------------------------------------------------------------------- */
+
+/* The copies that a snapshot in progress holds are freed again. */
+static bool is_out_of_memory(const struct server *server) {
+    uint64_t max = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY);
+    return max != 0 && server_counted_memory(server) > max + saver_progress(server->saver).memory;
+}
+
+static struct source_settings settings_of(const struct server *server) {
+    const struct config *config = &server->config;
+    int64_t port = CONFIG_NUMBER(config, REPLICA_ANNOUNCE_PORT);
+    if (port == 0 && CONFIG_IS_ON(config, TLS_REPLICATION)) port = CONFIG_NUMBER(config, TLS_PORT);
+    if (port == 0) port = config_own_port(config);
+    return (struct source_settings){
+        .user = CONFIG_BYTES(config, MASTERUSER),
+        .password = CONFIG_BYTES(config, MASTERAUTH),
+        .announced_host = CONFIG_BYTES(config, REPLICA_ANNOUNCE_IP),
+        .announced_port = (uint16_t)port,
+        .timeout_us = (uint64_t)CONFIG_NUMBER(config, REPL_TIMEOUT) * 1000 * 1000,
+        .is_out_of_memory = is_out_of_memory(server),
+    };
+}
+
+void source_tend(struct server *server) {
+    struct source_driver *driver = server->source;
+    struct source_settings settings = {0};
+    struct replica_moment moment = {0};
+    if (UNLIKELY(source_is_followed(server_source(server)))) {
+        settings = settings_of(server);
+        moment = server_moment(server);
+    }
+    log_changes(server);
+    source_link_tend(driver->link, &settings, moment);
+    for (enum source_channel channel = 0; channel < SOURCE_CHANNELS; channel++)
+        source_socket_tend(driver->sockets[channel]);
+}
+
+uint64_t source_deadline_us(const struct server *server) {
+    return source_link_deadline_us(server->source->link);
+}
+
+enum source_takeover source_take_over(struct server *server, struct bytes id, uint64_t next_offset,
+                                      uint64_t *ticket, const char **error) {
+    struct source_failover failover = {.id = id, .next_offset = next_offset};
+    return source_link_take_over(server->source->link, &failover, ticket, error);
+}
+
+void source_confirm_takeover(struct server *server) {
+    source_link_confirm_takeover(server->source->link);
+}

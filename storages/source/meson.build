@@ -1,0 +1,4 @@
+storages_sources += files(
+  'source.c',
+  'source_commands.c',
+)

@@ -1,0 +1,381 @@
+/* test_source.c: a node follows a scripted source. Streams are written as inline commands. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "storages/effects/effects.h"
+#include "tests/unit/source_box.h"
+
+#define OTHER_ID "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
+#define MARK "0123456789012345678901234567890123456789"
+#define FULL_RESYNC SOURCE_BOX_GREETING "+FULLRESYNC " SOURCE_BOX_ID " 100\r\n"
+#define ONE_KEY_RDB "REDIS0009\0\1k\1v\xff\0\0\0\0\0\0\0\0"
+#define READ_ONLY "-" REPLY_READ_ONLY "\r\n"
+#define RECEIVE(literal) source_box_receive(&box, SOURCE_REPLICATION, BYTES(literal))
+#define EXPECT(command, reply) cr_expect_str_eq(source_box_ask(&box, command), reply)
+
+static const uint64_t second_us = 1000 * 1000;
+static struct source_box box;
+
+static void begin(void) {
+    source_box_begin(&box);
+}
+
+static void end(void) {
+    storages_check(replica_storages(box.replicas.replicas[1]));
+    cr_expect_null(replica_trouble(box.replicas.replicas[1]));
+    source_box_clear(&box);
+}
+
+TestSuite(source, .init = begin, .fini = end);
+
+static const struct source_state *state(void) {
+    return source_box_state(&box);
+}
+
+static void expect_state(enum source_phase phase, const char *error) {
+    cr_expect_str_eq(source_phase_name(state()->phase), source_phase_name(phase), "%s, not %s: %s",
+                     source_phase_name(state()->phase), source_phase_name(phase), state()->error);
+    cr_expect(error[0] == '\0' ? state()->error[0] == '\0' : strstr(state()->error, error) != NULL,
+              "\"%s\", not \"%s\"", state()->error, error);
+}
+
+/* Whether the link has sent this since the last call. */
+static bool has_sent(const char *text) {
+    struct buffer *output = &source_link_connection(box.link, SOURCE_REPLICATION)->output;
+    *buffer_reserve(output, 1) = '\0';
+    output->size = 0;
+    return strstr(output->data, text) != NULL;
+}
+
+static void follow(void) {
+    EXPECT("RAFT REPLICAOF redis 6379 DISCARD", "+OK\r\n");
+}
+
+/* At offset 100, with the key "k". */
+static void synchronize(void) {
+    follow();
+    RECEIVE(FULL_RESYNC "$23\r\n" ONE_KEY_RDB);
+    expect_state(SOURCE_STREAMING, "");
+}
+
+static void reconnect(void) {
+    source_link_failed(box.link, SOURCE_REPLICATION, "reset");
+    source_box_run(&box, second_us);
+}
+
+static void answer_probe(const char *id, int offset) {
+    char info[200], reply[256];
+    int size =
+        snprintf(info, sizeof(info), "master_replid:%s\r\nmaster_repl_offset:%d\r\n", id, offset);
+    (void)snprintf(reply, sizeof(reply), "$%d\r\n%s\r\n", size, info);
+    source_box_receive(&box, SOURCE_PROBE, bytes_of_text(reply));
+}
+
+/* --- REPLICAOF -------------------------------------------------------------------------------- */
+
+Test(source, own_data_needs_discard_and_stays_until_the_file_begins) {
+    EXPECT("SET own 1", "+OK\r\n");
+    cr_expect(strstr(source_box_ask(&box, "RAFT REPLICAOF redis 6379"), "DISCARD") != NULL);
+    EXPECT("RAFT REPLICAOF redis 65536", "-ERR Invalid master port\r\n");
+    EXPECT("RAFT REPLICAOF \"a\\nb\" 1", "-ERR Invalid master host\r\n");
+    EXPECT("RAFT REPLICAOF redis 1 FORCE", "-ERR syntax error\r\n");
+    expect_state(SOURCE_NONE, "");
+    follow();
+    EXPECT("RAFT REPLICAOF redis 6379", "+OK Already connected to specified master\r\n");
+    RECEIVE(FULL_RESYNC "\n\n");
+    EXPECT("GET own", "$1\r\n1\r\n");
+    RECEIVE("$23\r\nREDIS");
+    EXPECT("GET own", "-" REPLY_LOADING_SOURCE "\r\n");
+    cr_expect(strstr(source_box_ask(&box, "RAFT REPLICAOF NO ONE"), "FORCE") != NULL);
+    RECEIVE("0009\0\1k\1v\xff\0\0\0\0\0\0\0\0");
+    EXPECT("MGET own k", "*2\r\n$-1\r\n$1\r\nv\r\n");
+}
+
+Test(source, clients_cannot_write) {
+    struct box_client *blocked = replica_box_client(&box.replicas, 1);
+    box_client_send(&box.replicas, blocked, "BLPOP list 0\r\n");
+    source_box_run(&box, 10000);
+    /* The write is in the log before the node has applied REPLICAOF. */
+    EXPECT("RAFT REPLICAOF redis 6379\r\nSET late 1", "+OK\r\n" READ_ONLY);
+    cr_expect(strncmp(blocked->replies.data, "-UNBLOCKED", 10) == 0);
+    box_client_close(&box.replicas, blocked);
+    synchronize();
+    EXPECT("DEL k", READ_ONLY);
+    EXPECT("FUNCTION FLUSH", READ_ONLY);
+    cr_expect(strstr(source_box_ask(&box, "EVAL \"redis.call('del','k')\" 0"), "READONLY") != NULL);
+    EXPECT("EVAL \"return redis.call('get','k')\" 0", "$1\r\nv\r\n");
+    EXPECT("PUBLISH channel text", ":0\r\n");
+    RECEIVE("PFADD log a\r\n");
+    EXPECT("PFCOUNT log", ":1\r\n");
+    EXPECT("GETBIT log 120", ":1\r\n"); /* The cached count is still marked as stale. */
+}
+
+/* --- the handshake and the file --------------------------------------------------------------- */
+
+Test(source, reports_a_failed_handshake_and_tries_again) {
+    static const struct {
+        struct bytes input;
+        const char *error;
+    } cases[] = {
+        {BYTES("-NOAUTH Authentication required.\r\n"), "set masterauth"},
+        {BYTES("-LOADING Redis is loading\r\n"), "not available: LOADING"},
+        {BYTES("HTTP/1.1 400 Bad Request\r\n"), "does not speak the Redis protocol"},
+        {BYTES("\x15\x03\x01\n"), "does not speak the Redis protocol"},
+        {BYTES(SOURCE_BOX_GREETING "-NOPERM \x1b[0m\r\n"), "refused PSYNC: NOPERM ?[0m"},
+        {BYTES(SOURCE_BOX_GREETING "+CONTINUE\r\n"), "unexpected reply"},
+        {BYTES(SOURCE_BOX_GREETING "+FULLRESYNC short 1\r\n"), "unexpected reply"},
+        {BYTES(FULL_RESYNC "-ERR BGSAVE failed\r\n"), "did not send its RDB file"},
+        {BYTES(FULL_RESYNC "$EOF:short\r\n"), "did not send its RDB file"},
+    };
+    follow();
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        source_box_receive(&box, SOURCE_REPLICATION, cases[i].input);
+        expect_state(SOURCE_CONNECTING, cases[i].error);
+        source_box_run(&box, second_us);
+    }
+    source_box_run(&box, 5 * second_us);
+    expect_state(SOURCE_CONNECTING, "sent nothing for 5 s");
+}
+
+Test(source, never_shows_the_password) {
+    box.settings.password = BYTES("secret");
+    follow();
+    cr_expect(has_sent("AUTH\r\n$6\r\nsecret\r\n"));
+    RECEIVE("-ERR unknown command 'AUTH', with args beginning with: 'secret'\r\n");
+    expect_state(SOURCE_CONNECTING, "authentication failed");
+    cr_expect_null(strstr(state()->error, "secret"));
+}
+
+Test(source, finds_the_end_mark_wherever_the_input_is_divided) {
+    static const struct bytes input = BYTES(FULL_RESYNC "$EOF:" MARK "\r\n" ONE_KEY_RDB MARK);
+    for (size_t cut = sizeof(FULL_RESYNC); cut < input.size; cut++) {
+        follow();
+        source_box_receive(&box, SOURCE_REPLICATION, bytes_slice(input, 0, cut));
+        source_box_receive(&box, SOURCE_REPLICATION, bytes_slice(input, cut, SIZE_MAX));
+        expect_state(SOURCE_STREAMING, "");
+        cr_expect(has_sent("ACK\r\n$3\r\n100\r\n"));
+    }
+}
+
+Test(source, drops_a_bad_file) {
+    static const struct {
+        struct bytes input;
+        const char *error;
+    } cases[] = {
+        {BYTES(FULL_RESYNC "$14\r\nREDIS0009\0\1k\1v"), "truncated"},
+        {BYTES(FULL_RESYNC "$0\r\n"), "truncated"},
+        {BYTES(FULL_RESYNC "$9\r\nREDIS0099"), "RDB version 99"},
+        {BYTES(FULL_RESYNC "$99\r\nREDIS0009\0\1k\1v\7\1m\1"), "module"},
+        {BYTES(FULL_RESYNC "$23\r\nREDIS0009\0\1k\1v\xff\1\0\0\0\0\0\0\0"), "checksum"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        follow();
+        source_box_receive(&box, SOURCE_REPLICATION, cases[i].input);
+        expect_state(SOURCE_STOPPED, cases[i].error);
+        EXPECT("DBSIZE", ":0\r\n");
+    }
+}
+
+Test(source, repeats_an_interrupted_full_sync) {
+    follow();
+    /* Neither the size nor the number of keys that the source claims allocates anything. */
+    RECEIVE(FULL_RESYNC "$999999999999\r\nREDIS0009\xfb\x80\xf0\0\0\0\0\0\1k\1v");
+    expect_state(SOURCE_LOADING, "");
+    cr_expect_not(replica_snapshot_may_begin(box.replicas.replicas[1]));
+    source_link_failed(box.link, SOURCE_REPLICATION, "reset");
+    source_box_run(&box, 10000);
+    expect_state(SOURCE_CONNECTING, "incomplete: reset");
+    cr_expect(replica_box_snapshot(&box.replicas, 1));
+    source_box_run(&box, second_us);
+    RECEIVE(FULL_RESYNC "$23\r\nREDIS");
+    source_box_restart(&box);
+    expect_state(SOURCE_CONNECTING, "leader changed");
+    EXPECT("DBSIZE", ":0\r\n");
+}
+
+/* --- the stream ------------------------------------------------------------------------------- */
+
+Test(source, applies_only_whole_transactions) {
+    synchronize();
+    RECEIVE("SELECT 20\r\nMULTI\r\nINCR a\r\n");
+    cr_expect_eq(state()->offset, 111);
+    cr_expect_eq(storages_db_size(replica_storages(box.replicas.replicas[1]), 20), 0);
+    reconnect();
+    RECEIVE(SOURCE_BOX_GREETING);
+    cr_expect(has_sent("PSYNC\r\n$40\r\n" SOURCE_BOX_ID "\r\n$3\r\n112\r\n"));
+    RECEIVE("+CONTINUE " OTHER_ID "\r\nMULTI\r\nINCR a\r\nMOVE a 30\r\nEXEC\r\nPING\r\n");
+    cr_expect_str_eq(state()->id, OTHER_ID);
+    cr_expect(has_sent("ACK\r\n$3\r\n149\r\n"));
+    cr_expect_eq(storages_db_size(replica_storages(box.replicas.replicas[1]), 30), 1);
+}
+
+Test(source, only_the_source_expires) {
+    synchronize();
+    RECEIVE("SET late 1 PXAT 1000\r\nHSET h f 1\r\nHPEXPIREAT h 1000 FIELDS 1 f\r\n");
+    source_box_run(&box, second_us);
+    EXPECT("GET late", "$-1\r\n");
+    EXPECT("HGET h f", "$-1\r\n");
+    RECEIVE("PERSIST late\r\nHPERSIST h FIELDS 1 f\r\nPEXPIREAT k 1000\r\n");
+    EXPECT("GET late", "$1\r\n1\r\n");
+    EXPECT("HGET h f", "$1\r\n1\r\n");
+    EXPECT("DBSIZE", ":3\r\n");
+    EXPECT("RAFT REPLICAOF NO ONE FORCE", "+OK\r\n");
+    EXPECT("DBSIZE", ":2\r\n");
+}
+
+Test(source, no_pause_or_budget_holds_the_stream_back) {
+    synchronize();
+    EXPECT("RAFT SET command-budget 1000000", "+OK\r\n");
+    struct storages *storages = replica_storages(box.replicas.replicas[1]);
+    storages_settings(storages)->command_budget = 1;
+    RECEIVE("SADD s 1 2 3\r\nSORT s STORE sorted\r\nXADD x MAXLEN = 1 LIMIT 1 1-1 f v\r\n");
+    expect_state(SOURCE_STREAMING, "");
+    EXPECT("LLEN sorted", ":3\r\n");
+}
+
+Test(source, stops_at_what_it_cannot_apply) {
+    static const struct {
+        const char *stream, *error;
+    } cases[] = {
+        {"JSON.SET doc . 1", "cannot apply: JSON.SET doc"},
+        {"MULTI\r\nINCR after\r\nVADD v\r\nEXEC", "cannot apply: VADD v"},
+        {"GET k", "cannot apply: GET k"},
+        {"RAFT EVICT x", "cannot apply: RAFT EVICT"},
+        {"SUBSCRIBE channel", "cannot apply: SUBSCRIBE"},
+        {"SET k", "cannot apply: SET k"},
+        {"EXEC", "cannot apply: EXEC"},
+        {"EVAL return 0", "lua-replicate-commands"},
+        {"SELECT 256", "database"},
+        {"*1\r\n$99999999999", "malformed"},
+        {"LPUSH k 1", "failed: lpush k: WRONGTYPE"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        char stream[200];
+        (void)snprintf(stream, sizeof(stream), "INCR before\r\n%s\r\nINCR after\r\n",
+                       cases[i].stream);
+        synchronize();
+        source_box_receive(&box, SOURCE_REPLICATION, bytes_of_text(stream));
+        expect_state(SOURCE_STOPPED, cases[i].error);
+        EXPECT("MGET before after", "*2\r\n$1\r\n1\r\n$-1\r\n");
+        cr_expect_eq(source_link_connection(box.link, SOURCE_REPLICATION)->number, 0);
+    }
+    EXPECT("RAFT REPLICAOF redis 6379", "+OK\r\n");
+    RECEIVE(SOURCE_BOX_GREETING);
+    cr_expect(has_sent("PSYNC\r\n$1\r\n?\r\n"));
+}
+
+Test(source, keeps_its_copy_if_the_source_restarts_empty) {
+    synchronize();
+    reconnect();
+    RECEIVE(SOURCE_BOX_GREETING "+FULLRESYNC " OTHER_ID " 0\r\n$18\r\n" SOURCE_BOX_EMPTY_RDB);
+    cr_expect(replica_box_snapshot(&box.replicas, 1));
+    source_box_restart(&box);
+    expect_state(SOURCE_STOPPED, "restarted");
+    EXPECT("GET k", "$1\r\nv\r\n");
+    cr_expect(strstr(source_box_ask(&box, "RAFT REPLICAOF redis 6379"), "DISCARD") != NULL);
+}
+
+Test(source, stops_above_maxmemory_and_resumes) {
+    synchronize();
+    box.settings.is_out_of_memory = true;
+    RECEIVE("INCR a\r\n");
+    source_box_run(&box, 3 * second_us);
+    expect_state(SOURCE_STOPPED, "maxmemory");
+    box.settings.is_out_of_memory = false;
+    EXPECT("RAFT REPLICAOF redis 6379", "+OK\r\n");
+    RECEIVE(SOURCE_BOX_GREETING "+CONTINUE\r\nINCR a\r\n");
+    EXPECT("GET a", "$1\r\n1\r\n");
+}
+
+/* --- cut-over --------------------------------------------------------------------------------- */
+
+static const struct effects_state *effects(void) {
+    return storages_effects_state(replica_storages(box.replicas.replicas[1]));
+}
+
+Test(source, no_one_waits_for_the_offset_of_the_source) {
+    synchronize();
+    answer_probe(SOURCE_BOX_ID, 100); /* too old to count */
+    EXPECT("RAFT REPLICAOF NO ONE", "+OK\r\n");
+    answer_probe(SOURCE_BOX_ID, 116);
+    EXPECT("INCR a", "");
+    RECEIVE("INCR a\r\n");
+    cr_expect_eq(source_lag_bytes(state()), 8);
+    source_box_run(&box, 2 * second_us);
+    expect_state(SOURCE_ENDING, "");
+    RECEIVE("INCR a\r\n");
+    expect_state(SOURCE_NONE, "");
+    cr_expect(box_client_expect(&box.replicas, box.client, ":3\r\n"));
+    cr_expect(effects_continue_from(effects(), BYTES(SOURCE_BOX_ID), 116));
+}
+
+Test(source, no_one_fails_if_the_source_keeps_its_last_writes) {
+    synchronize();
+    answer_probe(SOURCE_BOX_ID, 100);
+    EXPECT("RAFT REPLICAOF NO ONE", "+OK\r\n");
+    answer_probe(SOURCE_BOX_ID, 200);
+    source_box_run(&box, 4 * second_us);
+    expect_state(SOURCE_STOPPED, "did not send");
+}
+
+Test(source, no_one_does_not_wait_long_for_a_source_that_hangs) {
+    synchronize();
+    EXPECT("RAFT REPLICAOF NO ONE", "+OK\r\n");
+    source_box_run(&box, second_us + 10000);
+    expect_state(SOURCE_NONE, "");
+}
+
+Test(source, refuses_a_takeover_at_another_position) {
+    static const struct source_failover wrong[] = {
+        {BYTES(OTHER_ID), 101}, {BYTES(SOURCE_BOX_ID), 100}, {BYTES(SOURCE_BOX_ID), 102}};
+    synchronize();
+    for (size_t i = 0; i < COUNT_OF(wrong); i++) {
+        uint64_t ticket = 0;
+        const char *error = NULL;
+        cr_expect_eq(source_link_take_over(box.link, &wrong[i], &ticket, &error),
+                     SOURCE_TAKEOVER_REFUSED);
+        cr_expect(strstr(error, "must match") != NULL);
+    }
+    expect_state(SOURCE_STREAMING, "");
+}
+
+static void hand_over(void) {
+    char command[200];
+    EXPECT("RAFT EFFECTS ON 0 100000", "+OK\r\n");
+    EXPECT("SET own 1", "+OK\r\n");
+    (void)snprintf(command, sizeof(command), "RAFT HANDOVER redis 6379 %s 1", effects()->id);
+    EXPECT(command, "-ERR the replication stream is not at this ID and offset\r\n");
+    (void)snprintf(command, sizeof(command), "RAFT HANDOVER redis 6379 %s %d", effects()->id,
+                   (int)effects()->offset);
+    EXPECT(command, "+OK\r\n");
+    expect_state(SOURCE_HANDING_OVER, "");
+}
+
+Test(source, hands_over_without_a_full_sync) {
+    hand_over();
+    RECEIVE(SOURCE_BOX_GREETING);
+    cr_expect(has_sent("FAILOVER"));
+    reconnect(); /* The reply is lost. */
+    expect_state(SOURCE_HANDING_OVER, "reset");
+    RECEIVE(SOURCE_BOX_GREETING "-ERR PSYNC FAILOVER can't be sent to a master.\r\n");
+    RECEIVE("+CONTINUE " OTHER_ID "\r\nINCR own\r\n");
+    expect_state(SOURCE_STREAMING, "");
+    EXPECT("GET own", "$1\r\n2\r\n");
+}
+
+Test(source, takes_a_handover_back_only_if_redis_cannot_be_a_master) {
+    hand_over();
+    reconnect();
+    expect_state(SOURCE_NONE, "reset");
+    hand_over();
+    RECEIVE(SOURCE_BOX_GREETING "-NOPERM\r\n");
+    expect_state(SOURCE_NONE, "NOPERM");
+    hand_over();
+    source_box_restart(&box); /* The earlier leader may have promoted it. */
+    RECEIVE(SOURCE_BOX_GREETING "-NOPERM\r\n");
+    expect_state(SOURCE_HANDING_OVER, "NOPERM");
+    source_box_run(&box, second_us);
+    RECEIVE(SOURCE_BOX_GREETING "-ERR PSYNC FAILOVER replid must match my replid.\r\n");
+    expect_state(SOURCE_NONE, "replid");
+    EXPECT("INCR own", ":2\r\n");
+}

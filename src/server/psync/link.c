@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/rdb_transfer.h"
+#include "src/server/replication/source.h"
 #include "src/server/state/output_limits.h"
 #include "storages/rdb/rdb_codec.h"
 
@@ -157,6 +158,11 @@ static void catch_up(struct psync_link *link) {
     struct server *server = server_of(link);
     if (link->replconf.is_rdb_only) {
         own_command_send(server, &link->command, "RAFT BARRIER");
+    } else if (server_source(server)->phase == SOURCE_TAKING_OVER) {
+        /* Only the former source can know the new ID. Any replica waits for the outcome. */
+        if (strcmp(link->request.position.id, storages_effects_state(storages_of(link))->id) == 0)
+            source_confirm_takeover(server);
+        return;
     } else {
         if (server->psync_links->fork_guard.needs_new_id) return;
         link_enable_effects(server, &link->command);
@@ -277,6 +283,23 @@ static void await_catch_up(struct psync_link *link, uint64_t now_us) {
     enum own_command_status status = own_command_poll(server_of(link), &link->command);
     if (status == OWN_COMMAND_FAILED) link_fail(link, "%s", link->command.error);
     if (status == OWN_COMMAND_SUCCEEDED) begin_sync(link, now_us);
+}
+
+/* PSYNC ... FAILOVER: the cluster's source wants to become its replica. */
+static void take_over(struct psync_link *link, uint64_t now_us) {
+    const struct resync_request *position = &link->request.position;
+    const char *error = NULL;
+    switch (source_take_over(server_of(link), bytes_of_text(position->id), position->offset + 1,
+                             &link->takeover_ticket, &error)) {
+    case SOURCE_TAKEOVER_WAIT:
+        break;
+    case SOURCE_TAKEOVER_ACCEPTED:
+        begin_sync(link, now_us);
+        break;
+    case SOURCE_TAKEOVER_REFUSED: /* link_fail() adds the error code. */
+        link_fail(link, "%s", strchr(error, ' ') + 1);
+        break;
+    }
 }
 
 static enum rdb_transfer_format format_of(const struct psync_link *link) {
@@ -463,7 +486,9 @@ bool link_tend(struct psync_link *link, uint64_t now_us) {
     enum link_state before = link->state;
     if (link->cursor != NULL) check_cursor(link, now_us);
     check_timeout(link, now_us);
-    if (link->state == LINK_REQUESTED)
+    if (link->state == LINK_REQUESTED && link->request.is_failover)
+        take_over(link, now_us);
+    else if (link->state == LINK_REQUESTED)
         catch_up(link);
     else if (link->state == LINK_CATCHING_UP)
         await_catch_up(link, now_us);
@@ -487,6 +512,9 @@ bool link_tend(struct psync_link *link, uint64_t now_us) {
 void link_acknowledge(struct psync_link *link, uint64_t offset) {
     if (link->state == LINK_AWAITING_ACK) link->state = LINK_ONLINE;
     if (link->state != LINK_ONLINE) return;
+    /* The former source has received the reply to its FAILOVER. */
+    if (link->request.is_failover && backlog_cursor_status(link->cursor) == BACKLOG_CURSOR_OPEN)
+        source_confirm_takeover(server_of(link));
     link->acknowledged_us = clock_us();
     if (offset > link->acknowledged_offset) link->acknowledged_offset = offset;
 }

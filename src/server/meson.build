@@ -127,6 +127,7 @@ server_sources = files(
   'export/export_replay.c',
   'export/export_skips.c',
   'export/export_source.c',
+  'export/export_units.c',
   'history/archive.c',
   'history/catalog.c',
   'history/catalog_scan.c',

@@ -115,6 +115,16 @@ static bool replay_to_limit(struct exporter *exporter) {
     return false;
 }
 
+static bool check_complete(struct exporter *exporter) {
+    if (exporter->replay.sync_index == 0) return true;
+    exporter->problem.size = 0;
+    buffer_append_format(&exporter->problem,
+                         "the data is incomplete at that moment, because a full sync from a Redis "
+                         "was in progress: use --before %" PRIu64 " for the data that it replaced",
+                         exporter->replay.sync_index);
+    return false;
+}
+
 /* --- the whole -------------------------------------------------------------------------------- */
 
 static bool ran_foreign_scripts(const struct exporter *exporter) {
@@ -158,7 +168,7 @@ static bool read_directory(struct exporter *exporter) {
     exporter->config.raft.base_hash = identity_base_hash(&exporter->source.identity);
     if (options->lists)
         return export_list(&exporter->source, options, &exporter->config, &exporter->problem);
-    return replay_to_limit(exporter);
+    return replay_to_limit(exporter) && check_complete(exporter);
 }
 
 static bool run(struct exporter *exporter, int count, char **arguments) {

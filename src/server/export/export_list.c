@@ -8,8 +8,8 @@
 #include <stdio.h>
 
 #include "base/printable.h"
-#include "src/replica/state/batch.h"
 #include "src/server/config/time_text.h"
+#include "src/server/export/export_units.h"
 #include "storages/acl/users.h"
 
 enum listed { LISTED_FLUSHALL, LISTED_FLUSHDB, LISTED_SWAPDB, LISTED_COUNT };
@@ -24,9 +24,12 @@ struct listed_command {
 };
 
 struct lister {
+    struct export_replay replay; /* first: on_sync() gets a pointer to it */
     struct listed_command commands[LISTED_COUNT];
-    struct export_replay replay;
     uint64_t found;
+    /* The SOURCE entry of the last listed command, and the record after that command. */
+    uint64_t source_index;
+    uint32_t source_next;
 };
 
 /* --- commands --------------------------------------------------------------------------------- */
@@ -45,29 +48,50 @@ static void describe_command(struct buffer *line, enum listed listed,
     buffer_append_format(line, " removed %" PRIu64 " keys", removed);
 }
 
+static void print_line(struct lister *lister, uint32_t ordinal, struct buffer *text) {
+    const struct export_replay *replay = &lister->replay;
+    printf("%s  --before %" PRIu64 ":%u  %.*s\n", time_text_of(export_replay_time_ms(replay)).text,
+           replay_position(replay->replay).index, ordinal, (int)text->size, text->data);
+    fflush(stdout);
+    buffer_clear(text);
+    lister->found++;
+}
+
+/* The command or transaction that is being applied. */
+static struct export_unit find_unit(struct lister *lister, const struct apply_marker *marker) {
+    const char *image = lister->replay.image;
+    if (entry_is_of_kind(image, REPLICA_ENTRY_SOURCE)) {
+        if (lister->source_index != entry_index(image)) lister->source_next = 0;
+        lister->source_index = entry_index(image);
+        return export_units_find_in_source(image, (uint16_t)marker->command, &lister->source_next);
+    }
+    struct command_record record;
+    if (!batch_find_command(image, marker->running - 1, &record)) return (struct export_unit){0};
+    return (struct export_unit){marker->running - 1, record.id == RECORD_EXEC};
+}
+
 static void print_command(struct lister *lister, enum listed listed,
                           const struct command_call *call, uint64_t removed) {
-    const struct export_replay *replay = &lister->replay;
-    const struct apply_marker *marker = replay_marker(replay->replay);
-    struct command_record record;
-    bool has_record =
-        marker->running > 0 && batch_find_command(replay->image, marker->running - 1, &record);
-    struct buffer line = {0};
-    buffer_append_format(&line, "%s  --before %" PRIu64 ":%u  ",
-                         time_text_of(export_replay_time_ms(replay)).text,
-                         entry_index(replay->image), has_record ? marker->running - 1 : 0);
-    describe_command(&line, listed, call, removed);
-    if (has_record) {
-        buffer_append_format(&line, " (%s%suser ",
-                             marker->command != call->command->id ? "in a script, " : "",
-                             record.id == RECORD_EXEC ? "in MULTI, " : "");
-        printable_append(&line, storages_user_name(call->storages, call->user));
-        buffer_append_byte(&line, ')');
+    struct export_unit unit = find_unit(lister, replay_marker(lister->replay.replay));
+    struct buffer text = {0};
+    describe_command(&text, listed, call, removed);
+    buffer_append_format(&text, " (%s%s", call->in_script ? "in a script, " : "",
+                         unit.is_transaction ? "in MULTI, " : "");
+    if (entry_is_of_kind(lister->replay.image, REPLICA_ENTRY_SOURCE)) {
+        buffer_append_format(&text, "from the followed Redis");
+    } else {
+        buffer_append_format(&text, "user ");
+        printable_append(&text, storages_user_name(call->storages, call->user));
     }
-    printf("%.*s\n", (int)line.size, line.data);
-    fflush(stdout);
-    buffer_clear(&line);
-    lister->found++;
+    buffer_append_byte(&text, ')');
+    print_line(lister, unit.ordinal, &text);
+}
+
+static void on_sync(struct export_replay *replay, uint64_t keys) {
+    if (keys == 0) return;
+    struct buffer text = {0};
+    buffer_append_format(&text, "a full sync from a Redis removed %" PRIu64 " keys", keys);
+    print_line((struct lister *)(void *)replay, 0, &text);
 }
 
 static void run_listed(struct command_call *call) {
@@ -124,7 +148,7 @@ bool export_list(const struct export_source *source, const struct export_options
         bool restarts = first != CATALOG_NONE && source->catalog.segments.at[first].restarts;
         if (has_period && base->index < listed_index + !restarts) continue;
         *replay = (struct export_replay){
-            .source = source, .options = options, .config = &own, .base = base};
+            .source = source, .options = options, .config = &own, .base = base, .on_sync = on_sync};
         bool is_intact = export_replay_prepare(replay);
         if (is_intact) {
             print_boundary(replay,

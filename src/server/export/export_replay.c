@@ -8,9 +8,10 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "src/replica/state/batch.h"
 #include "src/server/disk/own_files.h"
+#include "src/server/export/export_units.h"
 #include "src/server/os/crash.h"
+#include "storages/structures/source_state.h"
 
 enum { PIECE_SIZE = 1 << 20 };
 
@@ -136,33 +137,36 @@ bool export_replay_prepare(struct export_replay *replay) {
 
 /* --- the second pass -------------------------------------------------------------------------- */
 
+static bool loads_source(const struct export_replay *replay) {
+    return storages_source(replay_storages(replay->replay))->phase == SOURCE_LOADING;
+}
+
 static bool apply_image(struct export_replay *replay, const char *image) {
     if (replay->first_script_index == 0 && batch_has_script(image, replay->config->registry))
         replay->first_script_index = entry_index(image);
     crash_note_applied(entry_index(image) - 1);
+    bool may_begin_sync = entry_is_of_kind(image, REPLICA_ENTRY_SOURCE) && !loads_source(replay);
+    uint64_t keys = may_begin_sync ? export_count_keys(replay_storages(replay->replay)) : 0;
     replay->image = image;
     const char *problem = replay_apply(replay->replay, image);
     replay->image = NULL;
+    if (may_begin_sync && loads_source(replay)) {
+        replay->sync_index = entry_index(image);
+        if (replay->on_sync != NULL) replay->on_sync(replay, keys);
+    }
+    if (!loads_source(replay)) replay->sync_index = 0;
     return problem == NULL || fail(replay, "%s", problem);
 }
 
 /* Applies a copy of the entry that ends before the record. A command's result depends only on the
  * header and the records before it, so it is the same as in the whole entry. */
 static void apply_before_record(struct export_replay *replay, const char *image, uint32_t ordinal) {
-    struct command_record record;
-    struct entry_header header;
-    entry_header_read(image, &header);
-    if (!batch_find_command(image, ordinal, &record)) {
-        (void)fail(replay, "--before names no command or transaction in entry %" PRIu64,
-                   header.index);
-        return;
-    }
     struct buffer copy = {0};
-    buffer_append(&copy, image, (size_t)(record.sizes - COMMAND_RECORD_SIZE - image));
-    header.body_size = (uint32_t)(copy.size - ENTRY_HEADER_SIZE);
-    header.count = ordinal;
-    entry_header_write(copy.data, &header);
-    (void)apply_image(replay, copy.data);
+    if (export_units_copy_before(image, ordinal, &copy))
+        (void)apply_image(replay, copy.data);
+    else
+        (void)fail(replay, "--before names no command or transaction in entry %" PRIu64,
+                   entry_index(image));
     buffer_clear(&copy);
 }
 

@@ -13,11 +13,14 @@ struct export_replay {
     const struct export_options *options;
     const struct replica_config *config;
     const struct history_file *base; /* NULL: the node has no snapshot */
+    /* A full sync from a Redis has begun, and has removed these keys. May be NULL. */
+    void (*on_sync)(struct export_replay *replay, uint64_t keys);
 
     struct buffer problem; /* why a function returned false */
     struct replay *replay; /* the state, after export_replay_prepare() */
     const char *image;     /* the entry that is being applied, or NULL */
     bool reached_limit;
+    uint64_t sync_index;         /* where a full sync began that has not ended; 0: none */
     uint64_t first_script_index; /* of the applied entries; 0: none */
     struct export_log log;
     struct offline_log_report report;

@@ -242,15 +242,15 @@ void source_note_heard(struct storages *storages, uint64_t source_offset) {
     if (source_offset > source->source_offset) source->source_offset = source_offset;
 }
 
-/* Scripts are excluded because a budget could cut them short. Redis sends their effects. */
+/* Scripts lack COMMAND_WRITE. A budget could cut them short, and Redis sends their effects. */
 bool source_may_send(const struct command *command, uint32_t count, uint32_t level) {
-    bool publishes = (command->flags & (COMMAND_PUBSUB | COMMAND_SUBSCRIBES)) == COMMAND_PUBSUB &&
-                     (command->flags & COMMAND_MAY_REPLICATE) != 0;
-    bool changes_data = (command->flags & COMMAND_WRITE) != 0 ||
-                        (command->key_flags != NULL && (command->flags & COMMAND_MAY_REPLICATE));
-    return command->place == COMMAND_LOG && command->run != NULL && command->level <= level &&
-           (publishes || changes_data) && !(command->flags & COMMAND_SCRIPTED) &&
-           strncmp(command->name, "raft|", 5) != 0 && command_arity_fits(command, count);
+    bool is_replicated = (command->flags & COMMAND_WRITE) != 0
+                             ? strncmp(command->name, "raft|", 5) != 0
+                             : strcmp(command->name, "publish") == 0 ||
+                                   strcmp(command->name, "spublish") == 0 ||
+                                   strcmp(command->name, "pfcount") == 0;
+    return is_replicated && command->place == COMMAND_LOG && command->run != NULL &&
+           command->level <= level && command_arity_fits(command, count);
 }
 
 static void include_named_database(const struct command_call *call, uint32_t at) {

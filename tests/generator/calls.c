@@ -16,6 +16,9 @@ static const struct {
     {"debug", "o:harmless(t:digest=DIGEST t:reload=RELOAD k:key=OBJECT k:key=DIGEST-VALUE*)"},
     {"raft|set", "t:nx=NX? b:pair*(s:setting i:number)"},
     {"raft|evict", "s:victims"},
+    /* Following would make the later commands of a run fail. test_source.c covers it. */
+    {"raft|replicaof", "t:no=NO t:one=ONE t:force=FORCE?"},
+    {"raft|slaveof", "t:no=NO t:one=ONE t:force=FORCE?"},
     {"raft|user", "s:username " CHANNELS "s:rule?*"},
     {"raft|password", "t:user=default " CHANNELS "t:reset=resetpass t:password=nopass"},
     {"raft|users", "o:which(t:all=all t:first=first) " CHANNELS "s:user-line*"},

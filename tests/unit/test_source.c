@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "src/replica/state/halt_state.h"
 #include "storages/effects/effects.h"
 #include "tests/unit/source_box.h"
 
@@ -209,6 +210,16 @@ Test(source, applies_only_whole_transactions) {
     cr_expect_eq(storages_db_size(replica_storages(box.replicas.replicas[1]), 30), 1);
 }
 
+Test(source, delivers_the_messages_of_the_source) {
+    synchronize();
+    (void)source_box_ask(&box, "SUBSCRIBE c");
+    box.client->replies.size = 0;
+    RECEIVE("PUBLISH c m\r\nSPUBLISH other m\r\nPFCOUNT none\r\n");
+    cr_expect(box_client_expect(&box.replicas, box.client,
+                                "*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nm\r\n"));
+    expect_state(SOURCE_STREAMING, "");
+}
+
 Test(source, only_the_source_expires) {
     synchronize();
     RECEIVE("SET late 1 PXAT 1000\r\nHSET h f 1\r\nHPEXPIREAT h 1000 FIELDS 1 f\r\n");
@@ -285,6 +296,35 @@ Test(source, stops_above_maxmemory_and_resumes) {
     EXPECT("RAFT REPLICAOF redis 6379", "+OK\r\n");
     RECEIVE(SOURCE_BOX_GREETING "+CONTINUE\r\nINCR a\r\n");
     EXPECT("GET a", "$1\r\n1\r\n");
+}
+
+static struct apply_marker marker;
+
+static void lend_marker(struct replica_config *config) {
+    config->apply_marker = &marker;
+}
+
+Test(source, stops_at_an_entry_that_crashes_the_node) {
+    apply_marker_reset(&marker, false);
+    box.replicas.configure = lend_marker;
+    source_box_restart(&box);
+    synchronize();
+    struct replica *replica = box.replicas.replicas[1];
+    replica_hold(replica, true);
+    RECEIVE("SET poison 1\r\n");
+    struct entry entry;
+    cr_assert(raft_entry_at(replica_raft(replica), replica_applied_index(replica) + 1, &entry));
+    for (int crashes = 0; crashes < HALT_AFTER_CRASHES; crashes++) {
+        apply_marker_recover(&marker);
+        marker.index = entry_index(entry.image);
+        marker.hash = entry_hash(entry.image);
+        marker.running = 1;
+    }
+    for (int starts = 0; starts < 2; starts++) {
+        source_box_restart(&box);
+        expect_state(SOURCE_STOPPED, "crashed");
+        EXPECT("MGET k poison", "*2\r\n$1\r\nv\r\n$-1\r\n");
+    }
 }
 
 /* --- cut-over --------------------------------------------------------------------------------- */

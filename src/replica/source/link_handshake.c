@@ -1,6 +1,6 @@
 /* link_handshake.c: a replication connection from its first byte to the file or the stream. */
 #include "base/number.h"
-#include "src/replica/source/link_internal.h"
+#include "src/replica/source/source_link_internal.h"
 #include "storages/effects/effects.h"
 
 static bool contains(struct bytes text, struct bytes part, size_t *position) {

@@ -1,6 +1,6 @@
 /* link_io.c: a link's two outputs, which are its connections and the Raft log. */
 #include "base/hash.h"
-#include "src/replica/source/link_internal.h"
+#include "src/replica/source/source_link_internal.h"
 
 enum {
     READ_SIZE = 256 << 10,

@@ -3,7 +3,7 @@
  * The stream does not show how far the source is ahead. The probe provides the lag, the offset at
  * which REPLICAOF NO ONE ends, and a proof that a takeover has succeeded. Following works without
  * it, so its failures are not reported. */
-#include "src/replica/source/link_internal.h"
+#include "src/replica/source/source_link_internal.h"
 
 enum {
     PERIOD_US = 1000 * 1000,

@@ -1,6 +1,6 @@
 /* link_transfer.c: proposes the RDB file and the stream, and acknowledges what is applied. */
 #include "base/number.h"
-#include "src/replica/source/link_internal.h"
+#include "src/replica/source/source_link_internal.h"
 
 enum {
     ENTRY_SIZE_GOAL = 256 << 10,

@@ -3,7 +3,7 @@
  * A connection is opened only when all of the link's entries are applied, and with them those of
  * earlier leaders. The source state then says exactly where the stream must resume. */
 #include "base/memory.h"
-#include "src/replica/source/link_internal.h"
+#include "src/replica/source/source_link_internal.h"
 
 enum {
     TEND_US = 20 * 1000,

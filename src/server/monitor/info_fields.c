@@ -692,7 +692,11 @@ static void print_master(const struct info_facts *facts, struct buffer *out) {
 
 static const struct info_field master_fields[] = {LINES(print_master)};
 
-static const struct info_field source_fields[] = {LINES(source_info_print)};
+static void print_source(const struct info_facts *facts, struct buffer *out) {
+    source_info_print(facts->server, out);
+}
+
+static const struct info_field source_fields[] = {LINES(print_source)};
 
 static void print_source_state(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s", source_phase_name(server_source(facts->server)->phase));

@@ -6,13 +6,13 @@
 #include "src/server/replication/source.h"
 
 /* -1 for a time that never was. */
-static int64_t seconds_since(const struct info_facts *facts, int64_t log_ms) {
+static int64_t seconds_since(const struct server *server, int64_t log_ms) {
     if (log_ms == 0) return -1;
-    int64_t now_ms = replica_log_ms(facts->server->replica);
+    int64_t now_ms = replica_log_ms(server->replica);
     return now_ms > log_ms ? (now_ms - log_ms) / 1000 : 0;
 }
 
-static void print_sync(const struct info_facts *facts, const struct source_state *source,
+static void print_sync(const struct server *server, const struct source_state *source,
                        struct buffer *out) {
     uint64_t total = source->total_bytes, loaded = source->loaded_bytes;
     buffer_append_format(out,
@@ -21,11 +21,11 @@ static void print_sync(const struct info_facts *facts, const struct source_state
                          "master_sync_last_io_seconds_ago:%" PRId64 "\r\n",
                          total, loaded, total > loaded ? total - loaded : 0,
                          total == 0 ? 0.0 : 100.0 * (double)loaded / (double)total,
-                         seconds_since(facts, source->heard_ms));
+                         seconds_since(server, source->heard_ms));
 }
 
-void source_info_print(const struct info_facts *facts, struct buffer *out) {
-    const struct source_state *source = server_source(facts->server);
+void source_info_print(const struct server *server, struct buffer *out) {
+    const struct source_state *source = server_source(server);
     bool is_up = source_link_is_up(source), is_loading = source->phase == SOURCE_LOADING;
     buffer_append_format(out,
                          "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n"
@@ -33,15 +33,15 @@ void source_info_print(const struct info_facts *facts, struct buffer *out) {
                          "master_sync_in_progress:%d\r\nslave_read_repl_offset:%" PRIu64 "\r\n"
                          "slave_repl_offset:%" PRIu64 "\r\n",
                          source->host, source->port, is_up ? "up" : "down",
-                         is_up ? seconds_since(facts, source->heard_ms) : -1, is_loading,
+                         is_up ? seconds_since(server, source->heard_ms) : -1, is_loading,
                          source->offset, source->offset);
-    if (is_loading) print_sync(facts, source, out);
+    if (is_loading) print_sync(server, source, out);
     if (!is_up)
         buffer_append_format(out, "master_link_down_since_seconds:%" PRId64 "\r\n",
-                             seconds_since(facts, source->down_ms));
+                             seconds_since(server, source->down_ms));
     /* A Sentinel never promotes a replica of priority 0. */
     int64_t priority =
-        source->phase == SOURCE_STREAMING ? CONFIG_NUMBER(facts->config, REPLICA_PRIORITY) : 0;
+        source->phase == SOURCE_STREAMING ? CONFIG_NUMBER(&server->config, REPLICA_PRIORITY) : 0;
     buffer_append_format(out,
                          "slave_priority:%" PRId64 "\r\nslave_read_only:1\r\n"
                          "replica_announced:1\r\nconnected_slaves:0\r\n",

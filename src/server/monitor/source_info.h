@@ -2,8 +2,8 @@
  * a Redis replica of that source would. */
 #pragma once
 
-#include "src/server/monitor/info_fields.h"
+#include "src/server/state/server_state.h"
 
 /* The lines of INFO replication from `role` to `connected_slaves`. */
-void source_info_print(const struct info_facts *facts, struct buffer *out);
+void source_info_print(const struct server *server, struct buffer *out);
 void source_info_reply_role(const struct source_state *source, struct reply *reply);

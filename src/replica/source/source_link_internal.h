@@ -1,4 +1,5 @@
-/* link_internal.h: the fields of a link, shared by the files that implement source_link.h. */
+/* source_link_internal.h: the fields of a link, shared by the files that implement source_link.h.
+ */
 #pragma once
 
 #include "src/replica/consensus/consensus_internal.h"

@@ -254,7 +254,7 @@ static void run_cases(const struct effect_case *cases, size_t count, bool *has_e
         (void)fixture_run(fixture, at->line);
         const char *effects = fixture_effects(fixture);
         const char *expected = at->effects == as_given ? at->line : at->effects;
-        if (expected != NULL)
+        if (at->effects != NULL)
             cr_expect_str_eq(effects, expected, "%s\n  emits    %s\n  expected %s", at->line,
                              effects, expected);
         if (at->line[0] != '%' && effects[0] != '\0')

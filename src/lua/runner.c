@@ -7,6 +7,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/scripts/scripts.h"
+#include "storages/structures/source_state.h"
 
 static void destroy(void *object) {
     struct runner *runner = object;
@@ -74,6 +75,11 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     if (must_not_write && shebang->is_there && !writes_nothing) {
         reply_error(call->reply,
                     "ERR Can not execute a script with write flag using *_ro command.");
+        return false;
+    }
+    if (shebang->is_there && !writes_nothing &&
+        source_is_followed(storages_source(call->storages))) {
+        reply_error(call->reply, REPLY_READ_ONLY);
         return false;
     }
     if (call->is_out_of_memory && shebang->is_there && !writes_nothing && !may_take_memory) {

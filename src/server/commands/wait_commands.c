@@ -1,6 +1,7 @@
 /* wait_commands.c: WAIT counts the other nodes that have a client's writes, and WAITAOF the nodes
  * that have synced them. The counts are lower bounds. */
 #include "src/server/commands/commands.h"
+#include "src/server/psync/psync.h"
 #include "storages/command/levels.h"
 #include "storages/command/wait_arguments.h"
 
@@ -47,10 +48,27 @@ static bool end_wait(struct command_call *call, const struct wait_arguments *wan
     return unblocked != UNBLOCK_WITH_ERROR;
 }
 
+/* They count only after all other members, so that WAIT for members keeps its meaning when a Redis
+ * replica attaches. */
+static int64_t count_redis_replicas(const struct command_call *call, int64_t members,
+                                    const struct wait_arguments *wanted) {
+    struct server *server = call_server(call);
+    struct session *session = call->session;
+    const struct members *all = replica_members(server->replica);
+    if (all == NULL || call->in_group) return 0;
+    if (session->wait_number == 0) {
+        session->wait_number = psync_stream_offset(server) + 1;
+        if (wanted->replicas >= all->count) psync_request_acknowledgements(server);
+    }
+    return members + 1 < all->count ? 0
+                                    : psync_count_acknowledged(server, session->wait_number - 1);
+}
+
 static void run_wait(struct command_call *call) {
     struct wait_arguments wanted;
     if (!wait_arguments_parse(call->args, call->count, call->reply, &wanted)) return;
     int64_t holders = count_holders(call_server(call), UINT32_MAX, awaited_index(call));
+    holders += count_redis_replicas(call, holders, &wanted);
     if (end_wait(call, &wanted, holders >= wanted.replicas)) reply_integer(call->reply, holders);
 }
 

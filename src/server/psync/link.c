@@ -515,6 +515,7 @@ void link_acknowledge(struct psync_link *link, uint64_t offset) {
     /* The former source has received the reply to its FAILOVER. */
     if (link->request.is_failover && backlog_cursor_status(link->cursor) == BACKLOG_CURSOR_OPEN)
         source_confirm_takeover(server_of(link));
+    link->has_acknowledged = true;
     link->acknowledged_us = clock_us();
     if (offset > link->acknowledged_offset) link->acknowledged_offset = offset;
 }

@@ -57,6 +57,7 @@ struct psync_link {
 
     struct backlog_cursor *cursor; /* NULL: the client gets no stream, or not yet */
     char id[EFFECTS_ID_SIZE + 1];  /* of the cursor's stream */
+    bool has_acknowledged;
     uint64_t acknowledged_offset, acknowledged_us;
     uint64_t written_us;          /* when the last piece was written */
     uint64_t online_us;           /* when the state became AWAITING_ACK or ONLINE */

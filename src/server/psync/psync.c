@@ -7,6 +7,7 @@
 #include "src/server/os/memory_usage.h"
 #include "src/server/psync/handover.h"
 #include "src/server/psync/link.h"
+#include "storages/structures/pause.h"
 #include "storages/structures/source_state.h"
 
 enum { OFFSET_SAMPLES = 256, RENEW_AGAIN_US = 200 * 1000 };
@@ -18,6 +19,8 @@ struct offset_sample {
 struct psync {
     struct own_command renewal;
     uint64_t renewed_us;
+    struct own_command getack;
+    bool wants_getack;
     uint64_t leaderless_us; /* since when this node has had no leader; 0: it has one */
 
     struct offset_sample samples[OFFSET_SAMPLES]; /* a ring, of the stream `sampled_id` */
@@ -40,6 +43,7 @@ void psync_close(struct server *server, bool is_clean) {
     if (is_clean) fork_guard_note_clean_stop(&links->fork_guard);
     own_command_cancel(server, &links->fork_guard.command);
     own_command_cancel(server, &server->psync->renewal);
+    own_command_cancel(server, &server->psync->getack);
     handover_destroy(server->handover);
     memory_release(links);
     memory_release(server->psync);
@@ -49,6 +53,40 @@ static const struct effects_state *effects_of(const struct server *server) {
     return storages_effects_state(replica_storages(server->replica));
 }
 
+/* --- WAIT ------------------------------------------------------------------------------------- */
+
+uint64_t psync_stream_offset(const struct server *server) {
+    return effects_of(server)->offset;
+}
+
+void psync_request_acknowledgements(struct server *server) {
+    for (const struct psync_link *link = server->psync_links->first; link != NULL;
+         link = link->next)
+        server->psync->wants_getack |= link->state == LINK_ONLINE && link->request.is_psync;
+}
+
+uint32_t psync_count_acknowledged(const struct server *server, uint64_t offset) {
+    uint32_t count = 0;
+    for (const struct psync_link *link = server->psync_links->first; link != NULL;
+         link = link->next)
+        count +=
+            link_is_listed(link) && link->has_acknowledged && link->acknowledged_offset >= offset;
+    return count;
+}
+
+/* One GETACK serves all waiting clients. During a pause the offset must stay still for FAILOVER,
+ * and the periodic ACKs have to do. */
+static void send_getack(struct server *server) {
+    struct psync *psync = server->psync;
+    if (psync->getack.session != NULL &&
+        own_command_poll(server, &psync->getack) == OWN_COMMAND_RUNNING)
+        return;
+    if (psync->wants_getack &&
+        storages_pause(replica_storages(server->replica))->mode == PAUSE_NONE)
+        own_command_send(server, &psync->getack, "RAFT EFFECTS GETACK");
+    psync->wants_getack = false;
+}
+
 /* --- each iteration --------------------------------------------------------------------------- */
 
 bool psync_tend(struct server *server) {
@@ -56,6 +94,8 @@ bool psync_tend(struct server *server) {
     bool has_more = false;
     if (UNLIKELY(links->fork_guard.needs_new_id))
         has_more = fork_guard_tend(&links->fork_guard, server, clock_us());
+    if (UNLIKELY(server->psync->wants_getack || server->psync->getack.session != NULL))
+        send_getack(server);
     if (UNLIKELY(links->first != NULL)) {
         uint64_t now_us = clock_us();
         for (struct psync_link *link = links->first; link != NULL; link = link->next)

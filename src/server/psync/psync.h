@@ -13,6 +13,15 @@ void psync_close(struct server *server, bool is_clean);
 bool psync_tend(struct server *server);
 void psync_cron(struct server *server);
 
+/* --- WAIT ------------------------------------------------------------------------------------- */
+
+/* 0 while there is no stream. */
+uint64_t psync_stream_offset(const struct server *server);
+/* Puts a GETACK into the stream, unless no replica of this node would answer it. */
+void psync_request_acknowledgements(struct server *server);
+/* The replicas of this node that have acknowledged the stream up to `offset`. */
+uint32_t psync_count_acknowledged(const struct server *server, uint64_t offset);
+
 /* --- INFO and ROLE ---------------------------------------------------------------------------- */
 
 /* The replication offset of a node that has applied the log up to `index`: the index itself while

@@ -752,9 +752,14 @@ void raft_rest_behind(const struct raft *raft, uint64_t index, struct raft_rest 
     *rest = (struct raft_rest){.entries = index < last ? last - index : 0};
     if (rest->entries == 0) return;
     uint64_t first = raft->log.first_index > index ? raft->log.first_index : index + 1;
+    if (first > last) return;
+    rest->stamp_ms = entry_stamp_ms(raft_log_at(&raft->log, first)->image);
+    if (first == raft->log.first_index) { /* a node that is down soon lacks all of them */
+        rest->bytes = raft->log.bytes - raft->log.count * sizeof(struct entry);
+        return;
+    }
     for (uint64_t at = first; at <= last; at++)
         rest->bytes += entry_size(raft_log_at(&raft->log, at)->image);
-    if (first <= last) rest->stamp_ms = entry_stamp_ms(raft_log_at(&raft->log, first)->image);
 }
 
 static uint64_t lease_left_us(const struct raft *raft) {

@@ -413,6 +413,11 @@ Test(replica_driver, tells_its_figures, .fini = end) {
     cr_expect_eq(rest.entries, 2);
     cr_expect_geq(rest.bytes, 2 * ENTRY_HEADER_SIZE);
     cr_expect_gt(rest.stamp_ms, 0);
+    struct raft_rest whole;
+    raft_rest_behind(raft, 0, &whole);
+    cr_expect_eq(whole.bytes, raft_tail_bytes(raft) - last * sizeof(struct entry));
+    raft_rest_behind(raft, 1, &rest);
+    cr_expect_geq(whole.bytes, rest.bytes + ENTRY_HEADER_SIZE);
     raft_rest_behind(raft, last, &rest);
     cr_expect(rest.entries == 0 && rest.bytes == 0);
     cr_expect_str_eq(raft_cause_text(RAFT_CAUSE_ELECTED), "elected by a quorum");

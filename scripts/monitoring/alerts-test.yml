@@ -130,6 +130,26 @@ tests:
           - exp_labels: {severity: "warning", instance: "a"}
             exp_annotations: {summary: "a returns -CLUSTERDOWN or -UNKNOWN over five times a second."}
 
+  - name: "HamokSourceDown: b is in a full sync, and c is a follower"
+    interval: 1m
+    input_series:
+      - {series: 'redis_master_link_up{instance="a"}', values: '0x9'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x9'}
+      - {series: 'hamok_source_state{instance="a",state="stopped"}', values: '1x9'}
+      - {series: 'redis_master_link_up{instance="b"}', values: '0x9'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '1x9'}
+      - {series: 'hamok_source_state{instance="b",state="loading"}', values: '1x9'}
+      - {series: 'redis_master_link_up{instance="c"}', values: '0x9'}
+      - {series: 'hamok_is_leader{instance="c"}', values: '0x9'}
+      - {series: 'hamok_source_state{instance="c",state="stopped"}', values: '1x9'}
+    alert_rule_test:
+      - {alertname: HamokSourceDown, eval_time: 4m}
+      - alertname: HamokSourceDown
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "a does not replicate from its Redis source. See source_error in INFO."}
+
   - name: "HamokSlowFsync: a is slow, b is fast"
     interval: 1m
     input_series:

@@ -61,6 +61,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} returns -CLUSTERDOWN or -UNKNOWN over five times a second."
+      - alert: HamokSourceDown
+        expr: >-
+          (redis_master_link_up == 0 and hamok_is_leader == 1)
+          unless ignoring (state) hamok_source_state{state=~"none|loading"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not replicate from its Redis source. See source_error in INFO."
 
   - name: hamok-latency
     rules:

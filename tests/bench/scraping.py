@@ -104,12 +104,14 @@ def measure(options, report, plain, scraped):
         share = idle_cpu_share(plain, scraped)
         rows = [["CPU for a scrape every second, % of a core", f"{100 * share:.2f}"]]
         for command in ("SET", "GET"):
-            rows.append([f"{command} throughput while scraped, ratio", throughput_ratio(options, plain, scraped, command).text()])
+            ratio = throughput_ratio(options, plain, scraped, command)
+            rows.append([f"{command} throughput while scraped, ratio", ratio.text()])
     livez_ms = slowest_livez_ms(scraped)
     rows.append(["Slowest /livez during a 3 s command, ms", f"{livez_ms:.1f}"])
     rows.append(["HTTP thread's CPU under a flood, % of a core", f"{100 * flood_cpu_share(scraped):.0f}"])
     report.judge("a scrape every second: CPU", "under 1 % of a core", f"{100 * share:.2f} %", share < GOAL_SHARE)
-    report.judge("/livez during a 3 s command", f"within {GOAL_LIVEZ_MS} ms", f"{livez_ms:.1f} ms", livez_ms <= GOAL_LIVEZ_MS)
+    report.judge("/livez during a 3 s command", f"within {GOAL_LIVEZ_MS} ms", f"{livez_ms:.1f} ms",
+                 livez_ms <= GOAL_LIVEZ_MS)
     return rows
 
 

@@ -160,7 +160,9 @@ test('examples', find_program('test-examples'), suite: 'cluster', timeout: 200, 
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 test('certificates', find_program('test-certificates'), suite: 'cluster', timeout: 200, args: [hamok_server])
 if microhttpd.found()
-  test('http', find_program('test-http'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
+  test('http_port', find_program('test-http'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
+  test('http_timeouts', find_program('test-http'), suite: ['cluster', 'once', 'full'], timeout: 200,
+    args: [hamok_server, '--timeouts'])
   test('metrics', find_program('test-metrics'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
   test('prometheus', find_program('test-prometheus'), suite: ['cluster', 'once', 'long'], timeout: 400,
     args: [hamok_server])

@@ -41,6 +41,7 @@ void charts_add_point(struct charts *charts, const struct observation *now) {
                                        &charts->commands, elapsed_ms);
     point[CHART_WRITES] =
         per_second(info_values_number(info, "raft_commands_applied"), &charts->writes, elapsed_ms);
+    if (info_values_number(info, "loading") != 0) point[CHART_WRITES] = 0; /* replayed ones */
     add_latencies(charts, now->server, point);
     point[CHART_MEMORY_BYTES] = info_values_number(info, "used_memory");
     point[CHART_RSS_BYTES] = info_values_number(info, "used_memory_rss");

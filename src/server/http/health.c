@@ -35,6 +35,21 @@ static const struct {
       "Point its clients at the remaining members, then stop it.", "operate/membership.md"}},
 };
 
+/* The source's error text is not shown, because it may quote keys. */
+static const struct health source_cases[] = {
+    [HEALTH_SOURCE_UP] = {"ok", "Healthy: the cluster is a read-only replica of a Redis source.",
+                          "", ""},
+    [HEALTH_SOURCE_LOADING] =
+        {"starting", "The cluster is loading the data of its Redis source.",
+         "No action is needed. Clients receive -LOADING until it has finished.", ""},
+    [HEALTH_SOURCE_DOWN] = {"warning", "The link to the Redis source is down.",
+                            "Read source_error in INFO replication. The cluster keeps retrying.",
+                            "start/migrate-without-downtime.md"},
+    [HEALTH_SOURCE_STOPPED] = {"critical", "Replication from the Redis source has stopped.",
+                               "Read source_error in INFO replication for the cause.",
+                               "start/migrate-without-downtime.md"},
+};
+
 /* "Node 2 is", "Nodes 2 and 3 are", "Nodes 2, 3 and 5 are" */
 static void append_subject(struct buffer *out, uint32_t nodes) {
     bool is_one = __builtin_popcount(nodes) == 1;
@@ -113,6 +128,7 @@ static struct health assess_resources(const struct health_facts *facts) {
         return (struct health){
             "warning", "This node's TLS certificate has expired or expires within 14 days.",
             "Replace the certificate file. The node reloads it automatically.", "operate/tls.md"};
+    if (facts->source != HEALTH_SOURCE_NONE) return source_cases[facts->source];
     return describe_healthy(facts);
 }
 
@@ -153,6 +169,8 @@ struct health health_assess(const struct health_facts *facts) {
         return (struct health){
             "critical", "This node has reached maxmemory and refuses writes that add data.",
             "Delete keys, raise maxmemory, or choose an eviction policy.", "reference/memory.md"};
+    if (facts->source == HEALTH_SOURCE_STOPPED || facts->source == HEALTH_SOURCE_LOADING)
+        return source_cases[facts->source];
     if (facts->is_learner)
         return (struct health){"starting", "This node is a learner and is catching up.",
                                "No action is needed. It becomes a voter automatically.",

@@ -3,12 +3,22 @@
 
 #include "base/buffer.h"
 
+/* The link to a Redis that the cluster replicates from. */
+enum health_source {
+    HEALTH_SOURCE_NONE,
+    HEALTH_SOURCE_UP,
+    HEALTH_SOURCE_LOADING,
+    HEALTH_SOURCE_DOWN,
+    HEALTH_SOURCE_STOPPED,
+};
+
 /* Sets of nodes are bits 1 << id. */
 struct health_facts {
     const char *state; /* INFO's raft_state */
     bool is_stopping, has_leader, is_ready, is_learner;
     uint32_t voters, voters_available; /* available: reachable, and serving if there is a leader */
     uint32_t unreachable, not_serving, lagging;
+    enum health_source source;
     bool refuses_writes; /* for lack of disk space */
     bool is_disk_low, is_out_of_memory, has_failed_save, has_expiring_certificate;
 };

@@ -12,6 +12,7 @@
 #include "src/server/monitor/info.h"
 
 enum { TICK_US = 100 * 1000, REPORT_INTERVAL_US = 1000 * 1000, BACKLOG = 128 };
+enum { METRICS_USUAL_BYTES = 40 * 1024 }; /* saves growing the buffer step by step */
 
 struct http {
     struct server *server;
@@ -104,6 +105,7 @@ static void publish(struct http *http) {
     report->readiness = now->readiness;
     report->is_leader = status_is_leader(http->server);
     report->charts = http->charts;
+    buffer_reserve(&report->metrics, METRICS_USUAL_BYTES);
     metrics_write(now, &report->metrics);
     status_json_write(now, &http->charts, &report->status);
     report_destroy(atomic_exchange(&http->mailbox, report));

@@ -24,12 +24,13 @@ static uint64_t distance(uint64_t ahead, uint64_t behind) {
     return ahead > behind ? ahead - behind : 0;
 }
 
-/* The leader knows each follower's position. A follower compares applied indexes as of the arrival
- * of a profile: another follower's with its own, and its own with the leader's. */
+/* Without the exact position, it compares applied indexes as of the arrival of a profile: another
+ * follower's with this node's, and this node's with the leader's. */
 static void add_lag(const struct server *server, const struct member_status *leader,
                     struct member_status *status) {
     const struct node_figures *figures = &status->figures;
-    if (figures->is_leader || figures->is_followed) {
+    status->has_exact_lag = figures->is_followed && figures->match_index != 0;
+    if (figures->is_leader || status->has_exact_lag) {
         status->has_lag = true;
         status->lag_entries = figures->lag_entries;
     } else if (figures->is_self) {
@@ -58,7 +59,8 @@ void member_statuses_gather(const struct server *server, struct member_statuses 
                                          .http_port = profile.http_port,
                                          .applied_index = profile.applied_index};
         snprintf(status->version, sizeof(status->version), "%s", profile.version);
-        if (has_profile && (!profile.serves || profile.is_stopping))
+        bool is_leaderless = figures[i].is_self && !replica_serves(server->replica);
+        if (is_leaderless || (has_profile && (!profile.serves || profile.is_stopping)))
             status->condition = MEMBER_NOT_SERVING;
         add_reachability(server, has_profile, status);
         if (figures[i].is_leader) leader = status;

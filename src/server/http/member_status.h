@@ -5,7 +5,8 @@
 
 enum member_condition {
     MEMBER_UP,
-    MEMBER_NOT_SERVING, /* reachable, but loading, stopping or without a leader */
+    MEMBER_NOT_SERVING, /* reachable, but loading, halted or stopping; this node also without a
+                           leader */
     MEMBER_UNREACHABLE,
 };
 
@@ -15,6 +16,7 @@ struct member_status {
     char version[32];   /* empty: unknown */
     uint16_t http_port; /* 0: none, or unknown */
     bool has_lag;
+    bool has_exact_lag; /* this node leads and has found the member's position in the log */
     uint64_t lag_entries;
     uint64_t applied_index; /* as it last reported; 0: unknown */
     uint64_t silent_ms;     /* since its last packet; 0: this node, or there has been none */

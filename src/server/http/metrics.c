@@ -139,11 +139,26 @@ static void write_databases(const struct metric *metric, const struct observatio
     }
 }
 
+/* Several replicas can announce the same address, but a series may have only one sample. */
+static bool repeats_replica(const struct metric *metric, const struct info_values *info,
+                            size_t at) {
+    struct bytes line = info->at[at].value;
+    struct info_value replica;
+    while (at-- > 0 && is_in_family(metric, &info->at[at], &replica)) {
+        struct bytes other = info->at[at].value;
+        if (bytes_equal(info_value_part(line, "ip"), info_value_part(other, "ip")) &&
+            bytes_equal(info_value_part(line, "port"), info_value_part(other, "port")))
+            return true;
+    }
+    return false;
+}
+
 static void write_replicas(const struct metric *metric, const struct observation *now,
                            struct buffer *out) {
     struct info_value replica;
     for (size_t i = 0; i < now->info.count; i++) {
         if (!is_in_family(metric, &now->info.at[i], &replica)) continue;
+        if (repeats_replica(metric, &now->info, i)) continue;
         struct bytes line = now->info.at[i].value;
         struct sample sample = begin_sample(metric, "", out);
         add_label(&sample, "slave_ip", info_value_part(line, "ip"));
@@ -201,10 +216,11 @@ static void write_build(const struct metric *metric, const struct observation *n
     end_with_integer(&sample, 1);
 }
 
+/* Only for fields whose values come from a fixed list. */
 static void write_state(const struct metric *metric, const struct observation *now,
                         struct buffer *out) {
     struct sample sample = begin_sample(metric, "", out);
-    add_label(&sample, "state", info_values_text(&now->info, "raft_state"));
+    add_label(&sample, "state", info_values_text(&now->info, metric->field));
     end_with_integer(&sample, 1);
 }
 
@@ -411,10 +427,20 @@ static const struct metric metrics[] = {
     GAUGE("redis_master_link_up", "On a node with the role slave, 1 if its master is reachable.",
           FIELD("master_link_status"), .equals = "up"),
     GAUGE("redis_master_repl_offset", "The replication offset.", FIELD("master_repl_offset")),
+    GAUGE("redis_master_sync_in_progress", "On a node with the role slave, 1 during a full sync.",
+          FIELD("master_sync_in_progress")),
+    GAUGE("redis_master_last_io_seconds_ago", "Time since the last data from a Redis source.",
+          FIELD("master_last_io_seconds_ago")),
+    GAUGE("redis_replica_resyncs_full", "Full syncs served to Redis replicas.", FIELD("sync_full")),
+    GAUGE("redis_replica_partial_resync_accepted", "Partial resyncs served.", FIELD("sync_partial_ok")),
+    GAUGE("redis_replica_partial_resync_denied", "Partial resyncs refused.", FIELD("sync_partial_err")),
+    GAUGE("redis_repl_backlog_is_active", "1 while there is a replication backlog.", FIELD("repl_backlog_active")),
+    GAUGE("redis_repl_backlog_history_bytes", "Data in the replication backlog.", FIELD("repl_backlog_histlen")),
+    COUNTER("redis_net_repl_output_bytes_total", "Bytes sent to Redis replicas.", FIELD("total_net_repl_output_bytes")),
 
     GAUGE("hamok_build_info", "Always 1, with the labels version and commit.", write_build),
     GAUGE("hamok_node_id", "This node's ID, which other nodes use in the label peer.", FIELD("raft_node_id")),
-    GAUGE("hamok_state", "Always 1, with INFO's raft_state in the label state.", write_state),
+    GAUGE("hamok_state", "Always 1, with INFO's raft_state in the label state.", write_state, .field = "raft_state"),
     GAUGE("hamok_ready", "1 if the checks of /readyz pass.", write_ready),
     GAUGE("hamok_has_leader", "1 if this node knows a leader.", write_has_leader),
     GAUGE("hamok_is_leader", "1 if this node is the leader.", FIELD("raft_role"), .equals = "leader"),
@@ -428,7 +454,7 @@ static const struct metric metrics[] = {
           FAMILY(write_followers, "raft_node", "lag_ms"), .divisor = 1e3),
     GAUGE("hamok_peer_lag_entries", "On the leader, the number of entries that a follower (peer) lacks.",
           FAMILY(write_followers, "raft_node", "lag_entries")),
-    HISTOGRAM("hamok_peer_round_trip_time_seconds", "Heartbeat round trips to a follower (peer), sampled while leading.",
+    HISTOGRAM("hamok_peer_round_trip_time_seconds", "Sampled heartbeat round trips to a follower (peer).",
               write_round_trips),
 
     GAUGE("hamok_commit_index", "The last log entry known to be committed.", FIELD("raft_commit_index")),
@@ -458,6 +484,13 @@ static const struct metric metrics[] = {
           write_disk_full),
     COUNTER("hamok_lapses_total", "Losses of synced entries on this node or its followers.", FIELD("raft_lapses")),
     COUNTER("hamok_repairs_total", "Repairs of this node's disk by re-replication.", FIELD("raft_repairs")),
+    GAUGE("hamok_restorable_since_seconds", "With raft-history, the earliest Unix time that can be restored.",
+          FIELD("raft_history_since"), .omits_zero = true),
+    GAUGE("hamok_history_bytes", "The size of the files kept only for raft-history.", FIELD("raft_history_bytes")),
+    GAUGE("hamok_history_gaps", "Periods within the history that cannot be restored.", FIELD("raft_history_gaps")),
+    GAUGE("hamok_source_state", "Always 1, with INFO's source_state in the label state.", write_state,
+          .field = "source_state"),
+    GAUGE("hamok_source_lag_bytes", "How far the cluster is behind its Redis source.", FIELD("source_lag_bytes")),
     GAUGE("hamok_certificate_expiry_timestamp_seconds", "Unix time at which tls-cert-file expires, if it is set.",
           FIELD("tls_certificate_expires"), .omits_zero = true),
 };

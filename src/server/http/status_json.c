@@ -1,11 +1,13 @@
 /* status_json.c: see status_json.h. Hosts are the only text that comes from users. Error texts such
- * as RAFT STATUS's `trouble` are left out, because they may quote keys and paths. */
+ * as INFO's source_error are left out, because they may quote keys and paths. */
 #include "src/server/http/status_json.h"
 
 #include "src/server/cluster/status.h"
 #include "src/server/http/health.h"
 #include "src/server/http/quoted.h"
 #include "src/server/monitor/elections.h"
+#include "src/server/psync/psync.h"
+#include "storages/structures/source_state.h"
 
 enum {
     LAGGING_SECONDS = 10,
@@ -42,7 +44,7 @@ static void put_text(struct buffer *out, const char *name, const char *value) {
 /* --- health ---------------------------------------------------------------------------------- */
 
 static bool is_lagging(const struct member_status *member, const struct charts *charts) {
-    if (member->figures.is_followed) return member->figures.lag_ms / 1000 >= LAGGING_SECONDS;
+    if (member->has_exact_lag) return member->figures.lag_ms / 1000 >= LAGGING_SECONDS;
     return member->applied_index != 0 &&
            member->applied_index < charts_value(charts, CHART_APPLIED_INDEX, LAGGING_SECONDS);
 }
@@ -72,6 +74,13 @@ static void add_member_facts(const struct observation *now, const struct charts 
     }
 }
 
+static enum health_source source_health(const struct source_state *source) {
+    if (!source_is_followed(source) || source_is_changing_roles(source)) return HEALTH_SOURCE_NONE;
+    if (source->phase == SOURCE_STOPPED) return HEALTH_SOURCE_STOPPED;
+    if (source->phase == SOURCE_LOADING && source->is_linked) return HEALTH_SOURCE_LOADING;
+    return source_link_is_up(source) ? HEALTH_SOURCE_UP : HEALTH_SOURCE_DOWN;
+}
+
 static void put_health(const struct observation *now, const struct charts *charts,
                        struct buffer *out) {
     const struct server *server = now->server;
@@ -82,6 +91,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .has_leader = has_reachable_leader(&now->members),
         .is_ready = now->readiness.is_ready,
         .voters = now->members.voters,
+        .source = source_health(storages_source(replica_storages(server->replica))),
         .refuses_writes = server->write_refusal != NULL,
         .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
         .is_out_of_memory = server->over_memory,
@@ -124,6 +134,7 @@ static void put_node(const struct observation *now, struct buffer *out) {
         {"loading_total_bytes", "loading_total_bytes"},
         {"saves", "rdb_saves"},
         {"last_save_time", "rdb_last_save_time"},
+        {"restorable_since", "raft_history_since"},
     };
     const struct server *server = now->server;
     put_raw(out, "node", "{");
@@ -134,10 +145,22 @@ static void put_node(const struct observation *now, struct buffer *out) {
     put_number(out, "time_ms", wall_clock_ms());
     put_number(out, "uptime_ms", (clock_us() - server->started_us) / 1000);
     put_number(out, "keys", count_keys(server));
+    put_number(out, "redis_replicas", psync_replica_count(server));
     put_number(out, "disk_free_bytes", now->volume.free_bytes);
     put_number(out, "disk_size_bytes", now->volume.size_bytes);
     for (size_t i = 0; i < COUNT_OF(info_numbers); i++)
         put_number(out, info_numbers[i][0], info_values_number(&now->info, info_numbers[i][1]));
+    buffer_append_byte(out, '}');
+}
+
+static void put_source(const struct source_state *source, struct buffer *out) {
+    if (!source_is_followed(source)) return;
+    put_raw(out, "source", "{");
+    put_text(out, "host", source->host);
+    put_number(out, "port", source->port);
+    put_text(out, "state", source_phase_name(source->phase));
+    put_flag(out, "link_up", source_link_is_up(source));
+    put_number(out, "lag_bytes", source_lag_bytes(source));
     buffer_append_byte(out, '}');
 }
 
@@ -164,7 +187,7 @@ static void put_member(const struct member_status *member, const struct charts *
     if (member->version[0] != '\0') put_text(out, "version", member->version);
     if (member->http_port != 0) put_number(out, "http_port", member->http_port);
     if (member->has_lag) put_number(out, "lag_entries", member->lag_entries);
-    if (figures->is_followed) put_number(out, "lag_ms", figures->lag_ms);
+    if (member->has_exact_lag) put_number(out, "lag_ms", figures->lag_ms);
     if (figures->round_trip_us != 0) put_number(out, "round_trip_us", figures->round_trip_us);
     if (member->silent_ms != 0) put_number(out, "silent_ms", member->silent_ms);
     buffer_append_byte(out, '}');
@@ -185,6 +208,7 @@ void status_json_write(const struct observation *now, const struct charts *chart
                        struct buffer *out) {
     put_health(now, charts, out);
     put_node(now, out);
+    put_source(storages_source(replica_storages(now->server->replica)), out);
     put_raw(out, "members", "[");
     for (uint32_t i = 0; i < now->members.count; i++)
         put_member(&now->members.at[i], charts, out);

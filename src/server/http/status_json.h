@@ -3,7 +3,7 @@
 
 #include "src/server/http/charts.h"
 
-/* Appends the members `health`, `node`, `members` and `elections` of a JSON object, without its
- * braces. */
+/* Appends the members `health`, `node`, `source`, `members` and `elections` of a JSON object,
+ * without its braces. */
 void status_json_write(const struct observation *now, const struct charts *charts,
                        struct buffer *out);

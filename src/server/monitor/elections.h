@@ -8,7 +8,7 @@ enum { ELECTIONS_MAX = 8, ELECTION_CAUSE_SIZE = 128 };
 struct election {
     uint64_t wall_ms, term;
     uint32_t leader;
-    uint64_t leaderless_ms;          /* how long this node knew no leader before */
+    uint64_t leaderless_ms; /* from giving up on the previous leader until it knew this one */
     char cause[ELECTION_CAUSE_SIZE]; /* why it lost the previous one; empty: there was none */
 };
 

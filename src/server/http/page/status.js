@@ -37,12 +37,13 @@ function scaled(value, base, units) {
 }
 const count = (value) => scaled(value, 1000, ["", "k", "M", "G"]);
 const bytes = (value) => scaled(value, 1024, [" B", " KiB", " MiB", " GiB", " TiB"]);
-const micros = (value) => (value === 0 ? "0" : scaled(value, 1000, [" µs", " ms", " s"]));
+const micros = (value) => scaled(value, 1000, [" µs", " ms", " s"]);
 const integer = (value) => value.toLocaleString("en-US");
 const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 function duration(ms) {
-  const seconds = Math.max(0, Math.floor(ms / 1000)), minutes = Math.floor(seconds / 60), hours = Math.floor(minutes / 60);
+  const seconds = Math.max(0, Math.floor(ms / 1000));
+  const minutes = Math.floor(seconds / 60), hours = Math.floor(minutes / 60);
   if (seconds < 60) return `${seconds} s`;
   if (minutes < 60) return `${minutes} min`;
   return hours < 48 ? `${hours} h ${minutes % 60} min` : `${Math.floor(hours / 24)} days`;
@@ -71,7 +72,7 @@ function renderHealth({ level, summary, advice, manual }, label = LEVELS[level])
 }
 
 function renderProgress(node) {
-  byId("progress").hidden = node.state !== "loading" || node.loading_total_bytes === 0;
+  byId("progress").hidden = node.loading_total_bytes === 0;
   if (byId("progress").hidden) return;
   const percent = Math.min(100, Math.floor((100 * node.loaded_bytes) / node.loading_total_bytes));
   const bar = html("div", {});
@@ -104,7 +105,8 @@ function renderFigures(node) {
     ["Keys", node.keys < 1e6 ? integer(node.keys) : count(node.keys)],
     ["Clients", integer(node.clients)],
     ["Term", integer(node.term)],
-    ["Commit index", node.commit_index < 1e7 ? integer(node.commit_index) : count(node.commit_index)],
+    node.restorable_since ? ["History", duration(node.time_ms - 1000 * node.restorable_since)]
+      : ["Commit index", node.commit_index < 1e7 ? integer(node.commit_index) : count(node.commit_index)],
     ["Last save", node.saves ? `${duration(node.time_ms - 1000 * node.last_save_time)} ago` : NONE],
     ["Uptime", duration(node.uptime_ms)],
   ];
@@ -118,8 +120,8 @@ function memberRow(member, node) {
   const isSelf = member.id === node.id, isDown = member.condition === "unreachable";
   const hasPage = !isSelf && !isDown && member.http_port && /^[\w.:-]+$/.test(member.host);
   const name = html("b", {}, `Node ${member.id}`);
-  const cell = (label, text) =>
-    html("td", { class: text ? "number" : "number muted unknown", "data-label": label }, text || NONE);
+  const cell = (label, text) => html("td",
+    { class: `number ${label.toLowerCase()} ${text ? "" : "muted unknown"}`, "data-label": label }, text || NONE);
   let lag = "";
   if (member.role !== "leader" && member.lag_entries !== undefined) {
     lag = `${integer(member.lag_entries)} ${member.lag_entries === 1 ? "entry" : "entries"}`;
@@ -127,27 +129,46 @@ function memberRow(member, node) {
   }
   return html("tr", {},
     html("td", {}, hasPage ? html("a", { href: `http://${withPort(member.host, member.http_port)}/` }, name) : name,
-      html("code", {}, withPort(member.host, member.port)), isSelf ? html("small", { class: "tag" }, "this node") : null),
+      html("code", {}, withPort(member.host, member.port)),
+      isSelf ? html("small", { class: "tag" }, "this node") : null),
     html("td", {}, html("span", { class: `pill ${tone}` }, condition),
       isDown && member.silent_ms ? html("small", {}, `for ${duration(member.silent_ms)}`) : null),
-    html("td", { class: member.role }, capitalized(member.role)),
+    html("td", { class: member.role }, isDown && member.role === "follower" ? "Voter" : capitalized(member.role)),
     cell("Lag", lag),
     cell("RTT", member.round_trip_us && !isDown ? micros(member.round_trip_us) : ""),
     cell("Version", member.version));
 }
 
 function renderMembers({ node, members }) {
-  const empty = html("tr", {}, html("td", { class: "muted", colspan: 6 }, "This node is not a member of a cluster yet."));
+  const empty = html("tr", {}, html("td", { class: "muted", colspan: 6 }, "This node is not a member yet."));
+  byId("members").parentNode.className = node.role === "leader" ? "" : "follower"; // only the leader has round trips
   patch(byId("members"), members.length ? members.map((member) => memberRow(member, node)) : [empty]);
 }
+
+function renderRedisLinks({ node, source }) {
+  const rows = [];
+  if (source) {
+    const tone = source.link_up ? "ok" : { stopped: "critical", loading: "starting" }[source.state] ?? "warning";
+    const state = source.state === "streaming" && !source.link_up ? "reconnecting" : source.state;
+    rows.push(html("li", {}, html("span", {}, "Source"), html("code", {}, withPort(source.host, source.port)),
+      html("span", { class: `pill ${tone}` }, capitalized(state)),
+      html("span", { class: "muted" }, source.link_up ? `${bytes(source.lag_bytes)} behind` : "")));
+  }
+  if (node.redis_replicas)
+    rows.push(html("li", {}, html("span", {}, `Redis replicas connected to this node: ${node.redis_replicas}`)));
+  byId("redis").hidden = rows.length === 0;
+  patch(byId("links"), rows);
+}
+
+const describeCause = (cause) => capitalized(cause.replace(/^it /, "this node ").replace(/^its /, "this node's "));
 
 function renderElections({ node, elections }) {
   const rows = elections.map((election) => html("li", {},
     html("time", { class: "muted", title: new Date(election.time_ms).toLocaleString() },
       `${duration(node.time_ms - election.time_ms)} ago`),
     html("span", {}, `Node ${election.leader} elected in term ${election.term}`),
-    html("span", { class: "muted" }, capitalized(election.cause || "first leader seen after start-up")),
-    html("span", { class: "muted" }, election.leaderless_ms ? `${micros(1000 * election.leaderless_ms)} without a leader` : "")));
+    html("span", { class: "muted" }, describeCause(election.cause || "first leader seen after start-up")),
+    html("span", { class: "muted" }, election.leaderless_ms ? `took ${micros(1000 * election.leaderless_ms)}` : "")));
   patch(byId("elections"), rows.length ? rows : [html("li", {}, html("span", { class: "muted" }, "None yet."))]);
 }
 
@@ -160,7 +181,7 @@ const CHARTS = [
     series: [["commands_per_second", "Commands on this node"], ["writes_per_second", "Cluster writes"]],
   },
   {
-    title: "Latency", format: micros, hasGaps: true, note: () => "on this node",
+    title: "Latency", format: micros, isLogarithmic: true, note: () => "on this node · log scale",
     series: [["write_p99_us", "Write p99"], ["write_p50_us", "Write p50"], ["fsync_p99_us", "Fsync p99"]],
   },
   {
@@ -171,30 +192,46 @@ const CHARTS = [
   },
   {
     title: "Disk", format: bytes, isBinary: true,
-    note: (node) => (node.disk_size_bytes ? `${bytes(node.disk_free_bytes)} free of ${bytes(node.disk_size_bytes)}` : ""),
+    note: (node) => (node.disk_size_bytes ? `${bytes(node.disk_free_bytes)} free of ${bytes(node.disk_size_bytes)}`
+      : ""),
     series: [["log_bytes", "Raft log"], ["snapshot_bytes", "Snapshot"]],
   },
 ];
 
-// The smallest round number at or above `highest` whose half is round too.
-function axisTop(highest, isBinary) {
-  const unit = isBinary ? 1024 ** Math.floor(Math.log2(Math.max(highest, 1024)) / 10) : 1;
+// An axis has three labels from the top down, and maps a value to a height from 0 to 1.
+function linearAxis(chart, values) {
+  const highest = Math.max(...values);
+  const unit = chart.isBinary ? 1024 ** Math.floor(Math.log2(Math.max(highest, 1024)) / 10) : 1;
   const value = Math.max(highest / unit, 2), power = 10 ** Math.floor(Math.log10(value));
-  const top = [1, 2, 3, 4, 6, 8, 10].map((step) => step * power).find((step) => step >= value);
-  return unit * (isBinary && top >= 1000 ? 1024 : top);
+  const round = [1, 2, 3, 4, 6, 8, 10].map((step) => step * power).find((step) => step >= value);
+  const top = unit * (chart.isBinary && round >= 1000 ? 1024 : round);
+  return { labels: [top, top / 2, 0], height: (y) => y / top };
 }
 
-function seriesPaths(chart, values, xs, top, index) {
+// Spans an even number of decades, so that the middle label is round too. Zeros are not drawn.
+function logarithmicAxis(values) {
+  const exponents = values.filter((value) => value > 0).map(Math.log10);
+  if (exponents.length === 0) exponents.push(3.5);
+  const top = Math.ceil(Math.max(...exponents));
+  const decades = 2 * Math.max(1, Math.ceil((top - Math.min(...exponents)) / 2)), bottom = Math.max(0, top - decades);
+  return {
+    labels: [bottom + decades, bottom + decades / 2, bottom].map((exponent) => 10 ** exponent),
+    height: (y) => (Math.log10(y) - bottom) / decades,
+  };
+}
+
+function seriesPaths(chart, values, xs, axis, index) {
   const runs = [[]];
   values.forEach((value, i) => {
-    if (chart.hasGaps && value === 0) runs.push([]);
-    else runs.at(-1).push([xs[i].toFixed(1), (HEIGHT * (1 - value / top)).toFixed(1)]);
+    if (chart.isLogarithmic && value === 0) runs.push([]);
+    else runs.at(-1).push([xs[i].toFixed(1), (HEIGHT * (1 - axis.height(value))).toFixed(1)]);
   });
-  const drawn = runs.filter((run) => run.length);
-  const area = drawn.map((run) => `M${run[0][0]},${HEIGHT}L${run.join("L")}V${HEIGHT}Z`).join("");
+  const lines = runs.filter((run) => run.length > 1), dots = runs.filter((run) => run.length === 1);
+  const area = lines.map((run) => `M${run[0][0]},${HEIGHT}L${run.join("L")}V${HEIGHT}Z`).join("");
   return svg("g", { class: `series${index}` },
-    index === 0 ? svg("path", { class: "area", d: area }) : null,
-    svg("path", { class: "curve", d: drawn.map((run) => `M${run.join("L")}h0`).join("") }));
+    index === 0 && !chart.isLogarithmic ? svg("path", { class: "area", d: area }) : null,
+    svg("path", { class: "curve", d: lines.map((run) => `M${run.join("L")}`).join("") }),
+    svg("path", { class: "dot", d: dots.map(([point]) => `M${point}h0`).join("") }));
 }
 
 let pointer = null; // its position within a plot, from 0 to 1; all charts follow it
@@ -204,7 +241,8 @@ function chartCard(chart, { node, charts }) {
   const span = Math.max(30000, end - times[0]);
   const xs = times.map((time) => WIDTH * (1 - (end - time) / span));
   const shown = pointer === null ? times.length - 1 : Math.max(0, xs.findLastIndex((x) => x <= pointer * WIDTH));
-  const top = axisTop(Math.max(...chart.series.flatMap(([key]) => charts[key])), chart.isBinary);
+  const values = chart.series.flatMap(([key]) => charts[key]);
+  const axis = chart.isLogarithmic ? logarithmicAxis(values) : linearAxis(chart, values);
   const labels = (name, texts) => html("div", { class: name }, ...texts.map((text) => html("span", {}, text)));
   const ago = (ms) => (ms < 120000 ? `${Math.round(ms / 1000)} s ago` : `${Number((ms / 60000).toFixed(1))} min ago`);
   const clock = new Date(node.time_ms - node.uptime_ms + times[shown]).toLocaleTimeString();
@@ -213,13 +251,13 @@ function chartCard(chart, { node, charts }) {
     html("div", { class: "legend" }, ...chart.series.map(([key, name], i) => {
       const value = charts[key][shown];
       return html("div", { class: `series${i}` }, html("small", {}, name),
-        html("b", {}, chart.hasGaps && value === 0 ? NONE : chart.format(value)));
+        html("b", {}, chart.isLogarithmic && value === 0 ? NONE : chart.format(value)));
     })),
     html("div", { class: "plot", "aria-hidden": true },
-      labels("scale", [chart.format(top), chart.format(top / 2), "0"]),
+      labels("scale", axis.labels.map((value) => (value === 0 ? "0" : chart.format(value)))),
       svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none" },
         svg("path", { class: "grid", d: [0, HEIGHT / 2, HEIGHT].map((y) => `M0,${y}H${WIDTH}`).join("") }),
-        ...chart.series.map(([key], i) => seriesPaths(chart, charts[key], xs, top, i)).reverse(),
+        ...chart.series.map(([key], i) => seriesPaths(chart, charts[key], xs, axis, i)).reverse(),
         pointer === null ? null : svg("path", { class: "cursor", d: `M${xs[shown]},0V${HEIGHT}` }))),
     labels("times", [ago(span), ago(span / 2), "now"]));
 }
@@ -248,7 +286,9 @@ function renderFreshness(tone, text) {
 
 function render(status) {
   const { node } = status;
-  patch(byId("identity"), [node.id ? `Node ${node.id} · ${node.role} · ${node.version}` : node.version]);
+  const role = node.state === "up" ? node.role : node.state.replace("founding", "bootstrapping");
+  patch(byId("identity"), [`${node.id ? `Node ${node.id}` : "New node"} · ${role}`,
+    html("span", {}, ` · ${node.version}`)]);
   if (status.stalled_ms < STALL_MS) {
     renderFreshness("ok", "Live");
     renderHealth(status.health);
@@ -263,13 +303,14 @@ function render(status) {
   renderTopology(status);
   renderFigures(node);
   renderMembers(status);
+  renderRedisLinks(status);
   renderCharts();
   renderElections(status);
   byId("details").hidden = false;
 }
 
 function renderOffline() {
-  renderFreshness("critical", latest ? `Last update ${duration(Date.now() - receivedAt)} ago` : "No data");
+  renderFreshness("critical", latest ? `${duration(Date.now() - receivedAt)} old` : "No data");
   byId("progress").hidden = true;
   renderHealth({
     level: "critical", summary: "This node is not responding.",

@@ -44,8 +44,8 @@ static void end_transfer(struct psync_link *link) {
     link->transfer = NULL;
 }
 
+/* This may run inside a command, so the link's own session stays until the client is closed. */
 static void begin_ending(struct psync_link *link) {
-    own_command_cancel(server_of(link), &link->command);
     end_transfer(link);
     backlog_cursor_close(link->cursor);
     link->cursor = NULL;
@@ -65,6 +65,7 @@ static void on_client_closed(struct client *client) {
         *at = link->next;
     }
     begin_ending(link);
+    own_command_cancel(client->server, &link->command);
     buffer_clear(&link->queued);
     memory_release(link);
 }

@@ -179,8 +179,18 @@ static void lines_of_arguments(int count, char *const *arguments, struct buffer 
     }
 }
 
+/* Directives from the environment, which every other source overrides. A container image uses them
+ * to change defaults without taking the place of the user's configuration file. */
+static bool read_defaults(struct config *config, const struct config_validator *validator,
+                          struct buffer *error) {
+    struct place place = {.name = "HAMOK_DEFAULTS", .depth = 1};
+    const char *text = getenv(place.name);
+    return text == NULL || read_text(config, validator, bytes_of_text(text), &place, error);
+}
+
 bool config_load(struct config *config, const struct config_validator *validator, int count,
                  char *const *arguments, struct buffer *path, struct buffer *error) {
+    if (!read_defaults(config, validator, error)) return false;
     bool has_file = count > 0 && arguments[0][0] != '-';
     bool from_input = false;
     if (has_file) {

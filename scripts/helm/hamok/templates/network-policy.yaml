@@ -1,0 +1,30 @@
+{{- if .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "hamok.name" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "hamok.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "hamok.serverSelector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {{- include "hamok.serverSelector" . | nindent 14 }}
+      ports: [{port: 6379}, {port: 16379}]
+    - from:
+        - podSelector:
+            matchLabels: {{- include "hamok.backupSelector" . | nindent 14 }}
+      ports: [{port: 6379}]
+    {{- /* A rule with an empty "from" would admit every source, so an empty list must produce no rule. */}}
+    {{- with .Values.networkPolicy.clients }}
+    - from: {{- toYaml . | nindent 8 }}
+      ports: [{port: 6379}{{ if $.Values.sentinel.enabled }}, {port: 26379}{{ end }}]
+    {{- end }}
+    {{- with .Values.networkPolicy.monitoring }}
+    - from: {{- toYaml . | nindent 8 }}
+      ports: [{port: 9121}]
+    {{- end }}
+{{- end }}

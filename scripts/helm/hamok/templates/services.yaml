@@ -1,0 +1,38 @@
+# For clients: all nodes that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "hamok.name" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "hamok.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  selector: {{- include "hamok.serverSelector" . | nindent 4 }}
+  ports:
+    - {name: redis, port: 6379, targetPort: redis}
+    {{- if .Values.sentinel.enabled }}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
+    {{- end }}
+---
+# A DNS name for each node. The names must resolve before the nodes are ready, because readiness needs a quorum.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "hamok.name" . }}-headless
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "hamok.labels" . | nindent 4 }}
+    app.kubernetes.io/component: headless
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "hamok.serverSelector" . | nindent 4 }}
+  ports:
+    - {name: redis, port: 6379, targetPort: redis}
+    - {name: peer, port: 16379, targetPort: peer}
+    - {name: http, port: 9121, targetPort: http}
+    {{- if .Values.sentinel.enabled }}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
+    {{- end }}

@@ -1,0 +1,105 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "hamok.name" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "hamok.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ include "hamok.name" . }}-headless
+  # No pod becomes ready before a majority runs. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "hamok.serverSelector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- merge (include "hamok.serverSelector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      annotations: {{- merge (dict "checksum/config" (include "hamok.conf" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
+    spec:
+      {{- include "hamok.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add 30 .Values.shutdownDelaySeconds }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ . | quote }}
+      {{- end }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      affinity:
+        {{- if .Values.affinity }}
+        {{- toYaml .Values.affinity | nindent 8 }}
+        {{- else if eq .Values.podAntiAffinity "required" }}
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "hamok.serverSelector" . | nindent 18 }}
+        {{- else }}
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "hamok.serverSelector" . | nindent 20 }}
+        {{- end }}
+      containers:
+        - name: hamok
+          {{- include "hamok.container" . | nindent 10 }}
+          {{- if .Values.maintenance }}
+          args: {{ include "hamok.idle" . }}
+          {{- else }}
+          args: ["/etc/hamok/hamok.conf", "--announce", "$(POD_NAME).{{ include "hamok.domain" . }}:6379"]
+          # The probes use HTTP, which does not depend on the password or on TLS. A node without a quorum is live.
+          startupProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 1
+            timeoutSeconds: 3
+            failureThreshold: 600
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 3
+          {{- with int .Values.shutdownDelaySeconds }}
+          lifecycle:
+            preStop:
+              exec:
+                command: ["sleep", "{{ . }}"]
+          {{- end }}
+          {{- end }}
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 3
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: peer, containerPort: 16379}
+            - {name: http, containerPort: 9121}
+            {{- if .Values.sentinel.enabled }}
+            - {name: sentinel, containerPort: 26379}
+            {{- end }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: config, mountPath: /etc/hamok, readOnly: true}
+      volumes:
+        - {{ include "hamok.configVolume" (list . true) | indent 10 | trim }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.persistence.size | quote }}

@@ -1,0 +1,143 @@
+# The manual's pages are docs/start/kubernetes.md and docs/operate/kubernetes.md.
+
+# The number of nodes: 1, 3 or 5. Before you lower it, remove the members with RAFT REMOVE.
+replicas: 3
+
+image:
+  # Required. No Hamok image is published: build one and push it to your registry.
+  repository: ""
+  # Default: the chart's appVersion.
+  tag: ""
+  # If set, it is used instead of the tag.
+  digest: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The name of the StatefulSet and the client Service. Default: the release name, followed by "-hamok" unless it
+# contains that word. It is part of the members' addresses, like clusterDomain, so neither can change later.
+fullnameOverride: ""
+clusterDomain: cluster.local
+
+auth:
+  # Whether clients need a password. The nodes always authenticate each other. On a running cluster,
+  # change the password with CONFIG SET requirepass too when you change this value.
+  enabled: true
+  # Default: a random password, which is kept over upgrades.
+  password: ""
+  # A Secret with the keys "password" and "raft-secret", to use instead of a generated one. Required with tools that
+  # render the chart without access to the cluster, such as "helm template" and Argo CD.
+  existingSecret: ""
+
+# A size, or a percentage of the container's memory limit.
+maxmemory: 50%
+# More directives, in the format of redis.conf. They override the chart's.
+config: ""
+
+resources:
+  requests:
+    cpu: 250m
+    memory: 1Gi
+  limits:
+    memory: 1Gi
+
+# Each node has a volume claim. Kubernetes does not allow these values to change after the installation.
+persistence:
+  size: 8Gi
+  # Default: the cluster's default class.
+  storageClass: ""
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+tls:
+  # Encrypts client connections, on the same port. There is then no unencrypted client port.
+  enabled: false
+  # Required with TLS: a Secret with the keys tls.crt, tls.key and ca.crt, as cert-manager writes it.
+  existingSecret: ""
+  # Whether clients need a certificate from the same CA.
+  authClients: true
+  # Whether the nodes connect to each other with TLS.
+  peers: true
+
+sentinel:
+  # Answers Redis Sentinel's discovery commands on port 26379.
+  enabled: false
+  masterName: mymaster
+
+podDisruptionBudget:
+  # Lets a drain evict one node at a time. There is no budget for a single node.
+  enabled: true
+
+# "required" gives each node a host of its own. "preferred" also schedules on a cluster with too few hosts.
+podAntiAffinity: required
+
+monitoring:
+  # These need the Prometheus Operator. Set the labels by which your Prometheus selects them.
+  serviceMonitor:
+    enabled: false
+    interval: 15s
+    labels: {}
+  prometheusRule:
+    enabled: false
+    labels: {}
+
+networkPolicy:
+  # Restricts the peer port to the nodes, and the other ports to the sources below.
+  enabled: false
+  # NetworkPolicy peers that may use the client and Sentinel ports. Default: all pods in the namespace.
+  clients:
+    - podSelector: {}
+  # NetworkPolicy peers that may use the HTTP port. Add the namespace of your Prometheus.
+  monitoring:
+    - podSelector: {}
+
+backup:
+  # A CronJob that fetches an RDB file from one node and stores it on a volume of its own. That volume's claim
+  # may stay pending until the first backup, and "helm --wait" waits for it.
+  enabled: false
+  schedule: "0 3 * * *"
+  # The number of backups to keep.
+  keep: 7
+  # A backup that takes longer fails, so that it cannot block the following ones.
+  timeoutSeconds: 3600
+  # A volume claim to use instead of a new one.
+  existingClaim: ""
+  size: 8Gi
+  storageClass: ""
+  resources:
+    requests:
+      cpu: 100m
+      memory: 64Mi
+  # Runs an idle pod, NAME-backups, with the backups in /backups. Use it to copy them with "kubectl exec".
+  shell: false
+
+# Runs the pods without the server, so that you can export or restore their data directories.
+maintenance: false
+
+# A stopping pod keeps serving for this long, until the Service no longer sends it new connections.
+shutdownDelaySeconds: 3
+
+# Any user id works. On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 999
+  runAsGroup: 999
+  fsGroup: 999
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+# If set, it replaces the affinity that podAntiAffinity selects.
+affinity: {}

@@ -393,7 +393,10 @@ static uint32_t read_ids(const struct command_call *call, struct stream_id *ids)
 /* Log time of a moment of wall time, or of none that counts. */
 static int64_t delivery_time(const struct command_call *call, int64_t wall_ms) {
     int64_t now_ms = stream_wall_ms(call, call->now_ms);
-    return wall_ms < 0 || wall_ms > now_ms ? call->now_ms : call->now_ms - (now_ms - wall_ms);
+    /* A source's clock may be a little ahead of log time. */
+    int64_t lead_ms = command_is_from_source(call) ? 1000 : 0;
+    if (wall_ms < 0 || wall_ms - lead_ms > now_ms) return call->now_ms;
+    return call->now_ms - (now_ms - wall_ms);
 }
 
 static bool parse_claim_option(struct command_call *call, uint32_t *at, struct claim *claim,

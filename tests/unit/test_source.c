@@ -1,5 +1,6 @@
 /* test_source.c: a node follows a scripted source. Streams are written as inline commands. */
 #include <criterion/criterion.h>
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "src/replica/state/halt_state.h"
@@ -234,9 +235,27 @@ Test(source, only_the_source_expires) {
     EXPECT("DBSIZE", ":2\r\n");
 }
 
-Test(source, no_pause_or_budget_holds_the_stream_back) {
+Test(source, a_read_hides_a_key_whose_ttl_ends_while_the_source_is_silent) {
     synchronize();
-    EXPECT("RAFT SET command-budget 1000000", "+OK\r\n");
+    RECEIVE("PEXPIRE k 500\r\n");
+    EXPECT("EXISTS k", ":1\r\n");
+    source_box_run(&box, second_us);
+    EXPECT("EXISTS k", ":0\r\n");
+}
+
+Test(source, keeps_the_delivery_time_of_a_source_whose_clock_is_ahead) {
+    char claim[100];
+    uint64_t ahead_ms = replica_box_moment(&box.replicas, 1).wall_ms + 500;
+    (void)snprintf(claim, sizeof(claim), "XCLAIM s g c 0 1-1 TIME %" PRIu64 " FORCE\r\n", ahead_ms);
+    synchronize();
+    RECEIVE("XADD s 1-1 f v\r\nXGROUP CREATE s g 0\r\n");
+    source_box_receive(&box, SOURCE_REPLICATION, bytes_of_text(claim));
+    (void)snprintf(claim, sizeof(claim), ":%" PRIu64 "\r\n", ahead_ms);
+    cr_expect(strstr(source_box_ask(&box, "XINFO STREAM s FULL"), claim) != NULL);
+}
+
+Test(source, no_budget_holds_the_stream_back) {
+    synchronize();
     struct storages *storages = replica_storages(box.replicas.replicas[1]);
     storages_settings(storages)->command_budget = 1;
     RECEIVE("SADD s 1 2 3\r\nSORT s STORE sorted\r\nXADD x MAXLEN = 1 LIMIT 1 1-1 f v\r\n");
@@ -296,6 +315,57 @@ Test(source, stops_above_maxmemory_and_resumes) {
     EXPECT("RAFT REPLICAOF redis 6379", "+OK\r\n");
     RECEIVE(SOURCE_BOX_GREETING "+CONTINUE\r\nINCR a\r\n");
     EXPECT("GET a", "$1\r\n1\r\n");
+}
+
+enum { VOLUME_BYTES = 4 << 20, VALUE_BYTES = 16000 };
+
+static void use_small_volume(void) {
+    struct simulated_disk_config disk = {
+        .delay_min_us = 100, .delay_max_us = 400, .volume_bytes = VOLUME_BYTES};
+    simulated_disk_configure(box.replicas.disks[1], &disk);
+    source_box_restart(&box);
+}
+
+/* Runs as a driver would until the link reads again, or has stopped. */
+static void receive_with_backpressure(struct bytes bytes) {
+    struct replica *replica = box.replicas.replicas[1];
+    char name[DISK_NAME_SIZE];
+    for (int steps = 0; steps < 3000 && state()->phase != SOURCE_STOPPED; steps++) {
+        if (replica_snapshot_is_due(replica))
+            replica_box_write_snapshot(&box.replicas, 1, name, ERROR_NONE);
+        if (source_link_may_read(box.link, SOURCE_REPLICATION)) break;
+        source_box_run(&box, 10000);
+    }
+    source_box_receive(&box, SOURCE_REPLICATION, bytes);
+}
+
+Test(source, stops_if_the_file_does_not_fit_the_disk) {
+    static const char zeros[VALUE_BYTES];
+    use_small_volume();
+    follow();
+    RECEIVE(FULL_RESYNC "$999999999\r\nREDIS0009\0\1k\x80\x10\0\0\0");
+    for (size_t sent = 0; sent < (size_t)2 * VOLUME_BYTES; sent += sizeof(zeros))
+        receive_with_backpressure(bytes_of(zeros, sizeof(zeros)));
+    expect_state(SOURCE_STOPPED, "no space");
+    cr_expect(replica_snapshot_is_due(box.replicas.replicas[1]) ||
+              replica_snapshot_status(box.replicas.replicas[1]).made > 0);
+}
+
+Test(source, compacts_the_log_while_it_streams_more_than_the_disk_holds) {
+    struct buffer command = {0};
+    buffer_append_format(&command, "SET k %0*d\r\n", VALUE_BYTES, 0);
+    use_small_volume();
+    synchronize();
+    uint64_t sent = 0;
+    for (; sent < (uint64_t)3 * VOLUME_BYTES; sent += command.size)
+        receive_with_backpressure(buffer_bytes(&command));
+    for (int i = 0; i < 100 && state()->offset < 100 + sent; i++) {
+        receive_with_backpressure((struct bytes){0});
+        source_box_run(&box, 10000);
+    }
+    expect_state(SOURCE_STREAMING, "");
+    cr_expect_eq(state()->offset, 100 + sent);
+    buffer_clear(&command);
 }
 
 static struct apply_marker marker;

@@ -29,6 +29,10 @@ static bool parse_deadline(struct command_call *call, uint32_t at, struct expiry
     if (value < 0) return refuse(call, "ERR invalid expire time, must be >= 0");
     bool fits = expiry_deadline(call, value, unit, deadline);
     deadline->is_date = unit.is_date; /* also in an import, which has no feature level yet */
+    /* Valkey accepts later times. They are capped as in its RDB files. */
+    if (fits && command_is_from_source(call) && unit.is_date &&
+        deadline->at_ms > FIELD_DEADLINE_MAX_MS)
+        deadline->at_ms = FIELD_DEADLINE_MAX_MS;
     if (!fits || deadline->at_ms > FIELD_DEADLINE_MAX_MS ||
         storages_wall_ms(call->storages, *deadline) > FIELD_DEADLINE_MAX_MS) {
         expiry_reply_invalid(call);

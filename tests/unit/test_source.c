@@ -254,6 +254,12 @@ Test(source, keeps_the_delivery_time_of_a_source_whose_clock_is_ahead) {
     cr_expect(strstr(source_box_ask(&box, "XINFO STREAM s FULL"), claim) != NULL);
 }
 
+Test(source, caps_a_field_expiry_that_only_valkey_accepts) {
+    synchronize();
+    RECEIVE("HSET h f 1\r\nHPEXPIREAT h 9223372036854775807 FIELDS 1 f\r\n");
+    EXPECT("HPEXPIRETIME h FIELDS 1 f", "*1\r\n:70368744177663\r\n");
+}
+
 Test(source, no_budget_holds_the_stream_back) {
     synchronize();
     struct storages *storages = replica_storages(box.replicas.replicas[1]);

@@ -89,7 +89,7 @@ static void compare_bytes(struct world *world, uint32_t node, struct known_strea
             uint16_t known = load_u16(at), own = KNOWN | (uint8_t)bytes.data[i];
             if (known != 0 && known != own)
                 world_violation(world, "n%u has another byte at offset %llu of the stream %s", node,
-                                (unsigned long long)(offset + i), stream->id);
+                                (unsigned long long)offset + i, stream->id);
             world->result->figures.effect_bytes_compared += known != 0;
             store_u16(at, own);
         }

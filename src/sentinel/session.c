@@ -84,9 +84,19 @@ static const struct sentinel_command *resolve(const struct sentinel_call *call) 
 
 /* --- running it ------------------------------------------------------------------------------ */
 
+/* A web page can make a browser send an HTTP request whose body has commands. */
+static bool is_http(struct bytes name) {
+    return bytes_equal_ignoring_case(name, BYTES("post")) ||
+           bytes_equal_ignoring_case(name, BYTES("host:"));
+}
+
 static void run_request(struct sentinel_call *call) {
     struct sentinel_session *session = call->session;
     const struct sentinel_service *service = call->service;
+    if (is_http(call->args[0])) {
+        session->is_ending = true;
+        return;
+    }
     call->command = resolve(call);
     if (call->command == NULL) return;
     uint32_t flags = call->command->flags;

@@ -387,6 +387,16 @@ Test(sentinel, ends_a_request_that_is_too_large) {
     cr_expect(session.is_ending);
 }
 
+Test(sentinel, runs_nothing_from_the_body_of_an_http_request) {
+    static const char *const heads[] = {"POST / HTTP/1.1", "PUT / HTTP/1.1\r\nHost: a"};
+    for (size_t i = 0; i < COUNT_OF(heads); i++) {
+        sentinel_session_clear(&session);
+        buffer_append_format(&session.input, "%s\r\n\r\n", heads[i]);
+        cr_expect_null(strstr(ask("PING"), "PONG"));
+        cr_expect(session.is_ending);
+    }
+}
+
 Test(sentinel, ends_a_request_with_too_many_arguments) {
     buffer_append_bytes(&session.input, BYTES("COMMAND INFO"));
     for (int i = 0; i < SENTINEL_ARGUMENTS_MAX; i++)

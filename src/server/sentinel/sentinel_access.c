@@ -62,6 +62,12 @@ const char *sentinel_authenticate(struct sentinel_session *session,
 
 /* --- SENTINEL FAILOVER ----------------------------------------------------------------------- */
 
+/* If the data port requires TLS, a certificate may be all that keeps other clients out. */
+static bool could_use_data_port(const struct server *server,
+                                const struct sentinel_session *session) {
+    return session->viewpoint.is_tls || CONFIG_NUMBER(&server->config, PORT) != 0;
+}
+
 /* The rule is that of the data port, where a client without a user is the default user. */
 const char *sentinel_authorize_failover(struct sentinel_session *session) {
     const struct sentinel_client *client = session->owner;
@@ -69,6 +75,8 @@ const char *sentinel_authorize_failover(struct sentinel_session *session) {
     if (!server_knows_users(server)) return still_loading;
     if (!client->has_user && !server_lets_in(server))
         return "NOAUTH SENTINEL FAILOVER requires authentication as a user of the cluster";
+    if (!could_use_data_port(server, session))
+        return "NOPERM the data port accepts only TLS: send SENTINEL FAILOVER to sentinel-tls-port";
     struct bytes name = BYTES("failover");
     struct acl_request request = {
         .command = command_find(command_names(server->registry), name), .args = &name, .count = 1};

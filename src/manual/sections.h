@@ -85,6 +85,9 @@
     DIRECTIVE(SENTINEL_REQUIREPASS,                                                                \
         "The password of the Sentinel ports. If empty, clients can look up addresses without "     \
         "authentication.")                                                                         \
+    DIRECTIVE(SENTINEL_REQUIREPASS_FILE,                                                           \
+        "A file that contains sentinel-requirepass. It is read at start-up, without one trailing " \
+        "newline.")                                                                                \
     DIRECTIVE(SENTINEL_ANNOUNCE_PORT,                                                              \
         "The port that is reported to Sentinel clients in place of sentinel-port, or of "          \
         "sentinel-tls-port if that is the only one. Set it behind port forwarding.")               \

@@ -52,9 +52,36 @@ static bool check_certificates(const struct config *config, struct buffer *error
     return true;
 }
 
+/* A start finds this out when it opens the second one. */
+static bool check_ports(const struct config *config, struct buffer *error) {
+    bool has_peers = placement_lists_peers(config) || CONFIG_STRING(config, JOIN)[0] != '\0';
+    bool http_follows_bind = CONFIG_STRING(config, HTTP_BIND)[0] == '\0';
+    const struct {
+        const char *name;
+        int64_t number;
+    } ports[] = {
+        {"port", CONFIG_NUMBER(config, PORT)},
+        {"tls-port", CONFIG_NUMBER(config, TLS_PORT)},
+        {"the peer port", has_peers ? config_own_port(config) + PEER_PORT_OFFSET : 0},
+        {"sentinel-port", CONFIG_NUMBER(config, SENTINEL_PORT)},
+        {"sentinel-tls-port", CONFIG_NUMBER(config, SENTINEL_TLS_PORT)},
+        {"http-port", http_follows_bind ? CONFIG_NUMBER(config, HTTP_PORT) : 0},
+    };
+    for (size_t i = 0; i < COUNT_OF(ports); i++) {
+        for (size_t k = 0; k < i; k++) {
+            if (ports[i].number == 0 || ports[i].number != ports[k].number) continue;
+            buffer_append_format(error, "%s and %s are both %lld: choose different ports",
+                                 ports[k].name, ports[i].name, (long long)ports[i].number);
+            return false;
+        }
+    }
+    return true;
+}
+
 bool startup_check_config(struct server *server, struct buffer *error) {
     struct config *config = &server->config;
     bool has_directory;
+    if (!check_ports(config, error)) return false;
     if (!check_directory(config, &has_directory, error)) return false;
     if (!check_log_file(config, has_directory, error)) return false;
     if (!secret_files_read(config, error)) return false;

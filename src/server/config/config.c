@@ -434,6 +434,7 @@ enum config_id config_secret_file(const struct config *config, enum config_id id
         {CONFIG_REQUIREPASS_ROW, CONFIG_REQUIREPASS_FILE_ROW},
         {CONFIG_MASTERAUTH_ROW, CONFIG_MASTERAUTH_FILE_ROW},
         {CONFIG_RAFT_SECRET_ROW, CONFIG_RAFT_SECRET_FILE_ROW},
+        {CONFIG_SENTINEL_REQUIREPASS_ROW, CONFIG_SENTINEL_REQUIREPASS_FILE_ROW},
     };
     for (size_t i = 0; i < COUNT_OF(pairs); i++)
         if (pairs[i].secret == id && config->values[pairs[i].file].size > 0) return pairs[i].file;

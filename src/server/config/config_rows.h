@@ -396,6 +396,7 @@
       0, NULL, CONFIG_LIST_OF(master_names))                                                       \
     X(SENTINEL_REQUIREPASS, "sentinel-requirepass", NULL, "",                                      \
       CONFIG_MUTABLE | CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                                       \
+    X(SENTINEL_REQUIREPASS_FILE, "sentinel-requirepass-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)  \
     X(SENTINEL_ANNOUNCE_PORT, "sentinel-announce-port", NULL, "0",                                 \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
     /* TLS */                                                                                      \

@@ -12,6 +12,13 @@ static struct bytes without_line_end(struct bytes text) {
     return text;
 }
 
+/* Editors on Windows write one. No client would send it as part of a password. */
+static struct bytes without_byte_order_mark(struct bytes text) {
+    struct bytes mark = BYTES("\xef\xbb\xbf");
+    bool has_mark = bytes_equal(bytes_slice(text, 0, mark.size), mark);
+    return has_mark ? bytes_slice(text, mark.size, SIZE_MAX) : text;
+}
+
 static bool read_secret(struct config *config, enum config_id id, enum config_id file_id,
                         struct buffer *error) {
     const char *path = config->values[file_id].text;
@@ -19,7 +26,7 @@ static bool read_secret(struct config *config, enum config_id id, enum config_id
     if (!text_file_read(path, &text)) {
         buffer_append_format(&problem, "%s", strerror(errno));
     } else {
-        struct bytes secret = without_line_end(buffer_bytes(&text));
+        struct bytes secret = without_line_end(without_byte_order_mark(buffer_bytes(&text)));
         /* An empty secret would turn authentication off. */
         if (secret.size == 0)
             buffer_append_format(&problem, "the file is empty");

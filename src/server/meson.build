@@ -155,6 +155,7 @@ server_sources = files(
   'monitor/role_log.c',
   'monitor/source_info.c',
   'monitor/status_log.c',
+  'net/bind_names.c',
   'net/credentials.c',
   'net/name_lookup.c',
   'net/sockets.c',

@@ -30,6 +30,7 @@
 #include "src/server/monitor/elections.h"
 #include "src/server/monitor/login_log.h"
 #include "src/server/monitor/observer.h"
+#include "src/server/net/bind_names.h"
 #include "src/server/net/credentials.h"
 #include "src/server/net/tls_worker.h"
 #include "src/server/os/memory_usage.h"
@@ -171,6 +172,16 @@ static bool open_credentials(struct server *server, struct buffer *error) {
     return true;
 }
 
+/* No port can open before this. Signals still end the process at once. */
+static void resolve_bind(struct server *server) {
+    const uint64_t limit_us = 15000L * 1000;
+    const struct config *config = &server->config;
+    server->bind_names = bind_names_create();
+    bind_names_await(server->bind_names, CONFIG_STRING(config, BIND), limit_us);
+    if (CONFIG_NUMBER(config, HTTP_PORT) != 0)
+        bind_names_await(server->bind_names, CONFIG_STRING(config, HTTP_BIND), limit_us);
+}
+
 bool server_open(struct server *server, struct buffer *error) {
     server->started_us = server->turn_began_us = clock_us();
     server->wall_ms = server->started_wall_ms = wall_clock_ms();
@@ -196,6 +207,7 @@ bool server_open(struct server *server, struct buffer *error) {
     if (!registry_rename(server->registry, &server->config, error)) return false;
     if (!initial_users_open(server, error)) return false;
     bootstrap_open(server);
+    resolve_bind(server);
     if (!open_credentials(server, error) || !listeners_open(server, error)) return false;
     if (!sentinel_open(server, error)) return false;
     if (!http_open(server, error)) return false;
@@ -262,6 +274,7 @@ void server_close(struct server *server) {
     tls_worker_destroy(server->greeter);
     credentials_destroy(server->credentials);
     cluster_close(server);
+    bind_names_destroy(server->bind_names);
     readiness_destroy(server->readiness);
     admission_destroy(server->admission);
     profiles_destroy(server->profiles);

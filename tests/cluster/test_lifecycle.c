@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 
 #include "tests/cluster/harness.h"
@@ -131,6 +132,21 @@ Test(lifecycle, a_single_node_ignores_the_list_and_admits_the_others) {
         start_local(cluster, i, 3);
     expect_cluster_of(cluster, 3);
     cr_expect(node_logged(cluster, 0, "--cluster differs from the membership"));
+    cr_expect(node_logged(cluster, 0, "serves as a single-node cluster until"));
+    cluster_destroy(cluster);
+}
+
+/* Otherwise nodes that were once started alone would each serve its own data. */
+Test(lifecycle, a_single_node_refuses_a_list_that_is_not_meant_to_grow_it) {
+    machine_own_network();
+    struct cluster *cluster = cluster_create(3, NULL);
+    start_local(cluster, 0, 1);
+    node_await_serving(cluster, 0);
+    (void)node_signal(cluster, 0, SIGTERM);
+    node_start(cluster, 0);
+    node_expect_refused(cluster, 0, "belongs to a single-node cluster");
+    start_listing(cluster, 0, machine_address, 3);
+    node_expect_refused(cluster, 0, "requires raft-secret");
     cluster_destroy(cluster);
 }
 
@@ -257,5 +273,39 @@ Test(lifecycle, starts_and_stops_while_the_name_server_is_silent) {
         AWAIT(is_in_state(cluster, i, "founding"));
     for (int i = 0; i < 3; i++)
         expect_clean_stop(cluster, i);
+    cluster_destroy(cluster);
+}
+
+Test(lifecycle, config_set_neither_blocks_nor_loses_the_port_while_the_name_server_is_silent) {
+    machine_own_network();
+    machine_own_names("127.0.0.1 localhost own.example\n");
+    int name_server = machine_silent_name_server();
+    struct cluster *cluster = cluster_create(1, NULL);
+    node_start_with(cluster, 0, NULL, (const char *const[]){"--bind", "own.example", NULL});
+    node_await_serving(cluster, 0);
+    expect_reply(cluster, 0, "OK", "CONFIG SET bind localhost");
+    expect_reply(cluster, 0, "OK", "CONFIG SET bind own.example");
+    write_hosts("127.0.0.1 localhost\n");
+
+    redisContext *client = node_connect(cluster, 0);
+    int is_sent;
+    char byte;
+    cr_assert_eq(redisAppendCommand(client, "CONFIG SET bind other.example"), REDIS_OK);
+    cr_assert_eq(redisBufferWrite(client, &is_sent), REDIS_OK);
+    AWAIT(recv(name_server, &byte, 1, MSG_DONTWAIT) > 0);
+    expect_reply(cluster, 0, "PONG", "PING");
+    cr_expect_lt(recv(client->fd, &byte, 1, MSG_DONTWAIT | MSG_PEEK), 0, "CONFIG SET still waits");
+    redisReply *reply;
+    cr_assert_eq(redisGetReply(client, (void **)&reply), REDIS_OK);
+    cr_expect(reply->type == REDIS_REPLY_ERROR && strstr(reply->str, "Failed to bind") != NULL);
+    freeReplyObject(reply);
+    expect_reply(cluster, 0, "PONG", "PING");
+
+    cr_expect(ask_is(client, "OK", "MULTI"));
+    cr_expect(ask_is(client, "QUEUED", "CONFIG SET bind %s", "own.example localhost6.invalid"));
+    freeReplyObject(ask(client, "EXEC"));
+    expect_reply(cluster, 0, "PONG", "PING");
+    redisFree(client);
+    expect_clean_stop(cluster, 0);
     cluster_destroy(cluster);
 }

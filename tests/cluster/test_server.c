@@ -254,6 +254,13 @@ Test(server, refuses_a_directory_of_others, .fini = end) {
     prepare(2, NULL);
     begin_with(NULL);
     stop();
+    const char *const *several =
+        OPTIONS("--cluster", "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003");
+    cr_expect_eq(run_to_end(0, several, text, sizeof(text)), 1);
+    cr_expect_not_null(
+        strstr(text, "a single-node cluster: start it without --cluster and add nodes with --join"),
+        "%s", text);
+
     snprintf(own, sizeof(own), "%s/node", cluster->nodes[0].directory);
     snprintf(other, sizeof(other), "%s/elsewhere", cluster->root);
     cr_assert_eq(rename(own, other), 0);

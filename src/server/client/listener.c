@@ -130,7 +130,7 @@ static bool open_port(struct server *server, const struct config *config, bool i
         .port = (uint16_t)(is_tls ? CONFIG_NUMBER(config, TLS_PORT) : CONFIG_NUMBER(config, PORT)),
         .backlog = (int)CONFIG_NUMBER(config, TCP_BACKLOG),
         .purpose = is_tls ? " for TLS" : "",
-        .is_at_start = server->turns == 0,
+        .names = server->bind_names,
     };
     struct sockets sockets = {0};
     if (wanted.port != 0 && !sockets_open(&wanted, &server->log, &sockets, error)) return false;

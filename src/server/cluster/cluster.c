@@ -59,7 +59,7 @@ static bool open_peer_port(const struct server *server, struct sockets *sockets,
         .port = (uint16_t)(config_own_port(&server->config) + PEER_PORT_OFFSET),
         .backlog = PEER_BACKLOG,
         .purpose = " for peers (port + 10000)",
-        .is_at_start = !server->has_served,
+        .names = server->bind_names,
     };
     if (!sockets_open(&wanted, &server->log, sockets, error)) return false;
     if (sockets->count == 0)
@@ -287,6 +287,10 @@ bool cluster_open(struct server *server, struct buffer *error) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Without effect: --cluster differs from the membership in the data directory, "
                  "which takes precedence after bootstrap");
+    if (placement.awaits_others)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "This node serves as a single-node cluster until the other nodes in --cluster "
+                 "join it, which they do only if their data directories are empty");
     struct peers_config config;
     configure_place(server, &placement, &config);
     bool founded = identity_is_founded(&server->identity);

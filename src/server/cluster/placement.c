@@ -10,9 +10,16 @@
 
 /* After this long, a name whose lookup is not done counts as unresolved. */
 static const uint64_t lookup_limit_us = 3000L * 1000;
+/* The same for a name that decides only whether a warning is logged. */
+static const uint64_t warning_limit_us = 200L * 1000;
 static const uint64_t poll_us = 2000, retry_us = 500L * 1000, log_again_us = 10000L * 1000;
 
-enum outcome { OUTCOME_FOUND, OUTCOME_UNRESOLVED, OUTCOME_WRONG };
+enum outcome {
+    OUTCOME_FOUND,
+    OUTCOME_SETTLED, /* found, and no pending lookup can make the start fail */
+    OUTCOME_UNRESOLVED,
+    OUTCOME_WRONG,
+};
 
 /* --- the directives --------------------------------------------------------------------------- */
 
@@ -197,14 +204,35 @@ static bool list_differs(struct host_table *hosts, const struct placement *place
     return !same;
 }
 
+/* A node that began without --cluster has a loopback address. Several such nodes with one list
+ * would each serve its own data. With --announce, this is the first pod of a StatefulSet that
+ * grows. */
+static bool may_ignore_list(const struct server *server, struct identity_list known,
+                            struct buffer *error) {
+    if (!address_is_loopback(known.at[0].host) ||
+        CONFIG_STRING(&server->config, ANNOUNCE)[0] != '\0')
+        return true;
+    buffer_append_format(error,
+                         "%s belongs to a single-node cluster: start it without --cluster and add "
+                         "nodes with --join, or choose another --dir",
+                         server->directory);
+    return false;
+}
+
 static enum outcome place_member(const struct server *server, struct host_table *hosts,
                                  struct placement *placement, struct buffer *error) {
     struct identity_list known = identity_known(&server->identity);
+    placement->awaits_others = known.count == 1 && placement->count > 1;
+    if (placement->awaits_others && !may_ignore_list(server, known, error)) return OUTCOME_WRONG;
     if (!is_in_its_place(server, hosts, error)) return OUTCOME_WRONG;
-    placement->list_differs = list_differs(hosts, placement, known);
     for (uint32_t i = 0; i < known.count; i++)
         placement->secret_required |= may_be_remote(server, hosts, known.at[i].host);
-    return OUTCOME_FOUND;
+    for (uint32_t i = 0; placement->awaits_others && i < placement->count; i++)
+        placement->secret_required |= may_be_remote(server, hosts, placement->list[i].host);
+    bool is_settled = !host_table_is_pending(hosts);
+    placement->list_differs =
+        list_differs(hosts, placement, known) && !host_table_is_pending(hosts);
+    return is_settled ? OUTCOME_SETTLED : OUTCOME_FOUND;
 }
 
 /* --- waiting for names ------------------------------------------------------------------------ */
@@ -246,10 +274,11 @@ static void pause_serving(struct server *server, uint64_t duration_us) {
 static enum outcome run_passes(struct server *server, struct host_table *hosts,
                                pause_function *pause, struct placement *placement,
                                struct buffer *error) {
-    uint64_t deadline_us = clock_us() + lookup_limit_us;
+    uint64_t began_us = clock_us();
     for (;;) {
         enum outcome outcome = run_pass(server, hosts, placement, error);
-        if (!host_table_is_pending(hosts) || server->stopping || clock_us() >= deadline_us)
+        uint64_t limit_us = outcome == OUTCOME_SETTLED ? warning_limit_us : lookup_limit_us;
+        if (!host_table_is_pending(hosts) || server->stopping || clock_us() - began_us >= limit_us)
             return outcome;
         pause(server, poll_us);
     }

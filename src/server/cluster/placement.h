@@ -14,6 +14,7 @@ struct placement {
     struct founding_address own; /* under which an empty node asks to join */
     bool secret_required;        /* some address may be on another machine */
     bool list_differs;           /* from the members in the data directory */
+    bool awaits_others;          /* it lists several nodes, and this one is the only member */
 };
 
 /* Whether --cluster concerns other nodes: it has several addresses, or one that differs from

@@ -8,6 +8,7 @@
 #include "src/server/config/config_file.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
+#include "src/server/net/bind_names.h"
 #include "src/server/os/memory_usage.h"
 #include "storages/acl/users.h"
 #include "storages/generic/settings_commands.h"
@@ -233,6 +234,22 @@ static void change(struct command_call *call, const struct config *wanted, bool 
     config_clear(&before);
 }
 
+/* Only this client waits for the host names in `bind`. A transaction cannot be suspended. */
+static bool waits_for_names(const struct command_call *call, const struct config *wanted) {
+    const uint64_t limit_us = 5000L * 1000, limit_in_transaction_us = 1000L * 1000;
+    struct server *server = call_server(call);
+    const char *addresses = CONFIG_STRING(wanted, BIND);
+    if (config_is_equal(&server->config, wanted, CONFIG_BIND_ROW) &&
+        config_is_equal(&server->config, wanted, CONFIG_PORT_ROW) &&
+        config_is_equal(&server->config, wanted, CONFIG_TLS_PORT_ROW))
+        return false;
+    if (call->in_group) {
+        bind_names_await(server->bind_names, addresses, limit_in_transaction_us);
+        return false;
+    }
+    return !bind_names_poll(server->bind_names, addresses, call->waited_us, limit_us);
+}
+
 static void run_set(struct command_call *call) {
     struct server *server = call_server(call);
     struct config_transaction *joint = config_transaction_of(server, call->session);
@@ -250,6 +267,8 @@ static void run_set(struct command_call *call) {
     if (is_taken && problem == NULL) problem = cluster_settings_problem(server, &wanted);
     if (problem != NULL) {
         reply_error(call->reply, problem);
+    } else if (is_taken && waits_for_names(call, &wanted)) {
+        call->later = true;
     } else if (is_taken) {
         note_without_effect(call, &wanted);
         call->instead_count = cluster_settings_arguments(server, &wanted, &call->instead_args);

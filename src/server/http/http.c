@@ -151,7 +151,7 @@ bool http_open(struct server *server, struct buffer *error) {
         .backlog = BACKLOG,
         .purpose = " for HTTP",
         .directive_prefix = "http-",
-        .is_at_start = true,
+        .names = server->bind_names,
     };
     struct sockets listeners;
     if (wanted.port == 0) return true;

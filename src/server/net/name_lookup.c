@@ -3,10 +3,8 @@
 
 #include <stdatomic.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/memory.h"
-#include "src/server/os/clock.h"
 #include "src/server/os/thread.h"
 
 struct name_lookup {
@@ -60,11 +58,6 @@ void name_lookup_release(struct name_lookup *lookup) {
 
 bool name_lookup_is_done(const struct name_lookup *lookup) {
     return atomic_load(&lookup->is_done);
-}
-
-void name_lookup_await(const struct name_lookup *lookup, uint64_t deadline_us) {
-    while (!name_lookup_is_done(lookup) && clock_us() < deadline_us)
-        (void)nanosleep(&(struct timespec){.tv_nsec = 500L * 1000}, NULL);
 }
 
 int name_lookup_result(const struct name_lookup *lookup, const struct addrinfo **found) {

@@ -14,8 +14,6 @@ struct name_lookup *name_lookup_start(const char *host, uint16_t port, int famil
 void name_lookup_release(struct name_lookup *lookup);
 
 bool name_lookup_is_done(const struct name_lookup *lookup);
-/* Blocks the caller until the lookup is done or clock_us() reaches the deadline. */
-void name_lookup_await(const struct name_lookup *lookup, uint64_t deadline_us);
 /* 0 with *found, which is lent until the release; otherwise getaddrinfo()'s error, which is
  * EAI_AGAIN while the lookup is not done. */
 int name_lookup_result(const struct name_lookup *lookup, const struct addrinfo **found);

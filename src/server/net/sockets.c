@@ -13,18 +13,23 @@
 #include <unistd.h>
 
 #include "src/server/config/config_text.h"
-#include "src/server/net/name_lookup.h"
-#include "src/server/os/clock.h"
+#include "src/server/net/bind_names.h"
 
 /* --- TCP ------------------------------------------------------------------------------------- */
 
-static int listen_at(const struct addrinfo *info, int backlog) {
-    int fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+static int listen_at(struct bind_address at, uint16_t port, int backlog) {
+    int family = at.address.ss_family;
+    if (family == AF_INET6)
+        ((struct sockaddr_in6 *)&at.address)->sin6_port = htons(port);
+    else
+        ((struct sockaddr_in *)&at.address)->sin_port = htons(port);
+    int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return -1;
     int on = 1;
-    if (info->ai_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
+    if (family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    if (bind(fd, info->ai_addr, info->ai_addrlen) == 0 && listen(fd, backlog) == 0) return fd;
+    if (bind(fd, (struct sockaddr *)&at.address, at.size) == 0 && listen(fd, backlog) == 0)
+        return fd;
     int reason = errno;
     close(fd);
     errno = reason;
@@ -48,40 +53,23 @@ static bool is_unsupported(int family, int reason) {
            (reason == EADDRNOTAVAIL && family == AF_INET6 && !has_six());
 }
 
-/* localhost is 127.0.0.1 to whoever connects to it by number, though ::1 may stand first. */
-static struct name_lookup *resolve(const char *host, const struct sockets_wanted *wanted) {
-    enum { AT_START_MS = 15000, WHILE_SERVING_MS = 1000 };
-    uint64_t limit_ms = wanted->is_at_start ? AT_START_MS : WHILE_SERVING_MS;
-    uint64_t deadline_us = clock_us() + limit_ms * 1000;
-    const struct addrinfo *found;
-    struct name_lookup *lookup = name_lookup_start(host, wanted->port, AF_INET);
-    name_lookup_await(lookup, deadline_us);
-    if (!name_lookup_is_done(lookup) || name_lookup_result(lookup, &found) == 0) return lookup;
-    name_lookup_release(lookup);
-    lookup = name_lookup_start(host, wanted->port, AF_UNSPEC);
-    name_lookup_await(lookup, deadline_us);
-    return lookup;
-}
-
 /* One word of `bind`. */
 static bool open_word(const struct sockets_wanted *wanted, const char *word, const struct log *log,
                       struct sockets *sockets, struct buffer *error) {
     const char *prefix = wanted->directive_prefix == NULL ? "" : wanted->directive_prefix;
     bool is_optional = word[0] == '-';
+    const char *host = bind_names_host(word);
     if (is_optional) word++;
-    const char *host = strcmp(word, "*") == 0 ? "0.0.0.0" : strcmp(word, "::*") == 0 ? "::" : word;
-    const struct addrinfo *found;
-    struct name_lookup *lookup = resolve(host, wanted);
-    int wrong = name_lookup_result(lookup, &found);
+    struct bind_address found;
+    int wrong = bind_names_find(wanted->names, host, &found);
     if (wrong != 0) {
-        name_lookup_release(lookup);
         if (is_optional) return true;
         buffer_append_format(error, "can't listen on '%s'%s: %s: correct the %sbind directive",
                              word, wanted->purpose, gai_strerror(wrong), prefix);
         return false;
     }
-    int fd = listen_at(found, wanted->backlog), reason = errno, family = found->ai_family;
-    name_lookup_release(lookup);
+    int fd = listen_at(found, wanted->port, wanted->backlog), reason = errno;
+    int family = found.address.ss_family;
     if (fd >= 0) {
         CHECK(sockets->count < SOCKETS_MAX);
         sockets->fds[sockets->count++] = fd;

@@ -19,13 +19,15 @@ struct sockets {
     uint32_t count;
 };
 
+struct bind_names;
+
 struct sockets_wanted {
     const char *addresses; /* as `bind` says them */
     uint16_t port;
     int backlog;
     const char *purpose;          /* for the texts, behind the port: "" or " for peers" */
     const char *directive_prefix; /* for the remedies: "http-" names http-port. May be NULL */
-    bool is_at_start; /* nothing is served yet, so a host name may take longer to resolve */
+    struct bind_names *names;     /* has resolved the host names */
 };
 /* False with one line in `error`; then nothing is open. What was passed over is logged. */
 bool sockets_open(const struct sockets_wanted *wanted, const struct log *log,

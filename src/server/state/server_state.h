@@ -36,6 +36,7 @@ struct login_log;
 struct membership;
 struct observer;
 struct peers;
+struct bind_names;
 struct readiness;
 struct profiles;
 struct psync;
@@ -157,6 +158,7 @@ struct server {
 
     struct credentials *credentials;
     struct tls_worker *greeter; /* NULL: no client has come by TLS yet */
+    struct bind_names *bind_names;
     struct listener listeners[LISTENERS_MAX];
     uint32_t listener_count;
 

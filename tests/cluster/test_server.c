@@ -1280,7 +1280,7 @@ Test(server, says_which_directives_it_accepts_without_effect, .fini = end) {
         {"appendfsync", "everysec", "always"},
         {"replica-read-only", "yes", "no"},
         {"list-compress-depth", "2", "0"},
-        {"repl-backlog-size", "2mb", "2097152"},
+        {"repl-diskless-sync-max-replicas", "2", "2"},
         {"stop-writes-on-bgsave-error", "no", "no"},
     };
     redisContext *context = client();

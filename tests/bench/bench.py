@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Compares Hamok with Debian's redis-server on this machine, in alternating pairs.
+"""Compares Hamok with Redis, Valkey and etcd on this machine, in alternating pairs.
 
+PARTS lists the measurements. The part `throughput` is in this file, and uses Debian's redis-server.
 A cell is a command, a pipeline depth and a number of nodes. In each cell both servers start empty,
 run once to warm up, then take turns. A run counts only if the data it left is right: the number of
 keys, the sum of the counters, the length of the list, and equal digests on all nodes. Redis runs
@@ -15,23 +16,26 @@ import subprocess
 import sys
 import time
 
+import consensus
 import discovery
 import encrypted
 import families
 import following
 import growth
+import latency
 import limited
 import manual
 import memory
 import newer
 import operations
+import peers
 import replicated
 import scraping
 import scripting
 import servers
 import streaming
 import waiting
-from chart import Bar
+from chart import Chart
 from figures import FAILURES, Summary, Void, expect, expect_distinct, fields
 
 CLIENTS = 50
@@ -179,8 +183,6 @@ def measure_cell(options, report, nodes, command, pipeline):
     cpu = Summary([b.cpu / max(a.cpu, 1e-9) for a, b in pairs])
     if options.beside is None:
         report.judge_cell(nodes, command, pipeline, rate.median, cpu.median)
-        report.bars.append(Bar(nodes, command, pipeline, Summary([run.rate for run in ours]).median,
-                               rate.median))
     return [
         str(nodes), command, str(pipeline),
         Summary([run.rate for run in theirs]).thousands(),
@@ -229,6 +231,10 @@ def measure_throughput(options, report):
 
 
 PARTS = {
+    "peers": peers.measure_peers,
+    "etcd": consensus.measure_etcd,
+    "latency": latency.measure_latency,
+    "io-threads": peers.measure_io_threads,
     "throughput": measure_throughput,
     "families": families.measure_families,
     "newer": newer.measure_newer,
@@ -250,6 +256,8 @@ PARTS = {
     "replica": replicated.measure_replica,
     "tls": encrypted.measure_tls,
 }
+# The options that a part cannot run without. By default, such a part runs only if they are given.
+NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"]}
 
 
 class Report:
@@ -257,7 +265,7 @@ class Report:
 
     def __init__(self):
         self.parts, self.voids, self.goals = [], [], []
-        self.bars, self.last_rows = [], []  # for --update-manual
+        self.chart, self.blocks, self.last_rows = Chart(), {}, []  # for --update-manual
 
     def judge(self, what, goal, seen, reached):
         self.goals.append([what, goal, seen, "yes" if reached else "no"])
@@ -287,6 +295,13 @@ class Report:
         lines += ["| " + " | ".join(row) + " |" for row in rows]
         self.parts.append("\n".join(lines) + "\n")
 
+    def block(self, name, title, head, rows, note=""):
+        """A table that is printed at once, and goes into the manual as it is."""
+        self.table(title, head, rows)
+        self.parts[-1] += f"\n{note}\n" if note else ""
+        print(self.parts[-1], flush=True)
+        self.blocks[name] = self.parts[-1].split("\n\n", 1)[1].rstrip()
+
     def markdown(self, command):
         intro = (f"`{command}`\n\n{machine()}. Medians of alternating pairs with quartiles in "
                  f"brackets; redis-benchmark -c {CLIENTS} -d {VALUE_SIZE} -r {KEYS}.\n")
@@ -315,6 +330,33 @@ def choices(allowed, convert=str):
     return parse
 
 
+def positive(convert):
+    def positive_number(text):
+        if not 0 < convert(text) < float("inf"):
+            raise ValueError(text)
+        return convert(text)
+    return positive_number
+
+
+def check_parts(parser, options):
+    """Refuses at the start what would otherwise fail after minutes of measuring."""
+    paths = {"--redis-8": options.redis_8, "--valkey": options.valkey, "--etcd": options.etcd}
+    for option, path in paths.items():
+        if path is not None and shutil.which(path) is None:
+            parser.error(f"{option}: {path} is not an executable file")
+    missing = {part: [option for option in NEEDS.get(part, []) if paths[option] is None] for part in PARTS}
+    options.parts = options.parts or [part for part in PARTS if not missing[part]]
+    for part in options.parts:
+        if missing[part]:
+            parser.error(f"the part {part} needs {' and '.join(missing[part])}")
+    if not options.update_manual:
+        return
+    if options.keys != KEYS or options.latency_seconds < 20 or options.run_seconds < 1:
+        parser.error("--update-manual cannot be combined with --keys or with shorter runs")
+    for name in manual.missing_blocks(options.parts):
+        parser.error(f"--update-manual: {manual.PAGE.name} has no block <!-- {name} -->")
+
+
 def parse_options(arguments):
     parser = argparse.ArgumentParser(prog="scripts/bench", description=__doc__.split("\n")[0])
     parser.add_argument("--nodes", type=choices([1, 3, 5], int), default=[1, 3],
@@ -327,12 +369,23 @@ def parse_options(arguments):
     parser.add_argument("--requests", type=int, help="requests of one run (default: by depth)")
     parser.add_argument("--at", choices=["leader", "follower"], default="leader",
                         help="which node of a cluster is asked")
-    parser.add_argument("--parts", type=choices(PARTS), default=list(PARTS),
+    parser.add_argument("--parts", type=choices(PARTS),
                         help="what to measure, of " + ",".join(PARTS))
     parser.add_argument("--beside", metavar="SERVER",
                         help="throughput: another build of hamok-server in Redis's place")
     parser.add_argument("--redis-8", metavar="SERVER", help="the path of Redis 8's server")
     parser.add_argument("--valkey", metavar="SERVER", help="newer: the path of Valkey 9's server")
+    parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")
+    parser.add_argument("--run-seconds", type=positive(float), default=1.0,
+                        help="peers, etcd, io-threads: the length of one run")
+    parser.add_argument("--keys", type=positive(int), default=KEYS,
+                        help="peers, etcd, latency, io-threads: the number of keys")
+    parser.add_argument("--delay-us", type=positive(int), default=1000,
+                        help="etcd, latency: the delay between nodes, in each direction")
+    parser.add_argument("--latency-seconds", type=positive(float), default=20,
+                        help="latency: how long each server is measured")
+    parser.add_argument("--rate", type=positive(int), default=1000,
+                        help="latency: reads per second, and as many writes")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
                         help="newer: only the cases whose names match, e.g. '^X'")
     parser.add_argument("--failovers", type=int, default=operations.FAILOVERS,
@@ -351,38 +404,47 @@ def parse_options(arguments):
                     "$BENCH_DIRECTORY: it should be on a real disk."
     parser.add_argument("--server", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--mix", required=True, help=argparse.SUPPRESS)
+    parser.add_argument("--load", required=True, help=argparse.SUPPRESS)
+    parser.add_argument("--delay", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--storages", required=True, help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)
     if options.update_manual and (options.beside or options.directive or options.at != "leader"):
         parser.error("--update-manual cannot be combined with --beside, --directive or --at")
+    check_parts(parser, options)
     if options.quick:
         options.only, options.pipelines = ["SET", "GET"], [1, 16]
         options.pairs, options.failovers = 2, 3
     return options
 
 
+def measure_part(options, report, part):
+    """Updates the manual after each part, so that a void run costs only its own part."""
+    report.last_rows, voids = [], len(report.voids)  # last_rows stays empty if the part is skipped
+    try:
+        PARTS[part](options, report)
+    except FAILURES as error:
+        report.void(f"{part}: {error!r}")
+    if options.update_manual and len(report.voids) > voids:
+        print(f"the manual was not updated for {part}, because a run was void", flush=True)
+    elif options.update_manual:
+        manual.update(part, report, machine())
+
+
 def main(arguments):
     options = parse_options(arguments)
-    shown = [a for a in arguments if not a.startswith(("--server=", "--mix=", "--storages="))]
+    shown = [a for a in arguments if not a.startswith(("--server=", "--mix=", "--load=", "--delay=", "--storages="))]
     for program in ("redis-server", "redis-benchmark"):
         if shutil.which(program) is None:
             sys.exit(f"bench: {program} is missing")
     report, started_s = Report(), time.monotonic()
     print(machine(), flush=True)
-    rows_by_part = {}
     for part in options.parts:
-        report.last_rows = []  # stays empty if the part is skipped
-        PARTS[part](options, report)
-        rows_by_part[part] = report.last_rows
+        measure_part(options, report, part)
     report.judge_all()
     print(f"took {(time.monotonic() - started_s) / 60:.0f} minutes", flush=True)
     if options.markdown:
         with open(options.markdown, "w", encoding="utf-8") as file:
             file.write(report.markdown(" ".join(["scripts/bench", *shown])))
-    if options.update_manual and report.voids:
-        print("the manual was not updated, because a run was void")
-    elif options.update_manual:
-        manual.update(rows_by_part, report.bars, machine())
     return 1 if report.voids else 0
 
 

@@ -1,15 +1,14 @@
 """Writes benchmark results into docs/reference/performance.md and its chart (--update-manual).
 
-The page has a block for each part in COLUMNS, between <!-- part --> and <!-- END -->."""
+The page has a block for each part in COLUMNS and each name in OWN_BLOCKS, between <!-- part --> and <!-- END -->."""
 import pathlib
-
-from chart import Chart
 
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/performance.md"
 CHART = PAGE.with_name("throughput.svg")
+# Parts that format their blocks themselves, with Report.block().
+OWN_BLOCKS = {"peers": ["peers", "peers-ratios", "peers-cpu"], "io-threads": ["io-threads"], "etcd": ["etcd"],
+              "latency": ["latency"]}
 COLUMNS = {
-    "throughput": ["Nodes", "Command", "Pipeline", "Redis req/s", "Hamok req/s", "Ratio",
-                   "Redis CPU µs", "Hamok CPU µs", "Ratio"],
     "failover": ["Failovers", "Median", "Fastest", "Slowest"],
     "transfer": ["Cause", "Median ms", "Longest ms"],
     "snapshot": ["Nodes", "Command", "Normally, ms", "During the snapshot, ms", "Ratio"],
@@ -18,7 +17,7 @@ COLUMNS = {
     "restart": ["Redis", "Hamok", "Ratio"],
 }
 # Columns that are shown without quartiles, to keep the page readable.
-MEDIAN_ONLY = {"throughput": {3, 4, 6, 7}, "memory": {1, 2}, "field-memory": {1, 2}}
+MEDIAN_ONLY = {"memory": {1, 2}, "field-memory": {1, 2}}
 
 
 def table(part, rows):
@@ -34,12 +33,22 @@ def with_block(page, name, content):
     return f"{page[:start]}\n{content}\n\n{page[page.index('<!-- END -->', start):]}"
 
 
-def update(rows_by_part, bars, machine):
-    """Replaces the blocks of the parts that were measured, and the chart if there are bars."""
-    page = with_block(PAGE.read_text(encoding="utf-8"), "machine", f"Measured on {machine}.")
-    for part, rows in rows_by_part.items():
-        if part in COLUMNS and rows:
-            page = with_block(page, part, table(part, rows))
+def missing_blocks(parts):
+    page = PAGE.read_text(encoding="utf-8")
+    names = [name for part in parts for name in OWN_BLOCKS.get(part, [part] if part in COLUMNS else [])]
+    return [name for name in names if f"<!-- {name} -->\n" not in page]
+
+
+def update(part, report, machine):
+    """Replaces the blocks of a part that was measured, and the chart if the part contributes to it."""
+    blocks = {name: report.blocks[name] for name in OWN_BLOCKS.get(part, []) if name in report.blocks}
+    if part in COLUMNS and report.last_rows:
+        blocks[part] = table(part, report.last_rows)
+    if not blocks:
+        return
+    page = PAGE.read_text(encoding="utf-8")
+    for name, content in {"machine": f"Measured on {machine}.", **blocks}.items():
+        page = with_block(page, name, content)
     PAGE.write_text(page, encoding="utf-8")
-    if bars:
-        CHART.write_text(Chart(bars).svg(), encoding="utf-8")
+    if part in ("peers", "etcd") and report.chart.baseline:
+        CHART.write_text(report.chart.svg(), encoding="utf-8")

@@ -32,8 +32,8 @@ class ReplyError(Exception):
 class Connection:
     """A RESP2 client for questions and bulk loads; what is measured uses redis-benchmark."""
 
-    def __init__(self, port, timeout_s=60):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout_s)
+    def __init__(self, port, timeout_s=60, host="127.0.0.1"):
+        self.socket = socket.create_connection((host, port), timeout_s)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.file = self.socket.makefile("rb", 1 << 16)
 

@@ -17,6 +17,8 @@ DURABLE_GOALS = {(1, "SET", 16): 2.2}
 # (command, pipeline): the most CPU time of the main thread with one I/O thread, relative to none.
 IO_THREAD_GOALS = {("GET", 1): 0.25, ("GET", 16): 0.5, ("SET", 16): 0.7}
 WARM_UP_PIPELINES_PER_S = 20_000
+# Hamok writes a snapshot every few seconds of pipelined SETs. The median of shorter runs would leave its cost out.
+LONGER_RUNS = {("SET", 16): 3}
 
 
 def requests_per_second(options, command, port, pipeline, requests):
@@ -53,13 +55,13 @@ def run_once(options, cluster, command, pipeline, requests):
     return Run(rate, cpu_s * 1e6 / requests, main_cpu_s * 1e6 / requests)
 
 
-def measure_cell(options, clusters, command, pipeline):
-    """Each run is sized from the same server's previous run, so that it takes about --run-seconds."""
+def measure_cell(options, clusters, command, pipeline, seconds):
+    """Each run is sized from the same server's previous run, so that it takes about `seconds`."""
     rates = dict.fromkeys(clusters, WARM_UP_PIPELINES_PER_S * pipeline)
 
     def run(contender):
         step = CLIENTS * pipeline
-        requests = max(1, round(rates[contender] * options.run_seconds / step)) * step
+        requests = max(1, round(rates[contender] * seconds / step)) * step
         result = run_once(options, clusters[contender], command, pipeline, requests)
         rates[contender] = result.rate
         return result
@@ -77,7 +79,8 @@ def measure_peers(options, report):
         for command in COMMANDS:
             taking_part = {one: clusters[one] for one in everyone if one != durable or command == "SET"}
             for pipeline in PIPELINES:
-                cells[command, pipeline] = runs = measure_cell(options, taking_part, command, pipeline)
+                seconds = options.run_seconds * LONGER_RUNS.get((command, pipeline), 1)
+                cells[command, pipeline] = runs = measure_cell(options, taking_part, command, pipeline, seconds)
                 print(f"{command}, P={pipeline}: " + "; ".join(f"{one.name} {thousands(runs[one])}" for one in runs),
                       flush=True)
 
@@ -117,7 +120,7 @@ def measure_io_threads(options, report):
             print("io-threads: skipped, because `io-threads 2` starts no thread in this build", flush=True)
             return
         for (command, pipeline), goal in IO_THREAD_GOALS.items():
-            runs = measure_cell(options, clusters, command, pipeline)
+            runs = measure_cell(options, clusters, command, pipeline, options.run_seconds)
             main, total, rate = (ratio(runs[threaded], runs[without], field)
                                  for field in ("main_cpu_us", "cpu_us", "rate"))
             rows.append([command, str(pipeline), *(f"{median(runs[one], 'main_cpu_us'):.2f}" for one in clusters),

@@ -396,6 +396,23 @@ enum request_status request_parse(struct request_parser *parser,
     }
 }
 
+size_t request_peek(struct bytes input, struct request_peek *peek) {
+    if (input.size == 0 || input.data[0] != '*') return 0;
+    int64_t count, bulk_size;
+    size_t at = read_short_number(input.data, input.size, &count);
+    if (at == 0 || count == 0) return 0;
+    for (int64_t i = 0; i < count; i++) {
+        if (at == input.size || input.data[at] != '$') return 0;
+        size_t line_size = read_short_number(input.data + at, input.size - at, &bulk_size);
+        at += line_size;
+        if (line_size == 0 || input.size - at < (uint64_t)bulk_size + 2) return 0;
+        if (i < REQUEST_PEEK_ARGS) peek->args[i] = bytes_of(input.data + at, (size_t)bulk_size);
+        at += (size_t)bulk_size + 2;
+    }
+    peek->count = (size_t)count;
+    return at;
+}
+
 void request_error(const struct request_parser *parser, char text[static REQUEST_ERROR_SIZE]) {
     CHECK(parser->state == STATE_BROKEN);
     if (parser->error == PROTOCOL_NO_DOLLAR) {

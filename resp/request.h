@@ -56,6 +56,17 @@ enum request_status request_parse(struct request_parser *parser,
                                   const struct request_limits *limits, const char *data,
                                   size_t size) MUST_USE;
 
+/* The beginning of a command that has not been parsed yet. */
+enum { REQUEST_PEEK_ARGS = 3 };
+struct request_peek {
+    struct bytes args[REQUEST_PEEK_ARGS]; /* the first ones, as far as there are any */
+    size_t count;                         /* of all its arguments */
+};
+
+/* Looks at the first command of `input` without a parser, and without checking any limit. Returns
+ * its size, or 0 unless it is a complete, non-empty array of bulk strings. */
+size_t request_peek(struct bytes input, struct request_peek *peek);
+
 /* After REQUEST_ERROR: the reply Redis gives, "ERR Protocol error: …". */
 void request_error(const struct request_parser *parser, char text[static REQUEST_ERROR_SIZE]);
 

@@ -41,6 +41,7 @@ replica_sources = files(
   'session/outcome.c',
   'session/output.c',
   'session/pending.c',
+  'session/prefetch.c',
   'session/provisional_login.c',
   'session/reads.c',
   'session/refusal.c',

@@ -11,6 +11,7 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/expiry.h"
+#include "storages/keyspace/prefetch.h"
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
@@ -45,8 +46,10 @@ static void run_del(struct command_call *call) {
 
 static void run_exists(struct command_call *call) {
     int64_t found = 0;
-    for (uint32_t i = 1; i < call->count; i++)
+    for (uint32_t i = 1; i < call->count; i++) {
+        prefetch_keys(call, i);
         found += keyspace_find(call, call->args[i]) != NULL;
+    }
     reply_integer(call->reply, found);
 }
 

@@ -2,6 +2,7 @@
 #include "base/hash.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
+#include "storages/keyspace/prefetch.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
@@ -21,14 +22,43 @@ void storages_prefetch(const struct storages *storages, uint8_t db, uint64_t has
     prefetch_stage(storages->databases[db].table, hash, stage);
 }
 
+/* The hash table of the value that this key probably has, or NULL. */
+static const struct table *guess_elements(const struct storages *storages, uint8_t db,
+                                          uint64_t key_hash) {
+    const struct item *item = table_guess(storages->databases[db].table, key_hash);
+    if (item == NULL || item_type_of(item) == ITEM_RECORD) return NULL;
+    const struct item_class *class = storages_class(storages, item_type_of(item));
+    return class->elements == NULL ? NULL : class->elements(item_value(item));
+}
+
 /* All tables of a storages have one seed, so one hash does whichever value it turns out to be. */
 void storages_prefetch_element(const struct storages *storages, uint8_t db, uint64_t key_hash,
                                uint64_t element_hash, unsigned stage) {
-    const struct item *item = table_guess(storages->databases[db].table, key_hash);
-    if (item == NULL || item_type_of(item) == ITEM_RECORD) return;
-    const struct item_class *class = storages_class(storages, item_type_of(item));
-    const struct table *table = class->elements == NULL ? NULL : class->elements(item_value(item));
+    const struct table *table = guess_elements(storages, db, key_hash);
     if (table != NULL) prefetch_stage(table, element_hash, stage);
+}
+
+static void prefetch_group(const struct command_call *call, const struct table *table,
+                           uint32_t first) {
+    uint64_t hashes[PREFETCH_GROUP];
+    uint32_t count = call->count - first < PREFETCH_GROUP ? call->count - first : PREFETCH_GROUP;
+    for (uint32_t i = 0; i < count; i++)
+        hashes[i] = storages_key_hash(call->storages, call->args[first + i]);
+    for (unsigned stage = 0; stage < 3; stage++)
+        for (uint32_t i = 0; i < count; i++)
+            prefetch_stage(table, hashes[i], stage);
+}
+
+/* Not inlined, like the next one: tests/purity/prefetches.py looks for them. */
+__attribute__((noinline)) void prefetch_key_group(const struct command_call *call, uint32_t first) {
+    prefetch_group(call, call->storages->databases[call->db].table, first);
+}
+
+__attribute__((noinline)) void prefetch_element_group(const struct command_call *call,
+                                                      uint32_t first) {
+    uint64_t key_hash = storages_key_hash(call->storages, call->args[1]);
+    const struct table *table = guess_elements(call->storages, call->db, key_hash);
+    if (table != NULL) prefetch_group(call, table, first);
 }
 
 /* Elements that are freed after each command while there is garbage: a few dozen microseconds. */

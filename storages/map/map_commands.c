@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "storages/command/sample.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/prefetch.h"
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/map_access.h"
@@ -176,8 +177,10 @@ static void run_hmget(struct command_call *call) {
     if (wrong_type) return;
     if (!work_try(call, (call->count - 2) * cost_of_map_lookup(map))) return;
     reply_array(call->reply, call->count - 2);
-    for (uint32_t i = 2; i < call->count; i++)
+    for (uint32_t i = 2; i < call->count; i++) {
+        prefetch_elements(call, i);
         map_reply_value(call, map, call->args[i]);
+    }
 }
 
 static void run_hlen(struct command_call *call) {
@@ -499,6 +502,7 @@ static const struct command commands[] = {
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .element = 2,
      .key_flags = "RO ACCESS",
      .categories = "hash",
      .group = "hash",
@@ -513,6 +517,7 @@ static const struct command commands[] = {
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .element = 2,
      .key_flags = "RO ACCESS",
      .categories = "hash",
      .group = "hash",
@@ -604,6 +609,7 @@ static const struct command commands[] = {
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .element = 2,
      .key_flags = "RO",
      .categories = "hash",
      .group = "hash",
@@ -666,6 +672,7 @@ static const struct command commands[] = {
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .element = 2,
      .key_flags = "RO",
      .categories = "hash",
      .group = "hash",

@@ -13,6 +13,7 @@
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/expiry.h"
+#include "storages/keyspace/prefetch.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
 #include "storages/record/set_options.h"
@@ -206,6 +207,7 @@ static void run_getex(struct command_call *call) {
 static void run_mget(struct command_call *call) {
     reply_array(call->reply, call->count - 1);
     for (uint32_t i = 1; i < call->count; i++) {
+        prefetch_keys(call, i);
         struct item *item = keyspace_find(call, call->args[i]);
         if (item == NULL || item_type(item) != ITEM_RECORD)
             reply_null(call->reply);

@@ -4,6 +4,7 @@
 #include "storages/command/sample.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/prefetch.h"
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/work.h"
 #include "storages/set/set.h"
@@ -173,8 +174,10 @@ static void run_smismember(struct command_call *call) {
     if (wrong_type) return;
     work_add(call->storages, (call->count - 2) * cost_of_set_lookup(set));
     reply_array(call->reply, call->count - 2);
-    for (uint32_t i = 2; i < call->count; i++)
+    for (uint32_t i = 2; i < call->count; i++) {
+        prefetch_elements(call, i);
         reply_integer(call->reply, set != NULL && set_has(set, call->args[i]));
+    }
 }
 
 /* --- picking at random --------------------------------------------------------------------- */
@@ -445,6 +448,7 @@ static const struct command commands[] = {
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .element = 2,
      .key_flags = "RO",
      .categories = "set",
      .group = "set",
@@ -459,6 +463,7 @@ static const struct command commands[] = {
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .element = 2,
      .key_flags = "RO ACCESS",
      .categories = "set",
      .group = "set",

@@ -12,6 +12,7 @@
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/prefetch.h"
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
@@ -317,8 +318,10 @@ static void run_zmscore(struct command_call *call) {
     struct opened_sorted_set opened;
     if (!sorted_set_open(call, call->args[1], &opened)) return;
     reply_array(call->reply, call->count - 2);
-    for (uint32_t i = 2; i < call->count; i++)
+    for (uint32_t i = 2; i < call->count; i++) {
+        prefetch_elements(call, i);
         reply_score(call, &opened, call->args[i]);
+    }
 }
 
 /* False after an error reply. Redis 7.0 reports any other fourth argument as one too many. */
@@ -561,6 +564,7 @@ static const struct command sorted_set_commands[] = {
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .element = 2,
      .key_flags = "RO ACCESS",
      .categories = "sortedset",
      .group = "sorted-set",
@@ -575,6 +579,7 @@ static const struct command sorted_set_commands[] = {
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .element = 2,
      .key_flags = "RO ACCESS",
      .categories = "sortedset",
      .group = "sorted-set",
@@ -604,6 +609,7 @@ static const struct command sorted_set_commands[] = {
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .element = 2,
      .key_flags = "RO ACCESS",
      .categories = "sortedset",
      .group = "sorted-set",
@@ -619,6 +625,7 @@ static const struct command sorted_set_commands[] = {
      .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .element = 2,
      .key_flags = "RO ACCESS",
      .categories = "sortedset",
      .group = "sorted-set",

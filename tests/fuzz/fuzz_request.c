@@ -57,12 +57,26 @@ static bool parse_all(struct request_parser *parser, const struct request_limits
     return status == REQUEST_NEED_MORE;
 }
 
+/* Whatever a peek finds, the parser finds too. */
+static void check_peek(struct bytes input) {
+    struct request_peek peek;
+    size_t size = request_peek(input, &peek);
+    if (size == 0) return;
+    struct request_parser parser = {0};
+    CHECK(request_parse(&parser, &limits_choices[0], input.data, input.size) == REQUEST_DONE);
+    CHECK(parser.consumed == size && parser.count == peek.count);
+    for (size_t i = 0; i < peek.count && i < REQUEST_PEEK_ARGS; i++)
+        CHECK(bytes_equal(peek.args[i], parser.args[i]));
+    request_clear(&parser);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (size < 2) return 0;
     const struct request_limits *limits = &limits_choices[data[0] % COUNT_OF(limits_choices)];
     struct random random;
     random_init(&random, data[1]);
     struct bytes input = bytes_of(data + 2, size - 2);
+    check_peek(input);
 
     struct request_parser whole = {0}, cut = {0};
     struct buffer whole_outcome = {0}, cut_outcome = {0};

@@ -5,6 +5,7 @@
  * at the bounds of backpressure.c, and goes on when they are met again. */
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
+#include "src/replica/session/prefetch.h"
 #include "src/replica/session/provisional_login.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
@@ -465,6 +466,13 @@ static bool is_held_up(struct replica *replica, struct session *session,
     return false;
 }
 
+/* The command that was just parsed begins at `start`. Returns where the scan has ended. */
+static size_t look_ahead(struct replica *replica, const struct session *session, size_t start) {
+    if (session->in_multi || !session->authenticated || !may_read_at_once(replica)) return start;
+    struct bytes input = bytes_slice(buffer_bytes(&session->input), start, SIZE_MAX);
+    return start + prefetch_pipeline(replica, session, input);
+}
+
 void session_take_in(struct replica *replica, struct session *session) {
     int64_t bulk_max = storages_settings(replica->storages)->proto_max_bulk_len;
     struct request_limits limits = {
@@ -472,6 +480,7 @@ void session_take_in(struct replica *replica, struct session *session) {
         .args_max = REQUEST_ARGS_MAX,
         .unauthenticated = !session->authenticated,
     };
+    size_t prefetched = 0; /* the input up to this offset */
     while (!session->closed && session->ending == SESSION_STAYS) {
         if (session->input_consumed == session->input.size) break;
         /* Goes on when that is answered: session_pop(), or done at last: client_pause.c. */
@@ -500,6 +509,10 @@ void session_take_in(struct replica *replica, struct session *session) {
             refuse_protocol(replica, session);
             break;
         }
+        if (session->input_consumed > prefetched && session->pending_count == 0 &&
+            session->input_consumed < session->input.size)
+            prefetched =
+                look_ahead(replica, session, session->input_consumed - session->parser.consumed);
         if (!route(replica, session, session->parser.args, session->parser.count)) {
             session->input_consumed -= session->parser.consumed;
             session_pause(replica, session);

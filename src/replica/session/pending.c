@@ -8,6 +8,7 @@
 #include "base/table.h"
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
+#include "src/replica/session/prefetch.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
 
@@ -434,6 +435,8 @@ static bool session_pump_one(struct replica *replica, struct session *session, b
         return false;
     case PENDING_READ:
         if (!force && !read_may_run(replica, &pending)) return false;
+        if (!pending.is_prefetched && session->pending_count > 1)
+            prefetch_queued_reads(replica, session);
         if (!session_run_first(replica, session, &pending, !force && !pending.attached)) {
             return false;
         }

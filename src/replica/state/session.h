@@ -49,14 +49,15 @@ enum pending_kind {
 
 struct pending {
     uint8_t kind;
-    bool silent;       /* CLIENT REPLY OFF or SKIP */
-    bool attached;     /* READ: belongs right behind the write before it (SAFETY 1) */
-    bool unsealed;     /* WRITE: its batch is still open */
-    bool waits;        /* nothing behind it is parsed before it is answered */
-    bool is_tracked;   /* what it reads is noted (tracking.h), if it reads */
-    bool is_in_window; /* was queued as a read: counts in `queued_reads` */
-    uint32_t size;     /* bytes in `waiting` */
-    uint64_t context;  /* READ: the read-index request it may run at, or a later one */
+    bool silent;        /* CLIENT REPLY OFF or SKIP */
+    bool attached;      /* READ: belongs right behind the write before it (SAFETY 1) */
+    bool unsealed;      /* WRITE: its batch is still open */
+    bool waits;         /* nothing behind it is parsed before it is answered */
+    bool is_tracked;    /* what it reads is noted (tracking.h), if it reads */
+    bool is_in_window;  /* was queued as a read: counts in `queued_reads` */
+    bool is_prefetched; /* READ: prefetch.h has seen it */
+    uint32_t size;      /* bytes in `waiting` */
+    uint64_t context;   /* READ: the read-index request it may run at, or a later one */
     uint64_t since_us;
     uint64_t name_case; /* name_case.h */
 };

@@ -1,0 +1,109 @@
+/* prefetch.c: see prefetch.h. The public functions are not inlined, because
+ * tests/purity/prefetches.py looks for them. */
+#include "src/replica/session/prefetch.h"
+
+#include "src/replica/session/session_internal.h"
+
+enum { STAGES = 3 }; /* of storages_prefetch() */
+
+struct hints {
+    struct hint {
+        uint64_t key_hash, element_hash;
+        uint8_t db;
+        bool has_element;
+    } at[PREFETCH_COMMANDS_MAX];
+    uint32_t count;
+    bool has_elements;
+};
+
+/* Leaves the array uninitialized. */
+static void hints_init(struct hints *hints) {
+    hints->count = 0;
+    hints->has_elements = false;
+}
+
+static inline void hints_add(struct hints *hints, const struct storages *storages, uint8_t db,
+                             const struct command *command, const struct request_peek *peek) {
+    if (command->place != COMMAND_READ || command->keys.first != 1 || peek->count < 2) return;
+    CHECK(hints->count < PREFETCH_COMMANDS_MAX);
+    struct hint *hint = &hints->at[hints->count++];
+    hint->key_hash = storages_key_hash(storages, peek->args[1]);
+    hint->db = db;
+    hint->has_element = command->element == 2 && peek->count > 2;
+    if (!hint->has_element) return;
+    hint->element_hash = storages_key_hash(storages, peek->args[2]);
+    hints->has_elements = true;
+}
+
+/* Each stage reads what the previous one has fetched, so a single key gains nothing. */
+static void hints_prefetch(const struct hints *hints, const struct storages *storages) {
+    if (hints->count < 2) return;
+    const struct hint *end = hints->at + hints->count;
+    for (unsigned stage = 0; stage < STAGES; stage++)
+        for (const struct hint *hint = hints->at; hint < end; hint++)
+            storages_prefetch(storages, hint->db, hint->key_hash, stage);
+    for (unsigned stage = 0; hints->has_elements && stage < STAGES; stage++)
+        for (const struct hint *hint = hints->at; hint < end; hint++)
+            if (hint->has_element)
+                storages_prefetch_element(storages, hint->db, hint->key_hash, hint->element_hash,
+                                          stage);
+}
+
+__attribute__((noinline)) size_t prefetch_pipeline(const struct replica *replica,
+                                                   const struct session *session,
+                                                   struct bytes input) {
+    struct hints hints;
+    hints_init(&hints);
+    input = bytes_slice(input, 0, PREFETCH_BYTES_MAX);
+    size_t scanned = 0;
+    struct bytes name = {0};
+    const struct command *command = NULL;
+    for (uint32_t i = 0; i < PREFETCH_COMMANDS_MAX; i++) {
+        struct request_peek peek;
+        size_t size = request_peek(bytes_slice(input, scanned, SIZE_MAX), &peek);
+        if (size == 0) break;
+        scanned += size;
+        if (command == NULL || !bytes_equal(name, peek.args[0])) {
+            name = peek.args[0];
+            command = command_find(session->names, name);
+        }
+        if (command == NULL) continue;
+        if (command->place == COMMAND_LOG) break; /* The reads after it will be queued. */
+        hints_add(&hints, replica->storages, session->db, command, &peek);
+    }
+    hints_prefetch(&hints, replica->storages);
+    return scanned;
+}
+
+static void add_queued_read(struct hints *hints, const struct replica *replica,
+                            struct bytes encoded) {
+    struct command_record record;
+    enum error error = command_record_read(encoded, &record);
+    CHECK(error == ERROR_NONE);
+    struct request_peek peek = {.count = record.count + 1};
+    const char *at = record.bytes;
+    for (size_t i = 1; i < peek.count && i < REQUEST_PEEK_ARGS; i++) {
+        peek.args[i] = bytes_of(at, load_u32(record.sizes + sizeof(uint32_t) * (i - 1)));
+        at += peek.args[i].size;
+    }
+    hints_add(hints, replica->storages, record.db,
+              command_by_id(replica->config.registry, record.id), &peek);
+}
+
+__attribute__((noinline)) void prefetch_queued_reads(const struct replica *replica,
+                                                     struct session *session) {
+    struct hints hints;
+    hints_init(&hints);
+    size_t offset = session->waiting_consumed;
+    for (uint32_t i = 0; i < session->pending_count && i < PREFETCH_COMMANDS_MAX; i++) {
+        struct pending *pending =
+            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
+        if (pending->kind == PENDING_READ) {
+            pending->is_prefetched = true;
+            add_queued_read(&hints, replica,
+                            bytes_of(session->waiting.data + offset, pending->size));
+        }
+        offset += pending->size;
+    }
+    hints_prefetch(&hints, replica->storages);
+}

@@ -36,15 +36,19 @@ struct session *replica_client_open(struct replica *replica, void *owner,
     return session;
 }
 
-void replica_client_received(struct replica *replica, struct session *session, size_t size,
-                             struct replica_moment moment) {
-    replica_begin_event(replica, moment);
+void replica_client_buffered(struct replica *replica, struct session *session, size_t size) {
     CHECK(size <= session->input.capacity - session->input.size);
     session->input.size += size;
     session->input_bytes += size;
     if (session->input.size > session->input_peak) session->input_peak = session->input.size;
-    session->last_active_us = replica->now.now_us;
     replica->statistics.input_bytes += size;
+}
+
+void replica_client_received(struct replica *replica, struct session *session, size_t size,
+                             struct replica_moment moment) {
+    replica_begin_event(replica, moment);
+    replica_client_buffered(replica, session, size);
+    session->last_active_us = replica->now.now_us;
     replica->turn_had_input = true;
     session_take_in(replica, session);
     if (session_is_over_limit(replica, session)) {

@@ -140,3 +140,40 @@ Test(prefetch, changes_no_reply_of_a_command_with_many_lookups) {
     box_client_close(&box, client);
     replica_box_clear(&box);
 }
+
+static void buffer_input(struct box_client *client, struct bytes input) {
+    size_t room = input.size;
+    memcpy(session_input_room(client->session, &room), input.data, input.size);
+    replica_client_buffered(box.replicas[client->node], client->session, input.size);
+}
+
+Test(prefetch, buffered_input_of_several_clients_runs_only_when_it_is_received) {
+    enum { CLIENTS = 3 };
+    uint32_t node = replica_box_begin(&box, 1);
+    struct box_client *clients[CLIENTS];
+    struct session *sessions[CLIENTS];
+    for (size_t i = 0; i < CLIENTS; i++) {
+        clients[i] = replica_box_client(&box, node);
+        sessions[i] = clients[i]->session;
+    }
+    box_client_send(&box, clients[0], "HSET h f v\r\n");
+    cr_assert(box_client_expect(&box, clients[0], ":1\r\n"));
+    for (size_t split = 1; split < strlen(HGET); split++) {
+        buffer_input(clients[0], BYTES(HGET));
+        buffer_input(clients[1], bytes_slice(BYTES(HGET), 0, split));
+        buffer_input(clients[2], BYTES(GET_B));
+        prefetch_sessions(box.replicas[node], sessions, CLIENTS);
+        for (size_t i = 0; i < CLIENTS; i++) {
+            cr_assert_eq(sessions[i]->output.size, 0);
+            replica_client_received(box.replicas[node], sessions[i], 0,
+                                    replica_box_moment(&box, node));
+        }
+        send_bytes(clients[1], bytes_slice(BYTES(HGET), split, SIZE_MAX));
+        cr_assert(box_client_expect(&box, clients[0], "$1\r\nv\r\n"));
+        cr_assert(box_client_expect(&box, clients[1], "$1\r\nv\r\n"));
+        cr_assert(box_client_expect(&box, clients[2], "$-1\r\n"));
+    }
+    for (size_t i = 0; i < CLIENTS; i++)
+        box_client_close(&box, clients[i]);
+    replica_box_clear(&box);
+}

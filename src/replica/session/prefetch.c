@@ -107,3 +107,21 @@ __attribute__((noinline)) void prefetch_queued_reads(const struct replica *repli
     }
     hints_prefetch(&hints, replica->storages);
 }
+
+__attribute__((noinline)) void prefetch_sessions(struct replica *replica,
+                                                 struct session *const *sessions, uint32_t count) {
+    if (count < 2 || !replica_may_read_at_once(replica)) return;
+    struct hints hints;
+    hints_init(&hints);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct session *session = sessions[i];
+        if (session->pending_count > 0 || session->in_multi || !session->authenticated) continue;
+        struct bytes input =
+            bytes_slice(buffer_bytes(&session->input), session->input_consumed, PREFETCH_BYTES_MAX);
+        struct request_peek peek;
+        if (request_peek(input, &peek) == 0) continue;
+        const struct command *command = command_find(session->names, peek.args[0]);
+        if (command != NULL) hints_add(&hints, replica->storages, session->db, command, &peek);
+    }
+    hints_prefetch(&hints, replica->storages);
+}

@@ -17,3 +17,7 @@ size_t prefetch_pipeline(const struct replica *replica, const struct session *se
 
 /* For reads that waited for a write or a read index: those at the front of the session's FIFO. */
 void prefetch_queued_reads(const struct replica *replica, struct session *session);
+
+/* For the driver, after replica_client_buffered(): the first command of each of these sessions.
+ * Requires count <= PREFETCH_COMMANDS_MAX. */
+void prefetch_sessions(struct replica *replica, struct session *const *sessions, uint32_t count);

@@ -222,6 +222,11 @@ struct session *replica_client_open(struct replica *replica, void *owner,
 /* `size` bytes were read into session_input_room(). */
 void replica_client_received(struct replica *replica, struct session *session, size_t size,
                              struct replica_moment moment);
+/* The same in two steps, for a driver that reads from several clients before it runs any command.
+ * This call only adds the bytes to the query buffer; replica_client_received() with a size of 0
+ * must follow. Any event may parse them, so all later moments must be taken after the read (SAFETY
+ * 6). */
+void replica_client_buffered(struct replica *replica, struct session *session, size_t size);
 /* The socket is gone or to be closed. Frees the session. */
 void replica_client_close(struct replica *replica, struct session *session);
 /* Puts whole replies at the end of a session's output, as a message that nobody asked for. */

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/replica/session/prefetch.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/watches.h"
 #include "src/server/acl/logins.h"
@@ -34,6 +35,10 @@ static const uint64_t taking_patience_us = 1000 * 1000;
 
 /* Output that is kept in its buffer for the next reply; more is given back. */
 enum { KEPT_OUTPUT_BYTES = 64 * 1024, KEPT_INPUT_BYTES = 32 * 1024 };
+
+/* Sockets that are read before the first of their commands runs. */
+enum { READ_GROUP = 16 };
+_Static_assert((int)READ_GROUP <= (int)PREFETCH_COMMANDS_MAX, "a group is prefetched at once");
 
 struct client_list {
     struct client *last;        /* the newest of server->clients */
@@ -390,39 +395,46 @@ static void end_input(struct client *client) {
     if (is_answered(client)) client_close_later(client);
 }
 
-/* False: there was nothing to read. */
-static bool read_once(struct client *client) {
+enum receipt { RECEIPT_NOTHING, RECEIPT_BYTES, RECEIPT_END, RECEIPT_ERROR };
+
+/* Moves bytes from the socket to the query buffer, and runs no command. */
+static enum receipt receive(struct client *client) {
     struct server *server = client->server;
-    struct session *session = client->session;
     size_t size = 0;
-    char *room = session_input_room(session, &size);
+    char *room = session_input_room(client->session, &size);
     ssize_t count = stream_read(&client->stream, room, size);
-    if (count < 0) {
-        if (errno != EAGAIN && errno != EINTR) client_close_later(client);
-        return false;
-    }
-    if (count == 0) {
-        end_input(client);
-        return false;
-    }
-    struct replica_moment moment = server_moment(server); /* after the read: SAFETY 6 */
-    client->active_us = moment.now_us;
+    if (count < 0) return errno == EAGAIN || errno == EINTR ? RECEIPT_NOTHING : RECEIPT_ERROR;
+    if (count == 0) return RECEIPT_END;
     server->statistics.reads++;
     server->statistics.input_bytes += (uint64_t)count;
-    replica_client_received(server->replica, session, (size_t)count, moment);
+    replica_client_buffered(server->replica, client->session, (size_t)count);
+    return RECEIPT_BYTES;
+}
+
+/* Runs the commands in the query buffer. */
+static void run_input(struct client *client) {
+    struct server *server = client->server;
+    struct session *session = client->session;
+    struct replica_moment moment = server_moment(server); /* after the read: SAFETY 6 */
+    client->active_us = moment.now_us;
+    replica_client_received(server->replica, session, 0, moment);
     if (session->input.size > server->max_input_bytes)
         server->max_input_bytes = session->input.size;
     if (session->ending != SESSION_STAYS)
         ev_io_stop(server->loop, &client->read_watcher);
     else if (!replica_client_may_read(server->replica, session))
         pause_reading(client);
-    return session->ending == SESSION_STAYS;
 }
 
-/* Once a turn, and with that whatever the stream has read ahead: no poll tells of it. */
-static void read_client(struct client *client) {
-    while (read_once(client) && stream_has_input(&client->stream))
-        continue;
+/* Also takes whatever a TLS stream has read ahead, because no poll reports that. */
+static void handle_receipt(struct client *client, enum receipt receipt) {
+    for (; receipt == RECEIPT_BYTES; receipt = receive(client)) {
+        run_input(client);
+        if (client->closing || client->session->ending != SESSION_STAYS) return;
+        if (!stream_has_input(&client->stream)) return;
+    }
+    if (receipt == RECEIPT_END) end_input(client);
+    if (receipt == RECEIPT_ERROR) client_close_later(client);
 }
 
 /* libev tells the last event of a poll first. Clients are served in the order in which the kernel
@@ -435,14 +447,32 @@ static void on_readable(struct ev_loop *loop, struct ev_io *watcher, int events)
     client->server->client_list->readable = client;
 }
 
+/* Reads from several sockets before it runs their commands, so that the cache misses of their keys
+ * overlap. After a slow command the replica holds the rest of the group until the next turn. */
+static void read_group(struct server *server) {
+    struct client_list *list = server->client_list;
+    struct session *sessions[READ_GROUP];
+    enum receipt receipts[READ_GROUP];
+    uint32_t count = 0;
+    while (list->readable != NULL && count < READ_GROUP) {
+        struct client *client = list->readable;
+        list->readable = client->readable_next;
+        if (!ev_is_active(&client->read_watcher)) continue; /* closing, or stopped meanwhile */
+        sessions[count] = client->session;
+        receipts[count++] = receive(client);
+    }
+    if (count > 1) prefetch_sessions(server->replica, sessions, count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct client *client = sessions[i]->owner;
+        if (!client->closing) handle_receipt(client, receipts[i]);
+    }
+}
+
 /* After a slow command the peers come first again (SAFETY 16); epoll tells once more of whoever was
  * not read from, in the same order. */
 void clients_read(struct server *server) {
     while (server->client_list->readable != NULL) {
-        struct client *client = server->client_list->readable;
-        server->client_list->readable = client->readable_next;
-        bool reads = ev_is_active(&client->read_watcher); /* else closing, or stopped meanwhile */
-        if (reads) read_client(client);
+        read_group(server);
         if (watchdog_turn_is_long(server->watchdog)) server->client_list->readable = NULL;
     }
 }

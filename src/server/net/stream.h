@@ -1,4 +1,4 @@
-/* stream.h: the bytes of one connection, plain or encrypted: what read(), send() and close() are to
+/* stream.h: the bytes of one connection, plain or encrypted: what recv(), send() and close() are to
  * a socket. */
 #pragma once
 
@@ -12,9 +12,9 @@ struct stream {
     struct tls *tls; /* NULL: plain */
 };
 
-/* These two have the results of read() and send(), and errno. */
+/* These two have the results of recv() and send(), and errno. */
 static inline ssize_t stream_read(struct stream *stream, char *at, size_t room) {
-    if (LIKELY(stream->tls == NULL)) return read(stream->fd, at, room);
+    if (LIKELY(stream->tls == NULL)) return recv(stream->fd, at, room, 0);
     return tls_read(stream->tls, at, room);
 }
 /* Of nothing: goes on with what is unsent. */

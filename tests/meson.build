@@ -35,6 +35,7 @@ if get_option('tests') and not get_option('fuzzing')
     'heap': [lua],
     'histogram': [base],
     'history': [base],
+    'hold': [server],
     'http': [server],
     'hyperloglog': [storages],
     'integers': [base],

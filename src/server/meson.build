@@ -70,6 +70,7 @@ server_sources = files(
   'acl/user_files.c',
   'acl/user_lines.c',
   'client/client.c',
+  'client/hold.c',
   'client/listener.c',
   'client/release.c',
   'cluster/address_probe.c',

@@ -18,6 +18,7 @@ cluster_tests = {
   'members': [],
   'names': [machine],
   'network': [machine],
+  'output': [],
   'peer_port': [],
   'pipelines': [],
   'shown': [],

@@ -589,3 +589,26 @@ Test(disk, without_a_descriptor_is_neither_broken_nor_full) {
     redisFree(client);
     cluster_destroy(cluster);
 }
+
+/* The read's reply is held for the write's reply (hold.h), but only for a short time. */
+Test(disk, a_slow_write_does_not_delay_the_read_before_it) {
+    struct cluster *cluster = create_running_with(1, NULL);
+    redisContext *client = node_connect(cluster, 0), *other = node_connect(cluster, 0);
+    switch_on(cluster, 0, "late");
+    bool was_early = false;
+    for (int round = 0; round < 20 && !was_early; round++) {
+        redisAppendCommand(client, "PING");
+        redisAppendCommand(client, "SET k%d v", round);
+        for (int i = 0; i < 2; i++) {
+            void *reply = NULL;
+            cr_assert_eq(redisGetReply(client, &reply), REDIS_OK);
+            freeReplyObject(reply);
+            if (i == 0) was_early = ask_integer(other, "EXISTS k%d", round) == 0;
+        }
+    }
+    cr_expect(was_early);
+    switch_off(cluster, 0, "late");
+    redisFree(client);
+    redisFree(other);
+    cluster_destroy(cluster);
+}

@@ -45,6 +45,8 @@ struct client_list {
     struct client *cron_cursor; /* the next client that the cron looks at */
     struct client *readable;    /* found so by this turn's poll, and not yet read from */
     uint64_t commands_gone;     /* processed for clients that have left */
+    struct holds holds;
+    struct ev_timer hold_timer; /* active while any output is held */
 };
 
 struct client_list *client_list_create(void) {
@@ -143,8 +145,24 @@ static void remove_from_paused(struct client *client) {
     client->paused = false;
 }
 
+static void stop_unused_hold_timer(struct server *server) {
+    struct client_list *list = server->client_list;
+    if (list->holds.first == NULL) ev_timer_stop(server->loop, &list->hold_timer);
+}
+
+/* Sends the held replies, as far as the socket takes them, because without the hold they would
+ * have been sent before the connection ended. */
+static void send_held_before_close(struct client *client) {
+    struct server *server = client->server;
+    ssize_t count = stream_write(&client->stream, client->session->output.data, client->hold.size);
+    if (count > 0) server->statistics.output_bytes += (uint64_t)count;
+    hold_end(&server->client_list->holds, &client->hold);
+    stop_unused_hold_timer(server);
+}
+
 static void close_now(struct client *client) {
     struct server *server = client->server;
+    if (hold_is_active(&client->hold)) send_held_before_close(client);
     ev_io_stop(server->loop, &client->read_watcher);
     ev_io_stop(server->loop, &client->write_watcher);
     if (client->paused) remove_from_paused(client);
@@ -318,6 +336,11 @@ void client_flush(struct client *client, struct replica_moment moment) {
         close_over_limit(client);
         return;
     }
+    if (hold_is_active(&client->hold)) {
+        if (hold_continues(&client->server->client_list->holds, &client->hold, moment.now_us))
+            return;
+        stop_unused_hold_timer(client->server);
+    }
     if (!client->write_blocked && has_unsent(client)) {
         bool may_release =
             UNLIKELY(client->server->client_release != RELEASE_NONE) && client->door == DOOR_PORT;
@@ -361,6 +384,52 @@ bool client_takes_replies(struct client *client, uint64_t now_us) {
         client->taken_us = now_us;
     }
     return now_us - client->taken_us < taking_patience_us;
+}
+
+/* --- holding output (hold.h) ------------------------------------------------------------------ */
+
+static void on_hold_timer(struct ev_loop *loop, struct ev_timer *timer, int events);
+
+/* For the oldest hold. If that one ends early, the timer fires early and is set again. */
+static void start_hold_timer(struct server *server, uint64_t now_us) {
+    struct client_list *list = server->client_list;
+    if (list->holds.first == NULL || ev_is_active(&list->hold_timer)) return;
+    uint64_t until_us = list->holds.first->until_us;
+    double wait_s = until_us > now_us ? (double)(until_us - now_us) / 1e6 : 0;
+    ev_timer_stop(server->loop, &list->hold_timer); /* It may be pending. */
+    ev_timer_init(&list->hold_timer, on_hold_timer, wait_s, 0.);
+    list->hold_timer.data = server;
+    ev_timer_start(server->loop, &list->hold_timer);
+}
+
+/* Also ends the holds that expire within the poll's resolution, which would make them late. */
+static void on_hold_timer(struct ev_loop *loop, struct ev_timer *timer, int events) {
+    (void)loop;
+    (void)events;
+    const uint64_t resolution_us = 500;
+    struct server *server = timer->data;
+    struct replica_moment moment = server_moment(server);
+    struct holds *holds = &server->client_list->holds;
+    struct session *session;
+    while ((session = holds_take_expired(holds, moment.now_us + resolution_us)) != NULL)
+        client_flush(session->owner, moment);
+    start_hold_timer(server, moment.now_us);
+}
+
+static void consider_holding(struct client *client, uint64_t now_us) {
+    struct server *server = client->server;
+    bool is_ordinary = client->psync_link == NULL && !client->write_blocked &&
+                       server->client_release == RELEASE_NONE && server->stop_phase == STOP_NONE;
+    if (is_ordinary &&
+        hold_begin(&server->client_list->holds, &client->hold, client->session, now_us))
+        start_hold_timer(server, now_us);
+}
+
+/* A client that sends more without waiting may be multiplexing independent requests. */
+static void release_hold(struct client *client, struct replica_moment moment) {
+    hold_end(&client->server->client_list->holds, &client->hold);
+    stop_unused_hold_timer(client->server);
+    client_flush(client, moment);
 }
 
 /* --- input ----------------------------------------------------------------------------------- */
@@ -417,7 +486,10 @@ static void run_input(struct client *client) {
     struct session *session = client->session;
     struct replica_moment moment = server_moment(server); /* after the read: SAFETY 6 */
     client->active_us = moment.now_us;
+    if (hold_is_active(&client->hold)) release_hold(client, moment);
+    bool was_idle = session->pending_count == 0 && session->output.size == 0;
     replica_client_received(server->replica, session, 0, moment);
+    if (was_idle && session->pending_count > 0) consider_holding(client, moment.now_us);
     if (session->input.size > server->max_input_bytes)
         server->max_input_bytes = session->input.size;
     if (session->ending != SESSION_STAYS)

@@ -5,6 +5,7 @@
  * client_close_later() puts it on a list that is emptied when the turn ends. */
 #pragma once
 
+#include "src/server/client/hold.h"
 #include "src/server/net/stream.h"
 #include "src/server/state/server_state.h"
 #include "storages/command/command.h"
@@ -23,6 +24,7 @@ struct client {
     uint64_t taken_bytes;         /* of its replies, when it was last looked at while stopping; */
     uint64_t taken_us;            /* and since when it has been as many; 0: not looked at yet */
     uint64_t release_wait_us;     /* see release_waits() */
+    struct hold hold;
     enum client_door door;
     bool is_local;
     bool unauthenticated; /* counted as such */
@@ -68,7 +70,7 @@ void client_close_later(struct client *client);
 void clients_read(struct server *server);
 void clients_close_marked(struct server *server);
 void clients_close_all(struct server *server);
-/* Writes what stands in the session's output: once, whatever the socket takes. */
+/* Writes the session's output once, as far as the socket takes it, unless it is held (hold.h). */
 void client_flush(struct client *client, struct replica_moment moment);
 /* Tries again for the clients whose output release_waits() has kept back. */
 void clients_flush_waiting(struct server *server);

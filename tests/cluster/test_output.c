@@ -95,3 +95,37 @@ Test(output, a_mixed_pipeline_takes_one_send) {
     close(fd);
     end();
 }
+
+/* More clients than are read in one group. Each has a value of its own, and alternates between
+ * large replies, small ones, and requests that arrive in two parts. */
+Test(output, clients_that_share_a_buffer_get_their_own_replies) {
+    enum { CLIENTS = 20, ROUNDS = 12, VALUE_BYTES = 20000 };
+    begin();
+    int fds[CLIENTS];
+    struct buffer replies[CLIENTS] = {0};
+    for (int i = 0; i < CLIENTS; i++) {
+        int size = VALUE_BYTES + 3000 * i;
+        buffer_append_format(&replies[i], "$%d\r\n", size);
+        char *value = memset(buffer_reserve(&replies[i], (size_t)size), 'a' + i, (size_t)size);
+        cr_assert(ask_is(admin, "OK", "SET k%s %b", (const char[]){(char)('a' + i), '\0'}, value,
+                         (size_t)size));
+        replies[i].size += (size_t)size;
+        buffer_append_format(&replies[i], "\r\n");
+        fds[i] = connect_and_send("");
+    }
+    for (int round = 0; round < ROUNDS; round++) {
+        for (int i = 0; i < CLIENTS; i++)
+            send_text(fds[i], (i + round) % 4 == 0 ? "PING\r\nSET a 1\r\nGET k" : "GET k");
+        for (int i = 0; i < CLIENTS; i++)
+            send_text(fds[i], (const char[]){(char)('a' + i), '\r', '\n', '\0'});
+        for (int i = CLIENTS - 1; i >= 0; i--) {
+            if ((i + round) % 4 == 0) expect_bytes(fds[i], BYTES("+PONG\r\n+OK\r\n"));
+            expect_bytes(fds[i], buffer_bytes(&replies[i]));
+        }
+    }
+    for (int i = 0; i < CLIENTS; i++) {
+        close(fds[i]);
+        buffer_clear(&replies[i]);
+    }
+    end();
+}

@@ -36,6 +36,9 @@ static const uint64_t taking_patience_us = 1000 * 1000;
 /* Output that is kept in its buffer for the next reply; more is given back. */
 enum { KEPT_OUTPUT_BYTES = 64 * 1024, KEPT_INPUT_BYTES = 32 * 1024 };
 
+/* Large output is sent without waiting for the end of the turn, and its buffer is shared. */
+enum { LARGE_OUTPUT_BYTES = 16 * 1024, SPARE_OUTPUT_BYTES_MAX = 1024 * 1024 };
+
 /* Sockets that are read before the first of their commands runs. */
 enum { READ_GROUP = 16 };
 _Static_assert((int)READ_GROUP <= (int)PREFETCH_COMMANDS_MAX, "a group is prefetched at once");
@@ -45,6 +48,7 @@ struct client_list {
     struct client *cron_cursor; /* the next client that the cron looks at */
     struct client *readable;    /* found so by this turn's poll, and not yet read from */
     uint64_t commands_gone;     /* processed for clients that have left */
+    struct buffer spare_output; /* lent to clients with large replies, so it stays in the cache */
     struct holds holds;
     struct ev_timer hold_timer; /* active while any output is held */
 };
@@ -54,6 +58,7 @@ struct client_list *client_list_create(void) {
 }
 
 void client_list_destroy(struct client_list *list) {
+    if (list != NULL) buffer_clear(&list->spare_output);
     memory_release(list);
 }
 
@@ -279,13 +284,37 @@ static void on_writable(struct ev_loop *loop, struct ev_io *watcher, int events)
     client_flush(client, server_moment(client->server));
 }
 
+/* Before the commands of an idle client run. Returns false if it keeps its own buffer. */
+static bool lend_spare_output(struct client *client) {
+    struct buffer *spare = &client->server->client_list->spare_output;
+    if (!client->had_large_output || spare->capacity == 0) return false;
+    buffer_clear(&client->session->output);
+    client->session->output = *spare;
+    *spare = (struct buffer){0};
+    return true;
+}
+
+/* A large, empty output buffer becomes the spare one, or is freed. */
+static void reclaim_output(struct client *client) {
+    struct buffer *output = &client->session->output;
+    struct buffer *spare = &client->server->client_list->spare_output;
+    if (output->capacity <= LARGE_OUTPUT_BYTES) return;
+    if (spare->capacity == 0 && output->capacity <= SPARE_OUTPUT_BYTES_MAX) {
+        *spare = *output;
+        *output = (struct buffer){0};
+    } else if (output->capacity > KEPT_OUTPUT_BYTES) {
+        buffer_clear(output);
+    }
+}
+
 /* Sent bytes leave the buffer when they are all of it, or much of it. */
 static void forget_sent(struct client *client) {
     struct session *session = client->session;
     struct buffer *output = &session->output;
     if (session->output_sent == output->size) {
+        client->had_large_output = output->size >= LARGE_OUTPUT_BYTES;
         output->size = session->output_sent = 0;
-        if (output->capacity > KEPT_OUTPUT_BYTES) buffer_clear(output);
+        reclaim_output(client);
     } else if (session->output_sent > KEPT_OUTPUT_BYTES &&
                session->output_sent > output->size / 2) {
         buffer_consume(output, session->output_sent);
@@ -488,7 +517,11 @@ static void run_input(struct client *client) {
     client->active_us = moment.now_us;
     if (hold_is_active(&client->hold)) release_hold(client, moment);
     bool was_idle = session->pending_count == 0 && session->output.size == 0;
+    bool has_borrowed = was_idle && lend_spare_output(client);
     replica_client_received(server->replica, session, 0, moment);
+    if (has_borrowed && session->output.size == 0) reclaim_output(client);
+    if (session->output.size >= LARGE_OUTPUT_BYTES && session->pending_count == 0)
+        client_flush(client, moment);
     if (was_idle && session->pending_count > 0) consider_holding(client, moment.now_us);
     if (session->input.size > server->max_input_bytes)
         server->max_input_bytes = session->input.size;
@@ -728,6 +761,7 @@ void clients_cron(struct server *server) {
     uint64_t per_second = (uint64_t)CONFIG_NUMBER(&server->config, HZ);
     uint64_t count = server->client_count / per_second + 1;
     uint64_t now_us = clock_us();
+    buffer_clear(&server->client_list->spare_output); /* An idle server keeps none. */
     for (uint64_t i = 0; i < count && server->clients != NULL; i++) {
         if (server->client_list->cron_cursor == NULL)
             server->client_list->cron_cursor = server->clients;

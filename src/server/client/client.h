@@ -33,6 +33,7 @@ struct client {
     bool input_ended;     /* the client has sent all it will: closed when it is answered */
     bool closing;
     bool no_evict;
+    bool had_large_output;  /* in its last send: it borrows the spare output buffer */
     bool follows_redirects; /* CLIENT CAPA redirect */
 
     /* src/server/psync/link.h */

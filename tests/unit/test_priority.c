@@ -7,6 +7,7 @@
 #include <linux/seccomp.h>
 #include <sched.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -38,6 +39,8 @@ static const struct filter_case {
     {"setpriority kills the thread", SYS_setpriority, SECCOMP_RET_KILL_THREAD, false},
     {"ioprio_set kills", SYS_ioprio_set, SECCOMP_RET_KILL_PROCESS, false},
     {"sched_setscheduler kills", SYS_sched_setscheduler, SECCOMP_RET_KILL_PROCESS, false},
+    {"sched_getattr kills", SYS_sched_getattr, SECCOMP_RET_KILL_PROCESS, false},
+    {"sched_setattr is refused", SYS_sched_setattr, SECCOMP_RET_ERRNO | EPERM, true},
     {"setpriority is refused", SYS_setpriority, SECCOMP_RET_ERRNO | EPERM, true},
     {"ioprio_set is unknown", SYS_ioprio_set, SECCOMP_RET_ERRNO | ENOSYS, true},
     {"nothing of ours is filtered", SYS_reboot, SECCOMP_RET_KILL_PROCESS, true},
@@ -61,6 +64,7 @@ static bool survives_filter(const void *argument) {
     if (priority_try() != filtered->may_be_asked) return false;
     priority_lower(1);
     priority_lower_for_disk();
+    priority_shorten_slice();
     bool went = priority_take_leftovers();
     priority_share(0, SHARE);
     return filtered->may_be_asked || !went;
@@ -69,6 +73,38 @@ static bool survives_filter(const void *argument) {
 Test(priority, is_a_favour_that_any_filter_may_refuse) {
     for (size_t i = 0; i < COUNT_OF(filter_cases); i++)
         cr_expect(holds_in_child(survives_filter, &filter_cases[i]), "%s", filter_cases[i].name);
+}
+
+static bool survives_fatal_setattr(const void *nothing) {
+    (void)nothing;
+    if (!filter(SYS_sched_setattr, SECCOMP_RET_KILL_PROCESS)) return false;
+    bool is_called = sched_getscheduler(0) == SCHED_OTHER;
+    if (priority_try() == is_called) return false;
+    priority_shorten_slice();
+    return true;
+}
+
+Test(priority, a_filter_that_kills_for_sched_setattr_is_detected) {
+    cr_expect(holds_in_child(survives_fatal_setattr, NULL));
+}
+
+/* --- the time slice -------------------------------------------------------------------------- */
+
+/* 0 before Linux 6.12. It is the fourth 64-bit word of struct sched_attr. */
+static uint64_t slice_ns(void) {
+    uint64_t attributes[6] = {0};
+    return syscall(SYS_sched_getattr, 0, attributes, sizeof(attributes), 0) == 0 ? attributes[3]
+                                                                                 : 0;
+}
+
+Test(priority, a_short_slice_keeps_the_policy_and_the_nice_value) {
+    priority_lower(SHARE);
+    int policy = sched_getscheduler(0), nice = getpriority(PRIO_PROCESS, 0);
+    uint64_t before_ns = slice_ns();
+    priority_shorten_slice();
+    cr_expect_eq(slice_ns(), policy == SCHED_OTHER && before_ns != 0 ? 100000 : before_ns);
+    cr_expect_eq(sched_getscheduler(0), policy);
+    cr_expect_eq(getpriority(PRIO_PROCESS, 0), nice);
 }
 
 /* --- the way back ---------------------------------------------------------------------------- */

@@ -617,6 +617,7 @@ static void *lane_run(struct lane *lane, uint32_t (*run)(struct lane *, uint32_t
 }
 
 static void *log_thread(void *lane) {
+    priority_shorten_slice();
     return lane_run(lane, run_log);
 }
 

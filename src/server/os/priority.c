@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <sched.h>
+#include <stdint.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -20,6 +21,7 @@ static void ask_for_all(void) {
     (void)prctl(PR_SET_DUMPABLE, 0); /* Its death is foreseen: no core file. */
     priority_lower(LAST_NICE);
     priority_lower_for_disk();
+    priority_shorten_slice();
     (void)sched_setscheduler(0, SCHED_OTHER, &zero);
 }
 
@@ -45,6 +47,24 @@ void priority_lower(int nice) {
 void priority_lower_for_disk(void) {
     if (is_deadly) return;
     (void)syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0, IOPRIO_BEST_EFFORT_LOWEST);
+}
+
+/* The kernel's struct sched_attr, which older C libraries do not declare. */
+struct scheduling {
+    uint32_t size, policy;
+    uint64_t flags;
+    int32_t nice;
+    uint32_t priority;
+    uint64_t runtime_ns, deadline_ns, period_ns;
+};
+
+void priority_shorten_slice(void) {
+    const uint64_t shortest_slice_ns = UINT64_C(100) * 1000;
+    struct scheduling scheduling = {0};
+    if (is_deadly || syscall(SYS_sched_getattr, 0, &scheduling, sizeof(scheduling), 0) != 0) return;
+    if (scheduling.policy != SCHED_OTHER) return; /* the operator's choice */
+    scheduling.runtime_ns = shortest_slice_ns;
+    (void)syscall(SYS_sched_setattr, 0, &scheduling, 0);
 }
 
 /* What the kernel asks of who leaves SCHED_IDLE it also asks of who takes a step of niceness back:

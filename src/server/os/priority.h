@@ -17,6 +17,9 @@ bool priority_try(void) MUST_USE;
 void priority_lower(int nice);
 /* For the disk, where its scheduler knows such things. */
 void priority_lower_for_disk(void);
+/* From Linux 6.12 on, the calling thread gets a core sooner after it wakes up. Its share of CPU
+ * time stays the same, so this needs no privilege. */
+void priority_shorten_slice(void);
 
 /* Only what processor time the others leave, from now on; that may be none for ever. False: nothing
  * was done, since priority_share() could not undo it. */

@@ -109,6 +109,7 @@ if get_option('tests') and not get_option('fuzzing')
     'sorted_set': [storages, libm],
     'sorted_sets': [storages],
     'subscriptions': [replica],
+    'stopwatch': [server],
     'stream_features': [storages],
     'streams': [storages],
     'table': [base],

@@ -166,6 +166,7 @@ server_sources = files(
   'os/file_access.c',
   'os/init_process.c',
   'os/memory_usage.c',
+  'os/stopwatch.c',
   'os/symbols.c',
   'os/text_file.c',
   'peer/address.c',

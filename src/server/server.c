@@ -33,6 +33,7 @@
 #include "src/server/os/crash.h"
 #include "src/server/os/init_process.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/os/stopwatch.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/persistence/saver.h"
@@ -413,6 +414,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     rate_sample(&server->command_rate, clients_commands_processed(server), now_us);
     rate_sample(&server->input_rate, server->statistics.input_bytes, now_us);
     rate_sample(&server->output_rate, server->statistics.output_bytes, now_us);
+    stopwatch_calibrate();
     clients_cron(server);
     listeners_resume(server);
     credentials_cron(server->credentials);

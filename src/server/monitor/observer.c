@@ -8,6 +8,7 @@
 #include "src/replica/state/name_case.h"
 #include "src/server/client/client.h"
 #include "src/server/config/config_text.h"
+#include "src/server/os/stopwatch.h"
 
 struct observer {
     struct command_figures figures[COMMAND_IDS];
@@ -290,12 +291,6 @@ static void show_monitors(struct server *server, const struct session *session,
 /* --- what the replica calls --------------------------------------------------------------------
  */
 
-static uint64_t clock_ns(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
 static void note_seldom(struct server *server, struct session *session,
                         const struct replica_observed *observed) {
     const struct config *config = &server->config;
@@ -345,7 +340,7 @@ static void observer_failed(struct session *session, const struct command *comma
 }
 
 const struct replica_observer *observer_hooks(void) {
-    static const struct replica_observer hooks = {.clock_ns = clock_ns,
+    static const struct replica_observer hooks = {.clock_ns = stopwatch_ns,
                                                   .ran = observer_ran,
                                                   .refused = observer_refused,
                                                   .failed = observer_failed,

@@ -17,6 +17,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "base/segments.h"
 #ifdef __SSE2__
 #include <emmintrin.h>
@@ -240,11 +241,11 @@ struct parting {
 static void bucket_prefetch(const struct table *table, const struct bucket *bucket, unsigned bit) {
     unsigned used = bucket_used(bucket);
     for (unsigned i = 0; i < used; i++)
-        __builtin_prefetch(array_slot(table, bucket->positions[i]));
+        prefetch_line(array_slot(table, bucket->positions[i]));
     if (slot_keeps_bit(bit)) return;
     for (unsigned i = 0; i < used; i++) {
         uintptr_t slot = *array_slot(table, bucket->positions[i]);
-        if (!slot_is_hole(slot)) __builtin_prefetch(slot_entry(slot));
+        if (!slot_is_hole(slot)) prefetch_line(slot_entry(slot));
     }
 }
 
@@ -360,7 +361,7 @@ uint64_t table_hash(const struct table *table, struct bytes key) {
 }
 
 void table_prefetch(const struct table *table, uint64_t hash) {
-    __builtin_prefetch(home_bucket(table, hash_bucket(table, hash)));
+    prefetch_line(home_bucket(table, hash_bucket(table, hash)));
 }
 
 /* The first slot in the home bucket whose tag fits: nearly always the right one, if any. */
@@ -373,7 +374,7 @@ static const uintptr_t *likely_slot(const struct table *table, uint64_t hash) {
 
 void table_prefetch_slot(const struct table *table, uint64_t hash) {
     const uintptr_t *slot = likely_slot(table, hash);
-    if (slot != NULL) __builtin_prefetch(slot);
+    if (slot != NULL) prefetch_line(slot);
 }
 
 const void *table_guess(const struct table *table, uint64_t hash) {
@@ -385,7 +386,7 @@ void table_prefetch_entry(const struct table *table, uint64_t hash) {
     const char *entry = table_guess(table, hash);
     if (entry == NULL) return;
     for (unsigned i = 0; i < PREFETCH_LINES; i++)
-        __builtin_prefetch(entry + 64 * i);
+        prefetch_line(entry + 64 * i);
 }
 
 /* The position whose array slot holds exactly this, or TABLE_NONE. */

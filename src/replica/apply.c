@@ -452,8 +452,9 @@ static void ahead_prefetch(const struct replica *replica, const struct ahead_key
     }
 }
 
-/* The next group is looked at, and each of those before it goes one stage further. */
-static void ahead_advance(struct replica *replica, struct ahead *ahead) {
+/* The next group is looked at, and each of those before it goes one stage further. Not inlined:
+ * tests/purity/prefetches.py looks for it. */
+static __attribute__((noinline)) void ahead_advance(struct replica *replica, struct ahead *ahead) {
     uint32_t first = ahead->next;
     for (uint32_t i = 0; i < ahead->group; i++)
         ahead_take_next(replica, ahead);

@@ -5,6 +5,7 @@
 #include <stddef.h>
 
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
@@ -399,8 +400,7 @@ static void put_forms(struct view *view, const struct database_view *database) {
     uint32_t count = left < RDB_FORMS_KEYS ? left : RDB_FORMS_KEYS;
     struct buffer forms = {0};
     for (uint32_t i = 0; i < count; i++)
-        if (!table_view_is_early(table, from + i))
-            __builtin_prefetch(table_at(database->of, from + i));
+        if (!table_view_is_early(table, from + i)) prefetch_line(table_at(database->of, from + i));
     for (uint32_t i = 0; i < count; i++) {
         char letter = 0;
         if (!table_view_is_early(table, from + i))
@@ -428,8 +428,8 @@ static uint32_t early_keys(const struct view *view, const struct database_view *
 static void prefetch(const struct database_view *database, uint32_t position) {
     if (position >= database->table.size || table_view_is_early(&database->table, position)) return;
     const char *ahead = table_at(database->of, position);
-    __builtin_prefetch(ahead);
-    __builtin_prefetch(ahead + 64);
+    prefetch_line(ahead);
+    prefetch_line(ahead + 64);
 }
 
 /* Up to the next that is early or large, which is for the caller. */

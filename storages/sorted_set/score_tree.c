@@ -11,6 +11,7 @@
 #include "storages/sorted_set/score_tree.h"
 
 #include "base/memory.h"
+#include "base/prefetch.h"
 
 enum {
     LEAF_MAX = 62, /* entries; a leaf and an inner node fill an allocation of 1 KiB */
@@ -97,7 +98,7 @@ static uint32_t node_size(struct score_node *node) {
  * moves half of them: asked for at once they arrive together. */
 static void node_prefetch(const struct score_node *node) {
     for (size_t at = 0; at < sizeof(struct score_leaf); at += CACHE_LINE)
-        __builtin_prefetch((const char *)node + at);
+        prefetch_line((const char *)node + at);
 }
 
 /* How many of these entries, which are in order, are before the bound. */

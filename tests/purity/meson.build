@@ -18,6 +18,7 @@ endif
 test('purity', find_program('purity.py'), args: [meson.project_source_root()] + purity_archives,
   depends: purity_depends, suite: 'source')
 test('purity_finds', find_program('test_purity.py'), suite: 'source')
+test('prefetches', find_program('prefetches.py'), args: [hamok_server], suite: 'source', timeout: 120)
 test('layers', find_program('layers.py'), args: [meson.project_source_root(), meson.project_build_root()],
   depends: hamok_server, suite: 'source', timeout: 120)
 test('layers_finds', find_program('test_layers.py'), suite: 'source')

@@ -86,6 +86,8 @@ IMPURE_WORDS = re.compile(
     r"\b(asm|__asm__|__asm|_Thread_local|__thread|_Atomic|__DATE__|__TIME__|__TIMESTAMP__"
     r"|_?_?rdtscp?|__builtin_ia32_rd\w+|_rd(?:rand|seed)\w+|__(?:sync|atomic)_\w+)\b"
 )
+# It has no instruction and no operand (base/prefetch.h).
+EMPTY_ASSEMBLY = '__asm__ volatile("");'
 COMMENT_OR_TEXT = re.compile(r"//[^\n]*|/\*.*?\*/|\"(?:\\.|[^\"\\\n])*\"|'(?:\\.|[^'\\\n])*'", re.S)
 INCLUDE = re.compile(r"^[ \t]*#[ \t]*include[ \t]*([\"<])([^\">]+)[\">]", re.M)
 
@@ -182,7 +184,8 @@ def check_sources(root):
                                            | PURE_HEADERS_IN.get(folder_of(path), set())):
                 complaints.append(f"{path} includes <{included}>, which is not for pure code")
         if pure:
-            for word in sorted(set(IMPURE_WORDS.findall(COMMENT_OR_TEXT.sub(" ", text)))):
+            code = COMMENT_OR_TEXT.sub(" ", text.replace(EMPTY_ASSEMBLY, ""))
+            for word in sorted(set(IMPURE_WORDS.findall(code))):
                 complaints.append(f"{path} uses {word}, which is not for pure code")
     for circle in circles(edges):
         complaints.append("modules include each other in a circle: " + ", ".join(sorted(circle)))

@@ -14,6 +14,16 @@ if get_option('optimization') == '3'
   add_project_arguments(meson.get_compiler('c').get_supported_arguments(
     '-mmemset-strategy=vector_loop:256:noalign,libcall:-1:noalign'), language: 'c')
 endif
+# Each test program would repeat the optimization, so a build with the tests does without it. Code
+# generation options are recorded in the objects; those that change results are repeated for the link.
+without_lto = []
+if (get_option('lto') and get_option('optimization') == '3' and not get_option('tests')
+    and get_option('b_sanitize') == 'none' and meson.get_compiler('c').get_id() == 'gcc')
+  add_project_arguments('-flto', language: 'c')
+  add_project_link_arguments('-flto=auto', '-ffp-contract=off', '-fno-strict-aliasing',
+    '-fno-omit-frame-pointer', language: 'c')
+  without_lto = ['-fno-lto']
+endif
 if get_option('b_sanitize') != 'none'
   add_project_arguments('-fno-sanitize-recover=all', language: 'c')
 endif

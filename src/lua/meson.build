@@ -17,7 +17,8 @@ lua_sources = files(
   'vm/heap.c',
   'vm/library_text.c',
 )
-lua_lib = static_library('lua', lua_sources, include_directories: root, dependencies: lua51)
+# Without LTO: scripts must run the same code in every build, and --wrap needs ordinary objects.
+lua_lib = static_library('lua', lua_sources, include_directories: root, dependencies: lua51, c_args: without_lto)
 lua = declare_dependency(link_with: lua_lib, include_directories: root, dependencies: [storages, lua51],
   link_args: ['-Wl,--wrap=pow'])
 
@@ -44,7 +45,7 @@ engine_sources = files(
   'vm/values.c',
 )
 engine_lib = static_library('engine', engine_sources, include_directories: root, dependencies: lua51,
-  objects: lua_lib.extract_all_objects(recursive: false))
+  c_args: without_lto, objects: lua_lib.extract_all_objects(recursive: false))
 # The linker leads the interpreter's calls of these to functions of ours.
 engine = declare_dependency(link_with: engine_lib, include_directories: root, dependencies: [storages, lua51],
   link_args: ['-Wl,--wrap=luaS_newlstr', '-Wl,--wrap=luaO_str2d', '-Wl,--wrap=luaH_set',

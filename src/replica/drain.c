@@ -7,6 +7,9 @@
 
 enum {
     APPLY_BYTES_PER_DRAIN = 8 << 20, /* then the loop looks at its sockets again */
+    /* A byte of an RDB file takes much longer to apply than a byte of a batch, and a full sync
+     * keeps the backlog full for minutes. */
+    SOURCE_WEIGHT = 16,
 };
 
 static bool drain_persisted(struct replica *replica) {
@@ -62,6 +65,7 @@ static bool drain_committed(struct replica *replica, size_t *budget) {
         CHECK(present); /* What is not applied stays in memory. */
         if (!replica_may_apply(replica, entry.image)) break;
         size_t size = entry_size(entry.image);
+        if (UNLIKELY(entry_is_of_kind(entry.image, REPLICA_ENTRY_SOURCE))) size *= SOURCE_WEIGHT;
         replica_apply_entry(replica, entry.image);
         *budget = size < *budget ? *budget - size : 0;
     }

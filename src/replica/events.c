@@ -1,6 +1,15 @@
 /* events.c: dispatches packets from peers and disk completions. */
 #include "src/replica/node_internal.h"
 
+/* The leader reads from a source as fast as it applies, which may be faster than this node does. */
+static bool lags_behind_source(const struct replica *replica) {
+    enum { SLACK_BYTES = 16 << 20 };
+    return UNLIKELY(source_is_followed(storages_source(replica->storages))) &&
+           replica->applied_index < raft_commit_index(replica->raft) &&
+           !replica_is_halted(replica) && /* It needs the decision, which comes later in the log. */
+           raft_tail_bytes(replica->raft) > replica->config.raft.tail_bytes_max + SLACK_BYTES;
+}
+
 static enum error receive_raft(struct replica *replica, uint32_t from, struct bytes body,
                                struct chunk *chunk) {
     struct entry entries[RAFT_APPEND_ENTRIES_MAX];
@@ -11,6 +20,7 @@ static enum error receive_raft(struct replica *replica, uint32_t from, struct by
     /* Unapplied entries stay in memory. The leader resends the ones that are dropped here. */
     bool is_backlog_full = replica->is_unloaded &&
                            raft_tail_bytes(replica->raft) > replica->config.raft.tail_bytes_max;
+    is_backlog_full |= lags_behind_source(replica);
     if (is_backlog_full && message.entry_count > 0) return ERROR_NONE;
     if (UNLIKELY(replica->disk_space.drops_entries) && message.entry_count > 0) return ERROR_NONE;
     replica->statistics.busy_heard += message.type == RAFT_BUSY;

@@ -54,7 +54,8 @@ def run_stream(redis, cluster, report):
 def run_full_sync(redis, cluster, report):
     with redis.nodes[0].connect(600) as source:
         source.call("DEBUG", "POPULATE", STRINGS, "key", STRING_BYTES)
-        source.call("EVAL", "for i = 1, ARGV[1] do redis.call('zadd', 'ranks', i, 'member:' .. i) end", 0, MEMBERS)
+        source.load(("ZADD", "ranks", *(word for i in range(first, first + 1000) for word in (i, f"member:{i}")))
+                    for first in range(0, MEMBERS, 1000))
     terms_before, began_s = terms(cluster), time.monotonic()
     cluster.nodes[0].ask("REPLICAOF", "127.0.0.1", redis.nodes[0].port)
     await_offset(redis, cluster, 1200)

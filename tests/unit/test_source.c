@@ -3,7 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "src/replica/state/halt_state.h"
+#include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/state/source_entry.h"
 #include "storages/effects/effects.h"
 #include "tests/unit/source_box.h"
 
@@ -372,6 +373,40 @@ Test(source, compacts_the_log_while_it_streams_more_than_the_disk_holds) {
     expect_state(SOURCE_STREAMING, "");
     cr_expect_eq(state()->offset, 100 + sent);
     buffer_clear(&command);
+}
+
+static void keep_no_tail(struct replica_config *config) {
+    config->raft.tail_bytes_max = 0;
+}
+
+Test(source, a_slow_follower_limits_the_entries_that_it_holds) {
+    enum { MIB = 1 << 20, FILE_MIB = 24 };
+    struct replica_box cluster;
+    replica_box_init(&cluster, 3);
+    cluster.configure = keep_no_tail;
+    cluster.rounds_max = 4;
+    uint32_t leader = replica_box_start(&cluster);
+    struct replica *slow = cluster.replicas[leader % 3 + 1];
+    struct box_client *client = replica_box_client(&cluster, leader);
+    box_client_send(&cluster, client, "RAFT REPLICAOF redis 6379\r\n");
+    replica_box_run(&cluster, second_us);
+    replica_hold(slow, true);
+    /* These belong to no generation, so the apply ignores them. */
+    struct buffer piece = {0};
+    memset(buffer_reserve(&piece, MIB), 0, MIB);
+    piece.data[0] = SOURCE_PIECE;
+    for (int i = 0; i < FILE_MIB; i++) {
+        (void)replica_propose(cluster.replicas[leader], REPLICA_ENTRY_SOURCE,
+                              bytes_of(piece.data, MIB));
+        replica_box_run(&cluster, 60 * 1000);
+    }
+    cr_expect_lt(raft_tail_bytes(replica_raft(slow)), (size_t)19 * MIB);
+    replica_hold(slow, false);
+    replica_box_run(&cluster, 2 * second_us);
+    cr_expect_eq(replica_applied_index(slow), replica_applied_index(cluster.replicas[leader]));
+    buffer_clear(&piece);
+    box_client_close(&cluster, client);
+    replica_box_clear(&cluster);
 }
 
 static struct apply_marker marker;

@@ -7,6 +7,7 @@ enum {
     INPUT_MAX = 1 << 20, /* except for a single larger command */
     /* Enough to keep the disks busy, and little enough to apply between two heartbeats. */
     IN_FLIGHT_BYTES_MAX = 4 << 20,
+    FILE_IN_FLIGHT_BYTES_MAX = 1 << 20, /* An RDB file is much denser than commands. */
     /* Smaller entries wait while this many are in flight, so that they grow. */
     SMALL_ENTRY_SIZE = 64 << 10,
     SMALL_IN_FLIGHT_MAX = 2,
@@ -151,8 +152,10 @@ static void forget_applied(struct source_link *link) {
 bool source_link_has_room(struct source_link *link, size_t size) {
     const struct replica *replica = link->replica;
     forget_applied(link);
+    size_t bytes_max =
+        link->session.step == LINK_FILE ? FILE_IN_FLIGHT_BYTES_MAX : IN_FLIGHT_BYTES_MAX;
     uint32_t count_max = size < SMALL_ENTRY_SIZE ? SMALL_IN_FLIGHT_MAX : IN_FLIGHT_MAX;
-    return link->in_flight_count < count_max && link->in_flight_bytes < IN_FLIGHT_BYTES_MAX &&
+    return link->in_flight_count < count_max && link->in_flight_bytes < bytes_max &&
            link->in_flight_bytes < replica->config.inflight_bytes_max &&
            link->in_flight_bytes < replica->disk_space.budget.batch_bytes &&
            link->session.out_of_memory_us == 0 && !journal_is_full(replica->journal) &&

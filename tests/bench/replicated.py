@@ -11,16 +11,16 @@ REQUESTS = 500_000
 GOAL = 0.9  # of the throughput without a replica
 
 
-def run_sets(cluster):
+def run_sets(cluster, requests):
     """Commands per second, and the server's CPU time for one in microseconds."""
     before = cluster.cpu_s()
-    done = subprocess.run(["redis-benchmark", "-p", str(cluster.nodes[0].port), "-c", str(CLIENTS), "-n", str(REQUESTS),
+    done = subprocess.run(["redis-benchmark", "-p", str(cluster.nodes[0].port), "-c", str(CLIENTS), "-n", str(requests),
                            "-P", str(PIPELINE), "-r", str(KEYS), "-d", "256", "-t", "set", "--csv"],
                           capture_output=True, text=True, timeout=300, check=False)
     if done.returncode != 0 or "rror" in done.stderr:
         raise Void(f"SET ended with {done.returncode}: {done.stderr.strip()[-200:]}")
     rate = float(done.stdout.splitlines()[-1].split(",")[1].strip('"'))
-    return rate, (cluster.cpu_s() - before) * 1e6 / REQUESTS
+    return rate, (cluster.cpu_s() - before) * 1e6 / requests
 
 
 def await_replica(primary, replica):
@@ -40,7 +40,7 @@ def measure_replica(options, report):
         await_replica(primary, replica)
         pairs = []
         for _ in range(options.pairs + 1):
-            pairs.append((run_sets(alone), run_sets(primary)))
+            pairs.append([run_sets(cluster, options.requests or REQUESTS) for cluster in (alone, primary)])
             await_replica(primary, replica)
         expect("the replica's keys", replica.nodes[0].ask("DBSIZE"), primary.nodes[0].ask("DBSIZE"))
         expect("the number of full syncs", primary.nodes[0].info("stats")["sync_full"], "1")

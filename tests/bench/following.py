@@ -46,7 +46,8 @@ def run_stream(redis, cluster, report):
     rate = WRITES / (ended_s - began_s)
     expect("the number of full syncs", redis.nodes[0].info("stats")["sync_full"], "1")
     expect("the number of keys", cluster.nodes[0].ask("DBSIZE"), redis.nodes[0].ask("DBSIZE"))
-    report.judge("three nodes follow a Redis: SETs a second", f"at least {GOAL_RATE}", f"{rate:.0f}", rate >= GOAL_RATE)
+    report.judge("three nodes follow a Redis: SETs a second", f"at least {GOAL_RATE}", f"{rate:.0f}",
+                 rate >= GOAL_RATE)
     report.table("Three nodes follow a Redis", ["SETs a second", "lag at the end, s", "µs of CPU time per SET and node"],
                  [[f"{rate:.0f}", f"{ended_s - written_s:.2f}", f"{(cluster.cpu_s() - cpu_s) * 1e6 / WRITES / 3:.2f}"]])
 

@@ -37,6 +37,12 @@ size_t memory_usable_size(const void *memory) {
     return malloc_usable_size((void *)memory);
 }
 
+void *memory_allocate_aligned(size_t size) {
+    void *memory = aligned_alloc(size, size);
+    if (UNLIKELY(memory == NULL)) memory_exhausted(size);
+    return memory;
+}
+
 size_t memory_round_up(size_t size) {
     if (size <= 128) return (size + 15) & ~(size_t)15;
     size_t quarter = (size_t)1 << (61 - __builtin_clzll((unsigned long long)(size - 1)));

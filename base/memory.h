@@ -15,6 +15,9 @@ __attribute__((malloc, alloc_size(1), returns_nonnull)) void *memory_allocate_ze
 __attribute__((alloc_size(2), returns_nonnull)) void *memory_resize(void *memory, size_t size);
 void memory_release(void *memory); /* NULL is allowed. */
 
+/* A block whose address is a multiple of its size, which is a power of two. */
+__attribute__((malloc, returns_nonnull)) void *memory_allocate_aligned(size_t size);
+
 /* Whether memory_resize() makes large blocks smaller without copying them: all but sanitizers do.
  */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)

@@ -13,6 +13,7 @@ base_sources = files(
   'integers.c',
   'lzf.c',
   'memory.c',
+  'memory_sized.c',
   'number.c',
   'offset_index.c',
   'packed.c',

@@ -14,11 +14,12 @@
  *     tail: one byte 0..253, the size; or the size as u16 and fe; or the size as u32 and ff
  *
  * Each value has one encoding, the shortest, so that equal lists are equal bytes. The capacity of
- * the allocation is a function of the size (memory_round_up) and so needs no field. */
+ * the allocation is a function of the size (capacity_for) and so needs no field. */
 #include "base/packed.h"
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/memory_sized.h"
 
 struct packed {
     uint32_t size;
@@ -278,25 +279,30 @@ const char *packed_read_bare(const char *at, struct packed_value *value) {
 
 /* --- memory -------------------------------------------------------------------------------- */
 
+/* Lists of one or two entries would waste the largest share, so they get no spare room. */
+static size_t capacity_for(size_t size) {
+    return size <= 32 ? (size + 3) & ~(size_t)3 : memory_round_up(size);
+}
+
 static void resize(struct packed **packed, size_t size) {
     CHECK(size <= PACKED_SIZE_MAX);
-    size_t capacity = memory_round_up(size);
-    if (capacity != memory_round_up((*packed)->size)) *packed = memory_resize(*packed, capacity);
+    size_t old_capacity = capacity_for((*packed)->size), capacity = capacity_for(size);
+    if (capacity != old_capacity) *packed = memory_resize_sized(*packed, old_capacity, capacity);
     (*packed)->size = (uint32_t)size;
 }
 
 struct packed *packed_create(void) {
-    struct packed *packed = memory_allocate(memory_round_up(HEADER_SIZE));
+    struct packed *packed = memory_allocate_sized(capacity_for(HEADER_SIZE));
     *packed = (struct packed){.size = HEADER_SIZE};
     return packed;
 }
 
 void packed_destroy(struct packed *packed) {
-    memory_release(packed);
+    if (packed != NULL) memory_release_sized(packed, capacity_for(packed->size));
 }
 
 struct packed *packed_copy(const struct packed *packed) {
-    struct packed *copy = memory_allocate(memory_round_up(packed->size));
+    struct packed *copy = memory_allocate_sized(capacity_for(packed->size));
     memcpy(copy, packed, packed->size);
     return copy;
 }
@@ -509,7 +515,7 @@ uint64_t packed_digest(const struct packed *packed) {
 }
 
 size_t packed_memory(const struct packed *packed) {
-    return memory_usable_size(packed);
+    return memory_usable_sized(packed, capacity_for(packed->size));
 }
 
 void packed_check(const struct packed *packed) {

@@ -112,6 +112,7 @@ if get_option('tests') and not get_option('fuzzing')
     'stopwatch': [server],
     'stream_features': [storages],
     'streams': [storages],
+    'slabs': [slabs],
     'table': [base],
     'time': [replica],
     'time_text': [config],
@@ -237,7 +238,7 @@ if get_option('tests') and not get_option('fuzzing')
 
   # Nanoseconds per command: built on demand, not a test.
   executable('bench_storages', 'bench/bench_storages.c', include_directories: root,
-    dependencies: [storages, meson.get_compiler('c').find_library('jemalloc', required: false)],
+    dependencies: [storages, slabs, meson.get_compiler('c').find_library('jemalloc', required: false)],
     build_by_default: false)
 
   subdir('cluster')

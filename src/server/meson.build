@@ -227,6 +227,11 @@ server_sources += custom_target(output: 'status_page.h', capture: true,
   input: ['http/page/status.html', 'http/page/status.css', 'http/page/status.js'],
   command: [find_program('http/embed-page'), '@INPUT@'])
 
+slabs_source = files('os/slabs.c')
+slabs = declare_dependency(sources: slabs_source, dependencies: [base, threads])
+if server_arguments.contains('-DHAMOK_JEMALLOC=1')
+  server_sources += slabs_source
+endif
 server_lib = static_library('server', server_sources, include_directories: root, link_with: version_lib,
   dependencies: server_dependencies, c_args: server_arguments)
 server = declare_dependency(link_with: server_lib, include_directories: root,

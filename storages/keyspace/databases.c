@@ -52,7 +52,7 @@ struct item *keyspace_physical(const struct storages *storages, uint8_t db, stru
 /* In log time. */
 static int64_t expires_at_ms(const struct storages *storages, const struct item *item) {
     const struct item_expiry *expiry = item_expiry(item);
-    return storages_log_ms(storages, (struct deadline){expiry->deadline_ms, expiry->is_date});
+    return storages_log_ms(storages, (struct deadline){expiry->deadline_ms, item->has_date});
 }
 
 bool keyspace_has_expired(const struct storages *storages, const struct item *item) {
@@ -154,7 +154,7 @@ struct bytes item_key(const struct item *item) {
 struct deadline item_deadline(const struct item *item) {
     if (!(item->flags & ITEM_DEADLINE)) return no_deadline;
     const struct item_expiry *expiry = item_expiry(item);
-    return (struct deadline){expiry->deadline_ms, expiry->is_date};
+    return (struct deadline){expiry->deadline_ms, item->has_date};
 }
 
 void *item_value(const struct item *item) {
@@ -233,7 +233,7 @@ static void drop_from_deadlines(struct database *database, struct item *item) {
 
 static void add_to_deadlines(struct storages *storages, uint8_t db, struct item *item) {
     deadlines_add(database_deadlines(&storages->databases[db], item), item);
-    database_set_add(item_expiry(item)->is_date ? &storages->dated : &storages->spanned, db);
+    database_set_add(item->has_date ? &storages->dated : &storages->spanned, db);
 }
 
 /* The value goes, whatever comes in its place: some who wait for a stream want to know. */
@@ -487,16 +487,14 @@ static struct item *set_deadline(struct storages *storages, uint8_t db, struct i
         return item_moved(database, old, item_drop_deadline(item));
     }
     if (item->flags & ITEM_DEADLINE) {
-        struct item_expiry *expiry = item_expiry(item);
-        if (expiry->is_date == deadline.is_date) {
+        if (item->has_date == deadline.is_date) {
             deadlines_change(database_deadlines(database, item), item, deadline.at_ms);
             return item;
         }
         drop_from_deadlines(database, item);
     }
     item = item_make_deadline(item);
-    item_expiry(item)->deadline_ms = deadline.at_ms;
-    item_expiry(item)->is_date = deadline.is_date;
+    item_set_deadline(item, deadline);
     add_to_deadlines(storages, db, item);
     return item_moved(database, old, item);
 }

@@ -3,7 +3,10 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/memory_sized.h"
 #include "base/number.h"
+
+enum { VALUE_SIZE_MASK = 0x7fff };
 
 static bool record_is_external(const struct item *item) {
     return item_type_of(item) == ITEM_RECORD &&
@@ -65,10 +68,10 @@ struct item *item_create(struct bytes key, enum item_type type, unsigned flags, 
     size_t inline_size = flags & ITEM_WORD ? 0 : value.size;
     size_t offset = item_key_offset(flags);
     CHECK(inline_size <= ITEM_INLINE_MAX && key.size <= UINT32_MAX);
-    struct item *item = memory_allocate(sizeof(*item) + offset + key.size + inline_size);
+    struct item *item = memory_allocate_sized(sizeof(*item) + offset + key.size + inline_size);
     *item = (struct item){.flags = (uint8_t)(flags | (unsigned)type << ITEM_TYPE_SHIFT),
                           .key_size = (uint16_t)key.size,
-                          .value_size = (uint16_t)inline_size};
+                          .value_size = inline_size & VALUE_SIZE_MASK};
     if (flags & ITEM_WORD) item_set_word(item, word);
     if (flags & ITEM_LONG) store_u64(item->rest + offset - 8, key.size);
     if (key.size > 0) memcpy(item->rest + offset, key.data, key.size);
@@ -118,7 +121,7 @@ char *item_give_text(struct item *item) {
 
 void item_destroy(struct item *item) {
     if (record_is_external(item)) memory_release(external_text(item));
-    memory_release(item);
+    memory_release_sized(item, item_block_size(item));
 }
 
 struct item *item_take_value(struct item *item, struct bytes key) {
@@ -161,11 +164,11 @@ static struct item *item_reshape(struct item *item, unsigned flags, size_t inlin
     if (offset < old_offset) memmove(item->rest + offset, item->rest + old_offset, kept);
     if (size != old_size) {
         /* Room for the bytes as they stand now, before they move up. */
-        item = memory_resize(item, size);
+        item = memory_resize_sized(item, old_size, size);
     }
     if (offset > old_offset) memmove(item->rest + offset, item->rest + old_offset, kept);
     item->flags = (uint8_t)(flags | (unsigned)type << ITEM_TYPE_SHIFT);
-    item->value_size = (uint16_t)inline_size;
+    item->value_size = inline_size & VALUE_SIZE_MASK;
     if (flags & ITEM_DEADLINE) *item_expiry(item) = expiry;
     if (flags & ITEM_LONG) store_u64(item->rest + offset - 8, (uint64_t)external << 32 | key_size);
     return item;
@@ -301,7 +304,7 @@ struct item *item_resize_text(struct item *item, size_t size, char **text) {
 }
 
 size_t item_memory(const struct item *item) {
-    size_t size = memory_usable_size(item);
+    size_t size = memory_usable_sized(item, item_block_size(item));
     if (record_is_external(item)) size += memory_usable_size(external_text(item));
     return size;
 }

@@ -3,14 +3,14 @@
  * Used by the keyspace, records and keys; the other families see struct item through keyspace.h.
  *
  *     8 bytes   type and flags, last access, key size, size of the value behind the key
- *    16 bytes   deadline and its place in the heap of deadlines   (ITEM_DEADLINE)
+ *    12 bytes   deadline and its place in the heap of deadlines   (ITEM_DEADLINE)
  *     8 bytes   the word: an integer, or a pointer to the value   (ITEM_WORD)
  *     8 bytes   sizes of key and value, if one needs more than 16 bits   (ITEM_LONG)
  *               the key, then a record's bytes, unless they are in the word
  *
- * So 16 bytes of key and 32 of value make 56: malloc's 64-byte class (SAFETY 30). Functions that
- * change an item may move it and return its new address; whoever holds the old one (table, heap
- * of deadlines) has to be told: see databases.c. */
+ * An item is a sized block (memory_sized.h): a 16-byte key and a 32-byte value take 56 bytes.
+ * Functions that change an item may move it and return its new address; whoever holds the old one
+ * (table, heap of deadlines) has to be told: see databases.c. */
 #pragma once
 
 #include "storages/keyspace/keyspace.h"
@@ -26,10 +26,11 @@ enum item_flag {
 enum { ITEM_FLAGS = 0x1f, ITEM_TYPE_SHIFT = 5 };
 
 struct item {
-    uint8_t flags;       /* enum item_flag; above them its enum item_type */
-    uint8_t access[3];   /* key_usage.h; node-local, outside of digests */
-    uint16_t key_size;   /* unless ITEM_LONG */
-    uint16_t value_size; /* bytes behind the key: of a record that has no word */
+    uint8_t flags;            /* enum item_flag; above them its enum item_type */
+    uint8_t access[3];        /* key_usage.h; node-local, outside of digests */
+    uint16_t key_size;        /* unless ITEM_LONG */
+    uint16_t value_size : 15; /* bytes behind the key: of a record that has no word */
+    bool has_date : 1;        /* with ITEM_DEADLINE: `is_date` of its struct deadline */
     char rest[];
 };
 _Static_assert(sizeof(struct item) == 8, "SAFETY 30");
@@ -40,10 +41,9 @@ enum { ITEM_INLINE_MAX = 4096, ITEM_EMBSTR_MAX = 44 };
 /* No record is larger, nor is a key: their sizes have 32 bits. */
 #define ITEM_VALUE_MAX ((size_t)UINT32_MAX)
 
-struct item_expiry {
+struct __attribute__((packed, aligned(4))) item_expiry {
     int64_t deadline_ms;
     uint32_t heap_index;
-    uint32_t is_date; /* of struct deadline: 0 or 1 */
 };
 
 static inline enum item_type item_type_of(const struct item *item) {
@@ -64,6 +64,11 @@ static inline size_t item_key_offset(unsigned flags) {
 static inline struct item_expiry *item_expiry(const struct item *item) {
     CHECK(item->flags & ITEM_DEADLINE);
     return (struct item_expiry *)(void *)item->rest;
+}
+/* Stores the deadline in an item that has room for one and is in no heap. */
+static inline void item_set_deadline(struct item *item, struct deadline deadline) {
+    item_expiry(item)->deadline_ms = deadline.at_ms;
+    item->has_date = deadline.is_date;
 }
 static inline uint64_t item_word(const struct item *item) {
     CHECK(item->flags & ITEM_WORD);

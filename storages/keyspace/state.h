@@ -38,7 +38,7 @@ struct database {
 /* The heap that the item, which has a deadline, stands in. */
 static inline struct deadlines *database_deadlines(struct database *database,
                                                    const struct item *item) {
-    return item_expiry(item)->is_date ? &database->dates : &database->spans;
+    return item->has_date ? &database->dates : &database->spans;
 }
 
 /* What no command can reach any more and is freed piece by piece: a value, or a whole database,

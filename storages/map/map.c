@@ -49,14 +49,14 @@ static void add_entry(struct table *table, struct map_entry *entry, uint64_t has
 }
 
 struct map *map_create(struct field_names_pool *pool) {
-    struct map *map = memory_allocate(sizeof(*map));
+    struct map *map = memory_allocate_sized(sizeof(*map));
     *map = (struct map){.packed = packed_create(),
                         .names = field_names_hold(field_names_pool_empty(pool))};
     return map;
 }
 
 struct map *map_create_table(uint64_t hash_seed) {
-    struct map *map = memory_allocate(sizeof(*map));
+    struct map *map = memory_allocate_sized(sizeof(*map));
     *map = (struct map){.table = table_create(entry_key, hash_seed)};
     return map;
 }
@@ -76,7 +76,7 @@ void map_destroy(struct map *map) {
             memory_release(table_at(map->table, i));
         table_destroy(map->table);
     }
-    memory_release(map);
+    memory_release_sized(map, sizeof(*map));
 }
 
 /* All pairs, in their order, in a new table. */
@@ -90,7 +90,7 @@ static struct table *copy_to_table(const struct map *map, uint64_t hash_seed) {
 }
 
 static struct map *copy_pairs(const struct map *map) {
-    struct map *copy = memory_allocate(sizeof(*copy));
+    struct map *copy = memory_allocate_sized(sizeof(*copy));
     if (map->packed != NULL)
         *copy =
             (struct map){.packed = packed_copy(map->packed), .names = field_names_hold(map->names)};
@@ -120,16 +120,7 @@ const struct field_names *map_names(const struct map *map) {
 
 /* --- packed ----------------------------------------------------------------------------------- */
 
-/* Entries of the list that are fields and their values in turns. */
-static uint32_t own_entries(const struct map *map) {
-    return packed_count(map->packed) - map->names->count;
-}
-
-static uint32_t packed_size_of(const struct map *map) {
-    return map->names->count + own_entries(map) / 2;
-}
-
-/* Where the first of those stands, or PACKED_END. */
+/* Where the first of the map's own entries stands, or PACKED_END. */
 static uint32_t first_own(const struct map *map) {
     return packed_seek(map->packed, map->names->count);
 }
@@ -468,7 +459,7 @@ static uint64_t class_logical_size(const void *value) {
 
 static size_t class_memory(const void *value) {
     const struct map *map = map_pairs(value);
-    size_t own = memory_usable_size(value);
+    size_t own = memory_usable_sized(value, sizeof(*map));
     if (map_is_extended(value)) own += extended_map_memory(value);
     if (map->packed != NULL) return own + packed_memory(map->packed);
     return own + table_memory(map->table) + table_entries_memory(map->table);

@@ -5,7 +5,6 @@
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
-#include "storages/map/map_internal.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
@@ -25,12 +24,24 @@ uint32_t map_live_position(struct command_call *call, const struct map *map, str
     return is_visible ? position : MAP_NO_POSITION;
 }
 
+/* Out of line, so that a read of a hash without deadlines saves no registers for it. */
+static __attribute__((noinline)) bool get_extended(struct command_call *call, const struct map *map,
+                                                   struct bytes field, struct bytes *value,
+                                                   char scratch[NUMBER_TEXT_MAX]) {
+    return map_live_position(call, map, field) != MAP_NO_POSITION &&
+           map_get(map, field, value, scratch);
+}
+
+static inline bool get_live(struct command_call *call, const struct map *map, struct bytes field,
+                            struct bytes *value, char scratch[NUMBER_TEXT_MAX]) {
+    if (map == NULL) return false;
+    if (map_is_extended(map)) return get_extended(call, map, field, value, scratch);
+    return map_get(map, field, value, scratch);
+}
+
 bool map_get_live(struct command_call *call, const struct map *map, struct bytes field,
                   struct bytes *value, char scratch[NUMBER_TEXT_MAX]) {
-    if (map == NULL) return false;
-    if (map_is_extended(map) && map_live_position(call, map, field) == MAP_NO_POSITION)
-        return false;
-    return map_get(map, field, value, scratch);
+    return get_live(call, map, field, value, scratch);
 }
 
 bool map_has_due_fields(struct command_call *call, const struct map *map) {
@@ -43,7 +54,7 @@ bool map_has_due_fields(struct command_call *call, const struct map *map) {
 void map_reply_value(struct command_call *call, const struct map *map, struct bytes field) {
     struct bytes value;
     char scratch[NUMBER_TEXT_MAX];
-    if (map_get_live(call, map, field, &value, scratch))
+    if (get_live(call, map, field, &value, scratch))
         reply_bulk(call->reply, value);
     else
         reply_null(call->reply);
@@ -82,9 +93,8 @@ static void expire_fields(struct map_write *write, struct field_list fields) {
     if (expired.is_empty) *write = (struct map_write){.call = call, .changed = write->changed};
 }
 
-void map_write_expire(struct map_write *write, struct field_list fields) {
-    if (write->map != NULL && map_has_due_fields(write->call, write->map))
-        expire_fields(write, fields);
+void map_write_expire_extended(struct map_write *write, struct field_list fields) {
+    if (map_has_due_fields(write->call, write->map)) expire_fields(write, fields);
 }
 
 void map_write_create(struct map_write *write) {
@@ -118,14 +128,14 @@ bool map_write_set(struct map_write *write, struct bytes field, struct bytes val
     const struct storages_settings *settings = storages_settings(storages);
     struct map_limits limits = {.packed_pairs_max = settings->hash_max_listpack_entries,
                                 .packed_size_max = settings->hash_max_listpack_value};
-    bool was_packed = map_is_packed(map);
+    bool was_packed = map_pairs(map)->packed != NULL;
     bool has_deadlines = map_is_extended(map) || (deadline != NULL && deadline->at_ms >= 0);
     work_add(storages, COST_INSERT + cost_of_map_lookup(map));
     if (has_deadlines && deadline != NULL) note_deadline(write, *deadline);
     if (UNLIKELY(write->changed.feeds != NULL)) report_to_feeds(write, field, feed_value(value));
     bool added = has_deadlines ? map_set_with_deadline(map, field, value, &limits, deadline)
                                : map_set(map, field, value, &limits);
-    if (was_packed && !map_is_packed(map))
+    if (was_packed && map_pairs(map)->packed == NULL)
         work_add(storages, (uint64_t)map_size(map) * COST_INSERT);
     subkeys_add(&write->changed, field);
     return added;
@@ -164,9 +174,4 @@ void map_write_close(struct map_write *write) {
     }
     note_holes(write);
     map_write_reschedule(write);
-}
-
-void map_write_reschedule(struct map_write *write) {
-    if (map_is_extended(write->map))
-        field_schedule_update(write->call->storages, write->call->db, write->item);
 }

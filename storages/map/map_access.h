@@ -6,7 +6,7 @@
 #pragma once
 
 #include "storages/keyspace/subkey_events.h"
-#include "storages/map/map.h"
+#include "storages/map/map_internal.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
@@ -47,7 +47,10 @@ struct map_write {
 /* Looks the key up and changes nothing. False after a WRONGTYPE reply. */
 bool map_write_open(struct map_write *write, struct command_call *call) MUST_USE;
 /* Removes those of the fields that are due, and the key with its last field. */
-void map_write_expire(struct map_write *write, struct field_list fields);
+void map_write_expire_extended(struct map_write *write, struct field_list fields);
+static inline void map_write_expire(struct map_write *write, struct field_list fields) {
+    if (write->map != NULL && map_is_extended(write->map)) map_write_expire_extended(write, fields);
+}
 /* Creates the key if it does not exist. The caller must add a field. */
 void map_write_create(struct map_write *write);
 
@@ -62,5 +65,8 @@ bool map_write_delete(struct map_write *write, struct bytes field);
 void map_write_changed(struct map_write *write, const char *event, uint64_t detail);
 /* One of these must follow any change: the first if no field was deleted, the second otherwise. It
  * deletes the key if that is empty. */
-void map_write_reschedule(struct map_write *write);
+static inline void map_write_reschedule(struct map_write *write) {
+    if (map_is_extended(write->map))
+        field_schedule_update(write->call->storages, write->call->db, write->item);
+}
 void map_write_close(struct map_write *write);

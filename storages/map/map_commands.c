@@ -19,11 +19,11 @@ static struct map *open_map(struct command_call *call, bool *wrong_type) {
 }
 
 /* For a write to these fields. The caller adds to the map. False after WRONGTYPE. */
-static bool open_or_create(struct map_write *write, struct command_call *call,
-                           struct field_list fields) {
+static inline bool open_or_create(struct map_write *write, struct command_call *call,
+                                  struct field_list fields) {
     if (!map_write_open(write, call)) return false;
     map_write_expire(write, fields);
-    map_write_create(write);
+    if (write->map == NULL) map_write_create(write);
     return true;
 }
 

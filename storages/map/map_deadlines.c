@@ -109,7 +109,7 @@ void extended_map_fill_holes(struct map *map) {
 /* --- both encodings --------------------------------------------------------------------------- */
 
 static void extend(struct map *map) {
-    struct map_extension *extension = memory_allocate(sizeof(*extension));
+    struct map_extension *extension = memory_allocate_sized(sizeof(*extension));
     *extension = (struct map_extension){.pairs = *map, .link = no_schedule_link};
     map->extension = (uintptr_t)extension | MAP_EXTENDED;
     if (map_is_packed(map))
@@ -192,7 +192,7 @@ bool extended_map_release_some(struct map *map, uint64_t *budget) {
     }
     struct map_extension *extension = map_extension(map);
     *map = extension->pairs;
-    memory_release(extension);
+    memory_release_sized(extension, sizeof(*extension));
     return true;
 }
 
@@ -202,7 +202,7 @@ uint64_t extended_map_logical_size(const struct map *map) {
 }
 
 size_t extended_map_memory(const struct map *map) {
-    size_t size = memory_usable_size(map_extension(map));
+    size_t size = memory_usable_sized(map_extension(map), sizeof(struct map_extension));
     if (map_is_packed(map)) return size + codes_size(map_size(map));
     return size + memory_usable_size(map->tree) + map->tree->memory;
 }

@@ -6,9 +6,11 @@
 #pragma once
 
 #include "base/memory.h"
+#include "base/memory_sized.h"
 #include "storages/keyspace/field_schedule.h"
 #include "storages/map/map.h"
 #include "storages/structures/deadline_tree.h"
+#include "storages/structures/field_names.h"
 
 struct map {
     union {
@@ -47,6 +49,15 @@ static inline struct map_extension *map_extension(const struct map *map) {
 
 static inline struct map *map_pairs(const struct map *map) {
     return map_is_extended(map) ? &map_extension(map)->pairs : (struct map *)(uintptr_t)map;
+}
+
+/* Of a packed map: the entries of its list that are fields and values in turns. */
+static inline uint32_t own_entries(const struct map *map) {
+    return packed_count(map->packed) - map->names->count;
+}
+
+static inline uint32_t packed_size_of(const struct map *map) {
+    return map->names->count + own_entries(map) / 2;
 }
 
 static inline struct bytes entry_field(const struct map_entry *entry) {

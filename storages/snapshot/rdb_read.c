@@ -261,10 +261,8 @@ static enum rdb_progress put_item(struct rdb_reader *reader, struct item *item) 
         keyspace_release(reader->storages, item);
         return malformed(reader, "invalid expiry for a Hamok snapshot");
     }
-    if (reader->has_deadline) {
-        item_expiry(item)->deadline_ms = deadline_as_kept(reader);
-        item_expiry(item)->is_date = reader->is_date;
-    }
+    if (reader->has_deadline)
+        item_set_deadline(item, (struct deadline){deadline_as_kept(reader), reader->is_date});
     if (reader->options.visit != NULL) {
         reader->options.visit(reader->options.context, reader->db, item);
         keyspace_release(reader->storages, item);

@@ -77,6 +77,7 @@ static void discount(void *memory) {
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker chooses these names. */
 void *__real_memory_allocate(size_t size), *__wrap_memory_allocate(size_t size);
+void *__real_memory_allocate_aligned(size_t size), *__wrap_memory_allocate_aligned(size_t size);
 void *__real_memory_allocate_zeroed(size_t size), *__wrap_memory_allocate_zeroed(size_t size);
 void *__real_memory_resize(void *memory, size_t size);
 void *__wrap_memory_resize(void *memory, size_t size);
@@ -85,6 +86,11 @@ void __real_memory_release(void *memory), __wrap_memory_release(void *memory);
 void *__wrap_memory_allocate(size_t size) {
     admit(size);
     return count(__real_memory_allocate(size));
+}
+
+void *__wrap_memory_allocate_aligned(size_t size) {
+    admit(size);
+    return count(__real_memory_allocate_aligned(size));
 }
 
 void *__wrap_memory_allocate_zeroed(size_t size) {

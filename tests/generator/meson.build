@@ -5,7 +5,7 @@ generator_lib = static_library('generator',
 generator = declare_dependency(link_with: generator_lib, dependencies: [server])
 
 counted = []
-foreach function : ['allocate', 'allocate_zeroed', 'resize', 'release']
+foreach function : ['allocate', 'allocate_aligned', 'allocate_zeroed', 'resize', 'release']
   counted += '-Wl,--wrap=memory_' + function
 endforeach
 generate = executable('generate', ['coverage.c', 'generate.c', 'limits.c', 'run.c', 'twins.c'],

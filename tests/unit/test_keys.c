@@ -686,6 +686,14 @@ Test(keys, large_values_are_freed_in_pieces) {
     fixture_destroy(fixture);
 }
 
+Test(keys, a_ttl_adds_twelve_bytes_to_a_record) {
+    struct fixture *fixture = fixture_create();
+    fixture_run(fixture, "SET 1234567890123456 vvvv EX 100");
+    const char *text = fixture_run(fixture, "MEMORY USAGE 1234567890123456");
+    cr_expect_leq(atoi(text + 1), 40 + 18, "%s", text);
+    fixture_destroy(fixture);
+}
+
 Test(keys, a_small_record_is_one_block_of_64_bytes) {
     struct fixture *fixture = fixture_create();
     fixture_run(fixture, "SET 1234567890123456 12345678901234567890123456789012");

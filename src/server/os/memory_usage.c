@@ -20,14 +20,21 @@ static uint64_t read_resident_set(void) {
 #ifdef HAMOK_JEMALLOC
 #include <jemalloc/jemalloc.h>
 
+#include "src/server/os/slabs.h"
+
+/* jemalloc keeps 128 bytes of metadata for each run of pages. This puts four of our slabs in a run
+ * instead of one. */
+#define SLAB_RUNS "slab_sizes:4096-4096:4"
+_Static_assert(SLAB_SIZE == 4096, "SLAB_RUNS");
+
 /* jemalloc keeps the addresses of pages that it returns to the system, which is faster. But they
  * count against RLIMIT_DATA, so under that limit a node could fail with most of its memory free. */
-const char *malloc_conf;
+const char *malloc_conf = SLAB_RUNS;
 
 static void configure_allocator(void) {
     struct rlimit limit;
     if (getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
-        malloc_conf = "retain:false";
+        malloc_conf = SLAB_RUNS ",retain:false";
 }
 
 /* jemalloc reads its options in a constructor of its library; this section runs before those. */
@@ -55,12 +62,12 @@ void memory_give_back_in_background(bool on) {
 
 uint64_t memory_used(void) {
     jemalloc_refresh();
-    return jemalloc_figure("stats.allocated");
+    return jemalloc_figure("stats.allocated") - slabs_unused_bytes();
 }
 
 static void read_allocator(struct memory_usage *usage) {
     jemalloc_refresh();
-    usage->allocated = jemalloc_figure("stats.allocated");
+    usage->allocated = jemalloc_figure("stats.allocated") - slabs_unused_bytes();
     usage->active = jemalloc_figure("stats.active");
     usage->resident = jemalloc_figure("stats.resident");
 }

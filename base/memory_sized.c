@@ -1,0 +1,34 @@
+/* memory_sized.c: the default implementation. Its symbols are weak, so that the server can replace
+ * them. */
+#include "base/memory_sized.h"
+
+#include "base/memory.h"
+
+__attribute__((weak)) void *memory_allocate_sized(size_t size) {
+    CHECK(size > 0);
+    return memory_allocate(size);
+}
+
+/* AddressSanitizer reports the exact size of a block, so a wrong one is found there. */
+static void check_size(const void *memory, size_t size) {
+#ifdef __SANITIZE_ADDRESS__
+    CHECK(memory_usable_size(memory) == size);
+#else
+    CHECK(memory_usable_size(memory) >= size);
+#endif
+}
+
+__attribute__((weak)) void *memory_resize_sized(void *memory, size_t old_size, size_t size) {
+    check_size(memory, old_size);
+    return memory_resize(memory, size);
+}
+
+__attribute__((weak)) void memory_release_sized(void *memory, size_t size) {
+    check_size(memory, size);
+    memory_release(memory);
+}
+
+__attribute__((weak)) size_t memory_usable_sized(const void *memory, size_t size) {
+    check_size(memory, size);
+    return memory_usable_size(memory);
+}

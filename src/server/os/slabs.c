@@ -1,0 +1,154 @@
+/* slabs.c: see slabs.h. A slab is aligned to its size, so a block's address leads to the struct
+ * slab at its end. */
+#include "src/server/os/slabs.h"
+
+#include <pthread.h>
+
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "base/memory_sized.h"
+
+enum { STEP_MIN = 4, NO_BLOCK = UINT16_MAX };
+
+struct slab {
+    struct slab *next, *previous; /* in the list of its size, while it has a free block */
+    struct slab **list;
+    /* Offsets of blocks. Each freed block starts with the offset of the next one. Blocks from
+     * `fresh` on were never used. */
+    uint16_t freed, fresh;
+    uint16_t used, capacity; /* in blocks */
+};
+
+enum { BLOCKS_SIZE = SLAB_SIZE - sizeof(struct slab) };
+
+/* Indexed by block size / STEP_MIN. */
+static _Thread_local struct slab *lists[SLAB_BLOCK_MAX / STEP_MIN + 1];
+static _Thread_local uint64_t unused_bytes;
+
+/* The steps grow with the size, because a free block can only be reused for the same size. */
+static size_t block_size(size_t size) {
+    size_t mask = size <= 128 ? STEP_MIN - 1 : size <= 256 ? 7 : 15;
+    return (size + mask) & ~mask;
+}
+
+/* A large block that nearly fills one of jemalloc's size classes is better off there. */
+static bool is_in_slab(size_t size) {
+    return size <= 128 || (size <= SLAB_BLOCK_MAX && block_size(size) != memory_round_up(size));
+}
+
+static char *blocks_of(struct slab *slab) {
+    return (char *)slab - BLOCKS_SIZE;
+}
+
+/* At the front: a slab that was full gets the next block, so that emptier slabs can drain. */
+static void list_add(struct slab *slab) {
+    slab->previous = NULL;
+    slab->next = *slab->list;
+    if (slab->next != NULL) slab->next->previous = slab;
+    *slab->list = slab;
+}
+
+static void list_remove(struct slab *slab) {
+    if (slab->next != NULL) slab->next->previous = slab->previous;
+    *(slab->previous == NULL ? slab->list : &slab->previous->next) = slab->next;
+}
+
+static void destroy_slab(struct slab *slab, size_t size) {
+    list_remove(slab);
+    unused_bytes -= slab->capacity * size;
+    memory_release(blocks_of(slab));
+}
+
+/* Runs when a thread ends. It has released its blocks, so at most one slab of each size is left. */
+static void destroy_kept_slabs(void *unused) {
+    (void)unused;
+    for (size_t i = 0; i < COUNT_OF(lists); i++)
+        if (lists[i] != NULL && lists[i]->used == 0) destroy_slab(lists[i], i * STEP_MIN);
+}
+
+static pthread_key_t exit_key;
+
+static void create_exit_key(void) {
+    CHECK(pthread_key_create(&exit_key, destroy_kept_slabs) == 0);
+}
+
+static void register_thread(void) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    static _Thread_local bool is_registered;
+    if (is_registered) return;
+    CHECK(pthread_once(&once, create_exit_key) == 0);
+    CHECK(pthread_setspecific(exit_key, (void *)lists) == 0);
+    is_registered = true;
+}
+
+static __attribute__((noinline)) struct slab *create_slab(size_t size) {
+    CHECK(size > 0);
+    register_thread();
+    struct slab *slab = (void *)((char *)memory_allocate_aligned(SLAB_SIZE) + BLOCKS_SIZE);
+    *slab = (struct slab){.list = &lists[size / STEP_MIN],
+                          .freed = NO_BLOCK,
+                          .capacity = (uint16_t)(BLOCKS_SIZE / size)};
+    list_add(slab);
+    unused_bytes += slab->capacity * size;
+    return slab;
+}
+
+/* The only slab with room stays, or a key that is set and deleted would allocate one each time. */
+static __attribute__((noinline)) void destroy_empty_slab(struct slab *slab, size_t size) {
+    if (slab->previous != NULL || slab->next != NULL) destroy_slab(slab, size);
+}
+
+static inline void *take_block(size_t size) {
+    struct slab *slab = lists[size / STEP_MIN];
+    if (UNLIKELY(slab == NULL)) slab = create_slab(size);
+    char *block;
+    if (slab->freed != NO_BLOCK) {
+        block = blocks_of(slab) + slab->freed;
+        slab->freed = load_u16(block);
+    } else {
+        block = blocks_of(slab) + slab->fresh;
+        slab->fresh = (uint16_t)(slab->fresh + size);
+    }
+    if (++slab->used == slab->capacity) list_remove(slab);
+    unused_bytes -= size;
+    return block;
+}
+
+static inline void return_block(void *block, size_t size) {
+    uint16_t offset = (uint16_t)((uintptr_t)block % SLAB_SIZE);
+    struct slab *slab = (void *)((char *)block - offset + BLOCKS_SIZE);
+    CHECK(slab->list == &lists[size / STEP_MIN]); /* the same size and the same thread */
+    store_u16(block, slab->freed);
+    slab->freed = offset;
+    unused_bytes += size;
+    if (slab->used-- == slab->capacity) list_add(slab);
+    if (UNLIKELY(slab->used == 0)) destroy_empty_slab(slab, size);
+}
+
+void *memory_allocate_sized(size_t size) {
+    return is_in_slab(size) ? take_block(block_size(size)) : memory_allocate(size);
+}
+
+void memory_release_sized(void *memory, size_t size) {
+    if (is_in_slab(size))
+        return_block(memory, block_size(size));
+    else
+        memory_release(memory);
+}
+
+void *memory_resize_sized(void *memory, size_t old_size, size_t size) {
+    if (!is_in_slab(old_size) && !is_in_slab(size)) return memory_resize(memory, size);
+    if (block_size(old_size) == block_size(size)) return memory;
+    void *resized = memory_allocate_sized(size);
+    memcpy(resized, memory, old_size < size ? old_size : size);
+    memory_release_sized(memory, old_size);
+    return resized;
+}
+
+size_t memory_usable_sized(const void *memory, size_t size) {
+    return is_in_slab(size) ? block_size(size) : memory_usable_size(memory);
+}
+
+uint64_t slabs_unused_bytes(void) {
+    return unused_bytes;
+}

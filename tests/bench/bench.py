@@ -34,6 +34,7 @@ import scraping
 import scripting
 import servers
 import streaming
+import string_memory
 import waiting
 from chart import Chart
 from figures import FAILURES, Summary, Void, expect, expect_distinct, fields
@@ -239,6 +240,7 @@ PARTS = {
     "families": families.measure_families,
     "newer": newer.measure_newer,
     "memory": memory.measure_memory,
+    "string-memory": string_memory.measure_string_memory,
     "field-memory": memory.measure_field_memory,
     "growth": growth.measure_growth,
     "failover": operations.measure_failover,
@@ -374,7 +376,7 @@ def parse_options(arguments):
     parser.add_argument("--beside", metavar="SERVER",
                         help="throughput: another build of hamok-server in Redis's place")
     parser.add_argument("--redis-8", metavar="SERVER", help="the path of Redis 8's server")
-    parser.add_argument("--valkey", metavar="SERVER", help="newer: the path of Valkey 9's server")
+    parser.add_argument("--valkey", metavar="SERVER", help="the path of Valkey 9's server")
     parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")
     parser.add_argument("--run-seconds", type=positive(float), default=1.0,
                         help="peers, etcd, io-threads: the length of one run")

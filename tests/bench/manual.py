@@ -13,6 +13,7 @@ COLUMNS = {
     "transfer": ["Cause", "Median ms", "Longest ms"],
     "snapshot": ["Nodes", "Command", "Normally, ms", "During the snapshot, ms", "Ratio"],
     "memory": ["Data", "Redis", "Hamok", "Ratio"],
+    "string-memory": ["Keys", "Key bytes", "Value bytes", "Redis 8.8", "Valkey 9.1", "Hamok", "Ratio to Valkey"],
     "field-memory": ["Data", "Redis 8.8", "Hamok", "Ratio"],
     "restart": ["Redis", "Hamok", "Ratio"],
 }

@@ -446,7 +446,7 @@ static void run_object_refcount(struct command_call *call) {
     enum { SHARED_INTEGERS = 10000 };
     struct item *item = find_object(call);
     if (item == NULL) return;
-    bool shared = item->flags & ITEM_INTEGER && item_word(item) < SHARED_INTEGERS;
+    bool shared = item->flags & ITEM_INTEGER && (uint64_t)item_integer(item) < SHARED_INTEGERS;
     if (storages_replies_as_redis_8(call->storages)) shared = false;
     reply_integer(call->reply, shared ? INT32_MAX : 1);
 }

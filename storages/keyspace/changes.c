@@ -146,7 +146,7 @@ static void add_change(struct storages *storages, uint32_t mask, struct feed_val
 static struct feed_value string_of(const struct item *item, char scratch[static NUMBER_TEXT_MAX]) {
     if (item == NULL || item_type_of(item) != ITEM_RECORD) return (struct feed_value){0};
     if (!(item->flags & ITEM_INTEGER)) return feed_value(item_text(item));
-    return feed_value(effect_print_integer(scratch, (int64_t)item_word(item)));
+    return feed_value(effect_print_integer(scratch, item_integer(item)));
 }
 
 void changes_note_old_string(struct storages *storages, uint8_t db, struct bytes key,

@@ -555,13 +555,12 @@ void keyspace_move(struct command_call *call, struct item *item, uint8_t db, str
 void keyspace_copy(struct command_call *call, const struct item *item, uint8_t db,
                    struct bytes key) {
     struct item *copy;
-    unsigned kept_flags = item->flags & (ITEM_INTEGER | ITEM_WORD | ITEM_RAW);
     work_add(call->storages, cost_of_copy(call->storages, item));
     if (item_type_of(item) != ITEM_RECORD) {
         void *value = storages_class(call->storages, item_type_of(item))->copy(item_value(item));
         copy = item_create(key, item_type_of(item), ITEM_WORD, (uintptr_t)value, (struct bytes){0});
     } else if (item->flags & ITEM_INTEGER) {
-        copy = item_create(key, ITEM_RECORD, kept_flags, item_word(item), (struct bytes){0});
+        copy = item_create_integer(key, item_integer(item), item->flags & ITEM_RAW);
     } else {
         copy = item_create_text(key, item_text(item), item->flags & ITEM_RAW);
     }

@@ -30,12 +30,16 @@ static char *external_size(const struct item *item) {
     return (char *)(uintptr_t)item->rest + item_key_offset(item->flags) - 4;
 }
 
+static struct bytes inline_value(const struct item *item) {
+    struct bytes key = item_key_span(item);
+    return (struct bytes){key.data + key.size, item->value_size};
+}
+
 struct bytes item_text(const struct item *item) {
     CHECK(item_type_of(item) == ITEM_RECORD && !(item->flags & ITEM_INTEGER));
     if (item->flags & ITEM_WORD)
         return (struct bytes){external_text(item), load_u32(external_size(item))};
-    struct bytes key = item_key_span(item);
-    return (struct bytes){key.data + key.size, item->value_size};
+    return inline_value(item);
 }
 
 uint64_t item_integer_digest(uint64_t integer) {
@@ -51,7 +55,7 @@ uint64_t item_text_digest(struct bytes text, bool is_raw) {
 }
 
 uint64_t item_record_digest(const struct item *item) {
-    if (item->flags & ITEM_INTEGER) return item_integer_digest(item_word(item));
+    if (item->flags & ITEM_INTEGER) return item_integer_digest((uint64_t)item_integer(item));
     return item_text_digest(item_text(item), item->flags & ITEM_RAW);
 }
 
@@ -90,11 +94,16 @@ static bool text_is_integer(struct bytes value, int64_t *integer) {
     return value.size <= 20 && value.size > 0 && number_parse_i64(value, integer);
 }
 
+struct item *item_create_integer(struct bytes key, int64_t value, unsigned flags) {
+    int32_t narrow = (int32_t)value;
+    flags |= ITEM_INTEGER | (narrow == value ? 0 : ITEM_WORD);
+    return item_create(key, ITEM_RECORD, flags, (uint64_t)value, bytes_of(&narrow, sizeof(narrow)));
+}
+
 struct item *item_create_record(struct bytes key, struct bytes value, unsigned flags) {
     int64_t integer;
     if (!text_is_integer(value, &integer)) return item_create_text(key, value, flags);
-    return item_create(key, ITEM_RECORD, flags | ITEM_WORD | ITEM_INTEGER, (uint64_t)integer,
-                       (struct bytes){0});
+    return item_create_integer(key, integer, flags);
 }
 
 struct item *item_create_text(struct bytes key, struct bytes value, unsigned flags) {
@@ -132,7 +141,7 @@ struct item *item_take_value(struct item *item, struct bytes key) {
         if (record_is_external(item))
             store_u32(external_size(taken), load_u32(external_size(item)));
     } else {
-        taken = item_create(key, item_type_of(item), flags, 0, item_text(item));
+        taken = item_create(key, item_type_of(item), flags, 0, inline_value(item));
     }
     item_set_access(taken, item_access(item));
     /* An "integer" owns nothing, so nothing of the value is released with the shell. */
@@ -194,10 +203,16 @@ struct item *item_drop_deadline(struct item *item) {
 struct item *item_set_integer(struct item *item, int64_t value) {
     CHECK(item_type_of(item) == ITEM_RECORD);
     if (record_is_external(item)) memory_release(external_text(item));
-    unsigned flags = (item->flags | ITEM_WORD | ITEM_INTEGER) & ~(unsigned)ITEM_RAW;
+    bool is_narrow = (int32_t)value == value;
+    unsigned flags = (item->flags & ~(unsigned)(ITEM_RAW | ITEM_WORD)) | ITEM_INTEGER;
+    if (!is_narrow) flags |= ITEM_WORD;
     /* One that gave its text away still has room for that one's size. */
-    if (flags != item->flags || flags & ITEM_LONG) item = item_reshape(item, flags, 0);
-    item_set_word(item, (uint64_t)value);
+    if (flags != item->flags || flags & ITEM_LONG)
+        item = item_reshape(item, flags, is_narrow ? sizeof(int32_t) : 0);
+    if (is_narrow)
+        store_u32((char *)inline_value(item).data, (uint32_t)value);
+    else
+        item_set_word(item, (uint64_t)value);
     return item;
 }
 
@@ -242,7 +257,7 @@ static size_t growing_capacity(size_t old_size, size_t size) {
 static struct item *make_text(struct item *item) {
     if (!(item->flags & ITEM_INTEGER)) return item;
     char text[NUMBER_TEXT_MAX];
-    size_t size = number_print_i64(text, (int64_t)item_word(item));
+    size_t size = number_print_i64(text, item_integer(item));
     return item_set_text(item, bytes_of(text, size), ITEM_TEXT_RAW);
 }
 

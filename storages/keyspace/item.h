@@ -4,9 +4,9 @@
  *
  *     8 bytes   type and flags, last access, key size, size of the value behind the key
  *    12 bytes   deadline and its place in the heap of deadlines   (ITEM_DEADLINE)
- *     8 bytes   the word: an integer, or a pointer to the value   (ITEM_WORD)
+ *     8 bytes   the word: a large integer, or a pointer to the value   (ITEM_WORD)
  *     8 bytes   sizes of key and value, if one needs more than 16 bits   (ITEM_LONG)
- *               the key, then a record's bytes, unless they are in the word
+ *               the key, then a record's text or 32-bit integer, unless it has a word
  *
  * An item is a sized block (memory_sized.h): a 16-byte key and a 32-byte value take 56 bytes.
  * Functions that change an item may move it and return its new address; whoever holds the old one
@@ -19,7 +19,7 @@ enum item_flag {
     ITEM_DEADLINE = 1 << 0,
     ITEM_WORD = 1 << 1, /* with ITEM_RECORD: what, says ITEM_INTEGER */
     ITEM_LONG = 1 << 2,
-    ITEM_INTEGER = 1 << 3, /* a record whose word is its value, an int64 */
+    ITEM_INTEGER = 1 << 3, /* a record whose value is an integer: see item_integer() */
     ITEM_RAW = 1 << 4,     /* a record that OBJECT ENCODING calls "raw" at any size */
 };
 
@@ -85,6 +85,13 @@ static inline struct bytes item_key_span(const struct item *item) {
     return (struct bytes){item->rest + offset, size};
 }
 
+static inline int64_t item_integer(const struct item *item) {
+    CHECK(item->flags & ITEM_INTEGER);
+    if (item->flags & ITEM_WORD) return (int64_t)item_word(item);
+    struct bytes key = item_key_span(item);
+    return (int32_t)load_u32(key.data + key.size);
+}
+
 /* Of a record that is not an integer: its bytes. */
 struct bytes item_text(const struct item *item);
 
@@ -98,6 +105,7 @@ uint64_t item_text_seed(bool is_raw); /* that hash's */
  * Flags other than ITEM_LONG, which it sets itself. */
 struct item *item_create(struct bytes key, enum item_type type, unsigned flags, uint64_t word,
                          struct bytes value);
+struct item *item_create_integer(struct bytes key, int64_t value, unsigned flags);
 /* A record of these bytes: as an integer if that is their canonical form, external if large. */
 struct item *item_create_record(struct bytes key, struct bytes value, unsigned flags);
 /* A record of these bytes, external if large, never an integer. */

@@ -296,7 +296,8 @@ size_t storages_memory(const struct storages *storages) {
 
 static void check_item(const struct storages *storages, const struct item *item) {
     if (item_type_of(item) == ITEM_RECORD) {
-        CHECK(!(item->flags & ITEM_INTEGER) || item->flags & ITEM_WORD);
+        if ((item->flags & (ITEM_INTEGER | ITEM_WORD)) == ITEM_INTEGER)
+            CHECK(item->value_size == sizeof(int32_t));
         return;
     }
     CHECK(item->flags & ITEM_WORD);

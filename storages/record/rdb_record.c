@@ -32,7 +32,7 @@ static bool raw_text_part(struct rdb_output *output, struct bytes text, uint64_t
 static bool write(struct rdb_output *output, const void *value, struct rdb_walk *walk) {
     const struct item *item = value;
     if (item->flags & ITEM_INTEGER) {
-        uint64_t integer = item_word(item);
+        uint64_t integer = (uint64_t)item_integer(item);
         return rdb_put_part(output, integer_part, bytes_of(&integer, sizeof(integer)), &walk->at);
     }
     rdb_part *part = item->flags & ITEM_RAW ? raw_text_part : text_part;

@@ -8,7 +8,7 @@
 
 struct bytes record_bytes(const struct item *item, char scratch[RECORD_SCRATCH_SIZE]) {
     if (!(item->flags & ITEM_INTEGER)) return item_text(item);
-    return bytes_of(scratch, number_print_i64(scratch, (int64_t)item_word(item)));
+    return bytes_of(scratch, number_print_i64(scratch, item_integer(item)));
 }
 
 /* What the rolling digest notes of new bytes that came with the command: the hash of the whole
@@ -22,7 +22,7 @@ bool record_integer(struct command_call *call, const struct item *item, int64_t 
     *value = 0;
     if (item == NULL) return true;
     if (item->flags & ITEM_INTEGER) {
-        *value = (int64_t)item_word(item);
+        *value = item_integer(item);
         return true;
     }
     if (number_parse_i64(item_text(item), value)) return true;

@@ -687,32 +687,26 @@ Test(keys, large_values_are_freed_in_pieces) {
 }
 
 Test(keys, an_integer_keeps_its_value_and_ttl_when_its_width_changes) {
-    static const struct {
-        const char *command, *reply;
-    } steps[] = {
-        {"SET n 2147483647 EX 100", "+OK\r\n"},
-        {"INCR n", ":2147483648\r\n"},
-        {"COPY n wide", ":1\r\n"},
-        {"DECRBY n 4294967296", ":-2147483648\r\n"},
-        {"RENAME n m", "+OK\r\n"},
-        {"COPY m narrow", ":1\r\n"},
-        {"DECR m", ":-2147483649\r\n"},
-        {"TTL m", ":100\r\n"},
-        {"PERSIST narrow", ":1\r\n"},
-        {"INCR narrow", ":-2147483647\r\n"},
-        {"DECR wide", ":2147483647\r\n"},
-        {"APPEND wide x", ":11\r\n"},
-        {"SET text abcd", "+OK\r\n"},
-        {"SET text 7", "+OK\r\n"},
-        {"OBJECT ENCODING text", "$3\r\nint\r\n"},
-        {"SET text abcd", "+OK\r\n"},
-        {"GET text", "$4\r\nabcd\r\n"},
+    static const struct fixture_case cases[] = {
+        {"SET n 2147483647 EX 100", "+OK"},
+        {"INCR n", ":2147483648"},
+        {"COPY n wide", ":1"},
+        {"DECRBY n 4294967296", ":-2147483648"},
+        {"RENAME n m", "+OK"},
+        {"COPY m narrow", ":1"},
+        {"DECR m", ":-2147483649"},
+        {"TTL m", ":100"},
+        {"PERSIST narrow", ":1"},
+        {"INCR narrow", ":-2147483647"},
+        {"DECR wide", ":2147483647"},
+        {"APPEND wide x", ":11"},
+        {"SET text abcd", "+OK"},
+        {"SET text 7", "+OK"},
+        {"OBJECT ENCODING text", "\"int\""},
+        {"SET text abcd", "+OK"},
+        {"GET text", "\"abcd\""},
     };
-    struct fixture *fixture = fixture_create();
-    for (size_t i = 0; i < COUNT_OF(steps); i++)
-        cr_expect_str_eq(fixture_run(fixture, steps[i].command), steps[i].reply, "%s",
-                         steps[i].command);
-    fixture_destroy(fixture);
+    RUN_CASES(cases);
 }
 
 Test(keys, a_ttl_adds_twelve_bytes_to_a_record) {

@@ -249,6 +249,18 @@ bool user_reads_every_key(const struct user *user, const struct rights *rights,
     return false;
 }
 
+bool user_writes_key(const struct user *user, const struct rights *rights,
+                     const struct acl_request *judged, struct bytes key) {
+    for (uint32_t i = 0; i < user->selector_count; i++) {
+        const struct selector *selector = &user->selectors[i];
+        uint32_t at;
+        if ((selector->all_keys || patterns_match(&selector->keys, KEY_WRITE, key)) &&
+            selector_judge(selector, rights, judged, &at) == VERDICT_ALLOWED)
+            return true;
+    }
+    return false;
+}
+
 bool user_may_hear(const struct user *user, struct bytes channel, bool is_pattern) {
     for (uint32_t i = 0; i < user->selector_count; i++)
         if (allows_channel(&user->selectors[i], channel, is_pattern)) return true;

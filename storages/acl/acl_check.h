@@ -35,5 +35,8 @@ enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
  * argument names. */
 bool user_reads_every_key(const struct user *user, const struct rights *rights,
                           const struct acl_request *judged);
+/* Whether it may run the command and write this key, which is none of the row's keys. */
+bool user_writes_key(const struct user *user, const struct rights *rights,
+                     const struct acl_request *judged, struct bytes key);
 /* Whether it may hear this channel, or what matches this pattern. */
 bool user_may_hear(const struct user *user, struct bytes channel, bool is_pattern);

@@ -80,6 +80,9 @@ static inline bool users_may_bind(const struct users *users, uint32_t number) {
 enum acl_verdict storages_judge(struct storages *storages, const struct command_registry *registry,
                                 uint32_t number, const struct acl_request *judged, uint32_t *at);
 
+/* And write this key. */
+bool storages_writes_key(struct storages *storages, const struct command_registry *registry,
+                         uint32_t number, const struct acl_request *judged, struct bytes key);
 /* And read each key that there is. */
 bool storages_reads_every_key(struct storages *storages, const struct command_registry *registry,
                               uint32_t number, const struct acl_request *judged);

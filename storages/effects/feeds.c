@@ -34,6 +34,7 @@ void feeds_remove(struct feeds *feeds, int index) {
     struct feed *feed = &feeds->at[index];
     buffer_clear(&feed->key);
     buffer_clear(&feed->pattern);
+    feeds_forget_changes(feeds); /* Nothing else does after the last feed is gone. */
     feeds->count--;
     memmove(feed, feed + 1, (feeds->count - (uint32_t)index) * sizeof(*feed));
 }
@@ -69,6 +70,10 @@ static struct feed_value take_value(struct bytes *rest) {
 
 static bool has_room_for(const struct feeds *feeds, uint64_t bytes) {
     return feeds->bytes + bytes <= FEED_COMMAND_BYTES_MAX;
+}
+
+void feeds_omit_values(struct feeds *feeds) {
+    feeds->bytes = FEED_COMMAND_BYTES_MAX + 1;
 }
 
 void feeds_add_element(struct feeds *feeds, struct feed_element element) {
@@ -181,8 +186,8 @@ static bool load_feed(struct feeds *feeds, struct bytes *rest) {
     uint64_t key_size = numbers[SAVED_KEY_SIZE], pattern_size = numbers[SAVED_PATTERN_SIZE];
     if (numbers[SAVED_DB] > UINT8_MAX || numbers[SAVED_HAS_VALUES] > 1 ||
         numbers[SAVED_LENGTH_MAX] == 0 || numbers[SAVED_LENGTH_MAX] > INT64_MAX ||
-        key_size > FEED_NAME_MAX || pattern_size > FEED_NAME_MAX ||
-        key_size + pattern_size > rest->size)
+        numbers[SAVED_LAST_MS] == UINT64_MAX || key_size > FEED_NAME_MAX ||
+        pattern_size > FEED_NAME_MAX || key_size + pattern_size > rest->size)
         return false;
     uint8_t db = (uint8_t)numbers[SAVED_DB];
     struct bytes key = take(rest, key_size);

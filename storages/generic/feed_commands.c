@@ -40,12 +40,14 @@ static bool parse_definition(struct command_call *call, struct definition *wante
     return false;
 }
 
-/* A feed copies other keys' values to a key of the user's choice. */
-static bool may_read_every_key(struct command_call *call) {
+/* A feed copies other keys' values to a key of the user's choice, and trims that key. */
+static bool is_permitted(struct command_call *call, struct bytes key) {
     struct acl_request request = {
         .command = call->command, .args = call->args, .count = call->count, .db = call->db};
-    return storages_reads_every_key(call->storages, call->registry, call->user, &request) ||
-           refuse(call, "NOPERM creating a feed requires read permission for all keys");
+    if (!storages_reads_every_key(call->storages, call->registry, call->user, &request))
+        return refuse(call, "NOPERM creating a feed requires read permission for all keys");
+    return storages_writes_key(call->storages, call->registry, call->user, &request, key) ||
+           refuse(call, "NOPERM creating a feed requires write permission for its key");
 }
 
 static bool has_room(struct command_call *call, struct bytes key) {
@@ -68,7 +70,7 @@ static void note_definitions(struct storages *storages) {
 
 static void create(struct command_call *call) {
     struct definition wanted;
-    if (!parse_definition(call, &wanted) || !may_read_every_key(call) ||
+    if (!parse_definition(call, &wanted) || !is_permitted(call, wanted.key) ||
         !has_room(call, wanted.key))
         return;
     struct feed *feed = feeds_add(&call->storages->feeds, call->db, wanted.key, wanted.pattern);
@@ -106,6 +108,10 @@ static void list(struct command_call *call) {
         reply_bulk_text(reply, "n");
         reply_integer(reply, (int64_t)feed->count);
     }
+}
+
+bool storages_restore_feeds(struct storages *storages, struct bytes saved) {
+    return feeds_load(&storages->feeds, saved);
 }
 
 static void run_feed(struct command_call *call) {

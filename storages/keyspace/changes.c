@@ -85,12 +85,21 @@ static void append_to_feeds(struct storages *storages) {
     feeds_forget_changes(&storages->feeds);
 }
 
+/* A transaction cannot be stopped halfway, and its forecast knows nothing of the feeds. A short
+ * command on a long string appends thousands of times its own size. */
+static void limit_feeds(struct storages *storages) {
+    const struct meter *meter = &storages->meter;
+    if (storages->feeds.count > 0 && meter->is_active && meter->growth > meter->unit_limit)
+        feeds_omit_values(&storages->feeds);
+}
+
 void changes_run(struct command_call *call) {
     struct storages *storages = call->storages;
     if (call->command->place != COMMAND_LOG || call->only_reads) {
         meter_run(&storages->meter, call);
         return;
     }
+    limit_feeds(storages);
     if (storages->effects.state.is_on && call->command->effect != EFFECT_NONE)
         run_with_effect(call);
     else

@@ -121,6 +121,20 @@ Test(feeds, need_read_permission_for_all_keys) {
     RUN_CASES(cases);
 }
 
+/* Otherwise MAXLEN 1 would empty any stream that the user can name. */
+Test(feeds, need_write_permission_for_their_key) {
+    static const char refusal[] = "-NOPERM creating a feed requires write permission for its key";
+    static const struct fixture_case cases[] = {
+        {"%level 10", NULL},
+        {"raft user default allchannels resetkeys %R~* %W~mine:*", "+OK"},
+        {"raft feed create orders match * maxlen 1", refusal},
+        {"raft user default allchannels \"(~orders +get)\"", "+OK"},
+        {"raft feed create orders match * maxlen 1", refusal},
+        {"raft feed create mine:f match * maxlen 1", "+OK"},
+    };
+    RUN_CASES(cases);
+}
+
 Test(feeds, only_count_while_the_cluster_follows_a_source) {
     struct feed_box box = open_box("match * maxlen 5");
     struct storages *storages = storages_create(1);
@@ -260,6 +274,26 @@ Test(feeds, count_for_maxmemory_and_are_not_evicted) {
     close_box(&box);
 }
 
+/* A transaction is admitted by the size of its arguments, but each of these entries has 120 KB. */
+Test(feeds, omit_values_once_a_transaction_has_exceeded_its_allowance) {
+    enum { ROOM = 1000000, COMMANDS = 200 };
+    struct feed_box box = open_box("match * maxlen 1000");
+    fixture_set_checks(box.fixture, false);
+    (void)fixture_run(box.fixture, "setrange k 59999 x");
+    (void)fixture_format(box.fixture, "%%room %d", ROOM);
+    (void)fixture_run(box.fixture, "%group");
+    for (int i = 0; i < COMMANDS; i++)
+        (void)fixture_format(box.fixture, "setbit k %d 1", i);
+    (void)new_entries(&box);
+    expect_entries(&box, "append k x",
+                   "n=202 tx=2 key=k event=append old-size=60000 new-size=60001");
+    (void)fixture_run(box.fixture, "%end");
+    cr_expect_lt(storages_meter(fixture_storages(box.fixture))->growth, 2 * ROOM);
+    (void)fixture_format(box.fixture, "%%room %d", ROOM);
+    expect_entries(&box, "set l v", "n=203 tx=203 key=l event=set new=v");
+    close_box(&box);
+}
+
 Test(feeds, a_corrupt_definition_is_refused) {
     struct feed_box box = open_box("match abc maxlen 100");
     struct buffer saved = {0};
@@ -269,6 +303,13 @@ Test(feeds, a_corrupt_definition_is_refused) {
         cr_expect_eq(feeds_load(&feeds, bytes_of(saved.data, size)), size == saved.size);
         feeds_clear(&feeds);
     }
+    struct feeds feeds = {0};
+    cr_assert(feeds_load(&feeds, buffer_bytes(&saved)));
+    feeds.at[0].last_ms = UINT64_MAX; /* No entry could follow it. */
+    saved.size = 0;
+    feeds_save(&feeds, &saved);
+    feeds_clear(&feeds);
+    cr_expect_not(feeds_load(&feeds, buffer_bytes(&saved)));
     buffer_clear(&saved);
     close_box(&box);
 }

@@ -98,6 +98,11 @@ static bool find_functions(struct engine *engine, const struct functions *functi
     return false;
 }
 
+static void note_need_of_valkey(struct command_call *call) {
+    if (effects_are_on(call->storages))
+        effects_note_need(storages_effects(call->storages), EFFECTS_NEED_VALKEY_LIBRARY);
+}
+
 /* False after an error reply; then nothing has changed. */
 static bool load_library(struct command_call *call, struct bytes name, struct bytes text) {
     struct runner *runner = runner_with_functions(call->storages);
@@ -105,6 +110,7 @@ static bool load_library(struct command_call *call, struct bytes name, struct by
     if (!find_functions(runner->engine, &runner->functions, name, text, &found, call->reply))
         return false;
     functions_add(&runner->functions, name, &found);
+    if (functions_first_of(&runner->functions, name)->needs_valkey) note_need_of_valkey(call);
     storages_put_library(call->storages, name, text);
     runner->functions.changes = storages_libraries(call->storages)->changes;
     return true;
@@ -222,7 +228,6 @@ static bool restore_all(struct restoring *restoring, struct bytes dump, struct r
     return good;
 }
 
-/* Everything or nothing. */
 /* With the lowest payload version, which every replica accepts. */
 static void emit_restore(struct command_call *call, struct bytes libraries, const char *policy) {
     if (!effects_are_on(call->storages)) return;
@@ -234,6 +239,7 @@ static void emit_restore(struct command_call *call, struct bytes libraries, cons
     buffer_clear(&payload);
 }
 
+/* Everything or nothing. */
 static void run_restore(struct command_call *call) {
     static const char *const policies[] = {"append", "replace", "flush"};
     enum { APPEND, REPLACE, FLUSH, NONE };
@@ -265,6 +271,8 @@ static void run_restore(struct command_call *call) {
     functions_follow(&restoring.functions, runner->engine, &restoring.all);
     if (restore_all(&restoring, dump, call->reply)) {
         emit_restore(call, dump, policies[policy]);
+        if (functions_need_valkey(&restoring.functions, &restoring.restored))
+            note_need_of_valkey(call);
         if (policy == FLUSH) storages_flush_libraries(call->storages);
         for (uint32_t i = 0; i < libraries_count(&restoring.restored); i++)
             storages_put_library(call->storages, library_name(libraries_at(&restoring.restored, i)),

@@ -31,6 +31,15 @@ const struct function *functions_first_of(const struct functions *functions, str
     return functions->table == NULL ? NULL : table_get(functions->by_library, library);
 }
 
+bool functions_need_valkey(const struct functions *functions, const struct libraries *libraries) {
+    for (uint32_t i = 0; i < libraries_count(libraries); i++) {
+        const struct function *first =
+            functions_first_of(functions, library_name(libraries_at(libraries, i)));
+        if (first != NULL && first->needs_valkey) return true;
+    }
+    return false;
+}
+
 const struct function *functions_find(const struct functions *functions, struct bytes name) {
     enum { SHORT_NAME = 256 };
     if (functions->recent != NULL && bytes_equal(name, functions->recent->name))
@@ -101,18 +110,22 @@ static void hear(struct engine_listener *listener, struct bytes name,
     buffer_append(gatherer->found, &function, sizeof(function));
 }
 
+static struct function **places(const struct buffer *found) {
+    return (struct function **)(void *)found->data;
+}
+
 bool functions_load(struct engine *engine, struct bytes library, struct bytes text,
                     struct buffer *found, struct reply *reply) {
     char digest[SHA1_TEXT_SIZE];
     struct engine_program program = functions_program(text, digest);
-    struct gatherer gatherer = {{hear}, library, digest, found};
-    if (engine_load(engine, &program, &gatherer.listener, reply)) return true;
-    functions_release(found);
-    return false;
-}
-
-static struct function **places(const struct buffer *found) {
-    return (struct function **)(void *)found->data;
+    struct gatherer gatherer = {{.hear = hear}, library, digest, found};
+    if (!engine_load(engine, &program, &gatherer.listener, reply)) {
+        functions_release(found);
+        return false;
+    }
+    for (size_t i = 0; i < found->size / sizeof(struct function *); i++)
+        places(found)[i]->needs_valkey = gatherer.listener.uses_server;
+    return true;
 }
 
 void functions_release(struct buffer *found) {

@@ -11,6 +11,7 @@
 struct function {
     struct bytes library, name, description; /* description.data NULL: none */
     uint32_t flags;                          /* enum shebang_flag */
+    bool needs_valkey;                       /* Redis cannot load its library */
     struct habit habit;
     char program[SHA1_TEXT_SIZE]; /* the name of its library's image */
     struct bytes key;             /* the name in lower case */
@@ -29,6 +30,8 @@ void functions_clear(struct functions *functions);
 uint32_t functions_count(const struct functions *functions);
 /* NULL if the library has no functions. */
 const struct function *functions_first_of(const struct functions *functions, struct bytes library);
+/* Whether any of these libraries uses the name `server` while it loads. */
+bool functions_need_valkey(const struct functions *functions, const struct libraries *libraries);
 const struct function *functions_find(const struct functions *functions, struct bytes name);
 
 /* The image's name and the text, as the engine wants them: `digest` is lent, and filled. */

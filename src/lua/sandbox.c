@@ -15,6 +15,8 @@ static bool push_server_alias(lua_State *lua) {
     struct bytes name;
     name.data = lua_tolstring(lua, 2, &name.size);
     if (!bytes_equal(name, BYTES("server"))) return false;
+    struct engine_listener *listener = engine_of(lua)->listener;
+    if (listener != NULL) listener->uses_server = true;
     lua_pushliteral(lua, "redis");
     lua_rawget(lua, 1);
     return !lua_isnil(lua, -1);

@@ -17,9 +17,14 @@ unsigned effects_needs_after(const struct effects_state *state, uint64_t offset)
 }
 
 const char *effects_need_text(enum effects_need need) {
-    return need == EFFECTS_NEED_FIELD_EXPIRY
-               ? "hash fields with an expiry, which need Redis 8 or Valkey 9"
-               : "streams with XNACK or idempotent XADD, which need Redis 8.8";
+    static const char *const texts[EFFECTS_NEEDS] = {
+        [EFFECTS_NEED_FIELD_EXPIRY] = "hash fields with an expiry, which need Redis 8 or Valkey 9",
+        [EFFECTS_NEED_REDIS_8_STREAMS] =
+            "streams with XNACK or idempotent XADD, which need Redis 8.8",
+        [EFFECTS_NEED_VALKEY_LIBRARY] =
+            "a function library that uses the name server, which needs Valkey",
+    };
+    return texts[need];
 }
 
 bool effects_continue_from(const struct effects_state *state, struct bytes id, uint64_t offset) {

@@ -11,6 +11,7 @@ enum { EFFECTS_ID_SIZE = 40 }; /* hexadecimal digits, as in Redis */
 enum effects_need {
     EFFECTS_NEED_FIELD_EXPIRY,    /* Redis 8, Valkey 9 */
     EFFECTS_NEED_REDIS_8_STREAMS, /* Redis 8.8: XNACK and idempotent XADD */
+    EFFECTS_NEED_VALKEY_LIBRARY,  /* Valkey: a library that uses `server` while it loads */
     EFFECTS_NEEDS,
 };
 

@@ -539,7 +539,7 @@ static enum rdb_progress store_pair(struct rdb_reader *reader, struct bytes name
 
 static bool is_configuration(struct bytes name) {
     return bytes_equal(name, BYTES(RDB_AUX_LEVEL)) || bytes_equal(name, BYTES(RDB_AUX_USERS)) ||
-           begins_with(name, BYTES(RDB_AUX_SETTING));
+           bytes_equal(name, BYTES(RDB_AUX_FEEDS)) || begins_with(name, BYTES(RDB_AUX_SETTING));
 }
 
 static enum rdb_progress state_aux_value(struct rdb_reader *reader) {

@@ -33,7 +33,7 @@ struct rdb_read_options {
     int64_t now_ms;       /* RDB_IMPORT: keys whose deadline is not after this are left out */
     uint64_t bytes_total; /* size of the file if known, else 0: bounds what is set up in advance */
     bool goes_on;         /* something else stands behind the end: rdb_reader_rest() */
-    /* RDB_IMPORT: our AUX fields for the level, users and settings are kept as pairs. */
+    /* RDB_IMPORT: our AUX fields for the level, users, feeds and settings are kept as pairs. */
     bool keeps_configuration;
     /* RDB_IMPORT into a running cluster: the feature level whose formats are accepted (0: the
      * newest), and whether expiry times stay absolute. */

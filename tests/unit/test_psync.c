@@ -11,6 +11,8 @@
 enum {
     WORDS_MAX = 12,
     FIELD_EXPIRY = 1 << EFFECTS_NEED_FIELD_EXPIRY,
+    REDIS_8_STREAMS = 1 << EFFECTS_NEED_REDIS_8_STREAMS,
+    VALKEY_LIBRARY = 1 << EFFECTS_NEED_VALKEY_LIBRARY,
     EVERYTHING = (1 << EFFECTS_NEEDS) - 1,
 };
 
@@ -32,9 +34,10 @@ Test(psync, handshakes_tell_what_a_replica_supports) {
     } cases[] = {
         {"redis-cli", "capa eof rdb-only 1", EVERYTHING},
         {"Redis 7", "listening-port 1 capa eof capa psync2", 0},
-        {"Redis 8", "listening-port 1 capa eof capa psync2 capa rdb-channel-repl", EVERYTHING},
-        {"Valkey 8", "listening-port 1 capa eof version 8.1.0", 0},
-        {"Valkey 9", "listening-port 1 capa eof version 9.1.0", FIELD_EXPIRY},
+        {"Redis 8", "listening-port 1 capa eof capa psync2 capa rdb-channel-repl",
+         FIELD_EXPIRY | REDIS_8_STREAMS},
+        {"Valkey 8", "listening-port 1 capa eof version 8.1.0", VALKEY_LIBRARY},
+        {"Valkey 9", "listening-port 1 capa eof version 9.1.0", FIELD_EXPIRY | VALKEY_LIBRARY},
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct replconf replconf = {0};

@@ -60,6 +60,7 @@ bool engine_compile(struct engine *engine, const struct engine_program *program,
 struct engine_listener {
     void (*hear)(struct engine_listener *listener, struct bytes name,
                  const struct bytes *description, uint32_t flags); /* NULL: it has none */
+    bool uses_server; /* out: the library has looked up Valkey's name `server` */
 };
 
 /* Loads a library anew, whether or not it is known. False after an error reply. */

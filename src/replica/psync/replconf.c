@@ -129,7 +129,10 @@ enum replconf_result replconf_parse(struct replconf *replconf, const struct byte
  * server applies nothing, so it gets everything. */
 unsigned replconf_supported_needs(const struct replconf *replconf) {
     const unsigned all = (1U << EFFECTS_NEEDS) - 1;
+    const unsigned of_valkey = 1U << EFFECTS_NEED_VALKEY_LIBRARY;
     if (replconf->valkey_major >= VALKEY_MAJOR_OF_FIELD_EXPIRY)
-        return 1U << EFFECTS_NEED_FIELD_EXPIRY;
-    return replconf->is_redis_8 || !replconf->is_server ? all : 0;
+        return of_valkey | 1U << EFFECTS_NEED_FIELD_EXPIRY;
+    if (!replconf->is_server) return all;
+    if (replconf->valkey_major != 0) return of_valkey;
+    return replconf->is_redis_8 ? all & ~of_valkey : 0;
 }

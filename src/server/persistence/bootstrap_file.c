@@ -12,6 +12,8 @@
 #include "src/server/disk/own_files.h"
 #include "src/server/os/text_file.h"
 #include "storages/acl/users.h"
+#include "storages/effects/feeds.h"
+#include "storages/generic/feed_commands.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_format.h"
@@ -88,6 +90,23 @@ bool bootstrap_take_backup(struct server *server, const struct rdb_reader *reade
     take_settings(own, reader, storages_settings(storages));
     own->restores_users = rdb_reader_find_pair(reader, BYTES(RDB_AUX_USERS), &users);
     return !own->restores_users || storages_restore_users(storages, users);
+}
+
+/* A node that was set back to an older release could not read them in the first snapshot. */
+bool bootstrap_take_feeds(struct server *server, const struct rdb_reader *reader,
+                          struct storages *storages) {
+    struct bytes feeds;
+    if (!rdb_reader_find_pair(reader, BYTES(RDB_AUX_FEEDS), &feeds)) return true;
+    if (CONFIG_NUMBER(&server->config, RAFT_PEER_PROTOCOL) < LEVEL_OF_REPLICATION) {
+        log_line(
+            &server->log, LOG_LEVEL_WARNING,
+            "The backup's change feeds are not restored, because raft-peer-protocol is below %d",
+            LEVEL_OF_REPLICATION);
+        return true;
+    }
+    log_line(&server->log, LOG_LEVEL_NOTICE,
+             "Restoring the backup's change feeds: every node needs version 0.10 or newer");
+    return storages_restore_feeds(storages, feeds);
 }
 
 void bootstrap_prefer_redis_8(struct server *server) {

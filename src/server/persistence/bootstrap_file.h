@@ -19,6 +19,9 @@ void bootstrap_close(struct server *server);
  * adds its settings to this node's plan. Returns false if the users are corrupt. */
 bool bootstrap_take_backup(struct server *server, const struct rdb_reader *reader,
                            struct storages *storages) MUST_USE;
+/* The same for the backup's change feeds. */
+bool bootstrap_take_feeds(struct server *server, const struct rdb_reader *reader,
+                          struct storages *storages) MUST_USE;
 /* After reading the initial data of a newer Redis or Valkey, whose clients expect its replies:
  * plans `redis-compatibility 8`, unless a configuration or the backup has that setting. */
 void bootstrap_prefer_redis_8(struct server *server);

@@ -155,6 +155,8 @@ static bool finish_reading(struct import *import) {
     if (error != ERROR_NONE) return fail(import, rdb_reader_error(import->reader));
     if (!bootstrap_take_backup(import->server, import->reader, import->storages))
         return fail(import, "its users are corrupt");
+    if (!bootstrap_take_feeds(import->server, import->reader, import->storages))
+        return fail(import, "its change feeds are corrupt");
     if (needs_higher_level(import)) return fail_for_level(import);
     if (rdb_reader_is_of_redis_8(import->reader)) bootstrap_prefer_redis_8(import->server);
     take_digest(import);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/lua/runner.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/rdb_transfer.h"
 #include "src/server/replication/source.h"
@@ -248,10 +249,22 @@ static bool refuse_unsupported(struct psync_link *link, const char *unsupported)
     return unsupported != NULL;
 }
 
+/* A Redis would delete its data, and then fail to load the file. */
+static bool refuse_libraries(struct psync_link *link) {
+    struct storages *storages = storages_of(link);
+    const struct libraries *libraries = storages_libraries(storages);
+    if ((supported_needs(link) & 1U << EFFECTS_NEED_VALKEY_LIBRARY) != 0 ||
+        libraries_count(libraries) == 0 ||
+        !functions_need_valkey(&runner_with_functions(storages)->functions, libraries))
+        return false;
+    return refuse_unsupported(link, effects_need_text(EFFECTS_NEED_VALKEY_LIBRARY));
+}
+
 static void request_snapshot(struct psync_link *link) {
     struct server *server = server_of(link);
     unsigned version = rdb_file_version(storages_of(link));
     if (refuse_unsupported(link, resync_unsupported_file(version, supported_needs(link)))) return;
+    if (refuse_libraries(link)) return;
     struct replica_snapshot_status status = replica_snapshot_status(server->replica);
     link->snapshot_index = replica_applied_index(server->replica);
     link->snapshots_before = saver_figures(server->saver)->started;
@@ -343,6 +356,7 @@ static bool accept_file(struct psync_link *link) {
     const struct rdb_outline *outline = rdb_transfer_outline(link->transfer);
     if (refuse_unsupported(link, resync_unsupported_file(outline->version, supported_needs(link))))
         return false;
+    if (refuse_libraries(link)) return false;
     if (link->cursor != NULL) {
         uint64_t offset = backlog_cursor_offset(link->cursor);
         if (strcmp(outline->effects.id, link->id) != 0 || outline->effects.offset < offset ||

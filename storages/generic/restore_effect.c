@@ -5,10 +5,7 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
 #include "storages/map/map_effects.h"
-#include "storages/rdb/rdb_dump.h"
-#include "storages/stream/stream.h"
-#include "storages/rdb/rdb_codec.h"
-#include "storages/rdb/rdb_format.h"
+#include "storages/rdb/rdb_effect.h"
 
 static const struct map *map_with_deadlines(const struct item *item) {
     bool has_some = item_type(item) == ITEM_MAP && map_has_deadlines(item_value(item));
@@ -18,17 +15,6 @@ static const struct map *map_with_deadlines(const struct item *item) {
 bool restore_effect_is_affordable(struct command_call *call, const struct item *item) {
     const struct map *map = map_with_deadlines(item);
     return map == NULL || effects_are_affordable(call, map_size(map), call->args[1].size);
-}
-
-/* RDB 10 where possible. It lacks the active times of consumers, which are not replicated. */
-static void write_payload(struct storages *storages, const struct item *item, struct buffer *out) {
-    int64_t compatibility = storages->settings.redis_compatibility;
-    storages->settings.redis_compatibility = COMPATIBILITY_REDIS_7_0;
-    rdb_write_value(storages, item, out);
-    storages->settings.redis_compatibility = compatibility;
-    if (rdb_version_of_type((uint8_t)out->data[0]) > RDB_VERSION)
-        effects_note_need(&storages->effects, EFFECTS_NEED_REDIS_8_STREAMS);
-    dump_seal(out);
 }
 
 static bool has_option(const struct command_call *call, const char *word) {
@@ -42,7 +28,7 @@ static void emit_restore(struct command_call *call, const struct item *item) {
     bool adds_absttl = deadline.at_ms >= 0 && !has_option(call, "absttl");
     struct buffer payload = {0};
     work_add(call->storages, cost_of_dump(call->storages, item));
-    write_payload(call->storages, item, &payload);
+    rdb_effect_payload(call->storages, item, &payload);
     struct effects *effects = effect_open(call, (uint64_t)call->count + adds_absttl);
     effect_add(effects, BYTES("restore"));
     effect_add(effects, call->args[1]);

@@ -2,6 +2,7 @@ storages_sources += files(
   'listpack.c',
   'rdb_codec.c',
   'rdb_dump.c',
+  'rdb_effect.c',
   'rdb_input.c',
   'rdb_output.c',
   'rdb_packed.c',

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
+#include "storages/rdb/rdb_effect.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_effects.h"
 #include "storages/stream/stream_references.h"
@@ -375,11 +376,13 @@ static void run_xsetid(struct command_call *call) {
     } else {
         if (stream_id_compare(wanted.last, stream->last) < 0)
             stream_groups_forget_deleted(stream->groups);
+        bool redis_8_refuses = stream_id_compare(wanted.last, stream->max_deleted) < 0;
         stream->last = wanted.last;
         if (wanted.entries_added >= 0) stream->entries_added = (uint64_t)wanted.entries_added;
         if (!stream_id_equal(wanted.max_deleted, stream_id_min))
             stream->max_deleted = wanted.max_deleted;
         keyspace_changed(call, call->args[1], "xsetid", hash_of(wanted.last));
+        if (redis_8_refuses) rdb_effect_of_key(call);
         reply_ok(call->reply);
     }
 }

@@ -278,6 +278,19 @@ static struct bytes run_directly(struct fixture *fixture, const struct bytes *ar
     return buffer_bytes(out);
 }
 
+/* Redis 8 refuses this XSETID. The shadow checks the payload. */
+Test(effects, xsetid_below_a_deleted_entry_is_emitted_as_restore) {
+    struct fixture *fixture = fixture_create();
+    (void)fixture_leader(fixture);
+    static const char *const lines[] = {"%level 10", "xadd s 1 a b", "xadd s 9 a b",
+                                        "xdel s 9",  "pexpire s 50", "xsetid s 2"};
+    for (size_t i = 0; i < COUNT_OF(lines); i++)
+        (void)fixture_run(fixture, lines[i]);
+    const char *effects = fixture_effects(fixture), *start = "MULTI; RESTORE s 0 ";
+    cr_expect(strncmp(effects, start, strlen(start)) == 0, "%s", effects);
+    fixture_destroy(fixture);
+}
+
 /* Restores the key "from" as "to", with a TTL of 5 s. */
 static const char *restore(struct fixture *fixture, const char *name) {
     struct buffer out = {0};

@@ -142,11 +142,13 @@ static void pause_us(const struct http_server *server, int64_t duration_us) {
 }
 
 /* When the server is full, it drops its oldest connection, so that idle clients cannot lock out a
- * probe. The new connection waits in the backlog until the next iteration. */
-static void accept_connections(struct http_server *server, int listener) {
+ * probe. The new connection waits in the backlog until the next iteration.
+ *
+ * *room is the number of connections that this iteration may still accept. connection_count cannot
+ * serve for that, because newer versions of the library report a connection only in MHD_run(). */
+static void accept_connections(struct http_server *server, int listener, uint32_t *room) {
     if (server->connection_count == HTTP_CONNECTIONS_MAX) shut_down(&server->connections[0]);
-    for (int i = 0; i < ACCEPTS_PER_ITERATION; i++) {
-        if (server->connection_count == HTTP_CONNECTIONS_MAX) return;
+    for (int i = 0; i<ACCEPTS_PER_ITERATION && * room> 0; i++) {
         struct sockaddr_storage address;
         socklen_t size = sizeof(address);
         int fd =
@@ -155,6 +157,7 @@ static void accept_connections(struct http_server *server, int listener) {
             if (errno != EAGAIN && errno != ECONNABORTED) pause_us(server, ACCEPT_PAUSE_US);
             return;
         }
+        --*room;
         /* The library closes the descriptor if this fails. */
         (void)MHD_add_connection(server->daemon, fd, (struct sockaddr *)&address, size);
     }
@@ -198,6 +201,7 @@ static void *run_thread(void *argument) {
         fds[i].events = POLLIN;
 
     uint64_t next_second_us = 0;
+    uint64_t first = 0;
     while (true) {
         if (clock_us() >= next_second_us) {
             server->handler.each_second(server->handler.context);
@@ -205,8 +209,14 @@ static void *run_thread(void *argument) {
         }
         if (poll(fds, count, poll_timeout_ms(server)) < 0) continue;
         if (fds[STOP].revents != 0) return NULL;
-        for (uint32_t i = FIRST_LISTENER; i < count; i++)
-            if (fds[i].revents != 0) accept_connections(server, fds[i].fd);
+        uint32_t room = HTTP_CONNECTIONS_MAX - server->connection_count;
+        /* In rotation, so that a flood on one address does not take all the room. */
+        first += room > 0;
+        for (uint32_t i = 0; i < server->listeners.count; i++) {
+            const struct pollfd *listener =
+                &fds[FIRST_LISTENER + (first + i) % server->listeners.count];
+            if (listener->revents != 0) accept_connections(server, listener->fd, &room);
+        }
         expire_connections(server);
         (void)MHD_run(server->daemon);
         throttle(server);

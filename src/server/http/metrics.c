@@ -153,11 +153,14 @@ static bool repeats_replica(const struct metric *metric, const struct info_value
     return false;
 }
 
+/* Clients choose these labels, and the search for repetitions is quadratic, hence the limit. */
 static void write_replicas(const struct metric *metric, const struct observation *now,
                            struct buffer *out) {
+    enum { REPLICAS_MAX = 32 };
     struct info_value replica;
-    for (size_t i = 0; i < now->info.count; i++) {
+    for (size_t i = 0, seen = 0; i < now->info.count && seen < REPLICAS_MAX; i++) {
         if (!is_in_family(metric, &now->info.at[i], &replica)) continue;
+        seen++;
         if (repeats_replica(metric, &now->info, i)) continue;
         struct bytes line = now->info.at[i].value;
         struct sample sample = begin_sample(metric, "", out);
@@ -420,7 +423,7 @@ static const struct metric metrics[] = {
     COUNTER("redis_rdb_saves_total", "Snapshots written.", FIELD("rdb_saves")),
 
     GAUGE("redis_connected_slaves", "Replicas listed by INFO replication.", FIELD("connected_slaves")),
-    GAUGE("redis_connected_slave_lag_seconds", "Time since each of these replicas last responded.",
+    GAUGE("redis_connected_slave_lag_seconds", "Time since each of the first 32 replicas responded.",
           FAMILY(write_replicas, "slave", "lag")),
     GAUGE("redis_connected_slave_offset_bytes", "The replication offset of each of these replicas.",
           FAMILY(write_replicas, "slave", "offset")),

@@ -188,8 +188,8 @@ psync = find_program('test-psync')
 psync_data = find_program('test-psync-data')
 test('psync_links', psync, suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server, 'backups', 'protocol'])
 test('psync_replicas', psync, suite: ['cluster', 'once', 'full'], timeout: 300,
-  args: [hamok_server, 'wait', 'output_limit', 'unsynced_restart', 'partial_sync', 'field_expiry', 'valkey_library',
-    'failover'])
+  args: [hamok_server, 'wait', 'output_limit', 'slow_transfers', 'unsynced_restart', 'partial_sync', 'field_expiry',
+    'valkey_library', 'failover'])
 test('psync_data', psync_data, suite: ['corpus', 'once', 'full'], timeout: 300, args: [hamok_server])
 foreach name, replica_option : {'redis_7': [], 'redis_8': ['--replica', 'HAMOK_REDIS_8'], 'valkey': ['--replica', 'HAMOK_VALKEY']}
   test('psync_all_' + name, psync, suite: ['cluster', 'long'] + (name == 'redis_7' ? [] : ['once']), timeout: 600,

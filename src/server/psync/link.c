@@ -16,6 +16,8 @@ enum {
     PIECE_SIZE = OUTPUT_LIMIT_MIN_BYTES, /* so that the limits of ordinary clients never apply */
     RDB_PIECES_PER_TURN = 16,
     STREAM_PIECES_PER_TURN = 16, /* in addition to what the iteration has appended */
+    /* Each has a thread and three descriptors, and may keep a replaced snapshot on the disk. */
+    TRANSFERS_MAX = 8,
     NEWLINE_US = 1000 * 1000,
     LOG_AGAIN_US = 60 * 1000 * 1000,
 };
@@ -40,6 +42,8 @@ static bool awaits_reply(const struct psync_link *link) {
 /* --- the end ---------------------------------------------------------------------------------- */
 
 static void end_transfer(struct psync_link *link) {
+    if (link->transfer == NULL) return;
+    server_of(link)->psync_links->transfer_count--;
     ev_io_stop(server_of(link)->loop, &link->transfer_watcher);
     rdb_transfer_destroy(link->transfer);
     link->transfer = NULL;
@@ -323,12 +327,16 @@ static enum rdb_transfer_format format_of(const struct psync_link *link) {
     return is_backup ? TRANSFER_UNCHANGED : TRANSFER_DATA_ONLY;
 }
 
+/* At the limit, the link stays in its state and tries again. */
 static void start_transfer(struct psync_link *link) {
+    struct psync_links *links = server_of(link)->psync_links;
+    if (links->transfer_count == TRANSFERS_MAX) return;
     link->transfer = rdb_transfer_start(format_of(link));
     if (link->transfer == NULL) {
         link_fail(link, "can't start the transfer: %s", strerror(errno));
         return;
     }
+    links->transfer_count++;
     ev_io_set(&link->transfer_watcher, rdb_transfer_descriptor(link->transfer), EV_READ);
     link->state = LINK_OPENING;
 }
@@ -336,10 +344,12 @@ static void start_transfer(struct psync_link *link) {
 static void await_snapshot(struct psync_link *link) {
     struct server *server = server_of(link);
     struct replica_snapshot_status status = replica_snapshot_status(server->replica);
-    saver_hurry(server->saver); /* At idle priority it could outlast the replica's output limit. */
     if (status.position.index >= link->snapshot_index) {
         start_transfer(link);
-    } else if (status.failed > link->failures_before) {
+        return;
+    }
+    saver_hurry(server->saver); /* At idle priority it could outlast the replica's output limit. */
+    if (status.failed > link->failures_before) {
         link_fail(link, "no snapshot was made: %s", error_text(status.last_error));
     } else if (!saver_is_busy(server->saver)) {
         replica_snapshot_ask(server->replica); /* The last one was cancelled. */
@@ -399,7 +409,12 @@ static void fill_from_transfer(struct psync_link *link, struct buffer *output, u
     }
 }
 
+/* The features are checked here because a link can come online between two pieces. */
 static void fill_from_backlog(struct psync_link *link, struct buffer *output) {
+    const char *unsupported =
+        resync_unsupported_effects(storages_effects_state(storages_of(link)),
+                                   backlog_cursor_offset(link->cursor), supported_needs(link));
+    if (refuse_unsupported(link, unsupported)) return;
     struct chunk *chunk;
     struct bytes piece = bytes_slice(backlog_cursor_peek(link->cursor, &chunk), 0, PIECE_SIZE);
     buffer_append_bytes(output, piece);
@@ -469,11 +484,6 @@ static void check_cursor(struct psync_link *link, uint64_t now_us) {
         link_fail(link, "it fell further behind than client-output-buffer-limit allows");
     } else if (status == BACKLOG_CURSOR_ENDED) {
         link_fail(link, "the replication stream has ended");
-    } else if (link->state == LINK_ONLINE) {
-        const struct effects_state *effects = storages_effects_state(storages_of(link));
-        (void)refuse_unsupported(
-            link, resync_unsupported_effects(effects, backlog_cursor_offset(link->cursor),
-                                             supported_needs(link)));
     }
 }
 

@@ -75,6 +75,7 @@ struct link_failure {
 /* What the links of a node share: server->psync_links. */
 struct psync_links {
     struct psync_link *first;
+    uint32_t transfer_count; /* links that have a transfer */
     struct fork_guard fork_guard;
     struct link_failure last_failure;
     uint64_t process_memory; /* bytes; the default output limit follows from it */

@@ -40,6 +40,8 @@ static const struct {
     {{THREE_UP, .source = HEALTH_SOURCE_UP}, "ok", "read-only replica"},
     {{THREE_UP, .source = HEALTH_SOURCE_DOWN}, "warning", "source is down"},
     {{THREE_UP, .source = HEALTH_SOURCE_STOPPED, .lagging = 2}, "critical", "has stopped"},
+    {{THREE_UP, .source = HEALTH_SOURCE_CUT_OVER}, "warning", "cut-over"},
+    {{THREE_UP, .source = HEALTH_SOURCE_CUT_OVER_STUCK, .unreachable = 2}, "critical", "cut-over"},
     {{THREE_UP, .is_disk_low = true}, "warning", "almost full"},
     {{THREE_UP, .has_failed_save = true}, "warning", "backup"},
     {{THREE_UP, .has_expiring_certificate = true}, "warning", "certificate"},

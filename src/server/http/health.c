@@ -48,6 +48,12 @@ static const struct health source_cases[] = {
     [HEALTH_SOURCE_STOPPED] = {"critical", "Replication from the Redis source has stopped.",
                                "Read source_error in INFO replication for the cause.",
                                "start/migrate-without-downtime.md"},
+    [HEALTH_SOURCE_CUT_OVER] = {"warning", "A cut-over with Redis is in progress, so writes wait.",
+                                "If this lasts, read source_state in INFO replication.", ""},
+    [HEALTH_SOURCE_CUT_OVER_STUCK] =
+        {"critical", "A cut-over with Redis cannot finish, and the cluster accepts no writes.",
+         "Read source_error in INFO replication, and restore the connection to that Redis.",
+         "start/go-back-to-redis.md"},
 };
 
 /* "Node 2 is", "Nodes 2 and 3 are", "Nodes 2, 3 and 5 are" */
@@ -169,7 +175,8 @@ struct health health_assess(const struct health_facts *facts) {
         return (struct health){
             "critical", "This node has reached maxmemory and refuses writes that add data.",
             "Delete keys, raise maxmemory, or choose an eviction policy.", "reference/memory.md"};
-    if (facts->source == HEALTH_SOURCE_STOPPED || facts->source == HEALTH_SOURCE_LOADING)
+    if (facts->source == HEALTH_SOURCE_STOPPED || facts->source == HEALTH_SOURCE_LOADING ||
+        facts->source == HEALTH_SOURCE_CUT_OVER_STUCK)
         return source_cases[facts->source];
     if (facts->is_learner)
         return (struct health){"starting", "This node is a learner and is catching up.",

@@ -10,6 +10,8 @@ enum health_source {
     HEALTH_SOURCE_LOADING,
     HEALTH_SOURCE_DOWN,
     HEALTH_SOURCE_STOPPED,
+    HEALTH_SOURCE_CUT_OVER,
+    HEALTH_SOURCE_CUT_OVER_STUCK, /* the link has failed meanwhile */
 };
 
 /* Sets of nodes are bits 1 << id. */

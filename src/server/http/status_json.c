@@ -75,7 +75,9 @@ static void add_member_facts(const struct observation *now, const struct charts 
 }
 
 static enum health_source source_health(const struct source_state *source) {
-    if (!source_is_followed(source) || source_is_changing_roles(source)) return HEALTH_SOURCE_NONE;
+    if (!source_is_followed(source)) return HEALTH_SOURCE_NONE;
+    if (source_is_changing_roles(source))
+        return source->error[0] == '\0' ? HEALTH_SOURCE_CUT_OVER : HEALTH_SOURCE_CUT_OVER_STUCK;
     if (source->phase == SOURCE_STOPPED) return HEALTH_SOURCE_STOPPED;
     if (source->phase == SOURCE_LOADING && source->is_linked) return HEALTH_SOURCE_LOADING;
     return source_link_is_up(source) ? HEALTH_SOURCE_UP : HEALTH_SOURCE_DOWN;

@@ -10,6 +10,7 @@
 #include "src/server/cluster/placement.h"
 #include "src/server/commands/registry.h"
 #include "src/server/config/secret_files.h"
+#include "src/server/http/http_server.h"
 #include "src/server/net/credentials.h"
 
 static bool can_create(const char *path) {
@@ -82,6 +83,7 @@ bool startup_check_config(struct server *server, struct buffer *error) {
     struct config *config = &server->config;
     bool has_directory;
     if (!check_ports(config, error)) return false;
+    if (CONFIG_NUMBER(config, HTTP_PORT) != 0 && !http_server_is_supported(error)) return false;
     if (!check_directory(config, &has_directory, error)) return false;
     if (!check_log_file(config, has_directory, error)) return false;
     if (!secret_files_read(config, error)) return false;

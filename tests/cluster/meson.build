@@ -160,7 +160,10 @@ test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], 
 test('examples', find_program('test-examples'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 test('certificates', find_program('test-certificates'), suite: 'cluster', timeout: 200, args: [hamok_server])
-if microhttpd.found()
+if not microhttpd.found()
+  test('http_disabled', hamok_server, suite: ['cluster', 'once'], should_fail: true,
+    args: ['--http-port', '9121', '--check-config'])
+else
   test('http_port', find_program('test-http'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
   test('http_timeouts', find_program('test-http'), suite: ['cluster', 'once', 'full'], timeout: 200,
     args: [hamok_server, '--timeouts'])

@@ -231,6 +231,11 @@ static void release(struct http_server *server) {
     memory_release(server);
 }
 
+bool http_server_is_supported(struct buffer *error) {
+    (void)error;
+    return true;
+}
+
 struct http_server *http_server_start(const struct sockets *listeners, struct http_handler handler,
                                       struct buffer *error) {
     struct http_server *server = memory_allocate_zeroed(sizeof(*server));

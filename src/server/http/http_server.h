@@ -35,6 +35,8 @@ struct http_handler {
 
 struct http_server;
 
+/* False, with one line in `error`, in a build without HTTP support. */
+bool http_server_is_supported(struct buffer *error) MUST_USE;
 /* Takes over the listening sockets, also on failure. NULL with one line in `error`. */
 struct http_server *http_server_start(const struct sockets *listeners, struct http_handler handler,
                                       struct buffer *error) MUST_USE;

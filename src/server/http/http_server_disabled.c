@@ -3,14 +3,20 @@
 
 #include <unistd.h>
 
+bool http_server_is_supported(struct buffer *error) {
+    buffer_append_format(error,
+                         "http-port is set, but this build has no HTTP support: remove the "
+                         "directive, or install libmicrohttpd and build with -Dhttp=enabled");
+    return false;
+}
+
 struct http_server *http_server_start(const struct sockets *listeners, struct http_handler handler,
                                       struct buffer *error) {
     (void)handler;
     for (uint32_t i = 0; i < listeners->count; i++)
         close(listeners->fds[i]);
-    buffer_append_format(error,
-                         "http-port is set, but this build has no HTTP support: remove the "
-                         "directive, or install libmicrohttpd and build with -Dhttp=enabled");
+    bool is_supported = http_server_is_supported(error);
+    CHECK(!is_supported);
     return NULL;
 }
 

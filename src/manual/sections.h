@@ -94,7 +94,7 @@
     DIRECTIVE(REPLICA_ANNOUNCE_IP,                                                                 \
         "The IP address or host name at which clients reach this node, as reported by the "        \
         "Sentinel ports. If it is empty or not a valid host, the node's address in the cluster "   \
-        "is reported.")                                                                            \
+        "is reported. A Redis that the cluster follows lists the leader under this address.")      \
     DIRECTIVE(REPLICA_ANNOUNCE_PORT,                                                               \
         "The port that is reported to Sentinel clients in place of port, or of tls-port if that "  \
         "is the only one. Set it behind port forwarding.")                                         \
@@ -106,6 +106,8 @@
     DIRECTIVE(MASTERAUTH,                                                                          \
         "The password with which this node logs in to the source. Set it on every node, because "  \
         "the leader connects.")                                                                    \
+    DIRECTIVE(MASTERAUTH_FILE,                                                                     \
+        "A file that contains masterauth. It is read at start-up, without one trailing newline.")  \
     DIRECTIVE(REPLICA_PRIORITY,                                                                    \
         "The priority that a Redis Sentinel reads from INFO while the cluster has a complete copy "\
         "of its source. With 0, it never promotes this node.")                                     \
@@ -156,8 +158,6 @@
     DIRECTIVE(REQUIREPASS, "The password of the default user, which clients send with AUTH.")      \
     DIRECTIVE(REQUIREPASS_FILE,                                                                    \
         "A file that contains requirepass. It is read at start-up, without one trailing newline.") \
-    DIRECTIVE(MASTERAUTH_FILE,                                                                     \
-        "A file that contains masterauth. It is read at start-up, without one trailing newline.")  \
     DIRECTIVE(USER,                                                                                \
         "Defines a user, with the syntax of ACL SETUSER. These lines create the initial users "    \
         "when a cluster is bootstrapped, and have no effect afterwards.")                          \

@@ -4,8 +4,7 @@
 
 #include "src/server/config/config_newer_rows.h"
 
-#define CONFIG_NOTE_REPLICATION                                                                    \
-    "nodes replicate through the Raft log, not through Redis replication"
+#define CONFIG_NOTE_REPLICATION "replication to and from Redis has no such option"
 #define CONFIG_NOTE_LOG "the Raft log is always on and takes the place of the append-only file"
 #define CONFIG_NOTE_SNAPSHOT                                                                       \
     "snapshots always have a checksum, and a failed one loses nothing because the Raft log is "    \

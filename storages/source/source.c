@@ -64,22 +64,31 @@ static void begin_following(struct storages *storages, struct source_address add
     storages_mix_digest(storages, source_state_digest(source, 0));
 }
 
+bool source_has_address(const struct source_state *source, struct source_address address) {
+    return source_is_followed(source) && source->port == address.port &&
+           bytes_equal_ignoring_case(bytes_of_text(source->host), address.host);
+}
+
 void source_follow(struct storages *storages, struct source_address address, bool discards) {
     struct source_state *source = &storages->source;
+    /* The source may have lost its data while the following was stopped. */
+    bool resumes = !discards && !source->is_only_copy && source_has_address(source, address);
     begin_following(storages, address);
     if (discards) set_id(source, (struct bytes){0});
     source->phase = source->id[0] == '\0' ? SOURCE_CONNECTING : SOURCE_STREAMING;
-    source->may_replace = true;
+    source->may_replace = !resumes;
 }
 
-void source_hand_over(struct storages *storages, struct source_address address) {
+void source_hand_over(struct storages *storages, const struct source_handover *handover) {
     struct source_state *source = &storages->source;
     const struct effects_state *effects = storages_effects_state(storages);
     CHECK(source->phase == SOURCE_NONE && effects->is_on);
     set_id(source, bytes_of_text(effects->id));
     source->offset = source->source_offset = effects->offset;
     source->db = effects->db < 0 ? 0 : (uint8_t)effects->db;
-    begin_following(storages, address);
+    source->may_replace = handover->is_forced;
+    source->is_redis_8 = handover->is_redis_8;
+    begin_following(storages, handover->address);
     source->phase = SOURCE_HANDING_OVER;
 }
 

@@ -13,13 +13,22 @@ struct source_address {
     uint16_t port;
 };
 
+/* Whether the cluster follows this address, in any phase. */
+bool source_has_address(const struct source_state *source, struct source_address address);
+
 /* --- starting and ending ---------------------------------------------------------------------- */
 
 /* Any phase. A complete copy of an earlier source is kept for a partial resync, unless `discards`.
  * Other data stays readable until the full sync begins. */
 void source_follow(struct storages *storages, struct source_address address, bool discards);
-/* NONE, with effects on: follows a replica that has the whole stream. */
-void source_hand_over(struct storages *storages, struct source_address address);
+
+struct source_handover {
+    struct source_address address;
+    bool is_forced;  /* the replica may lack writes, and a full sync may delete them here */
+    bool is_redis_8; /* it is known to be newer than Redis 7.0 */
+};
+/* NONE, with effects on: follows a replica of the outgoing stream. */
+void source_hand_over(struct storages *storages, const struct source_handover *handover);
 /* STREAMING: REPLICAOF NO ONE. */
 void source_begin_ending(struct storages *storages);
 /* STREAMING: starts the outgoing stream for the source, which wants to become a replica. */

@@ -61,9 +61,7 @@ static bool has_own_data(const struct storages *storages) {
 }
 
 static bool already_follows(const struct source_state *source, struct source_address address) {
-    return source_is_followed(source) && source->phase <= SOURCE_STREAMING &&
-           source->port == address.port &&
-           bytes_equal_ignoring_case(bytes_of_text(source->host), address.host);
+    return source->phase <= SOURCE_STREAMING && source_has_address(source, address);
 }
 
 static void follow(struct command_call *call, struct source_address address, bool discards) {
@@ -104,10 +102,18 @@ static const char *abort_handover(const struct command_call *call) {
 
 static const char *hand_over(const struct command_call *call) {
     struct storages *storages = call->storages;
-    struct source_address address;
+    struct source_handover handover = {0};
     uint64_t offset;
-    const char *problem = parse_address(call->args + 2, &address);
+    const char *problem = parse_address(call->args + 2, &handover.address);
     if (problem != NULL) return problem;
+    for (uint32_t at = 6; at < call->count; at++) {
+        if (command_option(call, at, "force"))
+            handover.is_forced = true;
+        else if (command_option(call, at, "redis8"))
+            handover.is_redis_8 = true;
+        else
+            return REPLY_SYNTAX_ERROR;
+    }
     if (!number_parse_u64(call->args[5], &offset)) return REPLY_NOT_INTEGER;
     if (source_is_followed(&storages->source))
         return "ERR FAILOVER is not valid when server is a replica.";
@@ -115,14 +121,14 @@ static const char *hand_over(const struct command_call *call) {
     if (!effects->is_on || !bytes_equal(call->args[4], bytes_of_text(effects->id)) ||
         offset != effects->offset)
         return "ERR the replication stream is not at this ID and offset";
-    source_hand_over(storages, address);
+    source_hand_over(storages, &handover);
     return NULL;
 }
 
 static void run_handover(struct command_call *call) {
     const char *problem = REPLY_SYNTAX_ERROR;
     if (call->count == 3 && command_option(call, 2, "abort")) problem = abort_handover(call);
-    if (call->count == 6) problem = hand_over(call);
+    if (call->count >= 6) problem = hand_over(call);
     if (problem != NULL)
         reply_error(call->reply, problem);
     else

@@ -39,7 +39,7 @@ struct source_state { /* zeroed: never followed anything */
     bool is_redis_8;            /* the source is newer than Redis 7.0 */
 
     bool is_linked;    /* the leader of this term has a working link */
-    bool may_replace;  /* REPLICAOF permits a full sync under another ID */
+    bool may_replace;  /* REPLICAOF or FAILOVER FORCE permits a full sync under another ID */
     bool is_only_copy; /* the source has lost this data: REPLICAOF needs DISCARD */
     int64_t heard_ms;  /* log time of the last data from the source */
     int64_t down_ms;   /* log time at which the link went down; 0: it never was up */

@@ -16,11 +16,26 @@ static void detach(struct source_box *box) {
 }
 
 void source_box_begin(struct source_box *box) {
+    source_box_begin_cluster(box, 1);
+}
+
+static void make_first_node_lead(struct replica_box *replicas) {
+    CHECK(replica_box_settle(replicas));
+    if (replica_box_leader(replicas) == 1) return;
+    (void)replica_operate(replicas->replicas[1],
+                          &(struct replica_operation){.kind = REPLICA_TRANSFER, .node = 1});
+    replica_turn_end(replicas->replicas[1], replica_box_moment(replicas, 1));
+    replica_box_run(replicas, (uint64_t)100 * STEP_US);
+    CHECK(replica_box_leader(replicas) == 1);
+}
+
+void source_box_begin_cluster(struct source_box *box, uint32_t count) {
     *box =
         (struct source_box){.settings = {.announced_port = 7001, .timeout_us = 60 * 1000 * 1000}};
-    replica_box_init(&box->replicas, 1);
+    replica_box_init(&box->replicas, count);
     box->replicas.segment_size = 64 << 10;
     replica_box_boot_all(&box->replicas);
+    make_first_node_lead(&box->replicas);
     attach(box);
 }
 

@@ -324,12 +324,43 @@ Test(source, stops_above_maxmemory_and_resumes) {
     EXPECT("GET a", "$1\r\n1\r\n");
 }
 
+Test(source, keeps_its_copy_if_the_source_restarts_empty_during_a_stop) {
+    synchronize();
+    box.settings.is_out_of_memory = true;
+    source_box_run(&box, 3 * second_us);
+    box.settings.is_out_of_memory = false;
+    EXPECT("RAFT REPLICAOF redis 6379", "+OK\r\n");
+    RECEIVE(SOURCE_BOX_GREETING "+FULLRESYNC " OTHER_ID " 0\r\n$18\r\n" SOURCE_BOX_EMPTY_RDB);
+    expect_state(SOURCE_STOPPED, "restarted");
+    EXPECT("GET k", "$1\r\nv\r\n");
+}
+
+/* A Sentinel sends this after it has promoted another replica. */
+Test(source, accepts_a_full_sync_from_a_new_address) {
+    synchronize();
+    EXPECT("RAFT REPLICAOF redis 6380", "+OK\r\n");
+    RECEIVE(SOURCE_BOX_GREETING "+FULLRESYNC " OTHER_ID " 0\r\n$18\r\n" SOURCE_BOX_EMPTY_RDB);
+    expect_state(SOURCE_STREAMING, "");
+}
+
+Test(source, asks_a_busy_source_for_its_offset_again) {
+    const struct source_connection *probe = source_link_connection(box.link, SOURCE_PROBE);
+    synchronize();
+    source_box_receive(&box, SOURCE_PROBE, BYTES("-BUSY Redis is busy running a script\r\n"));
+    source_box_run(&box, second_us);
+    cr_expect_neq(probe->number, 0);
+    source_box_receive(&box, SOURCE_PROBE, BYTES("-NOPERM no permissions to run 'info'\r\n"));
+    source_box_run(&box, second_us);
+    cr_expect_eq(probe->number, 0);
+}
+
 enum { VOLUME_BYTES = 4 << 20, VALUE_BYTES = 16000 };
 
+static const struct simulated_disk_config small_disk = {
+    .delay_min_us = 100, .delay_max_us = 400, .volume_bytes = VOLUME_BYTES};
+
 static void use_small_volume(void) {
-    struct simulated_disk_config disk = {
-        .delay_min_us = 100, .delay_max_us = 400, .volume_bytes = VOLUME_BYTES};
-    simulated_disk_configure(box.replicas.disks[1], &disk);
+    simulated_disk_configure(box.replicas.disks[1], &small_disk);
     source_box_restart(&box);
 }
 
@@ -346,16 +377,45 @@ static void receive_with_backpressure(struct bytes bytes) {
     source_box_receive(&box, SOURCE_REPLICATION, bytes);
 }
 
-Test(source, stops_if_the_file_does_not_fit_the_disk) {
+static void receive_oversized_file(void) {
     static const char zeros[VALUE_BYTES];
-    use_small_volume();
     follow();
     RECEIVE(FULL_RESYNC "$999999999\r\nREDIS0009\0\1k\x80\x10\0\0\0");
     for (size_t sent = 0; sent < (size_t)2 * VOLUME_BYTES; sent += sizeof(zeros))
         receive_with_backpressure(bytes_of(zeros, sizeof(zeros)));
+}
+
+Test(source, stops_if_the_file_does_not_fit_the_disk) {
+    use_small_volume();
+    receive_oversized_file();
     expect_state(SOURCE_STOPPED, "no space");
     cr_expect(replica_snapshot_is_due(box.replicas.replicas[1]) ||
               replica_snapshot_status(box.replicas.replicas[1]).made > 0);
+}
+
+/* A node that is loading cannot compact its log, so the stop must still fit on its disk. */
+static void expect_stop_for_small_followers(uint32_t first) {
+    source_box_clear(&box);
+    source_box_begin_cluster(&box, 3);
+    for (uint32_t node = first; node <= 3; node++) {
+        simulated_disk_configure(box.replicas.disks[node], &small_disk);
+        replica_box_kill(&box.replicas, node);
+        replica_box_boot(&box.replicas, node);
+        cr_assert(replica_box_settle(&box.replicas));
+    }
+    receive_oversized_file();
+    source_box_run(&box, second_us);
+    expect_state(SOURCE_STOPPED, "no space");
+    cr_expect_eq(storages_source(replica_storages(box.replicas.replicas[3]))->phase,
+                 SOURCE_STOPPED);
+}
+
+Test(source, stops_if_the_file_does_not_fit_the_disks_of_the_majority) {
+    expect_stop_for_small_followers(2);
+}
+
+Test(source, stops_if_the_file_does_not_fit_the_disk_of_one_follower) {
+    expect_stop_for_small_followers(3);
 }
 
 Test(source, compacts_the_log_while_it_streams_more_than_the_disk_holds) {
@@ -490,16 +550,41 @@ Test(source, refuses_a_takeover_at_another_position) {
     expect_state(SOURCE_STREAMING, "");
 }
 
-static void hand_over(void) {
+static void hand_over_with(const char *options) {
     char command[200];
     EXPECT("RAFT EFFECTS ON 0 100000", "+OK\r\n");
     EXPECT("SET own 1", "+OK\r\n");
     (void)snprintf(command, sizeof(command), "RAFT HANDOVER redis 6379 %s 1", effects()->id);
     EXPECT(command, "-ERR the replication stream is not at this ID and offset\r\n");
-    (void)snprintf(command, sizeof(command), "RAFT HANDOVER redis 6379 %s %d", effects()->id,
-                   (int)effects()->offset);
+    (void)snprintf(command, sizeof(command), "RAFT HANDOVER redis 6379 %s %d %s", effects()->id,
+                   (int)effects()->offset, options);
     EXPECT(command, "+OK\r\n");
     expect_state(SOURCE_HANDING_OVER, "");
+}
+
+static void hand_over(void) {
+    hand_over_with("");
+}
+
+/* Redis crashes, restarts from an old dump as a replica, and is promoted by the next attempt. */
+Test(source, a_handover_replaces_the_data_only_with_force) {
+    hand_over();
+    RECEIVE(SOURCE_BOX_GREETING);
+    reconnect();
+    RECEIVE(FULL_RESYNC "$23\r\n" ONE_KEY_RDB);
+    expect_state(SOURCE_STOPPED, "another history");
+    EXPECT("GET own", "$1\r\n1\r\n");
+    EXPECT("RAFT REPLICAOF NO ONE FORCE", "+OK\r\n");
+    hand_over_with("FORCE");
+    RECEIVE(FULL_RESYNC "$23\r\n" ONE_KEY_RDB);
+    expect_state(SOURCE_STREAMING, "");
+    EXPECT("MGET own k", "*2\r\n$-1\r\n$1\r\nv\r\n");
+}
+
+Test(source, runs_commands_as_redis_8_after_a_handover_to_it) {
+    hand_over_with("REDIS8");
+    RECEIVE(SOURCE_BOX_GREETING "+CONTINUE\r\nXGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 77\r\n");
+    cr_expect(strstr(source_box_ask(&box, "XINFO GROUPS s"), "entries-read\r\n:0\r\n") != NULL);
 }
 
 Test(source, hands_over_without_a_full_sync) {

@@ -119,7 +119,9 @@ static void take_full_resync(struct source_link *link, uint64_t offset) {
     struct link_session *session = &link->session;
     const struct source_state *source = link_source(link);
     bool has_our_data = strcmp(session->id, source->id) == 0 && offset >= source->offset;
-    bool is_wanted = source->id[0] == '\0' || source->may_replace || session->has_sent_failover;
+    /* FAILOVER FORCE accepts the data of the replica that it promotes, and of no other master. */
+    bool is_intended = source->phase != SOURCE_HANDING_OVER || session->has_sent_failover;
+    bool is_wanted = source->id[0] == '\0' || (source->may_replace && is_intended);
     if (source->phase == SOURCE_ENDING && has_our_data) {
         source_link_stop(
             link, SOURCE_STOP_RESUMABLE,

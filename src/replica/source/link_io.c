@@ -149,6 +149,22 @@ static void forget_applied(struct source_link *link) {
     }
 }
 
+/* A node that is loading can write no snapshot, so it cannot free any space. If its disk filled up,
+ * it could not even store the entry that ends the load. */
+bool source_link_load_lacks_space(const struct source_link *link) {
+    const struct replica *replica = link->replica;
+    if (link->session.step != LINK_FILE) return false;
+    struct raft_peer_status peers[RAFT_NODES_MAX];
+    uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        bool is_reachable =
+            link_now_us(link) - peers[i].last_contact_us < replica->config.raft.election_us;
+        if (is_reachable && !peers[i].leaving && (peers[i].unfit & RAFT_UNFIT_FULL) != 0)
+            return true;
+    }
+    return journal_is_full(replica->journal);
+}
+
 bool source_link_has_room(struct source_link *link, size_t size) {
     const struct replica *replica = link->replica;
     forget_applied(link);
@@ -159,7 +175,7 @@ bool source_link_has_room(struct source_link *link, size_t size) {
            link->in_flight_bytes < replica->config.inflight_bytes_max &&
            link->in_flight_bytes < replica->disk_space.budget.batch_bytes &&
            link->session.out_of_memory_us == 0 && !journal_is_full(replica->journal) &&
-           link_now_us(link) >= disk_space_seal_us(replica);
+           !source_link_load_lacks_space(link) && link_now_us(link) >= disk_space_seal_us(replica);
 }
 
 /* --- the end of a connection ------------------------------------------------------------------ */

@@ -35,7 +35,7 @@ static void read_reply(struct source_link *link) {
     }
     bool has_failed =
         connection->failure.size > 0 || link_now_us(link) - probe->asked_us >= TIMEOUT_US;
-    if (status == SOURCE_PARSED) probe->is_refused = info.id.size == 0;
+    if (status == SOURCE_PARSED) probe->is_refused = info.id.size == 0 && !info.is_busy;
     if (status != SOURCE_NEED_MORE || has_failed) note_outcome(link, &info);
     if (connection->number != 0) source_link_keep_input(link, SOURCE_PROBE, input);
 }

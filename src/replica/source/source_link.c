@@ -158,10 +158,9 @@ static void watch_resources(struct source_link *link) {
         source_link_stop(
             link, SOURCE_STOP_RESUMABLE,
             BYTES("the leader uses more than maxmemory: raise it, then repeat REPLICAOF"));
-    else if (has_lasted(link, is_loading && journal_is_full(replica->journal),
-                        &session->disk_full_us))
+    else if (has_lasted(link, source_link_load_lacks_space(link), &session->disk_full_us))
         source_link_stop(link, SOURCE_STOP_RESUMABLE,
-                         BYTES("the leader's disk has no space for the source's RDB file"));
+                         BYTES("a node's disk has no space for the source's RDB file"));
     else if (is_loading && replica->snapshots.is_wanted && !session->snapshot_was_wanted)
         source_link_fail(link,
                          BYTES("the full sync was interrupted because a node needs a snapshot"));

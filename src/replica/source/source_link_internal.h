@@ -117,6 +117,8 @@ void source_link_send(struct source_link *link, enum source_channel channel,
 
 /* Fills in the generation. */
 void source_link_propose(struct source_link *link, struct source_entry entry);
+/* Whether a full sync is in progress and the disk of a reachable node is full. */
+bool source_link_load_lacks_space(const struct source_link *link);
 /* Whether an entry with this much data may be proposed now. */
 bool source_link_has_room(struct source_link *link, size_t size);
 

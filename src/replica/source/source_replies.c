@@ -116,6 +116,10 @@ enum source_parse source_take_info(struct bytes *input, struct source_info *info
         if (rest.size < size + 2) return SOURCE_NEED_MORE;
         read_info_fields(bytes_slice(rest, 0, size), info);
         rest = bytes_slice(rest, size + 2, SIZE_MAX);
+    } else {
+        info->is_busy = take_prefix(&line, BYTES("-BUSY")) ||
+                        take_prefix(&line, BYTES("-LOADING")) ||
+                        take_prefix(&line, BYTES("-ERR max number of clients"));
     }
     *input = rest;
     return SOURCE_PARSED;

@@ -56,6 +56,10 @@ const char *commands_admit(struct session *session, const struct command *comman
                "CONFIG SET requirepass";
     if (UNLIKELY(server->first_users_wait) && would_overtake_first_users(server, command))
         return hold_back(server, session);
+    /* A write that reached the log first would make the cluster refuse the directive replicaof. */
+    if (UNLIKELY(server->initial_source.is_pending) &&
+        (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0)
+        return hold_back(server, session);
     bool on_keys = command->place == COMMAND_LOG || command->place == COMMAND_READ;
     if (UNLIKELY(server->monitor_count > 0) && on_keys && client != NULL &&
         client->session->monitors)

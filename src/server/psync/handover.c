@@ -30,6 +30,7 @@ struct handover {
     bool has_target, force;
     char host[REPLCONF_HOST_SIZE];
     uint16_t port;
+    bool is_redis_8; /* the target is Redis 8 or Valkey */
     uint64_t began_us, timeout_ms;
 
     bool must_unpause; /* the cluster was not paused before */
@@ -139,6 +140,7 @@ static void set_target(struct handover *handover, const struct psync_link *link)
     handover->has_target = true;
     memcpy(handover->host, link->replconf.host, sizeof(handover->host));
     handover->port = link->replconf.port;
+    handover->is_redis_8 = link->replconf.is_redis_8 || link->replconf.valkey_major != 0;
 }
 
 /* This runs inside a command, so handover_tend() sends the first proposal. */
@@ -203,12 +205,13 @@ static const struct psync_link *find_caught_up(const struct handover *handover) 
     return NULL;
 }
 
-static void propose_handover(struct handover *handover) {
+static void propose_handover(struct handover *handover, bool is_forced) {
     const struct effects_state *effects = effects_of(handover);
     handover->step = STEP_HANDOVER;
-    own_command_send(handover->server, &handover->command, "RAFT HANDOVER %s %u %s %llu",
+    own_command_send(handover->server, &handover->command, "RAFT HANDOVER %s %u %s %llu%s%s",
                      handover->host, handover->port, effects->id,
-                     (unsigned long long)effects->offset);
+                     (unsigned long long)effects->offset, is_forced ? " FORCE" : "",
+                     handover->is_redis_8 ? " REDIS8" : "");
 }
 
 static void time_out(struct handover *handover) {
@@ -220,7 +223,7 @@ static void time_out(struct handover *handover) {
              "FAILOVER FORCE: promoting %s:%u although it has not caught up. Writes that it lacks "
              "will be lost",
              handover->host, handover->port);
-    propose_handover(handover);
+    propose_handover(handover, true);
 }
 
 static bool await_replica(struct handover *handover, uint64_t now_us) {
@@ -234,7 +237,7 @@ static bool await_replica(struct handover *handover, uint64_t now_us) {
         own_command_send(handover->server, &handover->command, "CLIENT PAUSE %d WRITE", PAUSE_MS);
     } else if (link != NULL) {
         set_target(handover, link);
-        propose_handover(handover);
+        propose_handover(handover, false);
     } else if ((now_us - handover->began_us) / 1000 >= handover->timeout_ms) {
         time_out(handover);
     } else if (!handover->has_sent_getack) {

@@ -2,6 +2,8 @@
  * them. */
 #include "base/memory_sized.h"
 
+#include <string.h>
+
 #include "base/memory.h"
 
 __attribute__((weak)) void *memory_allocate_sized(size_t size) {
@@ -21,6 +23,14 @@ static void check_size(const void *memory, size_t size) {
 __attribute__((weak)) void *memory_resize_sized(void *memory, size_t old_size, size_t size) {
     check_size(memory, old_size);
     return memory_resize(memory, size);
+}
+
+/* Always moves the block, so that tests find a pointer that was not updated. */
+__attribute__((weak)) void *memory_defragment_sized(void *memory, size_t size) {
+    check_size(memory, size);
+    void *moved = memcpy(memory_allocate(size), memory, size);
+    memory_release(memory);
+    return moved;
 }
 
 __attribute__((weak)) void memory_release_sized(void *memory, size_t size) {

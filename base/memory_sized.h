@@ -13,5 +13,7 @@
 __attribute__((malloc, returns_nonnull)) void *memory_allocate_sized(size_t size);
 __attribute__((returns_nonnull)) void *memory_resize_sized(void *memory, size_t old_size,
                                                            size_t size);
+/* Moves the block if that reduces fragmentation, and returns its address. */
+__attribute__((returns_nonnull)) void *memory_defragment_sized(void *memory, size_t size);
 void memory_release_sized(void *memory, size_t size);
 size_t memory_usable_sized(const void *memory, size_t size); /* as memory_usable_size() */

@@ -508,9 +508,13 @@ void *table_replace(struct table *table, uint32_t position, void *entry) {
     void *old = table_at(table, position);
     CHECK(old != NULL);
     table_touch(table, position);
+    table_relocate(table, position, entry);
+    return old;
+}
+
+void table_relocate(struct table *table, uint32_t position, void *entry) {
     uintptr_t *slot = array_slot(table, position);
     *slot = slot_make(entry, 0) | (*slot & ~address_mask);
-    return old;
 }
 
 /* Takes the last position away; its index slot is gone or moved already. */

@@ -77,6 +77,8 @@ uint32_t table_add(struct table *table, void *entry);
 
 /* Puts another entry with an equal key at this position; returns the old one. */
 void *table_replace(struct table *table, uint32_t position, void *entry);
+/* The entry at this position has moved to `entry` without a change, so a view need not copy it. */
+void table_relocate(struct table *table, uint32_t position, void *entry);
 
 /* Takes the entry out and moves the last one into its place; returns it. While the table has
  * holes it leaves one more instead. */

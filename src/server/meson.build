@@ -214,6 +214,7 @@ server_sources = files(
   'startup.c',
   'startup_check.c',
   'startup_identity.c',
+  'state/defragmenter.c',
   'state/output_limits.c',
   'state/script_memory.c',
   'state/server_state.c',

@@ -357,6 +357,15 @@ static void on_turn_end(struct ev_loop *loop, struct ev_prepare *watcher, int ev
     end_watch(server);
 }
 
+/* Not while a snapshot is loaded: its reader holds an item between iterations. */
+static void manage_memory(struct server *server, uint64_t now_us) {
+    server_look_at_memory(server);
+    evictor_look(server->evictor);
+    if (replica_serves(server->replica))
+        defragmenter_step(&server->defragmenter, replica_storages(server->replica),
+                          server->used_memory, now_us);
+}
+
 /* Between poll and the first event: the turn's wall clock. */
 static void on_turn_begin(struct ev_loop *loop, struct ev_check *watcher, int events) {
     (void)loop;
@@ -368,8 +377,7 @@ static void on_turn_begin(struct ev_loop *loop, struct ev_check *watcher, int ev
     if (CONFIG_NUMBER(&server->config, MAXMEMORY) == 0) return;
     if (server->turn_began_us - server->memory_looked_us < memory_look_us) return;
     server->memory_looked_us = server->turn_began_us;
-    server_look_at_memory(server);
-    evictor_look(server->evictor);
+    manage_memory(server, server->turn_began_us);
 }
 
 /* Its being active is all that is wanted of it: see set_replica_timer(). */
@@ -404,8 +412,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     (void)events;
     struct server *server = watcher->data;
     uint64_t now_us = clock_us();
-    server_look_at_memory(server);
-    evictor_look(server->evictor);
+    manage_memory(server, now_us);
     storages_set_access_clock(replica_storages(server->replica), (uint32_t)(now_us / 1000000));
     saver_cron(server->saver);
     psync_cron(server);

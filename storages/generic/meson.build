@@ -2,6 +2,7 @@ storages_sources += files(
   'dump_commands.c',
   'effects_commands.c',
   'emitter_commands.c',
+  'defragment.c',
   'eviction.c',
   'feed_commands.c',
   'feed_entries.c',

@@ -81,6 +81,11 @@ void field_schedule_update(struct storages *storages, uint8_t db, struct item *i
     database_set_add(&storages->with_field_deadlines, db);
 }
 
+void field_schedule_relocate(struct storages *storages, struct item *item) {
+    struct schedule_link *link = link_of(storages, item);
+    if (link != NULL && link->item != NULL) link->item = item;
+}
+
 void field_schedule_remove(struct storages *storages, uint8_t db, struct item *item) {
     struct schedule_link *link = link_of(storages, item);
     if (link != NULL) unlink_hash(&storages->databases[db].fields, link);

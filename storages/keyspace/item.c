@@ -318,6 +318,10 @@ struct item *item_resize_text(struct item *item, size_t size, char **text) {
     return item;
 }
 
+struct item *item_defragment(struct item *item) {
+    return memory_defragment_sized(item, item_block_size(item));
+}
+
 size_t item_memory(const struct item *item) {
     size_t size = memory_usable_sized(item, item_block_size(item));
     if (record_is_external(item)) size += memory_usable_size(external_text(item));

@@ -77,3 +77,30 @@ Test(eviction, refuses_what_it_can_not_make_room_for, .fini = end) {
     cr_expect_gt(refused, FITTING);
     cr_expect_lt(number("used_memory"), 1.5 * LIMIT);
 }
+
+/* Of the values of 300 bytes, one in eight is never evicted. It is 12 bytes longer, as a TTL would
+ * make it, so that it shares a slab with the others. */
+static bool set_thousand(int *next, int size) {
+    static const char script[] =
+        "for i = ARGV[1], ARGV[1] + 999 do "
+        "  if i % 8 == 0 and ARGV[2] == '300' then "
+        "    redis.call('SET', 'key' .. i, string.rep('v', ARGV[2] + 12)) "
+        "  else redis.call('SET', 'key' .. i, string.rep('v', ARGV[2]), 'EX', i) end "
+        "end return redis.status_reply('OK')";
+    *next += 1000;
+    return ask_is(client, "OK", "EVAL %s 0 %d %d", script, *next, size);
+}
+
+Test(eviction, values_that_change_their_size_leave_no_sparse_slabs, .fini = end) {
+    cluster = cluster_create_running(1, (const char *const[]){"--maxmemory", "24mb", NULL});
+    client = node_connect(cluster, 0);
+    follower = 0;
+    AWAIT(ask_is(client, "OK", "CONFIG SET maxmemory-policy volatile-ttl"));
+    if (!memory_is_exact(client)) return;
+    int next = 100000;
+    for (int i = 0; i < 120; i++)
+        AWAIT(set_thousand(&next, i < 60 ? 300 : 320));
+    AWAIT(number("evicted_keys") > 30000);
+    /* New keys fill the slabs that were freed. */
+    AWAIT(set_thousand(&next, 320) && number("allocator_frag_bytes") < 0.25 * LIMIT);
+}

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "storages/emitter/emitter.h"
+#include "storages/generic/defragment.h"
 #include "storages/generic/feed_commands.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/events.h"
@@ -33,6 +34,7 @@ struct fixture {
     bool in_group, checks, is_parked;
     struct view_box *view; /* of the first storages, open across some lines */
     unsigned lines;        /* since it was opened */
+    struct defragment_cursor cursor;
 };
 
 enum { VIEW_LINES = 4, VIEW_BYTES = 300 };
@@ -423,6 +425,12 @@ static void prefetch(const struct fixture *fixture, const struct storages *stora
                                       storages_key_hash(storages, args[i]), stage);
 }
 
+/* As the server does between commands; no result and no view may change. */
+static void move_keys(struct fixture *fixture) {
+    if (!fixture->in_group && fixture->checks)
+        (void)defragment_keys(fixture->storages[0], &fixture->cursor, 4);
+}
+
 /* Its level may be higher, so a client may be blocked there that is not in the other two. */
 static void run_on_leader(struct fixture *fixture, const struct command *command,
                           const struct bytes *args, uint32_t count) {
@@ -451,6 +459,7 @@ const char *fixture_run_args(struct fixture *fixture, const struct bytes *args, 
         struct buffer as_read = {0};
         run_as_read(fixture, command, args, count, &as_read);
         open_view(fixture);
+        move_keys(fixture);
         run_on_leader(fixture, command, args, count);
         run_on(fixture, fixture->storages[1], command, args, count, &nowhere, false);
         run_on(fixture, fixture->storages[0], command, args, count, &reply, false);

@@ -19,7 +19,8 @@
  * and with a prefetch of what the line names.
  * After each line both digests must be equal, reads must have changed nothing, and all invariants
  * must hold: so every test of a family is a test of determinism too. And a view is open across the
- * lines, whose file must be that of its beginning: so it is one of snapshots as well.
+ * lines, whose file must be that of its beginning: so it is one of snapshots as well. Before each
+ * line, a few keys of the first storages move in memory (defragment.h).
  *
  * A third storages, the leader, runs each line at the newest level with effects and a change feed.
  * A model replica (shadow.h) and a model consumer (feed_model.h) must then have its data. */

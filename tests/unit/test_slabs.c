@@ -55,6 +55,30 @@ Test(slabs, freed_blocks_are_counted_and_reused_and_empty_slabs_are_freed) {
     cr_expect_leq(slabs_unused_bytes(), SLAB_SIZE);
 }
 
+Test(slabs, one_pass_of_defragmentation_frees_most_sparse_slabs) {
+    enum { SIZE = 50, COUNT = 40000 };
+    static struct block blocks[COUNT];
+    struct random random;
+    random_init(&random, 1);
+    for (size_t i = 0; i < COUNT; i++) {
+        size_t other = random_below(&random, i + 1);
+        blocks[i] = blocks[other];
+        blocks[other] = (struct block){.data = memory_allocate_sized(SIZE), .size = SIZE};
+        fill(&blocks[other], i);
+    }
+    for (size_t i = COUNT / 4; i < COUNT; i++)
+        memory_release_sized(blocks[i].data, SIZE);
+    uint64_t before = slabs_unused_bytes();
+    for (size_t i = 0; i < COUNT / 4; i++)
+        blocks[i].data = memory_defragment_sized(blocks[i].data, SIZE);
+    cr_expect_lt(slabs_unused_bytes(), before / 10);
+    for (size_t i = 0; i < COUNT / 4; i++) {
+        cr_assert(has_mark(&blocks[i], SIZE), "block %zu", i);
+        memory_release_sized(blocks[i].data, SIZE);
+    }
+    cr_expect_leq(slabs_unused_bytes(), SLAB_SIZE);
+}
+
 static void *use_all_sizes(void *unused) {
     for (size_t size = 1; size <= SLAB_BLOCK_MAX; size++)
         memory_release_sized(memory_allocate_sized(size), size);

@@ -65,6 +65,10 @@ uint64_t memory_used(void) {
     return jemalloc_figure("stats.allocated") - slabs_unused_bytes();
 }
 
+uint64_t memory_unused_in_slabs(void) {
+    return slabs_unused_bytes();
+}
+
 static void read_allocator(struct memory_usage *usage) {
     jemalloc_refresh();
     usage->allocated = jemalloc_figure("stats.allocated") - slabs_unused_bytes();
@@ -112,6 +116,10 @@ void memory_trim(uint64_t expected_bytes) {
 
 uint64_t memory_used(void) {
     return read_resident_set();
+}
+
+uint64_t memory_unused_in_slabs(void) {
+    return 0;
 }
 
 static void read_allocator(struct memory_usage *usage) {

@@ -11,7 +11,8 @@ struct memory_usage {
     uint64_t resident_set;                /* by the kernel */
 };
 
-uint64_t memory_used(void); /* allocated, as cheaply as it can be had */
+uint64_t memory_used(void);            /* allocated, as cheaply as it can be had */
+uint64_t memory_unused_in_slabs(void); /* see slabs.h; not part of memory_used() */
 /* Call after memory_used(). Returns freed pages to the system at once, instead of within ten
  * seconds, if they raise the resident size far above `expected_bytes`. */
 void memory_trim(uint64_t expected_bytes);

@@ -114,12 +114,16 @@ static inline void *take_block(size_t size) {
     return block;
 }
 
-static inline void return_block(void *block, size_t size) {
-    uint16_t offset = (uint16_t)((uintptr_t)block % SLAB_SIZE);
-    struct slab *slab = (void *)((char *)block - offset + BLOCKS_SIZE);
+static inline struct slab *slab_of(void *block, size_t size) {
+    struct slab *slab = (void *)((char *)block - (uintptr_t)block % SLAB_SIZE + BLOCKS_SIZE);
     CHECK(slab->list == &lists[size / STEP_MIN]); /* the same size and the same thread */
+    return slab;
+}
+
+static inline void return_block(void *block, size_t size) {
+    struct slab *slab = slab_of(block, size);
     store_u16(block, slab->freed);
-    slab->freed = offset;
+    slab->freed = (uint16_t)((uintptr_t)block % SLAB_SIZE);
     unused_bytes += size;
     if (slab->used-- == slab->capacity) list_add(slab);
     if (UNLIKELY(slab->used == 0)) destroy_empty_slab(slab, size);
@@ -143,6 +147,23 @@ void *memory_resize_sized(void *memory, size_t old_size, size_t size) {
     memcpy(resized, memory, old_size < size ? old_size : size);
     memory_release_sized(memory, old_size);
     return resized;
+}
+
+/* A block only moves to a slab that is at least as full as its own, so the moves come to an end. */
+void *memory_defragment_sized(void *memory, size_t size) {
+    if (!is_in_slab(size)) return memory;
+    size = block_size(size);
+    struct slab *slab = slab_of(memory, size), *first = *slab->list;
+    if (slab->used == slab->capacity || slab == first) return memory;
+    if (slab->used > first->used) {
+        list_remove(slab);
+        list_add(slab);
+        if (first->used == 0) destroy_slab(first, size);
+        return memory;
+    }
+    void *moved = memcpy(take_block(size), memory, size);
+    return_block(memory, size);
+    return moved;
 }
 
 size_t memory_usable_sized(const void *memory, size_t size) {

@@ -15,6 +15,7 @@
 #include "src/server/os/log.h"
 #include "src/server/peer/handshake.h"
 #include "src/server/peer/identity.h"
+#include "src/server/state/defragmenter.h"
 
 struct acl_log;
 struct admission;
@@ -198,6 +199,7 @@ struct server {
     uint64_t used_memory, peak_memory; /* bytes, as of the last look */
     uint64_t startup_memory;
     uint64_t memory_looked_us;
+    struct defragmenter defragmenter;
     uint64_t errors_before; /* error replies before the last reset of the statistics */
     bool over_memory;       /* above maxmemory: commands that add are refused */
     bool room_is_made;      /* above it keys are evicted, here or by the leader (evictor.h) */

@@ -48,14 +48,19 @@ static void put_number(struct generator *generator, struct buffer *out) {
     buffer_append_format(out, "%u", generator_below(generator, 1200));
 }
 
+/* The clock is still 0 while the payloads are made, and a negative expiry is an error. */
+static void put_time(struct buffer *out, int64_t at) {
+    buffer_append_format(out, "%lld", at < 0 ? 0 : (long long)at);
+}
+
 static void put_seconds(struct generator *generator, struct buffer *out) {
     int64_t at = generator->wall_ms / 1000 - 1 + generator_below(generator, 5);
-    buffer_append_format(out, "%lld", (long long)at);
+    put_time(out, at);
 }
 
 static void put_milliseconds(struct generator *generator, struct buffer *out) {
     int64_t at = generator->wall_ms - 20 + generator_below(generator, 200);
-    buffer_append_format(out, "%lld", (long long)at);
+    put_time(out, at);
 }
 
 static void put_client(struct generator *generator, struct buffer *out) {

@@ -20,7 +20,7 @@ enum { ELEMENTS_MIN = 4 };
     .overwrite = "hset {key} 0 {binary} 1 {n}|hdel {key} 0;hset {key} 0 1"
 /* Field 2 outlives the others, so that the hash keeps its encoding. */
 #define FIELD_DEADLINES                                                                            \
-    .finish = "hexpire {key} 100000 fields 1 2;hpexpire {key} {n}1 fields 2 0 4;"                  \
+    .finish = "hexpire {key} 100000 fields 1 2;hpexpire {key} 1{n} fields 2 0 4;"                  \
               "hpexpireat {key} {milliseconds} fields 2 3 5",                                      \
     .deletion = "hdel {key} 0|hgetdel {key} fields 2 1 3|hpexpire {key} 0 fields 1 0",             \
     .overwrite = "hset {key} 0 {binary}|hsetex {key} px {n} fields 2 0 {n} 1 {d}"

@@ -30,8 +30,8 @@ cluster_tests = {
 
 # These exercise the server's threads, so scripts/test --full runs them under TSan.
 threaded = ['backups', 'busy', 'disk', 'names', 'snapshots', 'transfer']
-# These move much data. Sanitizers run them only in scripts/test --long.
-heavy = ['pipelines', 'shown', 'three', 'transfer']
+# These move much data or start many nodes. Sanitizers run them only in scripts/test --long.
+heavy = ['damage', 'founding', 'kill', 'operations', 'pipelines', 'shown', 'three', 'transfer']
 
 server_built = '-DHAMOK_SERVER_BUILT="@0@"'.format(hamok_server.full_path())
 harness_uses = [base, criterion, hiredis, dependency('threads')]
@@ -80,7 +80,7 @@ if get_option('b_sanitize') == 'none'
   test('cluster_machine', run_criterion, args: [program, '--jobs', '3'], suite: 'cluster', timeout: 120, depends: hamok_server)
 endif
 
-# Mostly waits for peers and name servers. Sanitizers see the same code in 'founding' and 'names'.
+# Mostly waits for peers and name servers. Sanitizers see the same code in 'members' and 'names'.
 program = executable('test_cluster_lifecycle', 'test_lifecycle.c', dependencies: [machine, harness],
   override_options: quickly)
 test('cluster_lifecycle', run_criterion, args: [program, '--jobs', '4'], suite: ['cluster', 'once'], timeout: 120,
@@ -150,14 +150,15 @@ test('renamed', find_program('test-renamed'), suite: ['cluster', 'users'], timeo
 test('doors', find_program('test-doors'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('secrets', find_program('test-secrets'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('logins', find_program('test-logins'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
-test('user_files', find_program('test-user-files'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
+test('user_files', find_program('test-user-files'), suite: ['cluster', 'users', 'heavy'], timeout: 200,
+  args: [hamok_server])
 foreach name : ['databases', 'server-options', 'typed-names', 'stream-pipelines']
   test(name.underscorify(), find_program('test-' + name), suite: 'cluster', timeout: 200, args: [hamok_server])
 endforeach
 test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
-test('examples', find_program('test-examples'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('examples', find_program('test-examples'), suite: ['cluster', 'heavy'], timeout: 200, args: [hamok_server])
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 test('certificates', find_program('test-certificates'), suite: 'cluster', timeout: 200, args: [hamok_server])
 if not microhttpd.found()
@@ -183,7 +184,7 @@ test('large_scripts', find_program('test-large-scripts'), suite: ['cluster', 'on
 test('script_limits', find_program('test-script-limits'), suite: ['cluster', 'once', 'full'], timeout: 300,
   args: [hamok_server])
 test('replies', find_program('test-replies'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
-test('skips', find_program('test-skips'), suite: 'cluster', timeout: 300, args: [hamok_server])
+test('skips', find_program('test-skips'), suite: ['cluster', 'heavy'], timeout: 300, args: [hamok_server])
 test('migrate', find_program('test-migrate'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 
 # Real replicas behind Hamok. HAMOK_REDIS_8 and HAMOK_VALKEY name the newer servers.
@@ -204,7 +205,7 @@ endforeach
 # What Redis answers (tests/corpus), asked of one node and of a follower of three: one command after
 # another, so the disk is memory where the system has such a directory. Most of the time they listen whether
 # more comes than should, so both run at once.
-foreach kind, suites : {'one': [], 'follower': ['full', 'heavy']}
+foreach kind, suites : {'one': ['heavy'], 'follower': ['full', 'heavy']}
   test('corpus_' + kind, find_program('test-corpus'), args: [hamok_server, kind], suite: ['corpus'] + suites,
     timeout: 900, priority: 1)
   test('corpus_redis_8_' + kind, find_program('test-corpus'), args: [hamok_server, kind, '--redis-8'],

@@ -3,7 +3,9 @@ stored_digest = executable('stored_digest', ['digest.c', '../simulator/disk.c'],
   include_directories: root, dependencies: [replica, founding])
 
 test('versions_stored', find_program('test-stored'), suite: ['cluster', 'versions', 'full', 'heavy'], timeout: 300,
-  args: [hamok_server, stored_digest], priority: 1)
+  args: [hamok_server, stored_digest, '--quick'], priority: 1)
+test('versions_stored_all', find_program('test-stored'), suite: ['cluster', 'versions', 'once', 'long'], timeout: 900,
+  args: [hamok_server, stored_digest])
 test('versions_interface', find_program('test-interface'), suite: ['cluster', 'versions'], timeout: 300,
   args: [hamok_server])
 # From the newest release of each level. The first run in a build folder compiles the released server. Under
@@ -15,10 +17,10 @@ foreach release, suites : {'28c461f': [], '93116a8': ['once', 'long'], 'ce756e5'
     args: [hamok_server, meson.project_build_root() / 'released', release])
 endforeach
 # The first release's nodes went by a password each, as the next one's do.
-test('versions_passwords', find_program('test-passwords'), suite: ['cluster', 'versions', 'full'], timeout: 300,
-  args: [hamok_server, meson.project_build_root() / 'released', '28c461f'])
+test('versions_passwords', find_program('test-passwords'), suite: ['cluster', 'versions', 'full', 'heavy'],
+  timeout: 300, args: [hamok_server, meson.project_build_root() / 'released', '28c461f'])
 # By the last release's server, which an upgrade has compiled.
-test('versions_scripts', find_program('test-scripts'), suite: ['cluster', 'versions', 'full'], timeout: 900,
+test('versions_scripts', find_program('test-scripts'), suite: ['cluster', 'versions', 'full', 'heavy'], timeout: 900,
   args: [hamok_server, meson.project_build_root() / 'released'])
 test('versions_joining', find_program('test-joining'), suite: ['cluster', 'versions', 'once', 'full'], timeout: 900,
   args: [hamok_server, meson.project_build_root() / 'released', 'e04cd96'])

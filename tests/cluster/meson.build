@@ -129,7 +129,7 @@ foreach name, options : {'': [], '_thorough': ['--thorough'], '_tls': ['--thorou
 endforeach
 foreach name, variable : {'': [], '_redis_8': ['HAMOK_REDIS_8'], '_valkey': ['HAMOK_VALKEY']}
   test('move_in_and_out' + name, find_program('test-move-in-and-out'), timeout: 400,
-    suite: ['cluster', 'libraries', 'once', 'long'],
+    suite: ['cluster', 'libraries', 'once', name == '' ? 'full' : 'long'],
     args: [hamok_server, meson.project_build_root() / 'npm'] + variable)
 endforeach
 

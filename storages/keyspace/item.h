@@ -9,8 +9,8 @@
  *               the key, then a record's text or 32-bit integer, unless it has a word
  *
  * An item is a sized block (memory_sized.h): a 16-byte key and a 32-byte value take 56 bytes.
- * Functions that change an item may move it and return its new address; whoever holds the old one
- * (table, heap of deadlines) has to be told: see databases.c. */
+ * Functions that change an item may move it and return its new address. The caller must then update
+ * the table and the heap of deadlines: see databases.c. */
 #pragma once
 
 #include "storages/keyspace/keyspace.h"

@@ -114,7 +114,7 @@ static uint64_t trim(struct command_call *call, struct stream *stream,
     return trimmed;
 }
 
-/* A replica's blocks may be split differently, so it is told the exact length. */
+/* A replica's blocks may be split differently, so the effect has the exact length. */
 static uint64_t trim_and_emit(struct command_call *call, struct stream *stream,
                               const struct trim_options *options) {
     uint64_t trimmed = trim(call, stream, options);

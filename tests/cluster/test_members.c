@@ -224,15 +224,15 @@ Test(members, a_lost_directory_is_replaced_by_way_of_remove_and_join) {
     counter_start(&counter, cluster, other);
     (void)node_signal(cluster, lost, SIGKILL);
     node_lose_directory(cluster, lost);
-    char mend[64];
-    snprintf(mend, sizeof(mend), "RAFT ADD 127.0.0.1:%d REPLACE %lld", cluster->nodes[lost].port,
-             id);
+    char remedy[64];
+    snprintf(remedy, sizeof(remedy), "RAFT ADD 127.0.0.1:%d REPLACE %lld",
+             cluster->nodes[lost].port, id);
     node_start(cluster, lost); /* with --cluster, as it was */
-    node_await_log(cluster, lost, mend);
+    node_await_log(cluster, lost, remedy);
     (void)node_signal(cluster, lost, SIGTERM);
     node_lose_directory(cluster, lost);
     node_start_joining(cluster, lost, other);
-    node_expect_refused(cluster, lost, mend);
+    node_expect_refused(cluster, lost, remedy);
     expect_id_removed(cluster, other, id);
     node_start_joining(cluster, lost, other);
     AWAIT(is_settled(cluster, 3));

@@ -96,8 +96,8 @@ static bool may_be_remote(const struct server *server, struct host_table *hosts,
 
 /* --- an empty node ---------------------------------------------------------------------------- */
 
-/* By --announce, else by the own port and an own address. What was announced may stand in the list
- * by another name, or by its number. */
+/* Compares with --announce if it is set, and otherwise with this node's port and addresses. The
+ * list may give the announced host by another name or by its IP address. */
 static bool is_self(const struct server *server, struct host_table *hosts,
                     const struct founding_address *address,
                     const struct founding_address *announced, bool by_letters) {

@@ -20,6 +20,7 @@ RELEASES = (
     ("1dfb75a6c59650b0626ff9e26e630a2133cd7200", 7),
     ("0403d6799f364795fb494bd2b646414d9c21cec1", 8),
     ("e04cd963c94bc778db3d81e1bd3dbe2022ade953", 9),
+    ("f86bc6ac039e87c88c39eb9557665f7162813f70", 10),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

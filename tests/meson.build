@@ -39,6 +39,7 @@ if get_option('tests') and not get_option('fuzzing')
     'http': [server],
     'hyperloglog': [storages],
     'integers': [base],
+    'io_threads': [server],
     'journal': [raft],
     'sha1': [base],
     'sort_least': [base],

@@ -205,6 +205,10 @@
     DIRECTIVE(SHUTDOWN_ON_SIGINT,                                                                  \
         "With now, SIGINT makes the process exit without a graceful shutdown. The flags safe "     \
         "and failover act like the SHUTDOWN options of the same names.")                           \
+    DIRECTIVE(IO_THREADS,                                                                          \
+        "The number of threads, including the main thread, that serve clients. Above 1, the "      \
+        "additional threads read and write the sockets of clients, and the main thread executes "  \
+        "the commands.")                                                                           \
     DIRECTIVE(HZ, "How many times per second periodic tasks run.")                                 \
     DIRECTIVE(DISABLE_THP, "Disable transparent huge pages for the process.")                      \
     DIRECTIVE(JEMALLOC_BG_THREAD,                                                                  \

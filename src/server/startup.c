@@ -7,6 +7,7 @@
 #include "src/server/acl/initial_users.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/client/client.h"
+#include "src/server/client/io_setup.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/cluster.h"
@@ -220,9 +221,11 @@ bool server_open(struct server *server, struct buffer *error) {
     server->readiness = readiness_create();
     server->profiles = profiles_create();
     uint64_t wanted = (uint64_t)CONFIG_NUMBER(&server->config, MAXCLIENTS);
-    server->maxclients =
-        daemon_raise_files(&server->log, wanted, http_descriptors(&server->config));
+    server->maxclients = daemon_raise_files(&server->log, wanted,
+                                            http_descriptors(&server->config) +
+                                                io_setup_descriptors(&server->config));
     CONFIG_NUMBER(&server->config, MAXCLIENTS) = (int64_t)server->maxclients; /* what is in force */
+    io_setup_start(server);
     server->observer = observer_create();
     more_databases_init(server);
     server->acl_log = acl_log_create();
@@ -269,6 +272,7 @@ bool server_open(struct server *server, struct buffer *error) {
 void server_close(struct server *server) {
     http_close(server);
     if (server->replica != NULL) clients_close_all(server);
+    io_threads_destroy(server->io_threads);
     if (server->loop != NULL) listeners_close(server);
     sentinel_close(server);
     tls_worker_destroy(server->greeter);

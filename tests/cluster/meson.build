@@ -160,6 +160,8 @@ test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('examples', find_program('test-examples'), suite: ['cluster', 'heavy'], timeout: 200, args: [hamok_server])
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
+test('io_threads_server', find_program('test-io-threads'), suite: ['cluster', 'threaded'], timeout: 200,
+  args: [hamok_server])
 test('certificates', find_program('test-certificates'), suite: 'cluster', timeout: 200, args: [hamok_server])
 if not microhttpd.found()
   test('http_disabled', hamok_server, suite: ['cluster', 'once'], should_fail: true,

@@ -274,10 +274,8 @@ Test(shown, tells_of_eviction, .init = begin, .fini = end) {
  */
 
 Test(shown, tells_of_clients, .init = begin, .fini = end) {
-    double before = number("connected_clients");
     redisContext *other = node_connect(cluster, 0);
-    cr_expect_eq(number("connected_clients"), before + 1);
-    before = number("mem_clients_normal");
+    double before = number("mem_clients_normal");
     fill(1, 300000);
     for (int i = 0; i < 20; i++)
         freeReplyObject(ask(other, "GET fill:0"));
@@ -285,9 +283,11 @@ Test(shown, tells_of_clients, .init = begin, .fini = end) {
     cr_expect_gt(number("client_recent_max_output_buffer"), 100000);
     cr_assert(ask_is(other, "OK", "MULTI"));
     cr_expect_neq(number("mem_clients_normal"), before);
+    AWAIT(client_shows("clients", "connected_clients:2\r\n"));
     cr_assert(ask_is(client, "OK", "CONFIG SET requirepass secret"));
     redisContext *stranger = node_connect(cluster, 0);
     AWAIT(client_shows("clients", "unauthenticated_clients:1\r\n"));
+    cr_expect(client_shows("clients", "connected_clients:3\r\n"));
     cr_assert(ask_is(stranger, "OK", "AUTH secret"));
     AWAIT(client_shows("clients", "unauthenticated_clients:0\r\n"));
     cr_assert(ask_is(client, "OK", "CONFIG SET requirepass \"\""));
@@ -499,7 +499,7 @@ Test(shown, describes_a_client_as_redis_8_does, .init = begin, .fini = end) {
     AWAIT(client_number("it", " tot-net-out=") == 2 * (long long)strlen("+OK\r\n"));
     cr_expect_eq(client_number("it", " tot-net-in="), (long long)strlen(begins));
     cr_expect_eq(client_number("it", " tot-cmds="), 2);
-    cr_expect(line_has("it", " io-thread=0 "));
+    cr_expect_eq(line_has("it", " io-thread=0 "), shows("io_threads_active", "0"));
 
     for (int i = 0; i < 30; i++)
         cr_assert_eq(send(fd, get, strlen(get), MSG_NOSIGNAL), (ssize_t)strlen(get));

@@ -1,6 +1,9 @@
 /* client.c: see client.h. The path of every byte: one read per readable client and turn, one write
  * per client with output and turn; watchers change only when a socket blocks or back-pressure
- * stops a reader. */
+ * stops a reader.
+ *
+ * With io-threads, a client has a `connection` and its watchers are never started. Reads become
+ * events, writes become copies, and everything else stays as it is. */
 #include "src/server/client/client.h"
 
 #include <arpa/inet.h>
@@ -142,6 +145,11 @@ void client_close_later(struct client *client) {
     client->server->closing = client;
 }
 
+void client_stop_reading(struct client *client) {
+    client->input_stopped = true;
+    ev_io_stop(client->server->loop, &client->read_watcher);
+}
+
 static void remove_from_paused(struct client *client) {
     struct client **at = &client->server->paused;
     while (*at != client)
@@ -159,7 +167,10 @@ static void stop_unused_hold_timer(struct server *server) {
  * have been sent before the connection ended. */
 static void send_held_before_close(struct client *client) {
     struct server *server = client->server;
-    ssize_t count = stream_write(&client->stream, client->session->output.data, client->hold.size);
+    struct bytes held = bytes_of(client->session->output.data, client->hold.size);
+    ssize_t count = client->connection != NULL
+                        ? (ssize_t)io_connection_write(client->connection, held, FLOW_WINDOW_MIN)
+                        : stream_write(&client->stream, held.data, held.size);
     if (count > 0) server->statistics.output_bytes += (uint64_t)count;
     hold_end(&server->client_list->holds, &client->hold);
     stop_unused_hold_timer(server);
@@ -189,7 +200,11 @@ static void close_now(struct client *client) {
     promotions_forget(server, client->session);
     config_transaction_forget(server, client->session);
     replica_client_close(server->replica, client->session);
-    stream_close(&client->stream);
+    if (client->connection != NULL)
+        io_connection_close(client->connection);
+    else
+        stream_close(&client->stream);
+    buffer_clear(&client->certificate_name);
     memory_release(client);
 }
 
@@ -209,12 +224,12 @@ void clients_close_all(struct server *server) {
 
 /* Nothing is owed to this client any more. One that waits for a key, or for the end of CLIENT
  * PAUSE, is gone when it sends no more, as in Redis. */
-static bool is_answered(const struct client *client) {
+static bool is_answered(struct client *client) {
     const struct session *session = client->session;
     if (session->is_parked) return true;
     bool has_requests = session->paused && !session->is_stopped;
     return session->pending_count == 0 && session->output.size == 0 && !has_requests &&
-           session->unsealed_writes == 0 && !stream_is_unsent(&client->stream);
+           session->unsealed_writes == 0 && !client_is_sending(client);
 }
 
 /* --- output ---------------------------------------------------------------------------------- */
@@ -231,6 +246,18 @@ static size_t unsent_bytes(const struct client *client) {
 
 static bool has_unsent(const struct client *client) {
     return unsent_bytes(client) > 0 || stream_is_unsent(&client->stream);
+}
+
+size_t client_thread_bytes(const struct client *client) {
+    return client->connection == NULL ? 0 : io_connection_unsent(client->connection);
+}
+
+bool client_is_sending(struct client *client) {
+    if (has_unsent(client)) return true;
+    if (client_thread_bytes(client) == 0) return false;
+    if (!client->write_blocked) io_connection_await(client->connection, 0);
+    client->write_blocked = true;
+    return true;
 }
 
 static struct config_output_limit limit_of(const struct client *client) {
@@ -322,7 +349,14 @@ static void forget_sent(struct client *client) {
     }
 }
 
-static bool write_once(struct client *client) {
+static void note_written(struct client *client, size_t count) {
+    client->session->output_sent += count;
+    client->server->statistics.output_bytes += count;
+    client->session->output_bytes += count;
+}
+
+/* Returns false if the connection is to be closed. */
+static bool write_to_socket(struct client *client, bool is_released) {
     struct server *server = client->server;
     struct buffer *output = &client->session->output;
     ssize_t count;
@@ -335,10 +369,42 @@ static bool write_once(struct client *client) {
         if (errno != EAGAIN && errno != EWOULDBLOCK) return false;
         count = 0;
     }
-    client->session->output_sent += (size_t)count;
-    server->statistics.output_bytes += (uint64_t)count;
-    client->session->output_bytes += (uint64_t)count;
+    note_written(client, (size_t)count);
+    if (is_released && release_finish(client->session, &client->stream)) return false;
+    if (has_unsent(client)) {
+        client->write_blocked = true;
+        ev_io_start(server->loop, &client->write_watcher);
+    }
     return true;
+}
+
+/* Like the kernel's buffer, the output in a thread does not count towards the client's limits. So
+ * it is kept small compared with them. */
+static size_t output_window(const struct client *client) {
+    struct config_output_limit limit = limit_of(client);
+    uint64_t lowest = limit.hard_bytes != 0 ? limit.hard_bytes : UINT64_MAX;
+    if (limit.soft_bytes != 0 && limit.soft_bytes < lowest) lowest = limit.soft_bytes;
+    return flow_window(lowest / 4);
+}
+
+static void write_within(struct client *client, size_t window) {
+    struct session *session = client->session;
+    struct bytes rest = bytes_slice(buffer_bytes(&session->output), session->output_sent, SIZE_MAX);
+    note_written(client, io_connection_write(client->connection, rest, window));
+}
+
+/* Small output fits into any window, which saves looking up the limits. */
+static void write_to_thread(struct client *client, bool is_released) {
+    client->server->statistics.writes++;
+    client->server->statistics.thread_writes[client_thread(client)]++;
+    if (unsent_bytes(client) < LARGE_OUTPUT_BYTES) write_within(client, FLOW_WINDOW_MIN);
+    if (unsent_bytes(client) > 0) {
+        size_t window = output_window(client);
+        write_within(client, window);
+        client->write_blocked = unsent_bytes(client) > 0;
+        if (client->write_blocked) io_connection_await(client->connection, window / 2);
+    }
+    if (is_released) release_finish_on_thread(client->session, &client->stream, client->connection);
 }
 
 /* The replica ends a session at once when its query buffer is over the limit. */
@@ -375,20 +441,18 @@ void client_flush(struct client *client, struct replica_moment moment) {
             UNLIKELY(client->server->client_release != RELEASE_NONE) && client->door == DOOR_PORT;
         if (may_release && release_waits(session, &client->release_wait_us, moment.now_us)) return;
         bool is_released = may_release && release_begin(session, &client->stream);
-        if (!write_once(client) || (is_released && release_finish(session, &client->stream))) {
+        if (client->connection != NULL) {
+            write_to_thread(client, is_released);
+        } else if (!write_to_socket(client, is_released)) {
             client_close_later(client);
             return;
-        }
-        if (has_unsent(client)) {
-            client->write_blocked = true;
-            ev_io_start(client->server->loop, &client->write_watcher);
         }
         forget_sent(client);
         replica_client_sent(client->server->replica, session, moment);
     }
     if (over_output_limit(client, moment.now_us))
         close_over_limit(client);
-    else if ((session_may_end(session) && !has_unsent(client)) ||
+    else if ((session_may_end(session) && !client_is_sending(client)) ||
              (client->input_ended && is_answered(client)))
         client_close_later(client);
 }
@@ -407,7 +471,7 @@ void clients_flush_waiting(struct server *server) {
 bool client_takes_replies(struct client *client, uint64_t now_us) {
     int queued = 0;
     if (ioctl(client->stream.fd, SIOCOUTQ, &queued) != 0) queued = 0;
-    uint64_t taken = client->session->output_bytes - (uint64_t)queued;
+    uint64_t taken = client->session->output_bytes - client_thread_bytes(client) - (uint64_t)queued;
     if (client->taken_us == 0 || taken != client->taken_bytes) {
         client->taken_bytes = taken;
         client->taken_us = now_us;
@@ -463,6 +527,22 @@ static void release_hold(struct client *client, struct replica_moment moment) {
 
 /* --- input ----------------------------------------------------------------------------------- */
 
+/* A command that is known to be large may arrive in larger steps. */
+static void renew_credit(struct client *client) {
+    io_connection_renew_credit(client->connection, flow_window(client->session->parser.wanted));
+}
+
+static void start_reading(struct client *client) {
+    if (client->connection != NULL)
+        renew_credit(client);
+    else
+        ev_io_start(client->server->loop, &client->read_watcher);
+}
+
+static bool takes_input(const struct client *client) {
+    return !client->closing && !client->input_ended && !client->input_stopped;
+}
+
 static void pause_reading(struct client *client) {
     ev_io_stop(client->server->loop, &client->read_watcher);
     if (client->paused) return;
@@ -481,9 +561,7 @@ void clients_resume(struct server *server) {
         }
         *at = client->paused_next;
         client->paused = false;
-        bool reads = !client->closing && !client->input_ended;
-        if (reads && server->stop_phase < STOP_DRAINING)
-            ev_io_start(server->loop, &client->read_watcher);
+        if (takes_input(client) && server->stop_phase < STOP_DRAINING) start_reading(client);
     }
 }
 
@@ -526,7 +604,7 @@ static void run_input(struct client *client) {
     if (session->input.size > server->max_input_bytes)
         server->max_input_bytes = session->input.size;
     if (session->ending != SESSION_STAYS)
-        ev_io_stop(server->loop, &client->read_watcher);
+        client_stop_reading(client);
     else if (!replica_client_may_read(server->replica, session))
         pause_reading(client);
 }
@@ -573,9 +651,88 @@ static void read_group(struct server *server) {
     }
 }
 
+/* --- input from I/O threads ------------------------------------------------------------------- */
+
+/* Sessions whose input is buffered and has not run yet, as in read_group(). */
+struct input_group {
+    struct session *sessions[READ_GROUP];
+    uint32_t count;
+};
+
+static bool group_has(const struct input_group *group, const struct client *client) {
+    for (uint32_t i = 0; i < group->count; i++)
+        if (group->sessions[i] == client->session) return true;
+    return false;
+}
+
+static void run_group(struct server *server, struct input_group *group) {
+    if (group->count > 1) prefetch_sessions(server->replica, group->sessions, group->count);
+    for (uint32_t i = 0; i < group->count; i++) {
+        struct client *client = group->sessions[i]->owner;
+        if (!client->closing) run_input(client);
+        if (takes_input(client) && !client->paused) renew_credit(client);
+    }
+    group->count = 0;
+}
+
+static bool takes_thread_input(const struct client *client) {
+    return takes_input(client) && client->session->ending == SESSION_STAYS;
+}
+
+/* A paused client still gets the input that its thread has read, which the credit limits. The query
+ * buffer takes what one read from a socket would, and that runs before more is added. */
+static void buffer_input(struct client *client, struct bytes input, struct input_group *group) {
+    struct server *server = client->server;
+    server->statistics.reads++;
+    server->statistics.thread_reads[client_thread(client)]++;
+    server->statistics.input_bytes += input.size;
+    while (input.size > 0) {
+        if (group->count == READ_GROUP || group_has(group, client)) run_group(server, group);
+        if (!takes_thread_input(client)) return;
+        size_t size = 0;
+        char *room = session_input_room(client->session, &size);
+        if (size > input.size) size = input.size;
+        memcpy(room, input.data, size);
+        replica_client_buffered(server->replica, client->session, size);
+        group->sessions[group->count++] = client->session;
+        input = bytes_slice(input, size, SIZE_MAX);
+    }
+}
+
+static void handle_event(struct client *client, enum io_event_kind kind) {
+    if (kind == IO_EVENT_FAILED) {
+        client_close_later(client);
+    } else if (kind == IO_EVENT_SENT) {
+        client->write_blocked = false;
+        client_flush(client, server_moment(client->server));
+    } else if (takes_thread_input(client)) {
+        end_input(client);
+    }
+}
+
+/* After a slow command, the remaining events wait for the next turn (SAFETY 16). */
+static __attribute__((noinline)) void read_from_threads(struct server *server) {
+    struct input_group group = {0};
+    struct io_event event;
+    io_threads_collect(server->io_threads);
+    for (uint32_t taken = 1; io_threads_next(server->io_threads, &event); taken++) {
+        if (event.kind == IO_EVENT_INPUT) {
+            buffer_input(event.owner, event.input, &group);
+        } else {
+            run_group(server, &group);
+            handle_event(event.owner, event.kind);
+        }
+        if (taken % READ_GROUP != 0) continue;
+        run_group(server, &group);
+        if (watchdog_turn_is_long(server->watchdog)) break;
+    }
+    run_group(server, &group);
+}
+
 /* After a slow command the peers come first again (SAFETY 16); epoll tells once more of whoever was
  * not read from, in the same order. */
 void clients_read(struct server *server) {
+    if (server->io_threads != NULL) read_from_threads(server);
     while (server->client_list->readable != NULL) {
         read_group(server);
         if (watchdog_turn_is_long(server->watchdog)) server->client_list->readable = NULL;
@@ -620,12 +777,8 @@ static const char *why_rejected(const struct server *server, bool is_local) {
 
 /* Its certificate may say who it is. */
 static bool is_certified(const struct client *client) {
-    struct buffer name = {0};
-    bool is_asked = CONFIG_NUMBER(&client->server->config, TLS_AUTH_CLIENTS_USER) != 0;
-    bool is_named =
-        is_asked && client->stream.tls != NULL && tls_peer_name(client->stream.tls, &name);
-    buffer_clear(&name);
-    return is_named;
+    return CONFIG_NUMBER(&client->server->config, TLS_AUTH_CLIENTS_USER) != 0 &&
+           client->certificate_name.size > 0;
 }
 
 void client_log_in(struct client *client) {
@@ -676,6 +829,7 @@ void client_accept(struct server *server, struct stream stream, enum client_door
     struct replica_moment moment = server_moment(server);
     client->server = server;
     client->stream = stream;
+    if (stream.tls != NULL) (void)tls_peer_name(stream.tls, &client->certificate_name);
     client->door = door;
     client->is_local = is_local;
     client->opened_us = client->active_us = moment.now_us;
@@ -697,7 +851,11 @@ void client_accept(struct server *server, struct stream stream, enum client_door
     client->read_watcher.data = client->write_watcher.data = client;
     /* Sockets before timers (SAFETY 16). */
     ev_set_priority(&client->read_watcher, 1);
-    ev_io_start(server->loop, &client->read_watcher);
+    if (server->io_threads != NULL) {
+        client->connection = io_connection_open(server->io_threads, stream, client);
+        client->stream.tls = NULL;
+    }
+    start_reading(client);
 }
 
 void client_set_monitor(struct client *client, bool monitors) {
@@ -821,9 +979,10 @@ void client_describe(const struct client *client, struct buffer *out) {
     client_own_address(client, own);
     struct bytes user =
         storages_user_name(replica_storages(client->server->replica), session->user);
+    size_t omem = unsent_bytes(client) + client_thread_bytes(client);
     size_t total = sizeof(*client) + sizeof(*session) + session->input.capacity +
                    session->output.capacity + session->waiting.capacity + session->multi.capacity +
-                   request_memory(&session->parser);
+                   request_memory(&session->parser) + client_thread_bytes(client);
     buffer_append_format(out, "id=%llu addr=%s laddr=%s fd=%d name=%.*s age=%llu idle=%llu flags=",
                          (unsigned long long)session->id, peer, own, client->stream.fd,
                          (int)session->name.size, session->name.data,
@@ -840,13 +999,13 @@ void client_describe(const struct client *client, struct buffer *out) {
                          session->input.capacity - session->input.size);
     buffer_append_format(out, " argv-mem=0 multi-mem=%zu rbs=%zu rbp=0 obl=%zu oll=0 omem=%zu",
                          session->multi.capacity, session->output.capacity, unsent_bytes(client),
-                         unsent_bytes(client) + (size_t)client->replica_lag_bytes);
+                         omem + (size_t)client->replica_lag_bytes);
     if (as_redis_8)
         buffer_append_format(out, " omem-shared=%llu omem-unshared=%zu",
-                             (unsigned long long)client->replica_lag_bytes, unsent_bytes(client));
+                             (unsigned long long)client->replica_lag_bytes, omem);
     buffer_append_format(
         out, " tot-mem=%zu events=%s%s cmd=%s user=%.*s redir=%lld resp=%u", total,
-        ev_is_active(&client->read_watcher) ? "r" : "", client->write_blocked ? "w" : "",
+        takes_input(client) && !client->paused ? "r" : "", client->write_blocked ? "w" : "",
         session->last_command == NULL ? "NULL" : session->last_command->name, (int)user.size,
         user.data, session->tracking == 0 ? -1 : (long long)session->tracking_target,
         session->protocol);
@@ -854,8 +1013,8 @@ void client_describe(const struct client *client, struct buffer *out) {
                          session->library_name.data, (int)session->library_version.size,
                          session->library_version.data);
     if (as_redis_8)
-        buffer_append_format(out, " io-thread=0 tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
-                             (unsigned long long)session->input_bytes,
+        buffer_append_format(out, " io-thread=%u tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
+                             client_thread(client), (unsigned long long)session->input_bytes,
                              (unsigned long long)session->output_bytes,
                              (unsigned long long)session->commands_processed);
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "src/server/client/hold.h"
+#include "src/server/io_threads/io_threads.h"
 #include "src/server/net/stream.h"
 #include "src/server/state/server_state.h"
 #include "storages/command/command.h"
@@ -18,7 +19,9 @@ struct client {
     struct session *session;
     struct client *next, *previous; /* by age */
     struct client *closing_next, *paused_next, *readable_next;
-    struct stream stream;
+    struct stream stream;             /* with an I/O thread: only the descriptor, for queries */
+    struct io_connection *connection; /* NULL: the event loop reads and writes the socket */
+    struct buffer certificate_name;   /* the common name of its verified certificate, or empty */
     uint64_t opened_us, active_us;
     uint64_t soft_limit_since_us; /* 0: below the soft output limit */
     uint64_t taken_bytes;         /* of its replies, when it was last looked at while stopping; */
@@ -28,9 +31,10 @@ struct client {
     enum client_door door;
     bool is_local;
     bool unauthenticated; /* counted as such */
-    bool write_blocked;   /* the socket takes no more: its write watcher runs */
+    bool write_blocked;   /* the socket takes no more: a watcher or its I/O thread will report */
     bool paused;          /* back-pressure: in the server's paused list */
     bool input_ended;     /* the client has sent all it will: closed when it is answered */
+    bool input_stopped;   /* client_stop_reading() */
     bool closing;
     bool no_evict;
     bool had_large_output;  /* in its last send: it borrows the spare output buffer */
@@ -42,6 +46,11 @@ struct client {
     bool is_replica;                          /* it has sent SYNC or PSYNC */
     uint64_t replica_lag_bytes;               /* of the stream, not yet in its output buffer */
 };
+
+/* The number of the I/O thread that has its socket; 0: the event loop has it. */
+static inline uint32_t client_thread(const struct client *client) {
+    return client->connection == NULL ? 0 : io_connection_thread(client->connection);
+}
 
 static inline struct session *call_session(const struct command_call *call) {
     return call->session;
@@ -67,12 +76,19 @@ void client_review_login(struct session *session);
 /* It has logged in; or the default user needs no password any more. */
 bool client_is_in(struct client *client);
 void client_close_later(struct client *client);
+/* Runs no further input of this client. */
+void client_stop_reading(struct client *client);
 /* Reads from those that this turn's poll found readable, in the order in which it did. */
 void clients_read(struct server *server);
 void clients_close_marked(struct server *server);
 void clients_close_all(struct server *server);
 /* Writes the session's output once, as far as the socket takes it, unless it is held (hold.h). */
 void client_flush(struct client *client, struct replica_moment moment);
+/* Whether some of its output is not in the socket yet. If so, the event loop wakes up when that
+ * changes. */
+bool client_is_sending(struct client *client);
+/* The bytes of output that wait in its I/O thread. */
+size_t client_thread_bytes(const struct client *client);
 /* Tries again for the clients whose output release_waits() has kept back. */
 void clients_flush_waiting(struct server *server);
 /* Whether it has taken any of its replies since this was first asked, or in the last second. */

@@ -54,8 +54,16 @@ bool release_finish(const struct session *session, struct stream *stream) {
         return false;
     }
     /* close() would discard the reply if another request had arrived meanwhile. */
-    tls_destroy(stream->tls);
-    stream->tls = NULL;
-    (void)shutdown(stream->fd, SHUT_WR);
+    stream_shut_down(stream);
     return true;
+}
+
+void release_finish_on_thread(struct session *session, const struct stream *stream,
+                              struct io_connection *connection) {
+    if (session->output_sent < session->output.size) {
+        set_cork(stream, 0);
+        return;
+    }
+    io_connection_shut_down(connection);
+    session->ending = SESSION_ENDS_AFTER_OUTPUT;
 }

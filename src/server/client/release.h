@@ -5,6 +5,7 @@
  *   RELEASE_ALL      all that are between two requests, because the node is about to stop */
 #pragma once
 
+#include "src/server/io_threads/io_threads.h"
 #include "src/server/net/stream.h"
 #include "src/server/state/server_state.h"
 
@@ -18,3 +19,6 @@ bool release_begin(const struct session *session, const struct stream *stream);
 /* After the write. If it was complete, sends it in one segment with the end of the stream, and
  * returns true. A client that finds the end before its next request reconnects without an error. */
 bool release_finish(const struct session *session, struct stream *stream);
+/* The same for a socket of an I/O thread. The session ends once the thread has sent the output. */
+void release_finish_on_thread(struct session *session, const struct stream *stream,
+                              struct io_connection *connection);

@@ -136,6 +136,7 @@ static const char *why_without_effect(const struct config *config, const struct 
     if ((config_rows[id].flags & CONFIG_REFUSED) != 0) return NULL; /* what it says is so */
     if ((config_rows[id].flags & CONFIG_AT_START) == 0) return config_rows[id].note;
     if (config_is_equal(config, wanted, id)) return NULL;
+    if (id == CONFIG_IO_THREADS_ROW) return "it applies only at start-up";
     return "it applies only at start-up, on a single node with appendonly yes; otherwise every "
            "write is synced before its reply";
 }

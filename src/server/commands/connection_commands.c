@@ -110,17 +110,15 @@ static bool authenticate(struct command_call *call, struct bytes user, struct by
 void commands_log_in_certified(struct session *session, bool users_are_known) {
     struct server *server = session->server;
     struct client *client = session->owner;
-    struct buffer name = {0};
+    struct bytes name = buffer_bytes(&client->certificate_name);
     uint32_t user = USER_DEFAULT;
     users_are_known &= !auth_cache_judges(server); /* else the log may say otherwise */
-    bool is_user = users_are_known && tls_peer_name(client->stream.tls, &name) &&
-                   server_knows(server, buffer_bytes(&name), &user);
+    bool is_user = users_are_known && server_knows(server, name, &user);
     replica_session_log_in(server->replica, session, user);
     session->authenticated = is_user || server_lets_in(server);
-    if (users_are_known && !is_user) acl_log_wrong_certificate(session, buffer_bytes(&name));
+    if (users_are_known && !is_user) acl_log_wrong_certificate(session, name);
     client_note_authentication(client);
     if (!users_are_known) session_await_user(session);
-    buffer_clear(&name);
 }
 
 static void run_auth(struct command_call *call) {

@@ -41,6 +41,8 @@ enum config_flag {
     CONFIG_NEWER_ALIAS = 1 << 13, /* the same, for its alias only */
 };
 
+enum { IO_THREADS_MAX = 128 }; /* with the main thread */
+
 enum config_sync { CONFIG_SYNC_EACH_SECOND, CONFIG_SYNC_ALWAYS, CONFIG_SYNC_NEVER };
 enum config_read_mode { CONFIG_READ_LEASE, CONFIG_READ_INDEX, CONFIG_READ_LOCAL };
 

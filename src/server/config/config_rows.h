@@ -13,7 +13,7 @@
 #define CONFIG_NOTE_EVICTION "selecting keys to evict is limited to half a millisecond"
 #define CONFIG_NOTE_MEMORY "large values are always freed incrementally on the event loop"
 #define CONFIG_NOTE_DEFRAGMENTATION "active defragmentation is not supported"
-#define CONFIG_NOTE_THREADS "one thread executes commands and one writes the Raft log"
+#define CONFIG_NOTE_THREADS "with io-threads, the threads always do all reads and writes of clients"
 #define CONFIG_NOTE_MODULES "modules are not supported"
 #define CONFIG_NOTE_SCRIPTS "every node executes each script, and lua-budget limits it"
 #define CONFIG_NOTE_COMPRESSION "lists are not compressed in memory"
@@ -122,7 +122,7 @@
     X(IGNORE_WARNINGS, "ignore-warnings", NULL, "",                                                \
       CONFIG_MUTABLE, CONFIG_NOTE_SYSTEM, CONFIG_ANY_TEXT)                                         \
     X(IO_THREADS, "io-threads", NULL, "1",                                                         \
-      CONFIG_FIXED, CONFIG_NOTE_THREADS, CONFIG_INTEGER_OF(1, 128))                                \
+      CONFIG_MUTABLE | CONFIG_AT_START, NULL, CONFIG_INTEGER_OF(1, IO_THREADS_MAX))                \
     X(IO_THREADS_DO_READS, "io-threads-do-reads", NULL, "no",                                      \
       CONFIG_FIXED, CONFIG_NOTE_THREADS, CONFIG_YES_NO)                                            \
     /* access */                                                                                   \

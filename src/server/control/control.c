@@ -4,6 +4,7 @@
 #include "src/replica/session/tracking.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/client/client.h"
+#include "src/server/client/io_setup.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/config/daemon.h"
@@ -59,7 +60,8 @@ static bool apply_listen(struct server *server, const struct config *wanted, str
 static bool apply_maxclients(struct server *server, const struct config *wanted,
                              struct buffer *error) {
     uint64_t number = (uint64_t)CONFIG_NUMBER(wanted, MAXCLIENTS);
-    uint64_t fit = daemon_raise_files(&server->log, number, http_descriptors(wanted));
+    uint64_t fit = daemon_raise_files(&server->log, number,
+                                      http_descriptors(wanted) + io_setup_descriptors(wanted));
     if (fit < number) {
         buffer_append_format(error,
                              "The operating system is not able to handle the specified number of "

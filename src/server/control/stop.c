@@ -129,13 +129,12 @@ const char *server_why_not_stop(const struct server *server, struct stop_options
 
 /* Those that wait for something else than the log, or are fed without asking, are not waited for.
  */
-static bool is_owed(const struct client *client) {
+static bool is_owed(struct client *client) {
     const struct session *session = client->session;
     if (session->waits_locally || session->is_parked || session->monitors) return false;
     bool listens = client_class(client) == CONFIG_CLASS_PUBSUB;
     return session->pending_count > 0 || session->paused || session->unsealed_writes > 0 ||
-           (!listens &&
-            (session->output.size > session->output_sent || stream_is_unsent(&client->stream)));
+           (!listens && client_is_sending(client));
 }
 
 static void begin_draining(struct server *server) {
@@ -143,7 +142,7 @@ static void begin_draining(struct server *server) {
     set_release(server, RELEASE_NONE);
     listeners_close(server);
     for (struct client *client = server->clients; client != NULL; client = client->next)
-        ev_io_stop(server->loop, &client->read_watcher);
+        client_stop_reading(client);
 }
 
 /* All clients that remain are still owed something, and take it. */

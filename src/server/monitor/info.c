@@ -42,7 +42,9 @@ void info_print(struct server *server, const struct bytes *names, uint32_t count
                 struct buffer *out) {
     struct info_facts facts;
     info_gather(server, &facts);
-    for (size_t i = 0; i < info_section_count; i++)
+    for (size_t i = 0; i < info_section_count; i++) {
+        if (info_sections[i].needs_io_threads && server->io_threads == NULL) continue;
         if (is_wanted(&info_sections[i], names, count))
             print_section(&info_sections[i], &facts, out);
+    }
 }

@@ -113,6 +113,7 @@ static uint64_t certificate_expires(const struct info_facts *facts) {
 }
 DEFINE_NUMBER(uptime_seconds, (facts->now_us - facts->server->started_us) / 1000000)
 DEFINE_NUMBER(uptime_days, (facts->now_us - facts->server->started_us) / 1000000 / 86400)
+DEFINE_NUMBER(io_threads_active, facts->server->io_threads != NULL)
 DEFINE_NUMBER(hz, CONFIG_NUMBER(facts->config, HZ))
 DEFINE_NUMBER(server_time_us, wall_clock_ms() * 1000)
 
@@ -142,7 +143,7 @@ static const struct info_field server_fields[] = {
     NUMBER("configured_hz", hz),
     TEXT("executable", print_executable),
     TEXT("config_file", print_config_file),
-    CONSTANT("io_threads_active", "0", "one thread reads and writes all sockets"),
+    NUMBER("io_threads_active", io_threads_active),
 };
 
 /* --- Clients --------------------------------------------------------------------------------- */
@@ -287,7 +288,8 @@ static uint64_t clients_memory(const struct info_facts *facts) {
     for (const struct client *client = facts->server->clients; client != NULL;
          client = client->next)
         bytes += sizeof(*client) + sizeof(*client->session) + client->session->input.capacity +
-                 client->session->output.capacity + client->session->waiting.capacity;
+                 client->session->output.capacity + client->session->waiting.capacity +
+                 client_thread_bytes(client);
     return bytes;
 }
 
@@ -489,6 +491,14 @@ DEFINE_NUMBER(connections_rejected, STATISTIC(connections_rejected))
 DEFINE_NUMBER(input_bytes, STATISTIC(input_bytes))
 DEFINE_NUMBER(output_bytes, STATISTIC(output_bytes))
 DEFINE_NUMBER(reads_processed, STATISTIC(reads))
+static uint64_t sum_of_threads(const uint64_t counts[IO_THREADS_MAX]) {
+    uint64_t sum = 0;
+    for (size_t i = 0; i < IO_THREADS_MAX; i++)
+        sum += counts[i];
+    return sum;
+}
+DEFINE_NUMBER(threaded_reads, sum_of_threads(STATISTIC(thread_reads)))
+DEFINE_NUMBER(threaded_writes, sum_of_threads(STATISTIC(thread_writes)))
 DEFINE_NUMBER(writes_processed, STATISTIC(writes))
 DEFINE_NUMBER(output_closes, STATISTIC(output_limit_closes))
 DEFINE_NUMBER(query_closes, STATISTIC(query_limit_closes))
@@ -570,8 +580,8 @@ static const struct info_field stats_fields[] = {
     NUMBER("tracking_total_keys", tracked_keys),
     NUMBER("tracking_total_items", tracked_items),
     NUMBER("tracking_total_prefixes", tracked_prefixes),
-    CONSTANT("io_threaded_reads_processed", "0", "one thread reads and writes all sockets"),
-    CONSTANT("io_threaded_writes_processed", "0", "one thread reads and writes all sockets"),
+    NUMBER("io_threaded_reads_processed", threaded_reads),
+    NUMBER("io_threaded_writes_processed", threaded_writes),
     NUMBER("total_error_replies", error_replies),
     NUMBER("total_reads_processed", reads_processed),
     NUMBER("total_writes_processed", writes_processed),
@@ -1052,6 +1062,19 @@ static void print_latencies(const struct info_facts *facts, struct buffer *out) 
     }
 }
 
+/* As in Redis 8. Number 0 is the main thread. */
+static void print_threads(const struct info_facts *facts, struct buffer *out) {
+    const struct server *server = facts->server;
+    uint32_t clients[IO_THREADS_MAX] = {0};
+    for (const struct client *client = server->clients; client != NULL; client = client->next)
+        clients[client_thread(client)]++;
+    for (uint32_t i = 0; i <= io_threads_count(server->io_threads); i++)
+        buffer_append_format(out, "io_thread_%u:clients=%u,reads=%llu,writes=%llu\r\n", i,
+                             clients[i], (unsigned long long)server->statistics.thread_reads[i],
+                             (unsigned long long)server->statistics.thread_writes[i]);
+}
+
+static const struct info_field thread_fields[] = {LINES(print_threads)};
 static const struct info_field command_fields[] = {LINES(print_commands)};
 static const struct info_field latency_fields[] = {LINES(print_latencies)};
 static const struct info_field error_fields[] = {LINES(print_error_counts)};
@@ -1059,20 +1082,21 @@ static const struct info_field error_fields[] = {LINES(print_error_counts)};
 /* --- sections -------------------------------------------------------------------------------- */
 
 const struct info_section info_sections[] = {
-    {"Server", FIELDS(server_fields), true},
-    {"Clients", FIELDS(client_fields), true},
-    {"Memory", FIELDS(memory_fields), true},
-    {"Persistence", FIELDS(persistence_fields), true},
-    {"Stats", FIELDS(stats_fields), true},
-    {"Replication", FIELDS(replication_fields), true},
-    {"CPU", FIELDS(cpu_fields), true},
-    {"Modules", {NULL, 0}, true},
-    {"Commandstats", FIELDS(command_fields), false},
-    {"Errorstats", FIELDS(error_fields), true},
-    {"Latencystats", FIELDS(latency_fields), false},
-    {"Cluster", FIELDS(cluster_fields), true},
-    {"Keyspace", FIELDS(keyspace_fields), true},
-    {"Raft", FIELDS(raft_fields), false},
+    {"Server", FIELDS(server_fields), .is_default = true},
+    {"Clients", FIELDS(client_fields), .is_default = true},
+    {"Memory", FIELDS(memory_fields), .is_default = true},
+    {"Persistence", FIELDS(persistence_fields), .is_default = true},
+    {"Threads", FIELDS(thread_fields), .is_default = true, .needs_io_threads = true},
+    {"Stats", FIELDS(stats_fields), .is_default = true},
+    {"Replication", FIELDS(replication_fields), .is_default = true},
+    {"CPU", FIELDS(cpu_fields), .is_default = true},
+    {"Modules", {NULL, 0}, .is_default = true},
+    {"Commandstats", FIELDS(command_fields), .is_default = false},
+    {"Errorstats", FIELDS(error_fields), .is_default = true},
+    {"Latencystats", FIELDS(latency_fields), .is_default = false},
+    {"Cluster", FIELDS(cluster_fields), .is_default = true},
+    {"Keyspace", FIELDS(keyspace_fields), .is_default = true},
+    {"Raft", FIELDS(raft_fields), .is_default = false},
 };
 
 const size_t info_section_count = COUNT_OF(info_sections);

@@ -50,6 +50,7 @@ struct info_section {
     const char *name;
     struct info_fields fields;
     bool is_default;
+    bool needs_io_threads; /* left out without them */
 };
 
 /* In INFO's order. */

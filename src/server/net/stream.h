@@ -38,6 +38,13 @@ static inline bool stream_is_unsent(const struct stream *stream) {
     return UNLIKELY(stream->tls != NULL) && tls_is_unsent(stream->tls);
 }
 
+/* Sends the end of the stream. Only stream_close() may follow. */
+static inline void stream_shut_down(struct stream *stream) {
+    tls_destroy(stream->tls);
+    stream->tls = NULL;
+    (void)shutdown(stream->fd, SHUT_WR);
+}
+
 static inline void stream_close(struct stream *stream) {
     tls_destroy(stream->tls);
     close(stream->fd);

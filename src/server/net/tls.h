@@ -6,7 +6,8 @@
  * bytes.
  *
  * A context may be replaced while connections live that were made with it. A connection belongs to
- * one thread at a time: the TLS worker's (tls_worker.h) during its handshake, then the loop's. */
+ * one thread at a time: the TLS worker (tls_worker.h) during its handshake, then the loop or an I/O
+ * thread. */
 #pragma once
 
 #include <sys/types.h>

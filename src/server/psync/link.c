@@ -529,7 +529,8 @@ bool link_tend(struct psync_link *link, uint64_t now_us) {
     }
     bool has_more = link->state == before && write_pieces(link, now_us);
     if (link->cursor != NULL) client->replica_lag_bytes = backlog_cursor_lag(link->cursor);
-    if (link->state == LINK_ENDING && link->queued.size == 0 && is_drained(client))
+    if (link->state == LINK_ENDING && link->queued.size == 0 && is_drained(client) &&
+        !client_is_sending(client))
         client_close_later(client);
     return has_more || link->state != before;
 }

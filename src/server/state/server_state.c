@@ -3,6 +3,7 @@
 
 #include "base/chunk.h"
 #include "src/lua/runner.h"
+#include "src/server/io_threads/io_threads.h"
 #include "src/server/os/memory_usage.h"
 #include "storages/effects/effects.h"
 
@@ -80,6 +81,7 @@ uint64_t server_counted_memory(const struct server *server) {
     uint64_t reserve = image_reserve(server);
     uint64_t uncounted = LOG_UNCOUNTED_BYTES + (images < reserve ? images : reserve);
     uncounted += server_backlog_memory(server); /* Each eviction would add to it. */
+    uncounted += io_threads_memory(server->io_threads);
     return used > uncounted ? used - uncounted : 0;
 }
 

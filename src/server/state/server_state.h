@@ -32,6 +32,7 @@ struct history;
 struct http;
 struct handover;
 struct initial_users;
+struct io_threads;
 struct log_arguments;
 struct login_log;
 struct membership;
@@ -85,6 +86,7 @@ struct server_statistics { /* reset by CONFIG RESETSTAT */
     uint64_t query_limit_closes, output_limit_closes;
     uint64_t full_syncs, partial_syncs, failed_partial_syncs, replica_output_bytes;
     uint64_t refusals[REFUSAL_REASONS];
+    uint64_t thread_reads[IO_THREADS_MAX], thread_writes[IO_THREADS_MAX]; /* by I/O thread */
 };
 
 enum stop_phase { STOP_NONE, STOP_HANDING_OVER, STOP_DRAINING, STOP_CLOSING };
@@ -165,6 +167,7 @@ struct server {
 
     struct client *clients;          /* by age */
     struct client_list *client_list; /* client.c */
+    struct io_threads *io_threads;   /* NULL: the event loop reads and writes their sockets */
     uint64_t client_count, unauthenticated_count, monitor_count;
     uint64_t sentinel_client_count; /* with their TLS handshakes; they count towards maxclients */
     enum client_release client_release;

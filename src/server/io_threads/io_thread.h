@@ -1,0 +1,71 @@
+/* io_thread.h: what the event loop (io_threads.c) and one I/O thread (io_thread.c) share.
+ *
+ * Ownership: the loop allocates a connection, and frees it when the thread reports that it is
+ * closed. That report is the last message about it in either direction. */
+#pragma once
+
+#include <ev.h>
+#include <pthread.h>
+
+#include "src/server/io_threads/flow.h"
+#include "src/server/io_threads/io_event.h"
+#include "src/server/io_threads/message_queue.h"
+#include "src/server/net/stream.h"
+
+/* To the thread. A message's subject is the connection. */
+enum io_request {
+    IO_REQUEST_CREDIT, /* payload: the new limit, a u64 */
+    IO_REQUEST_OUTPUT, /* payload: the bytes */
+    IO_REQUEST_AWAIT,  /* payload: the value of `sent` to report, a u64 */
+    IO_REQUEST_SHUT_DOWN,
+    IO_REQUEST_CLOSE,
+    IO_REQUEST_STOP, /* has no subject */
+};
+
+/* To the loop: enum io_event_kind, and this. */
+enum { IO_EVENT_CLOSED = IO_EVENT_SENT + 1 };
+
+/* The thread's part of a connection. */
+struct io_socket {
+    struct stream stream;
+    struct credit credit;
+    struct buffer backlog; /* output that the socket has not taken, from backlog_sent on */
+    size_t backlog_sent;
+    uint64_t written;       /* to the stream */
+    uint64_t awaited;       /* if is_awaited */
+    _Atomic uint64_t sent;  /* to the socket; the only field here that the loop reads */
+    uint32_t polled_events; /* 0: not in the epoll set */
+    bool is_awaited, input_ended, shuts_down, has_failed;
+};
+
+struct io_connection {
+    struct io_thread *thread;
+    void *owner; /* NULL: closed by the loop */
+    struct credit credit;
+    struct send_window output;
+    char padding[CACHE_LINE_BYTES];
+    struct io_socket socket;
+};
+
+struct io_thread {
+    struct message_queue requests, events;
+    _Atomic bool is_waiting; /* in epoll_wait(), or about to be */
+    char padding_1[CACHE_LINE_BYTES];
+
+    pthread_t handle;
+    int epoll_fd, wake_fd;
+    struct ev_loop *loop;
+    struct ev_async *loop_waker;
+    char padding_2[CACHE_LINE_BYTES];
+
+    uint32_t number, connection_count; /* the loop's */
+};
+
+/* Returns NULL if the system refuses a thread or a descriptor. */
+struct io_thread *io_thread_create(struct ev_loop *loop, struct ev_async *loop_waker,
+                                   uint32_t number);
+/* Publishes the requests, and wakes the thread if it waits. */
+void io_thread_publish(struct io_thread *thread);
+/* Returns when the thread has carried out all requests and has exited. */
+void io_thread_stop(struct io_thread *thread);
+void io_thread_destroy(struct io_thread *thread); /* after io_thread_stop() */

@@ -189,6 +189,8 @@ uint64_t journal_log_bytes(const struct journal *journal);
 /* Bytes queued or in flight. The core sees to it that they do not become too many: what it commits
  * waits for them then. */
 uint64_t journal_queued_bytes(const struct journal *journal);
+/* The number of completed APPEND requests. */
+uint64_t journal_appends_done(const struct journal *journal);
 /* True while the disk has no room for the next segment and only the two in reserve are left: refuse
  * client batches, keep proposing the node's own entries (SAFETY 15). */
 bool journal_is_full(const struct journal *journal);

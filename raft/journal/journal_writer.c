@@ -417,6 +417,10 @@ uint64_t journal_finished(const struct journal *journal) {
     return journal->finished;
 }
 
+uint64_t journal_appends_done(const struct journal *journal) {
+    return journal->figures.appends;
+}
+
 void journal_commit(struct journal *journal, uint64_t commit_index) {
     if (commit_index <= journal->commit_index) return;
     CHECK(commit_index <= journal_last_index(journal));

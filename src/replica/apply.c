@@ -489,6 +489,7 @@ static void note_answered(struct replica *replica, const struct batch *batch) {
 static void window_pop(struct replica *replica) {
     struct batch *batch = replica->window_first;
     note_answered(replica, batch);
+    pacing_note_commit(&replica->pacing, replica->now.now_us - batch->sealed_us);
     duration_buckets_add(&replica->write_durations, replica->now.now_us - batch->opened_us,
                          batch_commands(batch));
     replica->window_first = batch->next;

@@ -194,6 +194,7 @@ void replica_disk_completed(struct replica *replica, const struct disk_completio
         return;
     }
     uint64_t finished = journal_finished(replica->journal);
+    uint64_t appends = journal_appends_done(replica->journal);
     journal_completed(replica->journal, completion);
     if (replica->state == REPLICA_RECOVERING) {
         replica_continue_recovery(replica);
@@ -203,6 +204,9 @@ void replica_disk_completed(struct replica *replica, const struct disk_completio
         replica_fail(replica, "%s", journal_problem(replica->journal));
         return;
     }
+    if (journal_appends_done(replica->journal) > appends)
+        pacing_note_write_ended(&replica->pacing, journal_queued_bytes(replica->journal) > 0,
+                                replica->now.now_us);
     bool has_written = journal_finished(replica->journal) > finished;
     if (has_written && journal_persisted(replica->journal) == replica->persisted_told) {
         struct raft_event event = {.type = RAFT_EVENT_WRITTEN};
@@ -215,5 +219,9 @@ const struct disk_request *replica_next_disk(struct replica *replica) {
     if (replica->state == REPLICA_FOUNDING) return NULL;
     const struct disk_request *own = replica_snapshots_request(replica);
     if (own != NULL) return own;
-    return replica_snapshots_load(replica) ? NULL : journal_next_request(replica->journal);
+    if (replica_snapshots_load(replica)) return NULL;
+    const struct disk_request *request = journal_next_request(replica->journal);
+    if (request != NULL && request->call == DISK_APPEND)
+        pacing_note_write_began(&replica->pacing, replica->now.now_us);
+    return request;
 }

@@ -77,6 +77,7 @@ replica_sources = files(
   'state/log_clock.c',
   'state/origins.c',
   'state/own_requests.c',
+  'state/pacing.c',
   'state/packets.c',
   'state/replica_state.c',
   'state/skips.c',

@@ -16,7 +16,6 @@ enum {
     ORIGIN_RETRY_US = 200 * 1000,
     EXPECT_RETRY_US = 200 * 1000, /* for one gap the window is not sent more often */
     SEAL_LARGE_BYTES = 64 * 1024, /* a batch of this size goes at once */
-    SEAL_SMALL_WINDOW = 1,        /* smaller ones only while fewer than these are on their way */
     /* With what one client may hold beside it, an entry still fits a frame between peers. */
     OPEN_BATCH_FULL_BYTES = 256 << 20,
     SEAL_GATHER_US = 200, /* and so long after their first command at the latest */
@@ -76,21 +75,28 @@ const char *replica_write_refusal(const struct replica *replica) {
     return refuses ? replica_no_room_text(replica) : NULL;
 }
 
-/* Large groups win (gather.h). So a small batch waits until the batch before it is applied, then
- * until those who are expected have come; or, if nobody knows, until the sockets have nothing more
- * to give (one more turn, which does not block). */
-static bool open_batch_may_go(const struct replica *replica) {
-    if (replica->open == NULL || replica->open->count == 0 || !replica_can_seal(replica)) {
-        return false;
-    }
-    if (UNLIKELY(replica->deferral.is_holding)) return deferral_may_retry(replica);
-    return replica->window_count < SEAL_SMALL_WINDOW ||
-           replica->open->body_size >= SEAL_LARGE_BYTES;
+/* The time from which the batches in flight and the disk's throttle let the open batch go;
+ * UINT64_MAX: not before another event. */
+static uint64_t open_batch_free_us(const struct replica *replica) {
+    if (replica->open == NULL || replica->open->count == 0 || !replica_can_seal(replica))
+        return UINT64_MAX;
+    uint64_t throttled_us = disk_space_seal_us(replica);
+    if (UNLIKELY(replica->deferral.is_holding))
+        return deferral_may_retry(replica) ? throttled_us : UINT64_MAX;
+    if (replica->window_count == 0 || replica->open->body_size >= SEAL_LARGE_BYTES)
+        return throttled_us;
+    struct pacing_window window = {.count = replica->window_count,
+                                   .oldest_sealed_us = replica->window_first->sealed_us,
+                                   .newest_sealed_us = replica->window_last->sealed_us};
+    uint64_t paced_us = pacing_next_us(&replica->pacing, window, replica->now.now_us);
+    return paced_us > throttled_us ? paced_us : throttled_us;
 }
 
+/* Large groups win (gather.h). So a small batch waits until the batch before it is applied or has
+ * left the disk (pacing.h), then until those who are expected have come; or, if nobody knows, until
+ * the sockets have nothing more to give (one more turn, which does not block). */
 bool replica_wants_to_seal(const struct replica *replica) {
-    if (!open_batch_may_go(replica) || replica->now.now_us < disk_space_seal_us(replica))
-        return false;
+    if (replica->now.now_us < open_batch_free_us(replica)) return false;
     const struct batch *open = replica->open;
     if (open->body_size >= SEAL_LARGE_BYTES) return true;
     switch (gather_judge(&replica->gather, batch_commands(open), replica->now.now_us)) {
@@ -105,13 +111,16 @@ bool replica_wants_to_seal(const struct replica *replica) {
 }
 
 uint64_t replica_seal_deadline_us(const struct replica *replica) {
-    if (!open_batch_may_go(replica)) return UINT64_MAX;
-    uint64_t throttled_us = disk_space_seal_us(replica);
-    if (replica->now.now_us < throttled_us) return throttled_us;
+    uint64_t free_us = open_batch_free_us(replica);
+    if (replica->now.now_us < free_us) return free_us;
     bool waits = gather_judge(&replica->gather, batch_commands(replica->open),
                               replica->now.now_us) == GATHER_WAITS &&
                  replica->open->body_size < SEAL_LARGE_BYTES;
     return waits ? replica->gather.until_us : 0;
+}
+
+bool replica_has_batch_in_flight(const struct replica *replica) {
+    return replica->window_count > 0;
 }
 
 bool replica_is_full(const struct replica *replica) {

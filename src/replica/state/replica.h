@@ -274,6 +274,8 @@ uint32_t replica_older_members(const struct replica *replica, uint32_t protocol)
 void replica_disk_completed(struct replica *replica, const struct disk_completion *completion,
                             struct replica_moment moment);
 void replica_tick(struct replica *replica, struct replica_moment moment);
+/* Whether this node has sealed a batch that it has not applied yet. */
+bool replica_has_batch_in_flight(const struct replica *replica);
 /* Ends the turn: seals the batch, applies what is left, sends and persists. */
 void replica_turn_end(struct replica *replica, struct replica_moment moment);
 /* When replica_tick() is due at the latest. */

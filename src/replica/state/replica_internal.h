@@ -14,6 +14,7 @@
 #include "src/replica/state/log_clock.h"
 #include "src/replica/state/name_case.h"
 #include "src/replica/state/origins.h"
+#include "src/replica/state/pacing.h"
 #include "src/replica/state/replica.h"
 #include "src/replica/state/snapshot.h"
 #include "src/replica/state/snapshot_load.h"
@@ -490,6 +491,7 @@ struct replica {
     size_t window_bytes;
     uint64_t expected_number, expected_us; /* the leader's newest wish, and when it came */
     struct gather gather;
+    struct pacing pacing;
     struct deferral deferral;
     uint64_t waiting_bytes; /* of all sessions' waiting reads and replies */
 

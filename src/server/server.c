@@ -51,6 +51,10 @@
  * their say first. */
 enum { ROUNDS_MAX = 4 };
 
+/* After a commit the disk is idle until the answered clients send again. So their replies go out in
+ * slices, with a poll after each, until the next batch is sealed or the slices are used up. */
+enum { SLICE_SESSIONS = 16, SLICES_MAX = 4 };
+
 /* With a maxmemory, the allocator is asked this often at most. */
 static const uint64_t memory_look_us = 1000;
 
@@ -63,6 +67,7 @@ struct event_loop {
     uint64_t timer_deadline_us; /* what replica_timer is set to */
     struct ev_idle no_wait;     /* active: the replica has work at once, so poll must not block */
     bool owes_tick;             /* the last one came too late in its turn to be believed */
+    uint32_t slices_left;       /* of the replies to the last commit */
 
     uint64_t heartbeat_ms, election_ms; /* in force, as told last; 0: not yet */
     uint64_t level_tried_us; /* when the level was last to be written into the identity */
@@ -109,17 +114,26 @@ static void end_own_session(struct server *server, struct session *session) {
     replica_client_close(server->replica, session);
 }
 
-static bool flush_sessions(struct server *server, struct replica_moment moment) {
+enum flush_result { FLUSHED_NOTHING, FLUSHED_SLICE, FLUSHED_EVERYTHING };
+
+static enum flush_result flush_sessions(struct server *server, struct replica_moment moment) {
+    struct event_loop *state = server->event_loop;
+    bool is_committing = replica_has_batch_in_flight(server->replica);
+    bool is_sliced = !is_committing && state->slices_left > 0 && server->stop_phase == STOP_NONE;
     struct session *session;
-    bool any = false;
+    uint32_t count = 0;
     while ((session = replica_next_dirty(server->replica)) != NULL) {
         if (session->owner == NULL)
             end_own_session(server, session);
         else
             client_flush(session->owner, moment);
-        any = true;
+        if (++count == SLICE_SESSIONS && is_sliced) {
+            state->slices_left--;
+            return FLUSHED_SLICE;
+        }
     }
-    return any;
+    state->slices_left = is_committing ? SLICES_MAX : 0;
+    return count > 0 ? FLUSHED_EVERYTHING : FLUSHED_NOTHING;
 }
 
 /* Work that is due now takes no timer: libev sleeps a millisecond even for one of 0. An idle
@@ -291,11 +305,12 @@ static void hold_if_behind(struct server *server) {
 static void end_turn(struct server *server) {
     source_tend(server);
     hand_out(server);
-    for (int round = 0; round < ROUNDS_MAX; round++) {
+    enum flush_result flushed = FLUSHED_EVERYTHING;
+    for (int round = 0; round < ROUNDS_MAX && flushed == FLUSHED_EVERYTHING; round++) {
         struct replica_moment moment = server_moment(server);
         replica_turn_end(server->replica, moment);
         hand_out(server);
-        if (!flush_sessions(server, moment)) break;
+        flushed = flush_sessions(server, moment);
     }
     if (note_level(server)) saver_tend(server->saver);
     verifier_tend(server->verifier);
@@ -309,7 +324,8 @@ static void end_turn(struct server *server) {
     bool stop_goes_on = server_tend_stop(server);
     sentinel_tend(server);
     set_replica_timer(server);
-    if (stop_goes_on || psync_goes_on) ev_idle_start(server->loop, &server->event_loop->no_wait);
+    if (stop_goes_on || psync_goes_on || flushed == FLUSHED_SLICE)
+        ev_idle_start(server->loop, &server->event_loop->no_wait);
     bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */
     if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))
         ev_break(server->loop, EVBREAK_ALL);

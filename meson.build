@@ -39,6 +39,9 @@ if get_option('tiny_limits')
   # A test profile: chunks, segments and tails so small that every bound is met in a unit test.
   add_project_arguments('-DHAMOK_TINY_LIMITS=1', language: 'c')
 endif
+# For the libraries that scripts/coverage measures. All other code stays optimized, so the tests run faster.
+gcov_arguments = get_option('gcov') ? ['--coverage'] : []
+gcov_options = get_option('gcov') ? ['optimization=0', 'debug=false'] : []
 
 root = include_directories('.')
 xxhash = dependency('libxxhash')

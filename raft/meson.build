@@ -26,5 +26,7 @@ raft_sources = files(
   'types/entry.c',
   'types/members.c',
 )
-raft_lib = static_library('raft', raft_sources, include_directories: root)
-raft = declare_dependency(link_with: raft_lib, include_directories: root, dependencies: base)
+raft_lib = static_library('raft', raft_sources, include_directories: root,
+  c_args: gcov_arguments, override_options: gcov_options)
+raft = declare_dependency(link_with: raft_lib, include_directories: root, dependencies: base,
+  link_args: gcov_arguments)

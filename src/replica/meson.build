@@ -88,5 +88,6 @@ replica_sources = files(
   'state/watches.c',
   'timers.c',
 )
-replica_lib = static_library('replica', replica_sources, include_directories: root)
+replica_lib = static_library('replica', replica_sources, include_directories: root,
+  c_args: gcov_arguments, override_options: gcov_options)
 replica = declare_dependency(link_with: replica_lib, include_directories: root, dependencies: [raft, engine])

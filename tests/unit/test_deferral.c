@@ -119,3 +119,34 @@ Test(deferral, waits_for_eviction_and_lets_it_pass) {
     box_client_close(&box, evictor);
     end(client);
 }
+
+Test(deferral, retries_when_the_limit_is_removed) {
+    struct box_client *client = begin();
+    box_client_send(&box, client, GROW("a") GROW("b") GROW("c"));
+    cr_expect(box_client_expect(&box, client, GROWN));
+    replica_report_memory(box.replicas[client->node], NULL);
+    cr_expect(box_client_expect(&box, client, GROWN GROWN));
+    end(client);
+}
+
+Test(deferral, accepts_any_reported_amount) {
+    struct box_client *client = begin();
+    report(client->node, INT64_MAX, false);
+    box_client_send(&box, client, GROW("a") GROW("b"));
+    cr_expect(box_client_expect(&box, client, GROWN GROWN));
+    report(client->node, INT64_MIN, false);
+    box_client_send(&box, client, GROW("c"));
+    replica_box_run(&box, 100 * MS);
+    report(client->node, INT64_MIN, false);
+    cr_expect(box_client_expect(&box, client, FULL));
+    end(client);
+}
+
+Test(deferral, refuses_a_transaction_that_would_exceed_the_overshoot) {
+    struct box_client *client = begin();
+    box_client_send(&box, client, "MULTI\r\nGET a\r\nSETRANGE a 9999999 x\r\nEXEC\r\nEXISTS a\r\n");
+    cr_expect(box_client_expect(&box, client,
+                                "+OK\r\n+QUEUED\r\n+QUEUED\r\n-EXECABORT Transaction "
+                                "discarded because of: " REPLY_TOO_LARGE "\r\n:0\r\n"));
+    end(client);
+}

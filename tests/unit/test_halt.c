@@ -4,6 +4,9 @@
 #include "src/replica/halt/halt_internal.h"
 #include "tests/unit/replica_box.h"
 
+#define TIMES_4(text) text text text text
+#define FILLER TIMES_4(TIMES_4(TIMES_4("0123456789abcdef")))
+
 enum { SECOND_US = 1000 * 1000 };
 
 static struct replica_box box;
@@ -14,11 +17,15 @@ static void lend_marker(struct replica_config *config) {
     config->apply_marker = &markers[config->raft.id];
 }
 
-static void begin_with(uint32_t count) {
+static void init_with(uint32_t count) {
     for (uint32_t node = 1; node <= BOX_NODES_MAX; node++)
         apply_marker_reset(&markers[node], true);
     replica_box_init(&box, count);
     box.configure = lend_marker;
+}
+
+static void begin_with(uint32_t count) {
+    init_with(count);
     replica_box_start(&box);
 }
 
@@ -339,4 +346,84 @@ Test(halt, foreign_packets_are_refused, .fini = end) {
         cr_expect_eq(replica_receive_halt(box.replicas[1], 2, body), cases[i].halt);
         cr_expect_eq(replica_receive_skips(box.replicas[1], body), cases[i].skips);
     }
+}
+
+/* Also shows that old decisions are dropped once the log is compacted behind them. */
+Test(halt, too_many_skips_in_a_row_need_an_operator, .fini = end) {
+    enum { ROUNDS = 20, DECISIONS_KEPT = 16 };
+    init_with(1);
+    box.segment_size = 4096;
+    replica_box_start(&box);
+    for (int round = 0; round < ROUNDS; round++) {
+        commit_unapplied("SET poisoned 1\r\n");
+        poison.record = 0;
+        crash(1, HALT_AFTER_CRASHES);
+        replica_box_boot(&box, 1);
+        replica_box_run(&box, SECOND_US);
+        if (round >= HALT_AUTOMATIC_SKIPS_MAX) {
+            expect_halt(1, HALT_PROMISED, HALT_TOO_MANY_SKIPS, 0);
+            cr_expect_eq(decide(1, REPLICA_SKIP), RAFT_REFUSED_NONE);
+        }
+        expect_reply(1, "EXISTS poisoned\r\n", ":0\r\n");
+    }
+    cr_expect_eq(replica_skips(box.replicas[1])->count, ROUNDS);
+    for (int i = 0; i < 50; i++)
+        expect_reply(1, "SETRANGE filler 0 " FILLER "\r\n", ":1024\r\n");
+    cr_assert(replica_box_snapshot(&box, 1));
+    replica_box_run(&box, SECOND_US);
+    commit_unapplied("SET before 1\r\nSET poisoned 1\r\nSET after 1\r\n");
+    crash(1, HALT_AFTER_CRASHES);
+    replica_box_start(&box);
+    expect_skipped(1);
+    cr_expect_eq(replica_skips(box.replicas[1])->count, DECISIONS_KEPT);
+}
+
+Test(halt, an_older_leader_is_not_asked_for_a_decision, .fini = end) {
+    begin_with(3);
+    uint32_t leader = replica_box_leader(&box), follower = leader % 3 + 1;
+    replica_peer_speaks(box.replicas[follower], leader, LEVEL_OF_SKIPS - 1);
+    cr_expect_eq(decide(follower, REPLICA_SKIP), RAFT_REFUSED_OLDER_NODE);
+}
+
+Test(halt, a_node_with_an_older_protocol_skips_only_if_it_is_alone) {
+    for (uint32_t count = 1; count <= 3; count += 2) {
+        init_with(count);
+        box.protocol = LEVEL_OF_SKIPS - 1;
+        replica_box_start(&box);
+        commit_unapplied("SET before 1\r\nSET poisoned 1\r\nSET after 1\r\n");
+        for (uint32_t node = 1; node <= count; node++)
+            crash(node, HALT_AFTER_CRASHES);
+        replica_box_boot_all(&box);
+        replica_box_run(&box, 3 * SECOND_US);
+        for (uint32_t node = 1; node <= count; node++) {
+            if (count == 1)
+                expect_skipped(node);
+            else
+                cr_expect_eq(decide(node, REPLICA_SKIP_FORCE), RAFT_REFUSED_OLDER_NODE);
+        }
+        end();
+    }
+}
+
+/* Another leader may have replaced the entry at that index. */
+Test(halt, crashes_in_another_entry_at_the_same_index_do_not_count, .fini = end) {
+    begin_with(1);
+    commit_unapplied("SET before 1\r\nSET poisoned 1\r\n");
+    crash(1, 1);
+    poison.hash++;
+    crash(1, HALT_AFTER_CRASHES);
+    replica_box_start(&box);
+    expect_reply(1, "GET poisoned\r\n", "$1\r\n1\r\n");
+}
+
+Test(halt, a_decision_is_about_one_entry_and_ends_only_earlier_promises) {
+    struct skips skips = {0};
+    struct skip promise = {.position = {5, 1, 0}, .kind = SKIP_PROMISE, .decided_index = 9};
+    struct skip decision = {.position = {5, 1, 0}, .kind = SKIP_FORCED, .decided_index = 9};
+    cr_assert(skips_add(&skips, &promise));
+    cr_assert(skips_add(&skips, &decision));
+    cr_expect_not_null(skips_find_promise(&skips, 5));
+    cr_expect_not_null(skips_find(&skips, decision.position));
+    cr_expect_null(skips_find(&skips, (struct apply_position){5, 2, 0}));
+    skips_clear(&skips);
 }

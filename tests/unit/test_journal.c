@@ -1117,6 +1117,95 @@ Test(journal, refuses_what_it_must_not_use) {
     }
 }
 
+/* A record with a valid checksum that contradicts the log before it. The numbers are added to the
+ * values that would be right. */
+struct forgery {
+    enum record_type type;
+    const char *says;
+    int64_t index, term, hash, durable, commit;
+};
+
+/* A mark is modelled on `mark`. A cut keeps entry 4. All other types have entry 6. */
+static struct bytes forge_payload(struct node *node, const struct forgery *forgery,
+                                  struct record_mark mark, char payload[static 256]) {
+    if (forgery->type == RECORD_MARK) {
+        mark.durable_number += forgery->durable;
+        mark.commit_index += forgery->commit;
+        mark.last_index += forgery->index;
+        mark.last_term += forgery->term;
+        mark.last_hash += forgery->hash;
+        record_mark_write(payload, &mark);
+        return bytes_of(payload, RECORD_MARK_SIZE);
+    }
+    if (forgery->type == RECORD_CUT) {
+        record_cut_write(payload, &(struct record_cut){4 + forgery->index, 1 + forgery->term,
+                                                       hash_before(node, 5) + forgery->hash});
+        return bytes_of(payload, RECORD_CUT_SIZE);
+    }
+    struct entry entry = entry_make(&(struct expected){.term = 1 + forgery->term},
+                                    6 + forgery->index, hash_before(node, 6) + forgery->hash);
+    memcpy(payload, entry.image, ENTRY_HEADER_SIZE);
+    chunk_release(entry.chunk);
+    return bytes_of(payload, ENTRY_HEADER_SIZE + (forgery->type == RECORD_FIRST));
+}
+
+static void append_forgery(struct node *node, const struct forgery *forgery) {
+    struct bytes file = file_of(node, FIRST_LOG);
+    struct segment_header header;
+    CHECK(segment_header_read(file, &(struct segment_owner){.cluster = "cluster", .node = "node"},
+                              &header) == ERROR_NONE);
+    struct record_place place = {header.salt, SEGMENT_HEADER_SIZE};
+    struct record record;
+    struct record_mark mark = {0};
+    uint64_t number = 1;
+    while (record_read(bytes_slice(file, place.offset, SIZE_MAX), place, number, &record) ==
+           RECORD_OK) {
+        if (record.type == RECORD_MARK) record_mark_read(record.payload.data, &mark);
+        place.offset += record.size;
+        number++;
+    }
+    char bytes[RECORD_HEADER_SIZE + 256] = {0};
+    struct bytes payload = forge_payload(node, forgery, mark, bytes + RECORD_HEADER_SIZE);
+    record_header_write(bytes, place, forgery->type, number, payload);
+    simulated_disk_put(node->disk, FIRST_LOG, place.offset,
+                       bytes_of(bytes, RECORD_HEADER_SIZE + payload.size));
+}
+
+Test(journal, refuses_a_record_that_contradicts_the_log) {
+    static const struct forgery cases[] = {
+        {RECORD_MARK, "the durable mark is inconsistent", .durable = 100},
+        {RECORD_MARK, "the durable mark is inconsistent", .durable = -1},
+        {RECORD_MARK, "does not match the preceding log", .index = 1},
+        {RECORD_MARK, "does not match the preceding log", .term = 1},
+        {RECORD_MARK, "does not match the preceding log", .hash = 1},
+        {RECORD_MARK, "the commit index decreases", .commit = -1},
+        {RECORD_CUT, "beyond the end of the log", .index = 1},
+        {RECORD_CUT, "removes committed entries", .index = -2},
+        {RECORD_CUT, "an entry that is not in the log", .term = 1},
+        {RECORD_CUT, "an entry that is not in the log", .hash = 1},
+        {RECORD_ENTRY, "the index is out of order", .index = 1},
+        {RECORD_ENTRY, "the term decreases", .term = -1},
+        {RECORD_ENTRY, "breaks the hash chain", .hash = 1},
+        {RECORD_MIDDLE, "the first fragment of an entry is missing"},
+        {RECORD_FIRST, "the fragments of an entry exceed its size"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct node *node = node_create(10);
+        node->uses_cells = false; /* The records are the same in both formats. */
+        node->config.segment_size_min = node->config.segment_size_max = 65536;
+        cr_assert_eq(node_recover(node), JOURNAL_READY);
+        node_append(node, 5, 100);
+        journal_commit(node->journal, 3);
+        node_rest(node);
+        node_drop(node);
+        append_forgery(node, &cases[i]);
+        cr_assert_eq(node_recover(node), JOURNAL_DAMAGED, "row %zu", i);
+        const char *problem = journal_problem(node->journal);
+        cr_expect_neq(strstr(problem, cases[i].says), NULL, "row %zu: %s", i, problem);
+        node_destroy(node);
+    }
+}
+
 /* --- tests: the vote ------------------------------------------------------------------------ */
 
 static void put_old_vote(struct node *node, const char *name) {
@@ -1900,6 +1989,17 @@ Test(journal, refuses_to_found_on_a_full_disk) {
     simulated_disk_configure(node->disk, &(struct simulated_disk_config){0});
     node_drop(node);
     cr_expect_eq(node_recover(node), JOURNAL_READY);
+    node_destroy(node);
+}
+
+/* A file system that copies on write may lack space for a file that already has its size. */
+Test(journal, is_full_while_an_append_waits_for_space) {
+    struct node *node = node_with_marked_log(16);
+    for (int waits = 1; waits >= 0; waits--) {
+        journal_note_room(node->journal, waits);
+        cr_expect_eq(journal_is_full(node->journal), waits);
+        cr_expect_eq(journal_is_exhausted(node->journal), waits);
+    }
     node_destroy(node);
 }
 

@@ -239,3 +239,62 @@ Test(pause, waiting_reads_do_not_keep_unpause_out, .init = begin, .fini = end) {
     exchange(2, "", "+OK\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n1\r\n");
     box_client_close(&box, other);
 }
+
+/* Sends the requests of client 2 when the pause is sealed on its node, and not yet applied. */
+static void send_behind_pause(const char *requests) {
+    struct box_client *other = replica_box_client(&box, 2);
+    box_client_send(&box, other, "CLIENT PAUSE 100000 WRITE\r\n");
+    while (box.replicas[2]->window_count == 0)
+        replica_box_run(&box, 1);
+    box_client_send(&box, clients[2], requests);
+    cr_expect(box_client_expect(&box, other, "+OK\r\n"));
+    box_client_close(&box, other);
+    expect_silence(2, 100 * 1000);
+    cr_assert_not_null(box.replicas[2]->postponed);
+}
+
+Test(pause, postponed_writes_keep_their_order, .init = begin, .fini = end) {
+    replica_report_memory(box.replicas[2], &(struct replica_memory){1 << 20, 1 << 20});
+    send_behind_pause("FLUSHDB\r\nGET a\r\nINCR a\r\nINCR a\r\n");
+    box_client_send(&box, clients[2], "GET a\r\n");
+    expect_silence(2, 100 * 1000);
+    exchange(1, "CLIENT UNPAUSE\r\n", "+OK\r\n");
+    exchange(2, "", "+OK\r\n$-1\r\n:1\r\n:2\r\n$1\r\n2\r\n");
+}
+
+Test(pause, a_partitioned_node_gives_up_postponed_writes, .init = begin, .fini = end) {
+    struct box_client *stopped = replica_box_client(&box, 2);
+    send_behind_pause("SET a 1\r\n");
+    box_client_send(&box, stopped, "MULTI\r\nGET a\r\nEXEC\r\nSET b 1\r\n");
+    replica_box_run(&box, 100 * 1000);
+    stopped->replies.size = 0;
+    cr_expect(replica_client_may_read(box.replicas[2], stopped->session));
+    box.cut[2] = true;
+    replica_box_run(&box, 15 * 1000 * 1000);
+#define NO_LEADER "-CLUSTERDOWN no leader is known to this node: not executed\r\n"
+    exchange(2, "", NO_LEADER);
+    cr_expect(box_client_expect(&box, stopped, NO_LEADER));
+    box_client_close(&box, stopped);
+    box.cut[2] = false;
+    cr_assert(replica_box_settle(&box));
+    exchange(1, "CLIENT UNPAUSE\r\nEXISTS a b\r\n", "+OK\r\n:0\r\n");
+}
+
+Test(pause, a_transaction_queued_before_it_waits, .init = begin, .fini = end) {
+    exchange(2, "MULTI\r\nGET a\r\nINCR a\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
+    exchange(1, "CLIENT PAUSE 500 WRITE\r\n", "+OK\r\n");
+    replica_box_run(&box, 5 * 1000);
+    box_client_send(&box, clients[2], "EXEC\r\n");
+    expect_silence(2, 300 * 1000);
+    exchange(2, "", "*2\r\n$-1\r\n:1\r\n");
+}
+
+Test(pause, a_restart_drops_postponed_writes, .init = begin, .fini = end) {
+    send_behind_pause("INCR a\r\nMULTI\r\nINCR a\r\nEXEC\r\n");
+    replica_box_kill(&box, 2);
+    box_client_close(&box, clients[2]);
+    replica_box_boot(&box, 2);
+    cr_assert(replica_box_settle(&box));
+    clients[2] = replica_box_client(&box, 2);
+    exchange(2, "CLIENT UNPAUSE\r\nEXISTS a\r\n", "+OK\r\n:0\r\n");
+}

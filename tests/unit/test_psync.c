@@ -8,6 +8,9 @@
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/storages_fixture.h"
 
+#define TIMES_8(text) text text text text text text text text
+#define LONG_WORD TIMES_8(TIMES_8("word-"))
+
 enum {
     WORDS_MAX = 12,
     FIELD_EXPIRY = 1 << EFFECTS_NEED_FIELD_EXPIRY,
@@ -59,6 +62,14 @@ Test(psync, an_invalid_replconf_changes_nothing) {
         "listening-port 1 rdb-only 2",
         "listening-port 1 rdb-filter-only keys",
         "listening-port 1 version nine",
+        "listening-port 1 version nine.0",
+        "listening-port 1 version 256.0",
+        "listening-port 1 version  capa eof",
+        "listening-port one",
+        "listening-port 1 ip-address a=b",
+        "listening-port 1 ip-address a\x7f",
+        "listening-port 1 ip-address " LONG_WORD,
+        "listening-port 1 version " LONG_WORD,
     };
     for (size_t i = 0; i < COUNT_OF(lines); i++) {
         struct replconf replconf = {0};
@@ -66,6 +77,21 @@ Test(psync, an_invalid_replconf_changes_nothing) {
         cr_expect_eq(parse(&replconf, lines[i], &offset), REPLCONF_INVALID, "%s", lines[i]);
         cr_expect_not(replconf.is_server, "%s", lines[i]);
     }
+}
+
+Test(psync, an_empty_value_is_allowed_for_host_and_filter) {
+    struct replconf replconf = {.host = "old"};
+    uint64_t offset;
+    cr_expect_eq(parse(&replconf, "ip-address  rdb-filter-only  capa eof", &offset),
+                 REPLCONF_STORED);
+    cr_expect_str_empty(replconf.host);
+    cr_expect_eq(replconf.filter, FILTER_EMPTY);
+}
+
+Test(psync, a_file_with_field_expiry_needs_a_replica_that_supports_it) {
+    cr_expect_null(resync_unsupported_file(RDB_VERSION, 0));
+    cr_expect_null(resync_unsupported_file(RDB_VERSION_FIELD_EXPIRY, FIELD_EXPIRY));
+    cr_expect_not_null(resync_unsupported_file(RDB_VERSION_FIELD_EXPIRY, VALKEY_LIBRARY));
 }
 
 Test(psync, an_ack_has_an_offset) {
@@ -100,6 +126,13 @@ Test(psync, a_replica_continues_only_at_a_position_that_it_can_follow_from) {
     cr_expect(continues(storages, state->id, before, FIELD_EXPIRY));
     cr_expect(continues(storages, state->id, state->offset, 0));
     fixture_destroy(fixture);
+}
+
+Test(psync, a_stream_that_is_off_is_neither_continued_nor_renewed) {
+    struct storages *storages = storages_create(1);
+    cr_expect_not(continues(storages, "0123456789012345678901234567890123456789", UINT64_MAX, 0));
+    cr_expect_not(resync_needs_renewal(storages_effects_state(storages), 1, 1, 0));
+    storages_destroy(storages);
 }
 
 Test(psync, the_stream_is_renewed_before_its_ttl_is_touched) {

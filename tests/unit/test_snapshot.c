@@ -579,6 +579,21 @@ Test(snapshot, in_the_place_of_a_damaged_one_the_whole_log_is_read) {
     }
 }
 
+Test(snapshot, one_that_shrinks_while_it_is_loaded_is_corrupt) {
+    struct replica_box box;
+    replica_box_begin(&box, 1);
+    cr_assert(replica_box_snapshot(&box, 1));
+    replica_box_kill(&box, 1);
+    replica_box_boot(&box, 1);
+    run_to_phase(&box, REPLICA_SNAPSHOT_LOADING);
+    cut_end(&box);
+    cr_assert(replica_box_settle(&box));
+    struct replica_repair repair;
+    replica_get_repair(box.replicas[1], &repair);
+    cr_expect(strstr(repair.damage, "shorter than its listed size") != NULL, "%s", repair.damage);
+    replica_box_clear(&box);
+}
+
 /* The next start would find it again, and miss with it what is not missing. */
 Test(snapshot, a_damaged_one_is_set_aside_as_soon_as_that_can_be_done) {
     struct simulated_disk_config fine = {.delay_min_us = 100, .delay_max_us = 400}, full = fine;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/source/source_replies.h"
 #include "src/replica/state/source_entry.h"
 #include "storages/effects/effects.h"
 #include "tests/unit/source_box.h"
@@ -127,6 +128,11 @@ Test(source, reports_a_failed_handshake_and_tries_again) {
         {BYTES(SOURCE_BOX_GREETING "-NOPERM \x1b[0m\r\n"), "refused PSYNC: NOPERM ?[0m"},
         {BYTES(SOURCE_BOX_GREETING "+CONTINUE\r\n"), "unexpected reply"},
         {BYTES(SOURCE_BOX_GREETING "+FULLRESYNC short 1\r\n"), "unexpected reply"},
+        {BYTES(SOURCE_BOX_GREETING "+OK\r\n"), "unexpected reply"},
+        {BYTES(SOURCE_BOX_GREETING "+FULLRESYNC " SOURCE_BOX_ID "\r\n"), "unexpected reply"},
+        {BYTES(SOURCE_BOX_GREETING "+FULLRESYNC " SOURCE_BOX_ID " x\r\n"), "unexpected reply"},
+        {BYTES("x\n"), "does not speak the Redis protocol"},
+        {BYTES(FULL_RESYNC "$18446744073709551615\r\n"), "did not send its RDB file"},
         {BYTES(FULL_RESYNC "-ERR BGSAVE failed\r\n"), "did not send its RDB file"},
         {BYTES(FULL_RESYNC "$EOF:short\r\n"), "did not send its RDB file"},
     };
@@ -283,6 +289,9 @@ Test(source, stops_at_what_it_cannot_apply) {
         {"EXEC", "cannot apply: EXEC"},
         {"EVAL return 0", "lua-replicate-commands"},
         {"SELECT 256", "database"},
+        {"SELECT x", "database"},
+        {"SELECT", "database"},
+        {"MULTI\r\nMULTI", "cannot apply: MULTI"},
         {"*1\r\n$99999999999", "malformed"},
         {"LPUSH k 1", "failed: lpush k: WRONGTYPE"},
     };
@@ -614,4 +623,254 @@ Test(source, takes_a_handover_back_only_if_redis_cannot_be_a_master) {
     RECEIVE(SOURCE_BOX_GREETING "-ERR PSYNC FAILOVER replid must match my replid.\r\n");
     expect_state(SOURCE_NONE, "replid");
     EXPECT("INCR own", ":2\r\n");
+}
+
+Test(source, no_one_stops_if_the_missing_writes_need_a_full_sync) {
+    static const struct {
+        struct bytes input;
+        enum source_phase phase;
+        const char *error;
+    } cases[] = {
+        {BYTES(SOURCE_BOX_GREETING "+FULLRESYNC " SOURCE_BOX_ID " 200\r\n"), SOURCE_STOPPED,
+         "backlog no longer has"},
+        /* A source that has lost writes, or all its data, has none that this cluster lacks. */
+        {BYTES(SOURCE_BOX_GREETING "+FULLRESYNC " SOURCE_BOX_ID " 50\r\n"), SOURCE_NONE, ""},
+        {BYTES(SOURCE_BOX_GREETING "+FULLRESYNC " OTHER_ID " 200\r\n"), SOURCE_NONE, ""},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        synchronize();
+        reconnect();
+        EXPECT("RAFT REPLICAOF NO ONE", "+OK\r\n");
+        source_box_receive(&box, SOURCE_REPLICATION, cases[i].input);
+        expect_state(cases[i].phase, cases[i].error);
+        EXPECT("GET k", "$1\r\nv\r\n");
+    }
+}
+
+Test(source, no_one_does_not_let_a_full_sync_begin) {
+    synchronize();
+    reconnect();
+    RECEIVE(FULL_RESYNC);
+    EXPECT("RAFT REPLICAOF NO ONE", "+OK\r\n");
+    RECEIVE("$18\r\n" SOURCE_BOX_EMPTY_RDB);
+    source_box_run(&box, 4 * second_us);
+    expect_state(SOURCE_NONE, "");
+    EXPECT("GET k", "$1\r\nv\r\n");
+}
+
+Test(source, no_one_does_not_wait_long_for_a_source_that_keeps_writing) {
+    synchronize();
+    answer_probe(SOURCE_BOX_ID, 100);
+    EXPECT("RAFT REPLICAOF NO ONE", "+OK\r\n");
+    answer_probe(OTHER_ID, 200);
+    for (int i = 0; i < 70; i++) {
+        if (i == 40) expect_state(SOURCE_ENDING, "");
+        RECEIVE("INCR a\r\n");
+        source_box_run(&box, 50000);
+    }
+    expect_state(SOURCE_NONE, "");
+}
+
+static const char *take_over(uint64_t next_offset, uint64_t *ticket, enum source_takeover result) {
+    const char *error = NULL;
+    struct source_failover failover = {BYTES(SOURCE_BOX_ID), next_offset};
+    cr_expect_eq(source_link_take_over(box.link, &failover, ticket, &error), result);
+    return error == NULL ? "" : error;
+}
+
+Test(source, a_takeover_needs_a_streaming_source) {
+    uint64_t ticket = 0;
+    source_link_confirm_takeover(box.link);
+    cr_expect(strstr(take_over(101, &ticket, SOURCE_TAKEOVER_REFUSED), "to a master") != NULL);
+    synchronize();
+    source_link_confirm_takeover(box.link);
+    EXPECT("RAFT REPLICAOF NO ONE", "+OK\r\n");
+    cr_expect(strstr(take_over(101, &ticket, SOURCE_TAKEOVER_REFUSED), "complete copy") != NULL);
+}
+
+Test(source, a_takeover_waits_for_the_stream_and_ends_when_redis_follows) {
+    char reply[200];
+    uint64_t ticket = 0;
+    synchronize();
+    replica_hold(box.replicas.replicas[1], true);
+    RECEIVE("INCR a\r\n");
+    take_over(109, &ticket, SOURCE_TAKEOVER_WAIT);
+    cr_expect_eq(ticket, 0);
+    replica_hold(box.replicas.replicas[1], false);
+    source_box_run(&box, 10000);
+    take_over(109, &ticket, SOURCE_TAKEOVER_WAIT);
+    source_box_run(&box, 10000);
+    take_over(108, &ticket, SOURCE_TAKEOVER_REFUSED);
+    take_over(109, &ticket, SOURCE_TAKEOVER_ACCEPTED);
+
+    /* Redis answers the next PSYNC with this cluster's own ID. */
+    source_box_run(&box, second_us);
+    expect_state(SOURCE_TAKING_OVER, "");
+    (void)snprintf(reply, sizeof(reply), SOURCE_BOX_GREETING "+CONTINUE %s\r\n", effects()->id);
+    source_box_receive(&box, SOURCE_REPLICATION, bytes_of_text(reply));
+    expect_state(SOURCE_NONE, "");
+    take_over(109, &ticket, SOURCE_TAKEOVER_REFUSED);
+}
+
+Test(source, a_takeover_needs_the_leader) {
+    uint64_t ticket = 0, second = 0;
+    source_box_clear(&box);
+    source_box_begin_cluster(&box, 3);
+    synchronize();
+    struct replica *replica = box.replicas.replicas[1];
+    box.replicas.cut[1] = true;
+    (void)replica_operate(replica,
+                          &(struct replica_operation){.kind = REPLICA_TRANSFER, .node = 2});
+    replica_turn_end(replica, replica_box_moment(&box.replicas, 1));
+    source_box_run(&box, 10000);
+    cr_expect(strstr(take_over(101, &ticket, SOURCE_TAKEOVER_REFUSED), "to the leader") != NULL);
+    source_box_run(&box, 3 * second_us);
+    cr_expect(strstr(take_over(101, &ticket, SOURCE_TAKEOVER_REFUSED), "to the leader") != NULL);
+    second = replica_applied_index(replica) + 1; /* as if it had proposed one before */
+    take_over(101, &second, SOURCE_TAKEOVER_REFUSED);
+    cr_expect_eq(source_link_deadline_us(box.link), UINT64_MAX);
+}
+
+/* --- the driver's side, and limits ------------------------------------------------------------ */
+
+Test(source, needs_tending_only_while_it_follows) {
+    cr_expect_eq(source_link_deadline_us(box.link), UINT64_MAX);
+    box_client_send(&box.replicas, box.client, "RAFT REPLICAOF redis 6379\r\n");
+    cr_assert(box_client_expect(&box.replicas, box.client, "+OK\r\n"));
+    cr_expect_eq(source_link_deadline_us(box.link), 0);
+    source_box_run(&box, 10000);
+    cr_expect_gt(source_link_deadline_us(box.link), box.replicas.now_us);
+    cr_expect_lt(source_link_deadline_us(box.link), box.replicas.now_us + second_us);
+    source_link_failed(box.link, SOURCE_REPLICATION, "first");
+    source_link_failed(box.link, SOURCE_REPLICATION, "second");
+    cr_expect_not(source_link_may_read(box.link, SOURCE_REPLICATION));
+    cr_expect_eq(source_link_deadline_us(box.link), 0);
+    source_box_run(&box, 10000);
+    source_link_failed(box.link, SOURCE_REPLICATION, "without a connection");
+    expect_state(SOURCE_CONNECTING, "first");
+    EXPECT("RAFT REPLICAOF NO ONE FORCE", "+OK\r\n");
+    cr_expect_eq(source_link_deadline_us(box.link), UINT64_MAX);
+}
+
+Test(source, logs_in_as_a_user_who_may_not_ping) {
+    box.settings.user = BYTES("user");
+    box.settings.password = BYTES("secret");
+    box.settings.announced_host = BYTES("host");
+    follow();
+    cr_expect(has_sent("AUTH\r\n$4\r\nuser\r\n$6\r\nsecret\r\n"));
+    RECEIVE("-WRONGPASS invalid username-password pair\r\n");
+    expect_state(SOURCE_CONNECTING, "WRONGPASS");
+    source_box_run(&box, second_us);
+    cr_expect(has_sent("ip-address\r\n$4\r\nhost\r\n"));
+    RECEIVE("+OK\r\n-NOPERM\r\n+OK\r\n"
+            "+OK\r\n+OK\r\n+OK\r\n+OK\r\n+FULLRESYNC " SOURCE_BOX_ID " 100\r\n$23\r\n" ONE_KEY_RDB);
+    expect_state(SOURCE_STREAMING, "");
+    source_box_run(&box, 10000);
+    source_box_receive(&box, SOURCE_PROBE, BYTES("+OK\r\n"));
+    answer_probe(SOURCE_BOX_ID, 200);
+    RECEIVE("REPLCONF\r\nREPLCONF other\r\nINCR a\r\n");
+    cr_expect_eq(source_lag_bytes(state()), 66);
+}
+
+Test(source, parses_the_reply_to_info) {
+    static const struct {
+        struct bytes input;
+        enum source_parse status;
+        bool is_busy;
+    } cases[] = {
+        {BYTES("+OK\r\n"), SOURCE_MALFORMED},
+        {BYTES("$x\r\n"), SOURCE_MALFORMED},
+        {BYTES("$999999999\r\n"), SOURCE_MALFORMED},
+        {BYTES("$0\r\n\r\n"), SOURCE_PARSED},
+        {BYTES("$22\r\nmaster_repl_offset:1\r\n\r\n"), SOURCE_PARSED},
+        {BYTES("-LOADING\r\n"), SOURCE_PARSED, true},
+        {BYTES("-ERR max number of clients reached\r\n"), SOURCE_PARSED, true},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct bytes input = cases[i].input;
+        struct source_info info;
+        cr_expect_eq(source_take_info(&input, &info), cases[i].status, "row %zu", i);
+        cr_expect_eq(info.is_busy, cases[i].is_busy, "row %zu", i);
+        cr_expect_eq(info.id.size, 0, "row %zu", i);
+    }
+    static const char endless[5000];
+    struct bytes input = bytes_of(endless, sizeof(endless)), line;
+    cr_expect_eq(source_take_line(&input, &line), SOURCE_MALFORMED);
+}
+
+Test(source, closes_a_probe_that_misbehaves) {
+    const struct source_connection *probe = source_link_connection(box.link, SOURCE_PROBE);
+    synchronize();
+    answer_probe(SOURCE_BOX_ID, 100);
+    source_box_receive(&box, SOURCE_PROBE, BYTES("+unrequested\r\n"));
+    cr_expect_eq(probe->number, 0);
+    source_box_run(&box, second_us);
+    uint64_t unanswered = probe->number;
+    source_box_run(&box, 6 * second_us);
+    cr_expect_neq(probe->number, unanswered);
+    expect_state(SOURCE_STREAMING, "");
+}
+
+static void receive_large_command(size_t size) {
+    struct buffer command = {0};
+    buffer_append_format(&command, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%zu\r\n", size);
+    memset(buffer_reserve(&command, size), 'x', size);
+    command.size += size;
+    buffer_append_bytes(&command, BYTES("\r\n"));
+    source_box_receive(&box, SOURCE_REPLICATION, buffer_bytes(&command));
+    source_box_run(&box, second_us);
+    buffer_clear(&command);
+}
+
+Test(source, frees_its_buffers_after_a_large_command) {
+    synchronize();
+    receive_large_command(4500000);
+    EXPECT("STRLEN k", ":4500000\r\n");
+    cr_expect_lt(source_link_connection(box.link, SOURCE_REPLICATION)->input.capacity, 4500000);
+}
+
+Test(source, stops_at_a_command_that_does_not_fit_the_disk) {
+    use_small_volume();
+    synchronize();
+    receive_large_command(VOLUME_BYTES);
+    expect_state(SOURCE_STOPPED, "no space for the source's next command");
+    EXPECT("GET k", "$1\r\nv\r\n");
+}
+
+Test(source, interrupts_a_full_sync_for_a_snapshot) {
+    follow();
+    RECEIVE(FULL_RESYNC "$23\r\nREDIS");
+    replica_snapshots_want(box.replicas.replicas[1]);
+    source_box_run(&box, 10000);
+    expect_state(SOURCE_CONNECTING, "a node needs a snapshot");
+    cr_expect(replica_snapshot_is_due(box.replicas.replicas[1]));
+}
+
+Test(source, a_malformed_run_stops_the_node) {
+    static const struct {
+        struct command_record record;
+        size_t size;
+    } cases[] = {
+        {{.id = 1}, COMMAND_RECORD_SIZE - 1},
+        {{.id = 1, .flags = RECORD_GROUP}, COMMAND_RECORD_SIZE},
+        {{.id = RECORD_OWN}, COMMAND_RECORD_SIZE},
+        {{.id = ID_MULTI}, COMMAND_RECORD_SIZE},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        synchronize();
+        char body[SOURCE_ENTRY_HEAD_SIZE + COMMAND_RECORD_SIZE];
+        source_entry_write_head(body, &(struct source_entry){.step = SOURCE_RUN,
+                                                             .generation = state()->generation,
+                                                             .from = 100,
+                                                             .to = 110});
+        command_record_write(body + SOURCE_ENTRY_HEAD_SIZE, &cases[i].record, NULL);
+        struct replica *replica = box.replicas.replicas[1];
+        (void)replica_propose(replica, REPLICA_ENTRY_SOURCE,
+                              bytes_of(body, SOURCE_ENTRY_HEAD_SIZE + cases[i].size));
+        replica_box_run(&box.replicas, 10000);
+        cr_assert_not_null(replica_trouble(replica), "row %zu", i);
+        cr_expect(strstr(replica_trouble(replica), "malformed command") != NULL);
+        source_box_clear(&box);
+        begin();
+    }
 }

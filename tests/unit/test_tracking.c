@@ -394,3 +394,132 @@ Test(tracking, tracked_keys_know_who_was_shown_what) {
     tracked_keys_add(&keys, BYTES("a"), 1);
     tracked_keys_clear(&keys);
 }
+
+/* --- broadcasts and options ------------------------------------------------------------------- */
+
+static void listen_to(struct box_client *client, uint8_t flags, const struct bytes *prefixes,
+                      uint32_t count) {
+    client->session->protocol = 3;
+    session_track(box.replicas[client->node], client->session,
+                  &(struct tracking_wish){TRACKING_BROADCAST | flags, 0, prefixes, count});
+}
+
+Test(tracking, a_broadcast_has_the_sorted_keys_of_one_prefix, .init = begin, .fini = end) {
+    static const struct bytes prefixes[] = {BYTES("m"), BYTES("z"), BYTES("b"), BYTES("m")};
+    struct replica *replica = box.replicas[reader->node];
+    struct box_client *other = replica_box_client(&box, reader->node);
+    exchange(reader, "GET k\r\n", "_\r\n");
+    listen_to(reader, 0, prefixes, COUNT_OF(prefixes));
+    listen_to(other, 0, prefixes, 1);
+    struct buffer list = {0};
+    cr_expect_eq(session_prefixes(replica, reader->session, &list), 3);
+    cr_expect_eq(session_prefixes(replica, other->session, &list), 1);
+    buffer_clear(&list);
+
+    exchange(reader, "GET b1\r\n", "_\r\n");
+    exchange(writer, "MSET m2 1 k 1 b1 1 m1 1 m2 2\r\n", "+OK\r\n");
+    exchange(reader, "", PUSH "*1\r\n$2\r\nb1\r\n" PUSH "*2\r\n$2\r\nm1\r\n$2\r\nm2\r\n");
+    exchange(other, "", PUSH "*2\r\n$2\r\nm1\r\n$2\r\nm2\r\n");
+
+    session_track(replica, reader->session, NULL);
+    exchange(writer, "MSET b1 1 m1 1\r\n", "+OK\r\n");
+    exchange(other, "", PUSH "*1\r\n$2\r\nm1\r\n");
+    expect_silence(reader, 100 * 1000);
+    box_client_close(&box, other);
+}
+
+Test(tracking, noloop_omits_keys_that_only_this_client_changed, .init = begin, .fini = end) {
+    struct replica *replica = box.replicas[reader->node];
+    turn_on(reader, TRACKING_NOLOOP);
+    exchange(reader, "GET k\r\nSET k 1\r\nGET k\r\n", "_\r\n+OK\r\n$1\r\n1\r\n");
+    exchange(writer, "SET k 2\r\n", "+OK\r\n");
+    exchange(reader, "", K_IS_INVALID);
+
+    listen_to(reader, TRACKING_NOLOOP, NULL, 0);
+    exchange(reader, "SET \"\" 1\r\n", "+OK\r\n");
+    expect_silence(reader, 100 * 1000);
+    replica_hold(replica, true); /* Both writes are applied in one iteration. */
+    box_client_send(&box, reader, "MSET own 1 k 1\r\n");
+    exchange(writer, "SET k 2\r\n", "+OK\r\n");
+    replica_box_run(&box, 100 * 1000);
+    replica_hold(replica, false);
+    exchange(reader, "", "+OK\r\n" K_IS_INVALID);
+}
+
+Test(tracking, a_choice_covers_one_command_or_transaction) {
+#define QUEUED "+OK\r\n+QUEUED\r\n"
+    static const struct {
+        const char *request, *reply;
+        uint64_t chosen_keys, other_keys; /* read with the choice, and after it has ended */
+    } cases[] = {
+        {"GET \"\"\r\nMGET a b\r\n", "_\r\n*2\r\n_\r\n_\r\n", 1, 2},
+        {"MULTI\r\nGET k\r\nEXEC\r\nMGET a b\r\n", QUEUED "*1\r\n_\r\n*2\r\n_\r\n_\r\n", 1, 2},
+        {"MULTI\r\nGET k\r\nDISCARD\r\nGET a\r\n", QUEUED "+OK\r\n_\r\n", 0, 1},
+        {"GET\r\nGET a\r\n", "-ERR wrong number of arguments for 'get' command\r\n_\r\n", 0, 1},
+        {"SET k 1\r\nGET a\r\n", "+OK\r\n_\r\n", 0, 1},
+    };
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
+        bool opts_in = i % 2 == 0;
+        replica_box_init(&box, 3);
+        begin();
+        turn_on(reader, opts_in ? TRACKING_OPTIN : TRACKING_OPTOUT);
+        reader->session->tracking |= TRACKING_CHOSEN;
+        exchange(reader, cases[i / 2].request, cases[i / 2].reply);
+        cr_expect_eq(replica_tracking_figures(box.replicas[reader->node]).keys,
+                     opts_in ? cases[i / 2].chosen_keys : cases[i / 2].other_keys, "case %zu", i);
+        end();
+    }
+}
+
+Test(tracking, a_watched_transaction_tracks_only_with_a_choice, .init = begin, .fini = end) {
+    turn_on(reader, TRACKING_OPTIN);
+    for (uint64_t is_chosen = 0; is_chosen <= 1; is_chosen++) {
+        exchange(reader, "WATCH w\r\n", "+OK\r\n");
+        if (is_chosen) reader->session->tracking |= TRACKING_CHOSEN;
+        exchange(reader, "MULTI\r\nGET k\r\nEXEC\r\n", QUEUED "*1\r\n_\r\n");
+        cr_expect_eq(replica_tracking_figures(box.replicas[reader->node]).keys, is_chosen);
+    }
+}
+
+Test(tracking, a_resp2_client_gets_no_push, .init = begin, .fini = end) {
+    reader->session->protocol = 2;
+    for (uint64_t target = 0; target <= 1; target++) { /* none, and one that does not exist */
+        session_track(box.replicas[reader->node], reader->session,
+                      &(struct tracking_wish){.target = target * UINT32_MAX});
+        exchange(reader, "EXISTS k\r\n", ":0\r\n");
+        exchange(writer, "SET k 1\r\nDEL k\r\n", "+OK\r\n:1\r\n");
+        expect_silence(reader, 100 * 1000);
+        cr_expect_eq((reader->session->tracking & TRACKING_BROKEN) != 0, target);
+    }
+}
+
+Test(tracking, a_client_that_turned_it_off_gets_nothing, .init = begin, .fini = end) {
+    struct box_client *other = replica_box_client(&box, reader->node);
+    turn_on(other, 0);
+    exchange(reader, "GET k\r\n", "_\r\n");
+    session_track(box.replicas[reader->node], reader->session, NULL);
+    exchange(writer, "SET k 1\r\n", "+OK\r\n");
+    expect_silence(reader, 100 * 1000);
+    box_client_close(&box, other);
+}
+
+Test(tracking, many_keys_are_forgotten_over_several_iterations, .init = begin, .fini = end) {
+    struct replica *replica = box.replicas[reader->node];
+    struct buffer request = {0};
+    buffer_append_bytes(&request, BYTES("EXISTS"));
+    for (int i = 0; i < 9000; i++)
+        buffer_append_format(&request, " %d", i);
+    buffer_append(&request, "\r\n", 3);
+    replica_set_tracked_keys_max(replica, 0);
+    exchange(reader, request.data, ":0\r\n");
+    replica_set_tracked_keys_max(replica, 7500);
+    cr_expect(replica_tend_tracking(replica));
+    cr_expect_eq(replica_tracking_figures(replica).keys, 8000);
+    cr_expect_not(replica_tend_tracking(replica));
+    cr_expect_eq(replica_tracking_figures(replica).keys, 7500);
+    exchange(writer, "FLUSHALL\r\n", "+OK\r\n");
+    replica_box_run(&box, 100 * 1000);
+    cr_expect_eq(replica_tracking_figures(replica).keys, 0);
+    cr_expect_not(replica_tend_tracking(replica));
+    buffer_clear(&request);
+}

@@ -1096,3 +1096,74 @@ Test(transfer, a_node_that_cannot_reload_votes_and_asks_for_a_snapshot, .init = 
     cr_expect(await_equal());
     cr_expect_eq(installed(cast.behind), 1);
 }
+
+static void truncate_snapshot(const struct cast *cast) {
+    simulated_disk_truncate(box.disks[cast->behind], SNAPSHOT_NAME, 100);
+}
+
+static void fail_all_reads(const struct cast *cast) {
+    fail_reads(cast->behind, true);
+}
+
+static void change_state_digest(const struct cast *cast) {
+    cast->replica->origins.at[0].last++;
+}
+
+Test(transfer, a_reload_that_does_not_restore_the_state_fails) {
+    static const struct {
+        void (*spoil)(const struct cast *cast);
+        const char *problem;
+    } cases[] = {
+        {truncate_snapshot, "it is truncated"},
+        {fail_all_reads, SNAPSHOT_NAME},
+        {change_state_digest, "the state digest after the replay differs"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        begin();
+        struct cast cast = fall_behind_with_data();
+        replica_box_run(&box, 3 * 1000 * 1000); /* It knows no leader to ask. */
+        replica_unload(cast.replica);
+        cases[i].spoil(&cast);
+        replica_box_run(&box, 200 * 1000);
+        struct replica_snapshot_status status = replica_snapshot_status(cast.replica);
+        cr_expect(replica_is_unloaded(cast.replica), "row %zu", i);
+        cr_expect(strstr(status.reload_problem, cases[i].problem) != NULL, "row %zu: %s", i,
+                  status.reload_problem);
+        end();
+    }
+}
+
+Test(transfer, a_received_file_that_shrinks_is_fetched_again, .init = begin, .fini = end) {
+    struct cast cast = fall_behind_with_data();
+    run_to_phase(&cast, REPLICA_RECEIVE_CHECKING);
+    simulated_disk_truncate(box.disks[cast.behind], cast.replica->receiver.name, 100);
+    run_to_phase(&cast, REPLICA_RECEIVE_NOTHING);
+    cr_expect_str_eq(replica_snapshot_status(cast.replica).receive_problem,
+                     "its file is truncated");
+    cr_expect(await_equal());
+}
+
+Test(transfer, a_file_must_end_where_its_sender_said) {
+    for (int field = 0; field < 3; field++) {
+        begin();
+        struct cast cast = fall_behind_with_data();
+        run_to_phase(&cast, REPLICA_RECEIVE_LOADING);
+        struct raft_position *told = &cast.replica->receiver.file.position;
+        ++*(field == 0 ? &told->index : field == 1 ? &told->term : &told->hash);
+        run_to_phase(&cast, REPLICA_RECEIVE_NOTHING);
+        cr_expect_str_eq(replica_snapshot_status(cast.replica).receive_problem,
+                         "it is not the snapshot that the sender announced");
+        cr_expect_eq(installed(cast.behind), 0);
+        end();
+    }
+}
+
+Test(transfer, the_data_is_not_freed_while_it_is_being_read, .init = begin, .fini = end) {
+    struct cast cast = fall_behind_with_data();
+    struct snapshot_writer *writer = replica_read_state(cast.replica);
+    run_to_phase(&cast, REPLICA_RECEIVE_UNLOADING);
+    replica_box_run(&box, 100 * 1000);
+    cr_expect_not(replica_is_unloaded(cast.replica));
+    snapshot_writer_destroy(writer);
+    cr_expect(await_equal());
+}

@@ -1,0 +1,579 @@
+/* The parts of a replica's interface that the server uses and the simulator does not: durability
+ * for WAITAOF, the snapshot schedule, logins, and commands that run on the client's node. */
+#include <criterion/criterion.h>
+
+#include "src/replica/node_internal.h"
+#include "src/replica/replay.h"
+#include "src/replica/state/source_entry.h"
+#include "storages/acl/users.h"
+#include "tests/unit/replica_box.h"
+
+#define NO_LEADER "-CLUSTERDOWN no leader is known to this node: not executed\r\n"
+
+enum { MS = 1000, SECOND = 1000 * MS };
+
+static struct replica_box box;
+static struct box_client *client;
+static struct replica *replica; /* of the client */
+
+/* --- commands like the server's --------------------------------------------------------------- */
+
+static void run_ok(struct command_call *call) {
+    reply_ok(call->reply);
+}
+
+/* Like WAIT for replicas that never answer. */
+static void run_wait(struct command_call *call) {
+    struct session *session = call->session;
+    call->later = session->unblocked == UNBLOCK_NOT;
+    session->wait_index = call->later;
+    session->unblocked = UNBLOCK_NOT;
+    if (!call->later) reply_integer(call->reply, 0);
+}
+
+/* Like CONFIG SET of a cluster-wide setting. */
+static void run_configure(struct command_call *call) {
+    static const struct bytes args[] = {BYTES("set"), BYTES("setting"), BYTES("1")};
+    call->instead = command_find(call->registry, args[0]);
+    call->instead_args = args;
+    call->instead_count = COUNT_OF(args);
+}
+
+static void run_select(struct command_call *call) {
+    struct session *session = call->session;
+    bool is_valid = bytes_equal(call->args[1], BYTES("1"));
+    if (is_valid) session->db = 1;
+    reply_integer(call->reply, is_valid);
+}
+
+static void run_flood(struct command_call *call) {
+    static const char zeros[600];
+    reply_bulk(call->reply, bytes_of(zeros, sizeof(zeros)));
+}
+
+static const struct command rows[] = {
+    {.id = 980,
+     .name = "wait",
+     .run = run_wait,
+     .arity = 1,
+     .place = COMMAND_SESSION,
+     .waits = true},
+    {.id = 981,
+     .name = "configure",
+     .run = run_configure,
+     .arity = 1,
+     .place = COMMAND_SESSION,
+     .flags = COMMAND_LOADING},
+    {.id = 982,
+     .name = "select",
+     .run = run_select,
+     .arity = 2,
+     .place = COMMAND_SESSION,
+     .flags = COMMAND_SELECTS},
+    {.id = 983,
+     .name = "hello",
+     .run = run_ok,
+     .arity = -1,
+     .place = COMMAND_SESSION,
+     .flags = COMMAND_LOGS_IN | COMMAND_NO_AUTH | COMMAND_LOADING},
+    {.id = 984,
+     .name = "whoami",
+     .run = run_ok,
+     .arity = 1,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_LOGS_IN | COMMAND_LOADING},
+    {.id = 985,
+     .name = "quit",
+     .run = run_ok,
+     .arity = 1,
+     .place = COMMAND_SESSION,
+     .flags = COMMAND_NOT_QUEUED},
+    {.id = 986, .name = "flood", .run = run_flood, .arity = 1, .place = COMMAND_SESSION},
+};
+static const struct command_family family = {rows, COUNT_OF(rows)};
+
+/* --- the fixture ------------------------------------------------------------------------------ */
+
+static uint32_t logins, early_logins, scripts_begun, forbidden_count;
+static uint64_t clock_us, clock_ns;
+
+static void log_in(struct session *session, bool users_are_known) {
+    session->awaits_user = false;
+    logins += users_are_known;
+    early_logins += !users_are_known;
+}
+
+static void review_login(struct session *session) {
+    session->authenticated = false;
+}
+
+static void note_forbidden(struct session *session, const struct replica_forbidden *forbidden) {
+    (void)session, (void)forbidden;
+    forbidden_count++;
+}
+
+/* Each entry takes 10 ms. */
+static uint64_t read_clock_us(void) {
+    return clock_us += (uint64_t)10 * MS;
+}
+
+/* So slow that recovery yields after each entry. */
+static uint64_t read_clock_ns(void) {
+    return clock_ns += (uint64_t)1000 * SECOND;
+}
+
+static void ignore_run(struct session *session, const struct replica_observed *observed) {
+    (void)session, (void)observed;
+}
+
+static void ignore_command(struct session *session, const struct command *command) {
+    (void)session, (void)command;
+}
+
+static void note_script(struct session *session, const struct replica_observed *observed) {
+    (void)session, (void)observed;
+    scripts_begun++;
+}
+
+static void configure(struct replica_config *config) {
+    static const struct replica_observer observer = {read_clock_ns, ignore_run, ignore_command,
+                                                     ignore_command, note_script};
+    config->log_in = log_in;
+    config->review_login = review_login;
+    config->forbidden = note_forbidden;
+    config->apply_clock_us = read_clock_us;
+    config->observer = &observer;
+}
+
+static void connect_to(uint32_t node) {
+    client = replica_box_client(&box, node);
+    replica = box.replicas[node];
+}
+
+/* With three nodes, the client is on a follower. */
+static void begin_with(uint32_t count) {
+    replica_box_init(&box, count);
+    command_registry_add(box.registry, &family);
+    box.configure = configure;
+    connect_to(replica_box_start(&box) % count + 1);
+    replica_box_run(&box, 200 * MS);
+}
+
+static void begin_one(void) {
+    begin_with(1);
+}
+
+static void begin_three(void) {
+    begin_with(3);
+}
+
+static void end(void) {
+    box_client_close(&box, client);
+    replica_box_clear(&box);
+}
+
+/* No time passes, so the node is still loading afterwards. */
+static void restart(void (*how)(struct replica_config *config)) {
+    uint32_t node = client->node;
+    box_client_close(&box, client);
+    replica_box_kill(&box, node);
+    box.configure = how;
+    replica_box_boot(&box, node);
+    connect_to(node);
+}
+
+static void exchange(const char *request, const char *expected) {
+    box_client_send(&box, client, request);
+    cr_expect(box_client_expect(&box, client, expected), "%s", request);
+}
+
+static void expect_reply_with(const char *request, const char *part) {
+    box_client_send(&box, client, request);
+    replica_box_run(&box, 50 * MS);
+    *buffer_reserve(&client->replies, 1) = '\0';
+    cr_expect(strstr(client->replies.data, part) != NULL, "%s", client->replies.data);
+    client->replies.size = 0;
+}
+
+static void expect_silence(const char *request, uint64_t us) {
+    box_client_send(&box, client, request);
+    replica_box_run(&box, us);
+    cr_expect_eq(client->replies.size, 0, "%s", request);
+}
+
+static void run_on_leader(const char *request) {
+    struct box_client *admin = replica_box_client(&box, replica_box_leader(&box));
+    box_client_send(&box, admin, request);
+    cr_expect(box_client_expect(&box, admin, "+OK\r\n"), "%s", request);
+    box_client_close(&box, admin);
+}
+
+/* --- durability ------------------------------------------------------------------------------- */
+
+Test(driver_calls, a_write_is_synced_only_after_the_disk_has_it, .init = begin_one, .fini = end) {
+    uint64_t ticket = 0, index = replica_applied_index(replica) + 1;
+    box_client_send(&box, client, "SET a 1\r\n");
+    cr_expect_not(replica_has_synced(replica, index, &ticket));
+    exchange("", "+OK\r\n");
+    cr_expect(replica_has_synced(replica, index, &ticket));
+    box_client_send(&box, client, "SET a 2\r\n");
+    cr_expect(replica_has_synced(replica, index, &ticket), "a later write is not waited for");
+    restart(configure);
+    cr_expect_not(replica_has_synced(replica, index, &ticket));
+}
+
+static void never_sync(struct replica_config *config) {
+    config->sync = config->sync_shared = JOURNAL_SYNC_NEVER;
+}
+
+Test(driver_calls, a_peer_without_syncs_does_not_count, .init = begin_three, .fini = end) {
+    struct replica *leader = box.replicas[replica_box_leader(&box)];
+    uint32_t bit = 1U << client->node;
+    cr_expect(replica_syncing_peers(leader) & bit);
+    restart(never_sync);
+    replica_box_run(&box, (uint64_t)12 * SECOND);
+    cr_expect_not(replica_syncing_peers(leader) & bit);
+    cr_expect_eq(replica_syncing_peers(replica), 0);
+
+    restart(configure);
+    replica_box_run(&box, (uint64_t)11 * SECOND);
+    cr_expect(replica_syncing_peers(leader) & bit, "it has not repeated its notice");
+    replica_peer_link(leader, client->node, false, leader->now);
+    cr_expect_not(replica_syncing_peers(leader) & bit, "an unreachable peer cannot repeat it");
+}
+
+/* --- packets ---------------------------------------------------------------------------------- */
+
+Test(driver_calls, a_packet_needs_the_protocol_that_introduced_it) {
+    static const struct {
+        enum packet_kind kind;
+        uint32_t protocol;
+    } cases[] = {{PACKET_CLOCK, 4},    {PACKET_USES_ASK, 5}, {PACKET_USES, 5},
+                 {PACKET_HALT, 7},     {PACKET_SKIPS, 7},    {PACKET_THROTTLE, 7},
+                 {PACKET_UNSYNCED, 9}, {PACKET_PROFILE, 10}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct replica_packet *packet = packet_create(1, false, cases[i].kind);
+        cr_expect_eq(replica_packet_protocol(packet), cases[i].protocol, "row %zu", i);
+        replica_packet_destroy(packet);
+    }
+}
+
+Test(driver_calls, a_profile_packet_returns_its_body) {
+    struct replica_packet *packet = replica_create_profile_packet(2, BYTES("profile"));
+    struct bytes body;
+    cr_assert(replica_read_profile_packet(bytes_of(packet->head.data, packet->size), &body));
+    cr_expect(bytes_equal(body, BYTES("profile")));
+    cr_expect_not(replica_read_profile_packet(BYTES(""), &body));
+    cr_expect_not(replica_read_profile_packet(BYTES("\1profile"), &body));
+    replica_packet_destroy(packet);
+}
+
+Test(driver_calls, key_usage_is_asked_only_of_peers_that_can_answer, .init = begin_three,
+     .fini = end) {
+    uint32_t older = client->node % 3 + 1, down = older % 3 + 1;
+    replica_peer_link(replica, down, false, replica->now);
+    cr_expect(replica_poll_key_usage(replica, BYTES("")));
+    cr_expect(replica_awaits_key_usage(replica, box.now_us));
+    cr_expect_not(replica_awaits_key_usage(replica, box.now_us + SECOND));
+    replica_peer_speaks(replica, older, PROTOCOL_OF_USES - 1);
+    cr_expect_not(replica_poll_key_usage(replica, BYTES("")));
+    cr_expect_eq(replica_older_members(replica, LEVEL_NEWEST), 0, "the log's level proves more");
+    cr_expect_neq(replica_older_members(replica, LEVEL_NEWEST + 1), 0);
+    restart(configure);
+    cr_expect_not(replica_poll_key_usage(replica, BYTES("")), "it knows no members yet");
+}
+
+/* --- snapshots -------------------------------------------------------------------------------- */
+
+static bool is_due(void) {
+    replica_turn_end(replica, replica_box_moment(&box, client->node));
+    replica_box_run(&box, (uint64_t)10 * MS);
+    return replica_snapshot_is_due(replica);
+}
+
+static void begin_and_drop_snapshot(void) {
+    char name[DISK_NAME_SIZE];
+    struct snapshot_options options = {.redis_version = BYTES("7.0.15")};
+    snapshot_writer_destroy(replica_snapshot_begin(replica, &options, name));
+}
+
+Test(driver_calls, a_snapshot_is_due_while_any_request_remains, .init = begin_one, .fini = end) {
+    replica_snapshot_withdraw(replica);
+    replica_snapshot_ask(replica);
+    replica_snapshot_ask(replica);
+    replica_snapshot_withdraw(replica);
+    cr_expect(is_due());
+    replica_snapshot_withdraw(replica);
+    cr_expect_not(is_due());
+}
+
+Test(driver_calls, a_cancelled_snapshot_is_repeated_for_any_other_reason) {
+    static const struct {
+        uint32_t requests;
+        bool was_wanted, becomes_wanted, is_repeated;
+    } cases[] = {{1, false, false, false},
+                 {2, false, false, true},
+                 {1, true, false, true},
+                 {1, false, true, true}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        begin_one();
+        for (uint32_t request = 0; request < cases[i].requests; request++)
+            replica_snapshot_ask(replica);
+        if (cases[i].was_wanted) replica_snapshots_want(replica);
+        begin_and_drop_snapshot();
+        if (cases[i].becomes_wanted) replica_snapshots_want(replica);
+        replica_snapshot_abandon(replica);
+        cr_expect_eq(is_due(), cases[i].is_repeated, "row %zu", i);
+        end();
+    }
+}
+
+Test(driver_calls, a_snapshot_is_due_when_a_replay_would_take_long, .init = begin_one,
+     .fini = end) {
+    cr_assert(replica_box_snapshot(&box, 1));
+    replica->config.snapshot.replay_ms = 45;
+    for (int entries = 1; entries <= 7; entries++) {
+        exchange("SET a 1\r\n", "+OK\r\n");
+        cr_expect_eq(replica_snapshot_is_due(replica), entries >= 5, "%d", entries);
+        cr_expect_eq(replica_snapshot_is_late(replica), entries >= 7, "%d", entries);
+    }
+    replica->snapshots.size = 1 << 30;
+    cr_expect_not(replica_snapshot_is_due(replica), "loading it takes longer than the replay");
+}
+
+Test(driver_calls, the_state_can_be_read_for_its_digest, .init = begin_one, .fini = end) {
+    exchange("SET a 1\r\n", "+OK\r\n");
+    uint64_t digest = replica_full_digest(replica);
+    struct snapshot_writer *writer = replica_read_state(replica);
+    exchange("SET a 2\r\n", "+OK\r\n");
+    struct buffer file = {0};
+    while (!snapshot_writer_next(writer, &file, 1000))
+        cr_assert_not(snapshot_writer_is_lost(writer));
+    cr_expect_not(snapshot_writer_is_lost(writer));
+    cr_expect_eq(snapshot_writer_own_digest(writer), digest);
+    snapshot_writer_close(writer);
+    snapshot_writer_close(writer);
+    cr_expect_not(snapshot_writer_is_lost(writer));
+    snapshot_writer_destroy(writer);
+    buffer_clear(&file);
+}
+
+static const char *entry_at(uint64_t index) {
+    struct entry entry;
+    cr_assert(raft_entry_at(replica->raft, index, &entry));
+    return entry.image;
+}
+
+Test(driver_calls, a_replay_has_the_state_of_the_node, .init = begin_three, .fini = end) {
+    exchange("SET a 1\r\n", "+OK\r\n");
+    struct replay *replay = replay_create(&replica->config, &(struct snapshot_load){0});
+    for (uint64_t index = 1; index <= replica->applied_index; index++)
+        cr_assert_null(replay_apply(replay, entry_at(index)));
+    cr_expect_eq(storages_digest(replay_storages(replay)), storages_digest(replica->storages));
+    cr_expect_eq(replay_marker(replay)->completed_index, replica->applied_index);
+
+    struct entry_header unknown = {
+        .format = ENTRY_FORMAT, .type = ENTRY_DATA, .index = replica->applied_index + 1};
+    char image[ENTRY_HEADER_SIZE];
+    entry_header_write(image, &unknown);
+    cr_expect_not_null(replay_apply(replay, image));
+    cr_expect_not_null(replay_apply(replay, image), "it applies nothing more");
+    replay_destroy(replay);
+    replay_destroy(NULL);
+}
+
+/* --- scripts that another build of Lua has run ------------------------------------------------ */
+
+static uint64_t script_index;
+
+static void have_other_lua(struct replica_config *config) {
+    config->foreign_script_index = script_index;
+}
+
+static void run_script(void) {
+    exchange("SET a 1\r\n", "+OK\r\n");
+    cr_expect_not(batch_has_script(entry_at(1), box.registry));
+    cr_expect_not(batch_has_script(entry_at(replica->applied_index), box.registry));
+    exchange("MULTI\r\nEVAL \"return redis.call('incr', 'a')\" 0\r\nEXEC\r\n",
+             "+OK\r\n+QUEUED\r\n*1\r\n:2\r\n");
+    cr_expect_eq(scripts_begun, 1);
+    script_index = replica->applied_index;
+    cr_expect(batch_has_script(entry_at(script_index), box.registry));
+    replica_box_run(&box, SECOND); /* The log records that it is committed. */
+}
+
+Test(driver_calls, a_foreign_script_is_not_replayed, .init = begin_three, .fini = end) {
+    run_script();
+    restart(have_other_lua);
+    replica_box_run(&box, SECOND);
+    cr_assert_not_null(replica_trouble(replica));
+    cr_expect(strstr(replica_trouble(replica), "this build's Lua") != NULL);
+}
+
+Test(driver_calls, a_snapshot_replaces_a_foreign_script, .init = begin_three, .fini = end) {
+    run_script();
+    cr_assert(replica_box_snapshot(&box, client->node));
+    restart(have_other_lua);
+    cr_assert(replica_box_settle(&box));
+    exchange("GET a\r\n", "$1\r\n2\r\n");
+    cr_expect_geq(raft_base_index(replica->raft), script_index, "no peer is sent the script");
+}
+
+Test(driver_calls, a_source_entry_has_records_only_in_a_run) {
+    static const struct {
+        enum source_step step;
+        bool has_script;
+    } cases[] = {{SOURCE_RUN, true}, {SOURCE_PIECE, false}, {SOURCE_STEPS, false}};
+    enum { BODY_SIZE = SOURCE_ENTRY_HEAD_SIZE + COMMAND_RECORD_SIZE };
+    replica_box_init(&box, 1);
+    char image[ENTRY_HEADER_SIZE + BODY_SIZE], *body = image + ENTRY_HEADER_SIZE;
+    entry_header_write(image, &(struct entry_header){.type = ENTRY_DATA,
+                                                     .flags = REPLICA_ENTRY_SOURCE,
+                                                     .body_size = BODY_SIZE});
+    struct command_record record = {.id = command_find(box.registry, BYTES("eval"))->id};
+    command_record_write(body + SOURCE_ENTRY_HEAD_SIZE, &record, NULL);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        source_entry_write_head(body, &(struct source_entry){.step = cases[i].step});
+        cr_expect_eq(batch_has_script(image, box.registry), cases[i].has_script, "row %zu", i);
+    }
+    replica_box_clear(&box);
+}
+
+/* --- logins ----------------------------------------------------------------------------------- */
+
+Test(driver_calls, a_login_is_repeated_until_users_are_known, .init = begin_three, .fini = end) {
+    restart(configure);
+    session_await_user(client->session);
+    box_client_send(&box, client, "HELLO\r\n");
+    cr_expect_eq(early_logins, 1);
+    cr_assert(replica_box_settle(&box));
+    exchange("HELLO\r\n", "+OK\r\n+OK\r\n");
+    exchange("HELLO\r\n", "+OK\r\n");
+    cr_expect_eq(logins, 1);
+}
+
+Test(driver_calls, only_a_login_waits_for_the_latest_users, .init = begin_three, .fini = end) {
+    box.starved[client->node] = true;
+    run_on_leader("SET a 1\r\n");
+    exchange("HELLO 3 SETNAME name\r\n", "+OK\r\n");
+    expect_silence("HELLO 3 AUTH user password\r\nWHOAMI\r\n", (uint64_t)100 * MS);
+    box.starved[client->node] = false;
+    exchange("", "+OK\r\n+OK\r\n");
+}
+
+Test(driver_calls, a_provisional_login_delays_a_setting, .init = begin_three, .fini = end) {
+    box.starved[client->node] = true;
+    run_on_leader("SET a 1\r\n");
+    replica_session_confirm_login(replica, client->session);
+    expect_silence("CONFIGURE\r\n", (uint64_t)4 * SECOND);
+    replica_box_run(&box, (uint64_t)2 * SECOND);
+    exchange("", NO_LEADER);
+    box.starved[client->node] = false;
+    exchange("CONFIGURE\r\n", "+OK\r\n");
+}
+
+Test(driver_calls, a_revoked_login_ends_a_monitor, .init = begin_three, .fini = end) {
+    box.starved[client->node] = true;
+    run_on_leader("RAFT USER default allchannels resetpass\r\n");
+    replica_session_confirm_login(replica, client->session);
+    client->session->monitors = true;
+    box.starved[client->node] = false;
+    replica_box_run(&box, SECOND);
+    cr_expect(session_may_end(client->session));
+}
+
+Test(driver_calls, rights_are_checked_again_at_exec, .init = begin_one, .fini = end) {
+    static const char *const transactions[] = {
+        "MULTI\r\nFLOOD\r\n", "WATCH a\r\nMULTI\r\nFLOOD\r\n", "MULTI\r\nSELECT 1\r\nGET a\r\n"};
+    for (uint32_t i = 0; i < COUNT_OF(transactions); i++) {
+        run_on_leader("RAFT USER worker resetchannels on ~* +@all\r\n");
+        replica_session_log_in(replica, client->session,
+                               storages_find_user(replica->storages, BYTES("worker"))->number);
+        expect_reply_with(transactions[i], "+QUEUED");
+        run_on_leader("RAFT USER worker resetchannels -@all +exec +multi +watch +select\r\n");
+        expect_reply_with("EXEC\r\n", "NOPERM");
+        cr_expect_eq(forbidden_count, i + 1);
+    }
+}
+
+/* --- commands on the client's node ------------------------------------------------------------ */
+
+Test(driver_calls, a_waiting_command_can_be_unblocked_once, .init = begin_one, .fini = end) {
+    uint64_t id = client->session->id;
+    cr_expect_not(replica_unblock(replica, id, UNBLOCK_LIKE_TIMEOUT));
+    expect_silence("WAIT\r\nQUIT\r\n", SECOND);
+    cr_expect(replica_unblock(replica, id, UNBLOCK_LIKE_TIMEOUT));
+    cr_expect_not(replica_unblock(replica, id, UNBLOCK_LIKE_TIMEOUT));
+    exchange("", ":0\r\n+OK\r\n");
+
+    expect_silence("WAIT\r\n", (uint64_t)10 * MS);
+    box_client_close(&box, client);
+    connect_to(1);
+    replica_box_run(&box, (uint64_t)100 * MS);
+    cr_expect_eq(replica->asking.count, 0, "a closed client is forgotten");
+}
+
+Test(driver_calls, a_transaction_follows_only_a_valid_select, .init = begin_one, .fini = end) {
+    expect_reply_with("MULTI\r\nSELECT x\r\nSELECT -1\r\nSELECT 999\r\nSET a 1\r\nQUIT\r\n"
+                      "SELECT 1\r\nMSET b 1 c 1\r\nEXEC\r\n",
+                      "*6\r\n:0\r\n:0\r\n:0\r\n+OK\r\n:1\r\n+OK\r\n");
+    cr_expect_eq(storages_db_size(replica->storages, 0), 1);
+    cr_expect_eq(storages_db_size(replica->storages, 1), 2);
+}
+
+Test(driver_calls, a_watched_transaction_cannot_change_a_setting, .init = begin_one, .fini = end) {
+    expect_reply_with("WATCH a\r\nMULTI\r\nCONFIGURE\r\nEXEC\r\n", "can't be changed");
+    exchange("EXISTS setting\r\n", ":0\r\n");
+}
+
+static void believe_to_be_alone(struct replica_config *config) {
+    config->is_alone = true;
+}
+
+Test(driver_calls, a_loading_node_refuses_a_setting_and_loses_a_watch, .init = begin_one,
+     .fini = end) {
+    restart(believe_to_be_alone);
+    expect_reply_with("MULTI\r\nCONFIGURE\r\nEXEC\r\nWATCH a\r\n", "*1\r\n-LOADING");
+    cr_assert(replica_box_settle(&box));
+    exchange("MULTI\r\nSET a 1\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*-1\r\n");
+}
+
+Test(driver_calls, local_replies_of_a_transaction_count_as_output, .init = begin_one, .fini = end) {
+    replica_set_output_limits(replica, (struct replica_output_limits){.normal_bytes = 1000});
+    box_client_send(&box, client, "MULTI\r\nFLOOD\r\nFLOOD\r\nEXEC\r\n");
+    cr_expect_eq(client->session->ending, SESSION_ENDS_NOW);
+}
+
+/* Other nodes may have published messages that it did not get. */
+Test(driver_calls, an_early_subscriber_ends_if_the_log_has_other_members, .init = begin_three,
+     .fini = end) {
+    restart(believe_to_be_alone);
+    expect_reply_with("MULTI\r\nSUBSCRIBE channel\r\nEXEC\r\n", "subscribe");
+    cr_assert(replica_box_settle(&box));
+    cr_expect(session_may_end(client->session));
+}
+
+Test(driver_calls, an_http_request_ends_the_client, .init = begin_one, .fini = end) {
+    exchange("POST / HTTP/1.1\r\nSET a 1\r\n", "");
+    cr_expect(session_may_end(client->session));
+    replica_box_run(&box, (uint64_t)10 * MS);
+    cr_expect_eq(storages_db_size(replica->storages, 0), 0);
+}
+
+Test(driver_calls, an_unknown_name_has_the_error_of_redis_8, .init = begin_one, .fini = end) {
+    run_on_leader("RAFT SET redis-compatibility 1\r\n");
+    exchange("NOTHING\r\n", "-ERR unknown command 'NOTHING'\r\n");
+    expect_reply_with("GET\r\n", "wrong number of arguments");
+}
+
+Test(driver_calls, many_watches_stay_in_force, .init = begin_one, .fini = end) {
+    struct buffer request = {0};
+    buffer_append_bytes(&request, BYTES("WATCH \"\""));
+    for (int i = 0; i < 300; i++)
+        buffer_append_format(&request, " key:%d", i);
+    buffer_append(&request, "\r\n", 3);
+    exchange(request.data, "+OK\r\n");
+    run_on_leader("SET key:0 1\r\n");
+    exchange("MULTI\r\nSET a 1\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*-1\r\n");
+    buffer_clear(&request);
+}

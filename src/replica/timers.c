@@ -43,7 +43,6 @@ static void tend_ticks(struct replica *replica) {
 static void fail_all(struct replica *replica) {
     subscriptions_end_early(replica);
     replica_fail_sealed(replica, 0);
-    replica_release_postponed(replica);
     replica_fail_unsealed(replica);
     replica_fail_old_reads(replica, 0);
     replica_release_followers(replica);
@@ -60,7 +59,7 @@ static void tend_window(struct replica *replica) {
     else if (replica->obstacle_us == 0)
         replica->obstacle_us = now;
     if (UNLIKELY(replica->postponed != NULL) && replica_is_cut_off(replica))
-        replica_release_postponed(replica);
+        replica_fail_unsealed(replica);
     if (first != NULL) {
         uint64_t give_up_us = replica->config.give_up_wait_us;
         if (is_refused && give_up_us > GIVE_UP_FULL_US) give_up_us = GIVE_UP_FULL_US;

@@ -270,13 +270,13 @@ Test(pause, a_partitioned_node_gives_up_postponed_writes, .init = begin, .fini =
     stopped->replies.size = 0;
     cr_expect(replica_client_may_read(box.replicas[2], stopped->session));
     box.cut[2] = true;
-    replica_box_run(&box, 15 * 1000 * 1000);
+    replica_box_run(&box, 7 * 1000 * 1000);
+    box.cut[2] = false; /* The writes must not reach the log now, since the pause is still on. */
+    cr_assert(replica_box_settle(&box));
 #define NO_LEADER "-CLUSTERDOWN no leader is known to this node: not executed\r\n"
     exchange(2, "", NO_LEADER);
     cr_expect(box_client_expect(&box, stopped, NO_LEADER));
     box_client_close(&box, stopped);
-    box.cut[2] = false;
-    cr_assert(replica_box_settle(&box));
     exchange(1, "CLIENT UNPAUSE\r\nEXISTS a b\r\n", "+OK\r\n:0\r\n");
 }
 
@@ -297,4 +297,78 @@ Test(pause, a_restart_drops_postponed_writes, .init = begin, .fini = end) {
     cr_assert(replica_box_settle(&box));
     clients[2] = replica_box_client(&box, 2);
     exchange(2, "CLIENT UNPAUSE\r\nEXISTS a\r\n", "+OK\r\n:0\r\n");
+}
+
+/* The first write is sealed behind the pause in the log, and the second is still in the open batch
+ * when their node applies the pause. */
+Test(pause, a_sealed_write_stays_ahead_of_an_unsealed_one) {
+    static const struct {
+        const char *second, *replies;
+    } cases[] = {
+        {"APPEND a 2\r\nGET a\r\n", ":1\r\n:2\r\n$2\r\n12\r\n"},
+        {"SUBSCRIBE c\r\n", ":1\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        begin();
+        uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
+        struct replica *replica = box.replicas[node];
+        replica->config.inflight_batches_max = 1;
+        replica_hold(replica, true);
+        exchange(leader, "CLIENT PAUSE 100000 WRITE\r\n", "+OK\r\n");
+        box_client_send(&box, clients[node], "APPEND a 1\r\n");
+        replica_box_run(&box, 10 * 1000);
+        box_client_send(&box, clients[node], cases[i].second);
+        cr_assert(replica->window_count == 1 && replica->open != NULL);
+        replica_hold(replica, false);
+        expect_silence(node, 100 * 1000);
+        exchange(leader, "CLIENT UNPAUSE\r\n", "+OK\r\n");
+        exchange(node, "", cases[i].replies);
+        end();
+    }
+}
+
+Test(pause, commands_that_it_does_not_stop_keep_their_order, .init = begin, .fini = end) {
+    uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
+    struct replica *replica = box.replicas[node];
+    struct box_client *leaving = replica_box_client(&box, node);
+    replica_hold(replica, true);
+    exchange(leader, "CLIENT PAUSE 100000 WRITE\r\n", "+OK\r\n");
+    box_client_send(&box, clients[node], "SUBSCRIBE c\r\nSUBSCRIBE d\r\n");
+    box_client_send(&box, leaving, "SUBSCRIBE c\r\n");
+    replica_box_run(&box, 10 * 1000);
+    box_client_send(&box, clients[node], "UNSUBSCRIBE c\r\n");
+    box_client_close(&box, leaving);
+    replica_hold(replica, false);
+    exchange(node, "",
+             "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nd\r\n:2\r\n"
+             "*3\r\n$11\r\nunsubscribe\r\n$1\r\nc\r\n:1\r\n");
+    exchange(leader, "PUBSUB NUMSUB c\r\n", "*2\r\n$1\r\nc\r\n:0\r\n");
+}
+
+Test(pause, a_write_behind_a_command_that_ran_can_still_be_refused, .init = begin, .fini = end) {
+    uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
+    replica_hold(box.replicas[node], true);
+    exchange(leader, "CLIENT PAUSE 100000 WRITE\r\n", "+OK\r\n");
+    box_client_send(&box, clients[node],
+                    "MULTI\r\nEXISTS a\r\nEXEC\r\nMULTI\r\nEXISTS b\r\nEXEC\r\nSET a 1\r\n");
+    replica_box_run(&box, 10 * 1000);
+    replica_hold(box.replicas[node], false);
+    exchange(node, "", "+OK\r\n+QUEUED\r\n*1\r\n:0\r\n+OK\r\n+QUEUED\r\n*1\r\n:0\r\n");
+    box.cut[node] = true;
+    replica_box_run(&box, 7 * 1000 * 1000);
+    exchange(node, "", NO_LEADER);
+}
+
+/* Keys that are due must expire before wall time is set back, and a pause lets none expire. */
+Test(pause, wall_time_is_not_set_back_during_it, .init = begin, .fini = end) {
+    const struct storages *storages = replica_storages(box.replicas[1]);
+    int64_t offset_ms = storages_offset_ms(storages);
+    exchange(1, "CLIENT PAUSE 100000 WRITE\r\n", "+OK\r\n");
+    for (uint32_t node = 1; node <= 3; node++)
+        box.ahead_ms[node] = -60 * 1000;
+    replica_box_run(&box, 15 * 1000 * 1000);
+    cr_expect_eq(storages_offset_ms(storages), offset_ms);
+    exchange(1, "CLIENT UNPAUSE\r\n", "+OK\r\n");
+    replica_box_run(&box, 15 * 1000 * 1000);
+    cr_expect_lt(storages_offset_ms(storages), offset_ms);
 }

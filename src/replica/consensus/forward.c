@@ -53,6 +53,10 @@ bool replica_is_cut_off(const struct replica *replica) {
 }
 
 bool replica_can_seal(const struct replica *replica) {
+    /* A new CLIENT PAUSE may return the batches in flight, whose commands must come first. */
+    if (UNLIKELY(storages_pause(replica->storages)->count != replica->pause_seen) &&
+        replica->window_count > 0)
+        return false;
     return !replica->stopping && replica->window_count < replica->config.inflight_batches_max &&
            replica_obstacle(replica) == OBSTACLE_NONE &&
            !(replica->leading && replica_is_handing_over(replica));
@@ -185,6 +189,18 @@ static void send_batch(struct replica *replica, struct batch *batch) {
     replica_send(replica, packet, 0);
 }
 
+/* The session's later writes wait for the end of CLIENT PAUSE, and stay unsealed. */
+static void seal_first_write(struct session *session) {
+    for (uint32_t i = 0; i < session->pending_count; i++) {
+        struct pending *pending =
+            &session->pending[(session->pending_first + i) & (session->pending_capacity - 1)];
+        if (pending->kind != PENDING_WRITE || !pending->unsealed) continue;
+        pending->unsealed = false;
+        session->unsealed_writes--;
+        return;
+    }
+}
+
 /* Its writes are no longer the open batch's: reads that come now need an index of their own, and
  * subscribers may be known to the cluster. */
 static void release_attachments(struct batch *batch) {
@@ -193,6 +209,10 @@ static void release_attachments(struct batch *batch) {
         if (session == NULL) continue;
         session->subscribed_sealed |= session->subscribed_ever;
         if (session->unsealed_writes == 0) continue;
+        if (UNLIKELY(session->is_postponed)) {
+            seal_first_write(session);
+            continue;
+        }
         session->unsealed_writes = 0;
         for (uint32_t k = session->pending_count; k-- > 0;) {
             struct pending *pending =

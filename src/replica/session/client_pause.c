@@ -4,7 +4,10 @@
  * that were sealed before: their headers lack the number of this pause, and every node skips them
  * alike. So they have certainly not been done, and the node that they came from takes them apart:
  * what the pause stops it keeps until the end, with all that the same clients sent behind it; the
- * rest goes into its next batch. No client hears an error. */
+ * rest goes into its next batch. No client hears an error.
+ *
+ * A client's commands must keep their order. So the node seals nothing until all those batches are
+ * back, and only then divides their commands, followed by those of the open batch. */
 #include "src/replica/session/session_internal.h"
 #include "storages/acl/users.h"
 
@@ -79,30 +82,52 @@ static void move_records(struct batch *to, struct batch *from, uint32_t at, stru
     }
 }
 
-/* `batch` is no more when this returns but for its memory. `was_sealed`: its writes count as
- * sealed. */
-static void take_apart(struct replica *replica, struct batch *batch, bool was_sealed) {
-    struct bytes body = bytes_of(batch->image + ENTRY_HEADER_SIZE, batch->body_size);
-    uint32_t records;
-    for (uint32_t at = 0; at < batch->count; at += records) {
-        struct session *session = batch->slots[at].session;
-        bool stopped = is_stopped(replica, body, &records);
-        if (at == 0 && batch->has_allowance) { /* The next batch has its own. */
-            body = bytes_slice(body, load_u32(body.data), SIZE_MAX);
-            continue;
-        }
-        if (session != NULL && was_sealed) reopen_pending(session);
-        if (session != NULL) session->is_postponed |= stopped;
-        bool waits = session == NULL ? stopped : session->is_postponed;
-        if (waits && replica->postponed == NULL)
-            replica->postponed = batch_create(NULL, replica->now.now_us);
-        move_records(waits ? replica->postponed : replica_open_batch(replica), batch, at, &body,
-                     records);
-    }
+static struct bytes body_of(const struct batch *batch) {
+    return bytes_of(batch->image + ENTRY_HEADER_SIZE, batch->body_size);
+}
+
+/* Returns the number of its first command, and removes an allowance from `body`: the next batch has
+ * its own. */
+static uint32_t skip_allowance(const struct batch *batch, struct bytes *body) {
+    if (batch->has_allowance) *body = bytes_slice(*body, load_u32(body->data), SIZE_MAX);
+    return batch->has_allowance;
+}
+
+static struct batch *postponed_batch(struct replica *replica) {
+    if (replica->postponed == NULL) replica->postponed = batch_create(NULL, replica->now.now_us);
+    return replica->postponed;
+}
+
+/* Not in replica->chunk, which may hold the records that are being moved. */
+static struct batch *new_open_batch(struct replica *replica) {
+    if (replica->open != NULL) return replica->open;
+    replica->open = batch_create(NULL, replica->now.now_us);
+    deferral_open_batch(replica, replica->open);
+    return replica->open;
 }
 
 void replica_postpone_batch(struct replica *replica, struct batch *batch) {
-    take_apart(replica, batch, true);
+    for (uint32_t i = 0; i < batch->count; i++)
+        if (batch->slots[i].session != NULL) reopen_pending(batch->slots[i].session);
+    struct bytes body = body_of(batch);
+    uint32_t first = skip_allowance(batch, &body);
+    move_records(postponed_batch(replica), batch, first, &body, batch->count - first);
+}
+
+/* Moves each command to the open batch, or to the postponed ones if the pause `holds` it. Destroys
+ * `batch`, which may be NULL. */
+static void take_apart(struct replica *replica, struct batch *batch, bool holds) {
+    if (batch == NULL) return;
+    struct bytes body = body_of(batch);
+    uint32_t records;
+    for (uint32_t at = skip_allowance(batch, &body); at < batch->count; at += records) {
+        struct session *session = batch->slots[at].session;
+        bool waits = is_stopped(replica, body, &records) && holds;
+        if (session != NULL) waits = session->is_postponed |= waits;
+        move_records(waits ? postponed_batch(replica) : new_open_batch(replica), batch, at, &body,
+                     records);
+    }
+    batch_destroy(batch);
 }
 
 static void go_on(struct replica *replica, struct session *session) {
@@ -112,27 +137,28 @@ static void go_on(struct replica *replica, struct session *session) {
     session_pause(replica, session); /* What it sent behind is parsed with this turn's end. */
 }
 
+/* Divides all unsealed commands anew. The postponed ones are the older ones, so they come first. */
+static void sort_unsealed(struct replica *replica, bool holds) {
+    struct batch *postponed = replica->postponed, *open = replica->open;
+    replica->postponed = replica->open = NULL;
+    for (uint32_t i = 0; postponed != NULL && i < postponed->count; i++)
+        if (postponed->slots[i].session != NULL) go_on(replica, postponed->slots[i].session);
+    take_apart(replica, postponed, holds);
+    take_apart(replica, open, holds);
+}
+
 void replica_tend_pause(struct replica *replica) {
     const struct pause *pause = pause_of(replica);
     bool has_begun = pause->count != replica->pause_seen;
-    replica->pause_seen = pause->count;
     if (has_begun && replica->leading) replica->notify_nodes = UINT32_MAX; /* idle ones, too */
-    if (has_begun && pause->mode != PAUSE_NONE) {
-        struct batch *open = replica->open;
-        replica->open = NULL;
-        if (open != NULL) take_apart(replica, open, false);
-        batch_destroy(open);
-    }
-    if (pause->mode == PAUSE_NONE) replica_release_postponed(replica);
+    if (has_begun && replica->window_count > 0) return;
+    replica->pause_seen = pause->count;
+    if (pause->mode == PAUSE_NONE)
+        replica_release_postponed(replica);
+    else if (has_begun)
+        sort_unsealed(replica, true);
 }
 
 void replica_release_postponed(struct replica *replica) {
-    if (replica->postponed == NULL) return;
-    struct batch *postponed = replica->postponed;
-    struct bytes body = bytes_of(postponed->image + ENTRY_HEADER_SIZE, postponed->body_size);
-    replica->postponed = NULL;
-    for (uint32_t i = 0; i < postponed->count; i++)
-        if (postponed->slots[i].session != NULL) go_on(replica, postponed->slots[i].session);
-    move_records(replica_open_batch(replica), postponed, 0, &body, postponed->count);
-    batch_destroy(postponed);
+    if (replica->postponed != NULL) sort_unsealed(replica, false);
 }

@@ -40,6 +40,7 @@ static void keep_farewells(struct replica *replica, const struct batch *batch) {
 }
 
 void replica_fail_unsealed(struct replica *replica) {
+    replica_release_postponed(replica); /* Their replies are refused along with the others. */
     struct batch *batch = replica->open;
     if (batch == NULL) return;
     bool no_room = replica_obstacle(replica) == OBSTACLE_NO_ROOM;

@@ -403,3 +403,11 @@ Test(parked, a_follower_that_leaves_is_forgotten, .init = begin, .fini = end) {
     cr_expect_eq(followers_on(node), 0);
     cr_expect_eq(replica_applied_index(box.replicas[node]), index, "nobody has to be told");
 }
+
+Test(parked, a_partitioned_node_ends_its_blocked_stream_readers, .init = begin, .fini = end) {
+    block(waiting, "XREAD BLOCK 0 STREAMS s $\r\n");
+    box.cut[waiting->node] = true;
+    replica_box_run(&box, 20 * 1000 * 1000);
+    cr_expect(session_may_end(waiting->session));
+    cr_expect_eq(followers_on(waiting->node), 0);
+}

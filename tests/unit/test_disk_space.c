@@ -78,3 +78,20 @@ Test(disk_space, a_follower_that_never_compacts_falls_behind_and_keeps_space_for
     cr_expect_not(replica_disk_is_full(box.replicas[small]));
     cr_expect(replica_box_snapshot(&box, small));
 }
+
+Test(disk_space, a_batch_that_the_disk_cannot_take_is_refused) {
+    replica_box_init(&box, 1);
+    box.segment_size = SEGMENT_SIZE;
+    set_volume(1, VOLUME_SIZE);
+    client = replica_box_client(&box, replica_box_start(&box));
+    struct buffer command = {0};
+    buffer_append_format(&command, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%0*d\r\n%c", VOLUME_SIZE,
+                         VOLUME_SIZE, 0, '\0');
+    box_client_send(&box, client, command.data);
+    replica_box_run(&box, 6 * 1000 * 1000);
+    cr_expect(box_client_expect(
+        &box, client,
+        "-MISCONF Errors writing to the log: no space left on the disk: not executed\r\n"));
+    cr_expect(write_value());
+    buffer_clear(&command);
+}

@@ -4,6 +4,7 @@
 
 #include "src/replica/node_internal.h"
 #include "src/replica/replay.h"
+#include "src/replica/session/tracking.h"
 #include "src/replica/state/source_entry.h"
 #include "storages/acl/users.h"
 #include "tests/unit/replica_box.h"
@@ -103,8 +104,10 @@ static void log_in(struct session *session, bool users_are_known) {
     early_logins += !users_are_known;
 }
 
+static bool keeps_logins;
+
 static void review_login(struct session *session) {
-    session->authenticated = false;
+    session->authenticated &= keeps_logins;
 }
 
 static void note_forbidden(struct session *session, const struct replica_forbidden *forbidden) {
@@ -216,6 +219,7 @@ Test(driver_calls, a_write_is_synced_only_after_the_disk_has_it, .init = begin_o
     cr_expect_not(replica_has_synced(replica, index, &ticket));
     exchange("", "+OK\r\n");
     cr_expect(replica_has_synced(replica, index, &ticket));
+    cr_expect_gt(replica_write_durations(replica)->sum_us, 0);
     box_client_send(&box, client, "SET a 2\r\n");
     cr_expect(replica_has_synced(replica, index, &ticket), "a later write is not waited for");
     restart(configure);
@@ -472,14 +476,50 @@ Test(driver_calls, a_provisional_login_delays_a_setting, .init = begin_three, .f
     exchange("CONFIGURE\r\n", "+OK\r\n");
 }
 
-Test(driver_calls, a_revoked_login_ends_a_monitor, .init = begin_three, .fini = end) {
-    box.starved[client->node] = true;
-    run_on_leader("RAFT USER default allchannels resetpass\r\n");
+Test(driver_calls, a_revoked_login_ends_a_client_that_receives_messages) {
+    static const struct {
+        bool monitors, subscribes, tracks, was_authenticated, is_kept, ends;
+    } cases[] = {
+        {.monitors = true, .was_authenticated = true, .ends = true},
+        {.subscribes = true, .was_authenticated = true, .ends = true},
+        {.tracks = true, .was_authenticated = true, .ends = true},
+        {.monitors = true, .was_authenticated = true, .is_kept = true},
+        {.monitors = true},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        begin_three();
+        if (cases[i].subscribes) expect_reply_with("SUBSCRIBE channel\r\n", "subscribe");
+        if (cases[i].tracks) session_track(replica, client->session, &(struct tracking_wish){0});
+        client->session->monitors = cases[i].monitors;
+        client->session->authenticated = cases[i].was_authenticated;
+        keeps_logins = cases[i].is_kept;
+        box.starved[client->node] = true;
+        run_on_leader("RAFT USER default allchannels resetpass\r\n");
+        replica_session_confirm_login(replica, client->session);
+        box.starved[client->node] = false;
+        replica_box_run(&box, SECOND);
+        cr_expect_eq(session_may_end(client->session), cases[i].ends, "row %zu", i);
+        end();
+    }
+}
+
+static void read_locally(struct replica_config *config) {
+    configure(config);
+    config->read_mode = REPLICA_READ_LOCAL;
+}
+
+Test(driver_calls, a_provisional_login_delays_only_what_needs_a_leader, .init = begin_three,
+     .fini = end) {
+    restart(read_locally);
     replica_session_confirm_login(replica, client->session);
-    client->session->monitors = true;
-    box.starved[client->node] = false;
-    replica_box_run(&box, SECOND);
-    cr_expect(session_may_end(client->session));
+    exchange("HELLO\r\n", "+OK\r\n");
+    cr_assert(replica_box_settle(&box));
+    box.cut[client->node] = true;
+    replica_box_run(&box, (uint64_t)7 * SECOND);
+    for (int i = 0; i < 2; i++)
+        replica_session_confirm_login(replica, client->session);
+    exchange("QUIT\r\nEXISTS a\r\nEXEC\r\n", "+OK\r\n:0\r\n-ERR EXEC without MULTI\r\n");
+    expect_reply_with("MULTI\r\nEXEC\r\n", "no leader is known");
 }
 
 Test(driver_calls, rights_are_checked_again_at_exec, .init = begin_one, .fini = end) {
@@ -554,9 +594,14 @@ Test(driver_calls, an_early_subscriber_ends_if_the_log_has_other_members, .init 
 }
 
 Test(driver_calls, an_http_request_ends_the_client, .init = begin_one, .fini = end) {
-    exchange("POST / HTTP/1.1\r\nSET a 1\r\n", "");
-    cr_expect(session_may_end(client->session));
-    replica_box_run(&box, (uint64_t)10 * MS);
+    static const char *const requests[] = {"POST / HTTP/1.1\r\nSET a 1\r\n",
+                                           "Host: x\r\nSET a 1\r\n"};
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        expect_silence(requests[i], (uint64_t)10 * MS);
+        cr_expect(session_may_end(client->session));
+        box_client_close(&box, client);
+        connect_to(1);
+    }
     cr_expect_eq(storages_db_size(replica->storages, 0), 0);
 }
 
@@ -576,4 +621,82 @@ Test(driver_calls, many_watches_stay_in_force, .init = begin_one, .fini = end) {
     run_on_leader("SET key:0 1\r\n");
     exchange("MULTI\r\nSET a 1\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*-1\r\n");
     buffer_clear(&request);
+}
+
+Test(driver_calls, a_key_is_watched_in_each_database, .init = begin_one, .fini = end) {
+    exchange("WATCH a\r\nSELECT 1\r\nWATCH a\r\nSET a 1\r\nMULTI\r\nEXEC\r\n",
+             "+OK\r\n:1\r\n+OK\r\n+OK\r\n+OK\r\n*-1\r\n");
+}
+
+Test(driver_calls, a_key_that_expired_before_watch_is_not_touched, .init = begin_one, .fini = end) {
+    replica_expire_lazily(replica, true);
+    exchange("SET a 1 PX 5\r\nHSET h f 1\r\nHPEXPIRE h 5 FIELDS 1 f\r\n",
+             "+OK\r\n:1\r\n*1\r\n:1\r\n");
+    replica_box_run(&box, (uint64_t)50 * MS);
+    exchange("WATCH a\r\n", "+OK\r\n");
+    exchange("MULTI\r\nEXISTS a h\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n:0\r\n");
+}
+
+Test(driver_calls, a_refused_watch_in_a_transaction_does_not_affect_the_next, .init = begin_one,
+     .fini = end) {
+    run_on_leader("RAFT USER worker resetchannels on ~* +@all -watch\r\n");
+    replica_session_log_in(replica, client->session,
+                           storages_find_user(replica->storages, BYTES("worker"))->number);
+    expect_reply_with("MULTI\r\nWATCH a\r\nEXEC\r\n", "EXECABORT");
+    exchange("MULTI\r\nEXEC\r\n", "+OK\r\n*0\r\n");
+}
+
+Test(driver_calls, a_silent_transaction_runs_without_a_reply, .init = begin_one, .fini = end) {
+    client->session->reply_mode = SESSION_REPLY_OFF;
+    client->session->no_touch = true;
+    expect_silence("MULTI\r\nSET a 1\r\nEXEC\r\nSET b 1\r\n", (uint64_t)50 * MS);
+    cr_expect_eq(storages_db_size(replica->storages, 0), 2);
+}
+
+Test(driver_calls, reset_ends_the_subscriptions, .init = begin_one, .fini = end) {
+    for (int subscribes = 0; subscribes <= 1; subscribes++) {
+        if (subscribes) expect_reply_with("SUBSCRIBE channel\r\n", "subscribe");
+        replica_session_reset(replica, client->session);
+        exchange("PUBLISH channel text\r\n", ":0\r\n");
+    }
+}
+
+Test(driver_calls, empty_arguments_count_against_the_query_limit, .init = begin_one, .fini = end) {
+    enum { COUNT = ARGS_MAX_BEFORE_PARITY + 100000 };
+    struct buffer request = {0};
+    buffer_append_format(&request, "*%d\r\n", 2 * COUNT);
+    for (int i = 0; i < COUNT; i++)
+        buffer_append_bytes(&request, BYTES("$0\r\n\r\n"));
+    replica_set_query_limit(replica, request.size + 1000);
+    buffer_append_byte(&request, '\0');
+    box_client_send(&box, client, request.data);
+    cr_expect_eq(client->session->ending, SESSION_ENDS_NOW);
+    buffer_clear(&request);
+}
+
+Test(driver_calls, many_clients_can_wait_at_once, .init = begin_three, .fini = end) {
+    struct box_client *clients[70];
+    for (size_t i = 0; i < COUNT_OF(clients); i++) {
+        clients[i] = replica_box_client(&box, client->node);
+        box_client_send(&box, clients[i], "EXISTS a\r\n");
+    }
+    for (size_t i = 0; i < COUNT_OF(clients); i++) {
+        cr_expect(box_client_expect(&box, clients[i], ":0\r\n"));
+        box_client_close(&box, clients[i]);
+    }
+}
+
+Test(driver_calls, a_node_that_stops_participating_ends_its_waiting_clients, .init = begin_three,
+     .fini = end) {
+    struct box_client *blocked = replica_box_client(&box, client->node);
+    box_client_send(&box, blocked, "BLPOP list 0\r\n");
+    expect_silence("WAIT\r\n", SECOND);
+    cr_assert(replica_unblock(replica, client->session->id, UNBLOCK_LIKE_TIMEOUT));
+    replica_note_removed(replica, replica->applied_index);
+    replica_turn_end(replica, replica_box_moment(&box, client->node));
+    exchange("", ":0\r\n");
+    box.cut[client->node] = true;
+    replica_box_run(&box, (uint64_t)15 * SECOND);
+    cr_expect(session_may_end(blocked->session));
+    box_client_close(&box, blocked);
 }

@@ -55,6 +55,10 @@ Test(malformed, an_entry_stops_the_node_or_is_ignored) {
         {REPLICA_ENTRY_RELEASE, BYTES(ZEROS_8), NULL},
         {REPLICA_ENTRY_SKIP, BYTES(ONE_8), "malformed decision"},
         {REPLICA_ENTRY_SKIP, BYTES(ONE_8 ZEROS_8 ZEROS_4 "\5\0\0\0" ZEROS_8), "malformed decision"},
+        {REPLICA_ENTRY_SKIP, BYTES(ONE_8 ZEROS_8 ZEROS_4 "\1\0\0\0" LARGEST_8),
+         "malformed decision"},
+        {REPLICA_ENTRY_SOURCE, BYTES("\x08\x7f" ZEROS_8 ZEROS_8 ZEROS_8 ZEROS_8),
+         "malformed command"},
         {REPLICA_ENTRY_SOURCE, BYTES("\1"), "malformed command"},
         {REPLICA_ENTRY_SOURCE, BYTES(SOURCE_HEAD("\0")), "malformed command"},
         {REPLICA_ENTRY_SOURCE, BYTES(SOURCE_HEAD("\x7f")), "malformed command"},
@@ -62,6 +66,38 @@ Test(malformed, an_entry_stops_the_node_or_is_ignored) {
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         (void)replica_propose(begin(1), cases[i].kind, cases[i].body);
         expect_outcome(cases[i].trouble, i);
+    }
+}
+
+Test(malformed, an_entry_above_the_feature_level_stops_the_node) {
+    static const struct {
+        enum replica_entry_kind kind;
+        struct bytes body;
+        const char *trouble;
+    } cases[] = {{REPLICA_ENTRY_CLOCK, BYTES(ZEROS_8), "invalid time"},
+                 {REPLICA_ENTRY_SOURCE, BYTES(SOURCE_HEAD("\1")), "malformed command"}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        replica_box_init(&box, 1);
+        box.protocol = LEVEL_RELEASED;
+        replica_box_start(&box);
+        (void)replica_propose(box.replicas[1], cases[i].kind, cases[i].body);
+        expect_outcome(cases[i].trouble, i);
+    }
+}
+
+/* Under maxmemory, the records of a transaction are examined before they are validated. */
+Test(malformed, a_metered_transaction_with_a_bad_record_stops_the_node) {
+    for (uint32_t is_truncated = 0; is_truncated <= 1; is_truncated++) {
+        struct replica *replica = begin(1);
+        replica_report_memory(replica, &(struct replica_memory){1 << 20, 1 << 20});
+        struct batch *batch = replica_open_batch(replica);
+        struct command_record group = {
+            .id = RECORD_EXEC, .flags = 2 | RECORD_GROUP, .count = 1 + is_truncated};
+        struct command_record without_arguments = {
+            .id = command_find(box.registry, BYTES("setrange"))->id, .flags = RECORD_IN_GROUP};
+        batch_append(batch, &group, NULL, NULL);
+        batch_append(batch, &without_arguments, NULL, NULL);
+        expect_outcome("malformed command", is_truncated);
     }
 }
 
@@ -181,6 +217,24 @@ Test(malformed, a_packet_is_refused) {
     for (size_t i = 0; i < COUNT_OF(cases); i++)
         cr_expect_eq(give(leader, cases[i].kind, cases[i].body), ERROR_MALFORMED, "row %zu", i);
     expect_outcome(NULL, 0);
+}
+
+Test(malformed, a_leader_that_contradicts_a_committed_entry_stops_the_node) {
+    struct replica *replica = begin(3);
+    uint32_t id = replica->config.raft.id;
+    struct raft_message append = {.type = RAFT_APPEND,
+                                  .from = id % 3 + 1,
+                                  .to = id,
+                                  .term = raft_term(replica->raft) + 1,
+                                  .as.append = {.previous_index = raft_commit_index(replica->raft),
+                                                .previous_term = raft_term(replica->raft)}};
+    struct buffer body = {0};
+    raft_message_encode(&append, &body);
+    cr_expect_eq(give(replica, PACKET_RAFT, buffer_bytes(&body)), ERROR_NONE);
+    cr_assert_not_null(replica_trouble(replica));
+    cr_expect(strstr(replica_trouble(replica), "conflicts with the leader's") != NULL);
+    buffer_clear(&body);
+    replica_box_clear(&box);
 }
 
 Test(malformed, only_batches_can_be_forwarded) {

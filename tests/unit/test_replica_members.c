@@ -824,3 +824,17 @@ Test(replica_members, malformed_questions_are_refused) {
     cr_expect_neq(replica_receive_changed(box.replicas[leader], 2, bytes_of(body, 10)), ERROR_NONE);
     replica_box_clear(&box);
 }
+
+/* The first answer may have been lost. */
+Test(replica_members, a_replacement_can_be_requested_again) {
+    struct replica_box box;
+    uint32_t leader = replica_box_begin(&box, 3), lost = leader % 3 + 1;
+    struct replica_change order = replace(&box, 4, lost), join = add(&box, 4);
+    cr_assert_eq(replica_box_change(&box, leader, &join).state, REPLICA_CHANGE_DONE);
+    for (int round = 0; round < 2; round++) {
+        struct replica_change_status status = replica_box_change(&box, leader, &order);
+        cr_expect_eq(status.state, REPLICA_CHANGE_DONE, "round %d: %s", round, status.reason);
+        cr_expect_eq(status.id, 4);
+    }
+    replica_box_clear(&box);
+}

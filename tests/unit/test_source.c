@@ -874,3 +874,89 @@ Test(source, a_malformed_run_stops_the_node) {
         begin();
     }
 }
+
+Test(source, no_one_does_not_wait_for_a_source_that_is_down) {
+    synchronize();
+    EXPECT("RAFT REPLICAOF NO ONE", "+OK\r\n");
+    for (int i = 0; i < 20; i++) {
+        source_link_failed(box.link, SOURCE_PROBE, "refused");
+        source_link_failed(box.link, SOURCE_REPLICATION, "refused");
+        source_box_run(&box, 10000);
+    }
+    expect_state(SOURCE_NONE, "");
+}
+
+Test(source, logs_the_same_failure_once) {
+    box.settings.timeout_us = second_us;
+    follow();
+    source_box_run(&box, 2 * second_us);
+    expect_state(SOURCE_CONNECTING, "sent nothing");
+    uint64_t index = replica_applied_index(box.replicas.replicas[1]);
+    source_box_run(&box, 4 * second_us);
+    cr_expect_eq(replica_applied_index(box.replicas.replicas[1]), index);
+}
+
+Test(source, stops_reading_while_the_apply_is_behind) {
+    static const size_t limits[] = {100 << 10, 0};
+    struct replica *replica = box.replicas.replicas[1];
+    struct buffer commands = {0};
+    for (int i = 0; i < 40; i++)
+        buffer_append_format(&commands, "SET k %0*d\r\n", VALUE_BYTES, i);
+    synchronize();
+    size_t usual = replica->config.inflight_bytes_max;
+    for (size_t i = 0; i < COUNT_OF(limits); i++) {
+        replica->config.inflight_bytes_max = limits[i] == 0 ? usual : limits[i];
+        replica_hold(replica, true);
+        for (int n = 0; n < 100 && source_link_may_read(box.link, SOURCE_REPLICATION); n++)
+            source_box_receive(&box, SOURCE_REPLICATION, buffer_bytes(&commands));
+        cr_expect_not(source_link_may_read(box.link, SOURCE_REPLICATION));
+        replica_hold(replica, false);
+        source_box_run(&box, 100000);
+        cr_expect(source_link_may_read(box.link, SOURCE_REPLICATION));
+        EXPECT("RAFT REPLICAOF NO ONE FORCE", "+OK\r\n");
+        synchronize();
+    }
+    buffer_clear(&commands);
+}
+
+Test(source, sends_no_more_acknowledgements_to_a_source_that_does_not_read) {
+    struct buffer *output = &source_link_connection(box.link, SOURCE_REPLICATION)->output;
+    synchronize();
+    buffer_append_format(output, "%0*d", 100 << 10, 0);
+    size_t size = output->size;
+    source_box_run(&box, 2 * second_us);
+    cr_expect_eq(output->size, size);
+}
+
+Test(source, a_follower_catches_up_before_it_refuses_a_write) {
+    source_box_clear(&box);
+    source_box_begin_cluster(&box, 3);
+    synchronize();
+    source_box_run(&box, second_us);
+    struct box_client *client = replica_box_client(&box.replicas, 2);
+    box.replicas.starved[2] = true;
+    EXPECT("RAFT REPLICAOF NO ONE FORCE", "+OK\r\n");
+    box_client_send(&box.replicas, client, "SET a 1\r\n");
+    source_box_run(&box, 100000);
+    box.replicas.starved[2] = false;
+    cr_expect(box_client_expect(&box.replicas, client, "+OK\r\n"));
+    box_client_close(&box.replicas, client);
+}
+
+Test(source, a_write_does_not_wait_forever_for_a_handover) {
+    hand_over();
+    RECEIVE(SOURCE_BOX_GREETING);
+    EXPECT("SET a 1", "");
+    source_box_run(&box, 6 * second_us);
+    cr_expect(box_client_expect(&box.replicas, box.client, READ_ONLY));
+}
+
+Test(source, the_state_is_not_verified_during_a_full_sync) {
+    struct replica *replica = box.replicas.replicas[1];
+    follow();
+    RECEIVE(FULL_RESYNC "$23\r\nREDIS");
+    uint64_t index = replica_propose(replica, REPLICA_ENTRY_VERIFY, BYTES("")), digest;
+    source_box_run(&box, 10000);
+    cr_expect_geq(replica_applied_index(replica), index);
+    cr_expect_not(replica_verified(replica, 1, index, &digest));
+}

@@ -523,3 +523,11 @@ Test(tracking, many_keys_are_forgotten_over_several_iterations, .init = begin, .
     cr_expect_not(replica_tend_tracking(replica));
     buffer_clear(&request);
 }
+
+Test(tracking, a_broadcast_may_lose_its_last_listener, .init = begin, .fini = end) {
+    struct replica *replica = box.replicas[reader->node];
+    listen_to(reader, 0, NULL, 0);
+    replica_take_news(replica, &(struct letter){.kind = LETTER_CHANGED, .channel = BYTES("k")});
+    session_track(replica, reader->session, NULL);
+    expect_silence(reader, 100 * 1000);
+}

@@ -84,8 +84,7 @@ static const struct member *find_obstacle(const struct replica *replica, uint32_
 bool replica_awaits_level(const struct replica *replica, const struct session *session,
                           const struct request *request) {
     uint32_t level = request_level(request);
-    if (replica->state != REPLICA_RUNNING || level <= storages_level(replica->storages))
-        return false;
+    CHECK(replica->state == REPLICA_RUNNING && level > storages_level(replica->storages));
     return replica->now.now_us - session->last_active_us < replica->config.unsealed_wait_us &&
            find_obstacle(replica, level, true) == NULL;
 }

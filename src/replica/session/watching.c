@@ -21,7 +21,7 @@ void session_begin_watching(struct replica *replica, struct session *session,
 }
 
 void session_unwatch(struct replica *replica, struct session *session) {
-    watches_remove(&replica->watches, session, NULL);
+    watches_remove(&replica->watches, session);
     session->watches_open = 0;
 }
 

@@ -105,8 +105,8 @@ void watches_add(struct watches *watches, const struct storages *storages, struc
     link_watch(watches, watch);
 }
 
-void watches_remove(struct watches *watches, struct session *session, const struct watch *until) {
-    while (session->watches != until) {
+void watches_remove(struct watches *watches, struct session *session) {
+    while (session->watches != NULL) {
         struct watch *watch = session->watches;
         session->watches = watch->next;
         *watch->before = watch->in_bucket;
@@ -114,7 +114,7 @@ void watches_remove(struct watches *watches, struct session *session, const stru
         watches->count--;
         memory_release(watch);
     }
-    if (until == NULL) session->watch_is_hit = false;
+    session->watch_is_hit = false;
 }
 
 /* --- the guard ----------------------------------------------------------------------------------

@@ -33,8 +33,7 @@ void watches_lose(struct watches *watches, const struct storages *storages);
 /* A key that the session watches already stays as it is. */
 void watches_add(struct watches *watches, const struct storages *storages, struct session *session,
                  uint8_t db, struct bytes key);
-/* Takes back those that are newer than `until` (NULL: all). */
-void watches_remove(struct watches *watches, struct session *session, const struct watch *until);
+void watches_remove(struct watches *watches, struct session *session);
 
 /* The guard: its arguments as a record of the log has them. args[0] is how many touches there had
  * been (u64), each other one a watched key. If EXEC has conditions, their words follow the keys,

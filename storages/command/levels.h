@@ -23,5 +23,6 @@ enum storages_level {
     LEVEL_OF_PARITY = 8,   /* scripts, databases and commands accept what Redis 7.0 accepts */
     LEVEL_OF_REDIS_8 = 9,  /* commands and options of Redis 7.2 to 8.8 and Valkey 9 */
     LEVEL_OF_REPLICATION = 10, /* replication to and from Redis; change feeds */
-    LEVEL_NEWEST = LEVEL_OF_REPLICATION,
+    LEVEL_OF_SLOTS = 11,       /* cluster-enabled: the rules of Redis Cluster */
+    LEVEL_NEWEST = LEVEL_OF_SLOTS,
 };

@@ -564,7 +564,10 @@ void *table_remove_leaving_hole(struct table *table, uint32_t position) {
 }
 
 void table_fill_holes(struct table *table) {
-    if (LIKELY(table->holes_noted == 0)) return;
+    if (UNLIKELY(table->holes_noted > 0)) table_fill_holes_reporting(table, NULL, NULL);
+}
+
+void table_fill_holes_reporting(struct table *table, table_move_function *moved, void *context) {
     for (uint32_t i = 0; i < table->holes_noted && table->hole_count > 0; i++) {
         while (table->span > 0 && slot_is_hole(*array_slot(table, table->span - 1))) {
             index_remove(table, *array_slot(table, table->span - 1), table->span - 1);
@@ -577,6 +580,7 @@ void table_fill_holes(struct table *table) {
         if (!slot_is_hole(slot)) continue; /* its key came back */
         table->hole_count--;
         array_close_gap(table, position, slot);
+        if (moved != NULL) moved(context, (struct table_move){.from = table->span, .to = position});
     }
     CHECK(table->hole_count == 0);
     table->holes_noted = table->holes_taken = 0;

@@ -90,6 +90,12 @@ void *table_remove(struct table *table, uint32_t position);
 void *table_remove_leaving_hole(struct table *table, uint32_t position);
 /* Moves the last entries into the holes, in the order the holes came to be. Cheap without holes. */
 void table_fill_holes(struct table *table);
+/* The same, and calls `moved` after each entry that it has moved. */
+struct table_move {
+    uint32_t from, to;
+};
+typedef void table_move_function(void *context, struct table_move move);
+void table_fill_holes_reporting(struct table *table, table_move_function *moved, void *context);
 uint32_t table_span(const struct table *table);
 /* How many holes were left since the last call, or since the holes were last filled. */
 uint32_t table_take_new_holes(struct table *table);

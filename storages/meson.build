@@ -1,4 +1,5 @@
 storages_sources = files('types.c')
+subdir('slots')
 subdir('command')
 subdir('structures')
 subdir('scripts')

@@ -8,7 +8,8 @@ enum {
     RESEND_AFTER_US = 1000 * 1000,
     GIVE_UP_FULL_US = 1000 * 1000, /* what was sealed, where no disk has room */
     RESEND_BYTES_PER_US = 10,      /* more time for a large window: a slow way is not a lost one */
-    FREED_BY_TURN = 4096, /* elements of what UNLINK and FLUSHALL left, also without entries */
+    FREED_BY_TURN = 4096,    /* elements of what UNLINK and FLUSHALL left, also without entries */
+    INDEXED_BY_TURN = 16384, /* keys, after cluster mode was turned on: about 0.3 ms */
 };
 
 /* When the leader has to move log time, if nothing else does. */
@@ -115,6 +116,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         if (replica_wants_to_seal(replica)) replica_seal(replica);
         replica->turn_had_input = false;
         replica->more_to_free = storages_free_some(replica->storages, FREED_BY_TURN);
+        replica->more_to_free |= storages_build_slot_index(replica->storages, INDEXED_BY_TURN);
         replica_tend_operations(replica);
         replica_snapshots_turn_end(replica);
         replica_ask_if_current(replica);

@@ -12,6 +12,7 @@ storages_sources += files(
   'pause_commands.c',
   'restore_effect.c',
   'settings_commands.c',
+  'slot_keys.c',
   'sort_commands.c',
   'user_commands.c',
   'value_digest.c',

@@ -14,6 +14,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
+#include "storages/slots/slot_index.h"
 
 /* What a structural change was, in the rolling digest. */
 enum change {
@@ -30,6 +31,19 @@ enum change {
 static void mix_change(struct storages *storages, enum change change, uint8_t db, uint64_t value) {
     uint64_t what = (uint64_t)change << 8 | db;
     storages_mix_digest(storages, hash_chain(what, value));
+}
+
+static inline bool has_slot_index(const struct storages *storages, uint8_t db) {
+    return UNLIKELY(storages->slot_index != NULL) && db == 0;
+}
+
+/* Adds an item whose key is not in the database, and returns its position. */
+static inline uint32_t link_item(struct storages *storages, uint8_t db, struct item *item,
+                                 uint64_t hash) {
+    uint32_t position = table_add_hashed(storages->databases[db].table, item, hash);
+    if (has_slot_index(storages, db))
+        slot_index_add(storages->slot_index, position, item_key_span(item));
+    return position;
 }
 
 /* --- looking up ----------------------------------------------------------------------------- */
@@ -253,6 +267,7 @@ static void unlink_item(struct storages *storages, uint8_t db, struct item *item
     note_loss(storages, db, item);
     drop_from_deadlines(database, item);
     table_remove_leaving_hole(database->table, position);
+    if (has_slot_index(storages, db)) slot_index_remove(storages->slot_index, position);
     database_set_add(&storages->unit_databases, db);
     storages->unit_holes++;
     storages->work.done += COST_INSERT;
@@ -327,7 +342,7 @@ static void put_item(struct storages *storages, uint8_t db, struct item *item, b
     uint32_t position = table_find_hashed(database->table, key, hash);
     key_usage_begin(&storages->access, item);
     if (position == TABLE_NONE) {
-        position = table_add_hashed(database->table, item, hash);
+        position = link_item(storages, db, item, hash);
         mix_change(storages, CHANGE_ADD, db, position);
         note_new(storages, db, key);
         return;
@@ -351,7 +366,7 @@ static void put_item(struct storages *storages, uint8_t db, struct item *item, b
 bool keyspace_load(struct storages *storages, uint8_t db, struct item *item, uint64_t hash) {
     struct database *database = &storages->databases[db];
     if (table_find_hashed(database->table, item_key_span(item), hash) != TABLE_NONE) return false;
-    table_add_hashed(database->table, item, hash);
+    link_item(storages, db, item, hash);
     if (item->flags & ITEM_DEADLINE) add_to_deadlines(storages, db, item);
     if (item_type_of(item) == ITEM_MAP) field_schedule_update(storages, db, item);
     return true;
@@ -431,7 +446,7 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
             changes_note_old_string(storages, call->db, key, NULL);
         struct item *item = item_create_record(key, value, 0);
         key_usage_begin(&storages->access, item);
-        position = table_add_hashed(database->table, item, hash);
+        position = link_item(storages, call->db, item, hash);
         mix_change(storages, CHANGE_ADD, call->db, position);
         keyspace_signal(storages, call->db, key, "new");
         return item;
@@ -577,6 +592,7 @@ static void detach_database(struct storages *storages, uint8_t db) {
     if (storages->view == NULL || !storages->view_hooks->keeps_database(&garbage))
         storages_add_garbage(storages, &garbage);
     *database = (struct database){.table = storages_create_table(storages)};
+    if (db == 0) storages_reset_slot_index(storages);
     database_set_remove(&storages->dated, db);
     database_set_remove(&storages->spanned, db);
     database_set_remove(&storages->with_field_deadlines, db);
@@ -605,6 +621,7 @@ void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b) {
     struct database swapped = storages->databases[a];
     storages->databases[a] = storages->databases[b];
     storages->databases[b] = swapped;
+    if (a == 0 || b == 0) storages_reset_slot_index(storages);
     database_set_swap(&storages->dated, a, b);
     database_set_swap(&storages->spanned, a, b);
     database_set_swap(&storages->with_field_deadlines, a, b);

@@ -3,6 +3,7 @@
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/slots/slot_index.h"
 #include "storages/structures/field_names.h"
 
 /* True when nothing is left of it. */
@@ -66,6 +67,18 @@ void storages_add_garbage(struct storages *storages, const struct garbage *garba
     buffer_append(&storages->garbage, garbage, sizeof(*garbage));
 }
 
+static bool free_slot_index(void *index, uint64_t *budget) {
+    return slot_index_destroy_some(index, budget);
+}
+
+void storages_discard_slot_index(struct storages *storages, struct storages *from) {
+    static const struct item_class index_class = {.destroy_some = free_slot_index};
+    if (from->slot_index == NULL) return;
+    struct garbage garbage = {.class = &index_class, .value = from->slot_index};
+    storages_add_garbage(storages, &garbage);
+    from->slot_index = NULL;
+}
+
 /* Of states whose maps were taken over as garbage. */
 static void free_other_names(struct storages *storages) {
     struct field_names_pool *pool;
@@ -108,6 +121,7 @@ void storages_unload(struct storages *storages) {
     CHECK(!storages_has_view(storages));
     storages_drop_source_reader(storages);
     detach_databases(storages, storages);
+    storages_reset_slot_index(storages);
     storages_set_engine(storages, NULL, NULL);
     scripts_clear(&storages->scripts);
     libraries_clear(&storages->libraries);
@@ -119,6 +133,7 @@ void storages_take_garbage(struct storages *storages, struct storages *old) {
     buffer_append_bytes(&storages->garbage, buffer_bytes(&old->garbage));
     old->garbage.size = 0;
     detach_databases(storages, old);
+    storages_discard_slot_index(storages, old);
     buffer_append_bytes(&storages->other_names, buffer_bytes(&old->other_names));
     buffer_append(&storages->other_names, &old->names, sizeof(old->names));
     old->other_names.size = 0;

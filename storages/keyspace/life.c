@@ -9,6 +9,7 @@
 #include "storages/keyspace/publish.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/slots/slot_index.h"
 #include "storages/structures/field_names.h"
 
 static const struct storages_settings default_settings = {
@@ -60,6 +61,25 @@ void storages_include_database(struct storages *storages, uint8_t db) {
     if (db < storages->settings.databases) return;
     storages->settings.databases = db + 1;
     storages_follow_settings(storages);
+}
+
+void storages_index_slots(struct storages *storages, bool is_on) {
+    if (!is_on)
+        storages_discard_slot_index(storages, storages);
+    else if (storages->slot_index == NULL)
+        storages->slot_index = slot_index_create(storages->databases[0].table, table_key);
+}
+
+void storages_reset_slot_index(struct storages *storages) {
+    if (storages->slot_index == NULL) return;
+    storages_index_slots(storages, false);
+    storages_index_slots(storages, true);
+}
+
+bool storages_build_slot_index(struct storages *storages, uint32_t budget) {
+    if (LIKELY(storages->slot_index == NULL)) return false;
+    slot_index_build(storages->slot_index, budget);
+    return slot_index_backlog(storages->slot_index) > 0;
 }
 
 void storages_follow_settings(struct storages *storages) {
@@ -123,6 +143,7 @@ void storages_destroy(struct storages *storages) {
         field_schedule_clear(&database->fields);
     }
     table_destroy(storages->no_keys);
+    slot_index_destroy(storages->slot_index);
     storages_free_some(storages, UINT64_MAX);
     field_names_pool_destroy(storages->names);
     emitter_destroy(storages->emitter);
@@ -284,7 +305,7 @@ bool storages_has_view(const struct storages *storages) {
 }
 
 size_t storages_memory(const struct storages *storages) {
-    size_t size = sizeof(*storages);
+    size_t size = sizeof(*storages) + slot_index_memory(storages->slot_index);
     for (unsigned db = 0; db < storages->databases_allocated; db++) {
         size += table_memory(storages->databases[db].table);
         size += deadlines_memory(&storages->databases[db].spans);
@@ -314,6 +335,7 @@ void storages_check(struct storages *storages) {
     emitter_check(storages->emitter);
     waiters_check(storages->waiters);
     waiters_check(storages->followers);
+    if (storages->slot_index != NULL) slot_index_check(storages->slot_index);
     for (unsigned db = 0; db < storages->databases_allocated; db++) {
         const struct database *database = &storages->databases[db];
         table_check(database->table);

@@ -7,6 +7,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
+#include "storages/slots/slot_index.h"
 
 uint64_t storages_key_hash(const struct storages *storages, struct bytes key) {
     return hash_bytes(key, storages->hash_seed);
@@ -142,8 +143,12 @@ static inline void fill_holes(struct storages *storages) {
     storages->unit_holes = 0;
     if (UNLIKELY(storages->unit_noted.size > 0)) fill_noted_holes(storages);
     if (LIKELY(database_set_is_empty(&storages->unit_databases))) return;
-    for (uint8_t db; database_set_pop(&storages->unit_databases, &db);)
-        table_fill_holes(storages->databases[db].table);
+    for (uint8_t db; database_set_pop(&storages->unit_databases, &db);) {
+        if (db == 0 && storages->slot_index != NULL)
+            slot_index_fill_holes(storages->slot_index);
+        else
+            table_fill_holes(storages->databases[db].table);
+    }
 }
 
 void storages_unit_end(struct storages *storages) {

@@ -22,6 +22,7 @@
 #include "storages/structures/work_counter.h"
 
 struct rdb_reader;
+struct slot_index;
 
 /* See field_schedule.h. */
 struct field_schedule { /* zeroed: empty */
@@ -77,6 +78,7 @@ struct storages {
     uint64_t unit_holes;                /* left in tables since the holes were last filled */
     struct buffer garbage;              /* of struct garbage, a stack */
     uint64_t hash_seed;                 /* node-local */
+    struct slot_index *slot_index;      /* of database 0, in cluster mode; node-local; owned */
     struct field_names_pool *names;     /* of maps; node-local; owned */
     struct buffer
         other_names; /* of struct field_names_pool *: maps among the garbage still have them */
@@ -118,6 +120,13 @@ struct storages {
 struct storages *storages_create_with(const struct storages_catalog *catalog, uint64_t hash_seed);
 /* Settings that stand in other places too have changed. */
 void storages_follow_settings(struct storages *storages);
+/* Turns the index of keys by slot on or off, in constant time. Keys that exist already are indexed
+ * later, by storages_build_slot_index(). */
+void storages_index_slots(struct storages *storages, bool is_on);
+/* Starts the index anew, if it is on: call when database 0 has got another table. */
+void storages_reset_slot_index(struct storages *storages);
+/* Moves the index of `from`, which may be `storages`, to the garbage of `storages`. */
+void storages_discard_slot_index(struct storages *storages, struct storages *from);
 /* For imports: raises the `databases` setting, if necessary, so that database `db` exists. */
 void storages_include_database(struct storages *storages, uint8_t db);
 /* Frees the reader of a full sync, if there is one. */

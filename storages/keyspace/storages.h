@@ -78,6 +78,9 @@ void storages_free_for_work(struct storages *storages, uint64_t units);
 struct outbox *storages_outbox(struct storages *storages);
 /* Frees values that were detached because of their size, up to `budget` elements; true if more. */
 bool storages_free_some(struct storages *storages, uint64_t budget);
+/* Adds up to `budget` keys to the index of keys by slot; true if more are missing. Without effect
+ * on any result. */
+bool storages_build_slot_index(struct storages *storages, uint32_t budget);
 /* How many keys and values are still to be freed. */
 uint64_t storages_garbage(const struct storages *storages);
 /* `old` ends; all that it holds is detached, and freed in pieces by the calls above. Without effect

@@ -1,0 +1,24 @@
+/* slot_keys.h: the keys of database 0 by hash slot, for CLUSTER commands.
+ *
+ * Everything here requires that storages_index_slots() has turned the index on, and a slot below
+ * SLOT_COUNT. Results and counted work are equal on every node. */
+#pragma once
+
+#include "storages/keyspace/keyspace.h"
+#include "storages/slots/key_slot.h"
+
+/* The replies of CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT. As with DBSIZE and KEYS, a key
+ * that has expired but is not deleted yet is counted and is not listed.
+ *
+ * While much of the index is still to be built, a command outside of a transaction or script gets
+ * TRYAGAIN, because completing the index at once would stall the node. */
+void slot_keys_reply_count(struct command_call *call, uint16_t slot);
+void slot_keys_reply_list(struct command_call *call, uint16_t slot, uint64_t keys_max);
+
+/* The functions below include expired keys, and complete the index first if necessary. */
+
+uint32_t slot_keys_count(struct storages *storages, uint16_t slot);
+
+/* Returns the slot's next key in the order of positions, or NULL. Start with *cursor = 0. Keys may
+ * be deleted between calls, as long as the command or transaction has not ended. */
+struct item *slot_keys_next(struct storages *storages, uint16_t slot, uint32_t *cursor);

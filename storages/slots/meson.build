@@ -1,0 +1,4 @@
+storages_sources += files(
+  'key_slot.c',
+  'slot_index.c',
+)

@@ -20,6 +20,7 @@
 #include "storages/keyspace/script_clock.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
+#include "storages/slots/key_slot.h"
 #include "storages/structures/settings.h"
 
 /* --- commands that concern a session, as far as a program has one --------------------------------
@@ -43,12 +44,18 @@ static void run_echo(struct caller *caller, const struct bytes *args, uint32_t c
     reply_bulk(reply, args[1]);
 }
 
+static bool is_in_cluster_mode(const struct caller *caller) {
+    return storages_settings(caller->outer->storages)->cluster_enabled != 0;
+}
+
 static void run_select(struct caller *caller, const struct bytes *args, uint32_t count,
                        struct reply *reply) {
     (void)count;
     int64_t db;
     if (!number_parse_i64(args[1], &db)) {
         reply_error(reply, "ERR value is not an integer or out of range");
+    } else if (db != 0 && is_in_cluster_mode(caller)) {
+        reply_error(reply, REPLY_SELECT_IN_CLUSTER);
     } else if (db < 0 || db >= storages_settings(caller->outer->storages)->databases) {
         reply_error(reply, "ERR DB index is out of range");
     } else {
@@ -151,6 +158,17 @@ static void run_wait(struct caller *caller, const struct bytes *args, uint32_t c
     reply_integer(reply, 0);
 }
 
+/* The other subcommands describe a node, or depend on its index of keys. */
+static void run_cluster(struct caller *caller, const struct bytes *args, uint32_t count,
+                        struct reply *reply) {
+    if (count != 3 || !bytes_equal_ignoring_case(args[1], BYTES("keyslot"))) {
+        reply_error(reply, not_allowed);
+        return;
+    }
+    work_add(caller->outer->storages, cost_of_slots(args[2].size));
+    reply_integer(reply, key_slot(args[2]));
+}
+
 static const struct own_command {
     const char *name;
     void (*run)(struct caller *caller, const struct bytes *args, uint32_t count,
@@ -170,6 +188,8 @@ static const struct own_command {
 
 static const struct own_command *find_own(const struct caller *caller,
                                           const struct command *command) {
+    static const struct own_command cluster = {"cluster", run_cluster, LEVEL_OF_SLOTS};
+    if (is_in_cluster_mode(caller) && strcmp(command->name, cluster.name) == 0) return &cluster;
     uint32_t level = storages_level(caller->outer->storages);
     for (size_t i = 0; i < COUNT_OF(own_commands); i++)
         if (strcmp(command->name, own_commands[i].name) == 0 && own_commands[i].level <= level)
@@ -245,8 +265,30 @@ static const char *denial_text(const struct caller *caller, const struct command
     return text;
 }
 
+static const char *slot_refusal(struct caller *caller, const struct command *command,
+                                const struct bytes *args, uint32_t count,
+                                char room[ACL_VERDICT_TEXT_SIZE]) {
+    struct storages *storages = caller->outer->storages;
+    struct slot_request request = {command, args, count, caller->db};
+    if (!caller->keeps_slot) caller->scope.has_slot = false;
+    caller->scope.hashed_bytes = 0;
+    enum slot_verdict verdict =
+        slot_rules_check(storages_settings(storages), &request, &caller->scope);
+    work_add(storages, cost_of_slots(caller->scope.hashed_bytes));
+    if (verdict == SLOT_OUTSIDE_SCOPE)
+        return "ERR Script attempted to access keys that do not hash to the same slot";
+    if (verdict != SLOT_KEYS_DIFFER) return slot_verdict_text(verdict);
+    if (!storages_replies_as_redis_8(storages))
+        return "ERR Script attempted to access a non local key in a cluster node";
+    (void)snprintf(room, ACL_VERDICT_TEXT_SIZE,
+                   "ERR Command '%s' in script attempted to access keys that don't hash to the "
+                   "same slot",
+                   command->name);
+    return room;
+}
+
 /* In the order in which Redis looks; NULL: it may run. */
-static const char *why_refused(const struct caller *caller, const struct command *command,
+static const char *why_refused(struct caller *caller, const struct command *command,
                                const struct bytes *args, uint32_t count,
                                char room[ACL_VERDICT_TEXT_SIZE]) {
     const struct command_call *outer = caller->outer;
@@ -266,7 +308,7 @@ static const char *why_refused(const struct caller *caller, const struct command
     if (UNLIKELY((command->flags & COMMAND_BLOCKING) != 0) &&
         !command_has_level(outer, LEVEL_OF_REDIS_8))
         return why_not_waiting(command, args, count);
-    return NULL;
+    return is_in_cluster_mode(caller) ? slot_refusal(caller, command, args, count, room) : NULL;
 }
 
 uint64_t caller_message_bytes(const struct caller *caller) {
@@ -413,6 +455,14 @@ static void caller_log(struct engine_host *host, int level, struct bytes text) {
     outbox_address(storages_outbox(outer->storages), outer->origin, outer->client);
     outer->letters++;
     check_messages((struct caller *)(void *)host);
+}
+
+void caller_keep_slot(struct caller *caller) {
+    const struct command_call *outer = caller->outer;
+    struct slot_request request = {outer->command, outer->args, outer->count, outer->db};
+    caller->keeps_slot = true;
+    /* The verdict was reached before the command ran. */
+    (void)slot_rules_check(storages_settings(outer->storages), &request, &caller->scope);
 }
 
 void caller_init(struct caller *caller, struct command_call *outer, bool is_read_only) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "src/lua/vm/engine.h"
+#include "storages/cluster/slot_rules.h"
 #include "storages/command/command.h"
 
 struct caller {
@@ -10,8 +11,10 @@ struct caller {
     struct command_call *outer; /* that runs the program */
     uint8_t db;                 /* SELECT changes it for the program alone */
     bool is_read_only, has_written;
-    bool may_have_written;        /* also by what is no write, but has to run in the log */
-    bool may_take_memory;         /* although there is none left (allow-oom) */
+    bool may_have_written; /* also by what is no write, but has to run in the log */
+    bool may_take_memory;  /* although there is none left (allow-oom) */
+    bool keeps_slot;       /* in cluster mode: all its keys must be in `scope` */
+    struct slot_scope scope;
     uint64_t first_digest;        /* the rolling digest when the program began */
     uint64_t first_message_bytes; /* outbox.message_bytes then */
     bool exceeds_maxmemory;       /* by so much that it was stopped, without a reply */
@@ -24,6 +27,10 @@ extern const char caller_no_memory[];
 
 /* Bytes that the program has put into the outbox, counted equally on every node. */
 uint64_t caller_message_bytes(const struct caller *caller);
+
+/* In cluster mode: restricts the program to one slot, which is that of its declared keys if it has
+ * any. */
+void caller_keep_slot(struct caller *caller);
 
 /* Lent until the program has ended: the call. */
 void caller_init(struct caller *caller, struct command_call *outer, bool is_read_only);

@@ -72,6 +72,11 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     bool writes_nothing = (shebang->flags & SHEBANG_NO_WRITES) != 0;
     bool must_not_write = (call->command->flags & COMMAND_READONLY) != 0;
     bool may_take_memory = (shebang->flags & SHEBANG_ALLOW_OOM) != 0;
+    bool is_cluster = storages_settings(call->storages)->cluster_enabled != 0;
+    if (is_cluster && (shebang->flags & SHEBANG_NO_CLUSTER) != 0) {
+        reply_error(call->reply, "ERR Can not run script on cluster, 'no-cluster' flag is set.");
+        return false;
+    }
     if (must_not_write && shebang->is_there && !writes_nothing) {
         reply_error(call->reply,
                     "ERR Can not execute a script with write flag using *_ro command.");
@@ -89,6 +94,8 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     struct caller caller;
     caller_init(&caller, call, must_not_write || writes_nothing);
     caller.may_take_memory = may_take_memory;
+    if (is_cluster && shebang->is_there && (shebang->flags & SHEBANG_ALLOW_CROSS_SLOT_KEYS) == 0)
+        caller_keep_slot(&caller);
     struct engine_run run = {
         .program = *program,
         .function = function,

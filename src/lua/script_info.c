@@ -25,9 +25,16 @@ static void print_size(struct buffer *out, const char *name, uint64_t bytes) {
 
 static void print_server(struct command_call *call, struct buffer *out) {
     buffer_append_format(out,
-                         "redis_version:%s\r\nserver_name:hamok\r\nredis_mode:standalone\r\n"
+                         "redis_version:%s\r\nserver_name:hamok\r\nredis_mode:%s\r\n"
                          "arch_bits:64\r\nuptime_in_seconds:0\r\nuptime_in_days:0\r\n",
-                         compatibility_version_text(call->storages));
+                         compatibility_version_text(call->storages),
+                         storages_settings(call->storages)->cluster_enabled ? "cluster"
+                                                                            : "standalone");
+}
+
+static void print_cluster(struct command_call *call, struct buffer *out) {
+    buffer_append_format(out, "cluster_enabled:%d\r\n",
+                         (int)storages_settings(call->storages)->cluster_enabled);
 }
 
 static void print_memory(struct command_call *call, struct buffer *out) {
@@ -75,7 +82,7 @@ static const struct section {
     {"Memory", "", print_memory},
     {"Persistence", "loading:0\r\n", NULL},
     {"Replication", "role:master\r\nconnected_slaves:0\r\n", NULL},
-    {"Cluster", "cluster_enabled:0\r\n", NULL},
+    {"Cluster", "", print_cluster},
     {"Keyspace", "", print_keyspace},
 };
 

@@ -98,6 +98,31 @@
     DIRECTIVE(REPLICA_ANNOUNCE_PORT,                                                               \
         "The port that is reported to Sentinel clients in place of port, or of tls-port if that "  \
         "is the only one. Set it behind port forwarding.")                                         \
+    SECTION("Cluster mode")                                                                        \
+    DIRECTIVE(CLUSTER_ENABLED,                                                                     \
+        "Serve the protocol of Redis Cluster, as one shard that owns all hash slots. It can be "   \
+        "turned on while only database 0 has keys, and can be turned off again.")                  \
+    DIRECTIVE(CLUSTER_ANNOUNCE_IP,                                                                 \
+        "The IP address or host name that CLUSTER reports for this node. If it is empty or not "   \
+        "a valid host, replica-announce-ip or the node's address in the cluster is reported.")     \
+    DIRECTIVE(CLUSTER_ANNOUNCE_PORT,                                                               \
+        "The port that CLUSTER reports in place of port, or of tls-port if that is the only "      \
+        "one. Set it behind port forwarding.")                                                     \
+    DIRECTIVE(CLUSTER_ANNOUNCE_TLS_PORT,                                                           \
+        "The port that CLUSTER reports in place of tls-port.")                                     \
+    DIRECTIVE(CLUSTER_ANNOUNCE_HOSTNAME,                                                           \
+        "A host name that CLUSTER reports in addition to the address. It is ignored if it is "     \
+        "not a valid host.")                                                                       \
+    DIRECTIVE(CLUSTER_PREFERRED_ENDPOINT_TYPE,                                                     \
+        "What CLUSTER SLOTS and CLUSTER SHARDS give as the endpoint of a node: its address "       \
+        "(ip), its hostname, or nothing (unknown-endpoint), so that the client keeps the host "    \
+        "that it is connected to.")                                                                \
+    DIRECTIVE(CLUSTER_ANNOUNCE_CLIENT_IPV4,                                                        \
+        "Takes precedence over cluster-announce-ip.")                                              \
+    DIRECTIVE(CLUSTER_ANNOUNCE_CLIENT_PORT,                                                        \
+        "Takes precedence over cluster-announce-port.")                                            \
+    DIRECTIVE(CLUSTER_ANNOUNCE_CLIENT_TLS_PORT,                                                    \
+        "Takes precedence over cluster-announce-tls-port.")                                        \
     SECTION("Following a Redis")                                                                   \
     DIRECTIVE(REPLICAOF,                                                                           \
         "The host and port of a Redis that a new cluster follows. It applies only at bootstrap; "  \

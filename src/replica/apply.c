@@ -9,6 +9,7 @@
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
+#include "src/replica/session/slot_checks.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/source/source_apply.h"
 #include "storages/keyspace/waiters.h"
@@ -124,6 +125,9 @@ static bool run_record(struct apply *apply, const struct command_record *record,
                               .no_touch = (record->flags & RECORD_NO_TOUCH) != 0};
     bool is_free = (replica->config.planted & REPLICA_PLANTED_JUDGE_ONCE) != 0;
     if (UNLIKELY(!is_free && !replica_allows(replica, record->user, session, &request, reply)))
+        return note_refusal(apply, command, session);
+    if (replica_is_in_cluster_mode(replica) &&
+        replica_slots_refuse(replica, session, &request, reply))
         return note_refusal(apply, command, session);
     struct command_call call = replica_call(replica, record->client, &request, reply);
     call.key_hash = apply->key_hash;
@@ -365,6 +369,10 @@ static void apply_record(struct apply *apply, const struct command_record *recor
     if (record->id == RECORD_EXEC) { /* before its forecast, which runs commands too */
         apply->marker->command = ID_EXEC;
         apply->marker->running = apply->ordinal + 1;
+        if (replica_is_in_cluster_mode(replica) && !omitted)
+            omitted = replica_slots_refuse_group(replica, session,
+                                                 bytes_slice(apply->rest, record->size, SIZE_MAX),
+                                                 record->count, &reply);
     }
     if (is_metered && !omitted)
         omitted = !deferral_confirm(replica, &unit, apply->admission, session, &reply);

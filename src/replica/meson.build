@@ -46,6 +46,7 @@ replica_sources = files(
   'session/reads.c',
   'session/refusal.c',
   'session/rights.c',
+  'session/slot_checks.c',
   'session/subscriptions.c',
   'session/tracking.c',
   'session/watching.c',

@@ -15,6 +15,7 @@
 #include "src/server/config/config_text.h"
 #include "src/server/config/daemon.h"
 #include "src/server/config/secret_files.h"
+#include "src/server/control/cluster_mode.h"
 #include "src/server/control/control.h"
 #include "src/server/export/convert_dump.h"
 #include "src/server/export/export.h"
@@ -276,7 +277,8 @@ int main(int count, char **arguments) {
     int status = 1;
     server->report = -1;
     bool only_checks = take_option(&count, arguments, "--check-config");
-    bool is_loaded = load_config(server, count - 1, arguments + 1, &error);
+    bool is_loaded = load_config(server, count - 1, arguments + 1, &error) &&
+                     cluster_mode_check_config(&server->config, &error);
     if (is_loaded && only_checks && startup_check_config(server, &error)) {
         printf("The configuration is valid\n");
         status = 0;

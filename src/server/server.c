@@ -18,6 +18,7 @@
 #include "src/server/cluster/readiness.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/bootstrap.h"
+#include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/more_databases.h"
 #include "src/server/control/stop.h"
@@ -228,6 +229,7 @@ static void note_state(struct server *server) {
     membership_note(server);
     if (runs) note_transfers(server);
     if (server->founding_waits) cluster_settings_tend(server);
+    if (server->cluster_mode.is_expected) cluster_mode_tend(server);
     if (server->first_users_wait) initial_users_tend(server);
     if (server->initial_source.is_pending) initial_source_tend(server);
     if (server->promotions != NULL) promotions_tend(server);

@@ -20,6 +20,7 @@
 #include "src/server/commands/registry.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/bootstrap.h"
+#include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
 #include "src/server/control/more_databases.h"
@@ -228,6 +229,7 @@ bool server_open(struct server *server, struct buffer *error) {
     io_setup_start(server);
     server->observer = observer_create();
     more_databases_init(server);
+    cluster_mode_expect(server, CONFIG_IS_ON(&server->config, CLUSTER_ENABLED));
     server->acl_log = acl_log_create();
     server->elections = elections_create();
     server->login_log = login_log_create();

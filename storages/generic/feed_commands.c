@@ -1,6 +1,7 @@
 /* feed_commands.c: RAFT FEED CREATE, DROP and LIST. */
 #include "storages/generic/feed_commands.h"
 
+#include "storages/cluster/slot_rules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 
@@ -55,6 +56,8 @@ static bool has_room(struct command_call *call, struct bytes key) {
     const struct item *item = keyspace_physical(storages, call->db, key);
     if (call->db >= storages->settings.databases)
         return refuse(call, "ERR DB index is out of range");
+    if (call->db != 0 && storages->settings.cluster_enabled != 0)
+        return refuse(call, REPLY_OTHER_DATABASE);
     if (feeds_find(&storages->feeds, call->db, key) >= 0)
         return refuse(call, "BUSYFEED this key already has a feed");
     if (item != NULL && !keyspace_has_expired(storages, item) && item_type(item) != ITEM_STREAM)

@@ -134,7 +134,10 @@ static void run_randomkey(struct command_call *call) {
 static bool parse_database(struct command_call *call, uint32_t at, uint8_t *db) {
     int64_t number;
     if (!command_int(call, at, &number)) return false;
-    if (number < 0 || number >= storages_settings(call->storages)->databases) {
+    const struct storages_settings *settings = storages_settings(call->storages);
+    /* In cluster mode Redis 8 has one database, while Redis 7.0 has a separate error. */
+    bool has_one = settings->cluster_enabled != 0 && storages_replies_as_redis_8(call->storages);
+    if (number < 0 || number >= (has_one ? 1 : settings->databases)) {
         reply_error(call->reply, bad_database);
         return false;
     }
@@ -173,9 +176,16 @@ static void run_renamenx(struct command_call *call) {
     reply_integer(call->reply, is_free);
 }
 
+/* True after an error reply. */
+static bool refuse_in_cluster_mode(struct command_call *call, const char *what) {
+    if (storages_settings(call->storages)->cluster_enabled == 0) return false;
+    reply_error_format(call->reply, "ERR %s is not allowed in cluster mode", what);
+    return true;
+}
+
 static void run_move(struct command_call *call) {
     uint8_t db;
-    if (!parse_database(call, 2, &db)) return;
+    if (refuse_in_cluster_mode(call, "MOVE") || !parse_database(call, 2, &db)) return;
     if (db == call->db) {
         reply_error(call->reply, same_object);
         return;
@@ -212,6 +222,7 @@ static void run_copy(struct command_call *call) {
     uint8_t db;
     bool replace;
     if (!parse_copy_options(call, &db, &replace)) return;
+    if (db != 0 && refuse_in_cluster_mode(call, "Copying to another database")) return;
     if (db == call->db && bytes_equal(call->args[1], call->args[2])) {
         reply_error(call->reply, same_object);
         return;
@@ -244,6 +255,7 @@ static bool parse_swapped(struct command_call *call, uint32_t at, const char *er
 
 static void run_swapdb(struct command_call *call) {
     int a, b;
+    if (refuse_in_cluster_mode(call, "SWAPDB")) return;
     if (!parse_swapped(call, 1, "ERR invalid first DB index", &a)) return;
     if (!parse_swapped(call, 2, "ERR invalid second DB index", &b)) return;
     if (a < 0 || b < 0) {

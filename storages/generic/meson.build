@@ -1,4 +1,5 @@
 storages_sources += files(
+  'cluster_mode.c',
   'dump_commands.c',
   'effects_commands.c',
   'emitter_commands.c',

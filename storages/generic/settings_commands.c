@@ -6,8 +6,10 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/generic/cluster_mode.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/waiters.h"
 #include "storages/structures/event_classes.h"
 
 static bool is_databases(const struct setting *setting) {
@@ -91,6 +93,16 @@ static bool is_passed_over(const struct command_call *call, const struct setting
            settings_is_told(storages_settings(call->storages), bytes_of_text(setting->name));
 }
 
+/* False after an error reply. */
+static bool allows_cluster_mode(struct command_call *call, const struct storages_settings *wanted) {
+    if (wanted->cluster_enabled <= storages_settings(call->storages)->cluster_enabled) return true;
+    char room[CLUSTER_OBSTACLE_SIZE];
+    const char *obstacle = cluster_mode_obstacle(call->storages, room);
+    if (obstacle != NULL)
+        reply_error_format(call->reply, "ERR cluster-enabled can't be turned on: %s", obstacle);
+    return obstacle == NULL;
+}
+
 /* All pairs are sound, and what they lead to is; false after an error reply. */
 static bool check_pairs(struct command_call *call) {
     struct storages_settings wanted = *storages_settings(call->storages);
@@ -100,7 +112,7 @@ static bool check_pairs(struct command_call *call) {
         if (!read_pair(call, at, &setting, &value)) return false;
         if (!is_passed_over(call, setting, value)) *settings_field_of(&wanted, setting) = value;
     }
-    if (fit_together(&wanted)) return true;
+    if (fit_together(&wanted)) return allows_cluster_mode(call, &wanted);
     reply_error(call->reply, "ERR raft-election-timeout has to be twice raft-heartbeat-interval at "
                              "least, eight times as by default is better");
     return false;
@@ -121,6 +133,8 @@ static void run_set(struct command_call *call) {
         return;
     }
     if (!check_pairs(call)) return;
+    const struct storages_settings *settings = storages_settings(call->storages);
+    int64_t was_cluster_enabled = settings->cluster_enabled;
     for (uint32_t at = first_pair(call); at < call->count; at += 2) {
         bool read = read_pair(call, at, &setting, &value);
         CHECK(read);
@@ -130,6 +144,8 @@ static void run_set(struct command_call *call) {
         storages_mix_digest(call->storages, (uint64_t)value);
     }
     storages_follow_settings(call->storages);
+    if (settings->cluster_enabled > was_cluster_enabled)
+        waiters_judge(call->storages, call->registry);
     reply_ok(call->reply);
 }
 

@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "base/sort.h"
 #include "storages/acl/users.h"
+#include "storages/cluster/slot_rules.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
@@ -37,6 +38,7 @@ struct element {
 
 struct sorting {
     struct command_call *call;
+    struct slot_scope scope; /* in cluster mode: of the key and the patterns */
     struct bytes by;  /* pattern of the keys with the weights; no data: the elements themselves */
     bool keeps_order; /* BY without "*" */
     bool by_letters, descends;
@@ -66,6 +68,21 @@ static bool may_read_all(struct command_call *call, const char *option) {
     return false;
 }
 
+/* In cluster mode Redis 7.0 allows no pattern, and Redis 8 those that stay in the key's slot. False
+ * after an error reply. */
+static bool may_use_pattern(struct sorting *sorting, const char *option, struct bytes pattern) {
+    struct command_call *call = sorting->call;
+    if (storages_settings(call->storages)->cluster_enabled == 0) return may_read_all(call, option);
+    bool is_redis_8 = storages_replies_as_redis_8(call->storages);
+    if (is_redis_8 && (bytes_equal(pattern, BYTES("#")) ||
+                       slot_rules_pattern_stays(pattern, call->args[1], &sorting->scope)))
+        return may_read_all(call, option);
+    reply_error_format(call->reply, "ERR %s option of SORT denied in Cluster mode%s.", option,
+                       is_redis_8 ? " when keys formed by the pattern may be in different slots"
+                                  : "");
+    return false;
+}
+
 /* False after an error reply. */
 static bool parse_options(struct sorting *sorting, bool may_store) {
     struct command_call *call = sorting->call;
@@ -86,9 +103,10 @@ static bool parse_options(struct sorting *sorting, bool may_store) {
         } else if (command_option(call, i, "BY") && left >= 1) {
             sorting->by = call->args[++i];
             sorting->keeps_order |= find_star(sorting->by) == NULL;
-            if (find_star(sorting->by) != NULL && !may_read_all(call, "BY")) return false;
+            if (find_star(sorting->by) != NULL && !may_use_pattern(sorting, "BY", sorting->by))
+                return false;
         } else if (command_option(call, i, "GET") && left >= 1) {
-            if (!may_read_all(call, "GET")) return false;
+            if (!may_use_pattern(sorting, "GET", call->args[i + 1])) return false;
             buffer_append_u32(&sorting->gets, ++i);
         } else {
             reply_error(call->reply, REPLY_SYNTAX_ERROR);

@@ -32,6 +32,11 @@ static inline uint64_t cost_of_bytes(uint64_t size) {
     return size / 64;
 }
 
+/* Computing the hash slots of keys of this total size. */
+static inline uint64_t cost_of_slots(uint64_t size) {
+    return size / 4;
+}
+
 /* Bytes that are written to newly allocated memory. A large block needs new pages. */
 static inline uint64_t cost_of_new_bytes(uint64_t size) {
     return size < (1 << 20) ? size / 48 : size / 16;

@@ -52,6 +52,7 @@ static const struct setting settings[] = {
                   LEVEL_OF_REDIS_8, STREAM_IDMP_DURATION),
     LATER_SETTING("stream-idmp-maxsize", stream_idmp_maxsize, 1, STREAM_IDMP_MAXSIZE_MAX,
                   LEVEL_OF_REDIS_8, STREAM_IDMP_MAXSIZE),
+    LATER_SETTING("cluster-enabled", cluster_enabled, 0, 1, LEVEL_OF_SLOTS, 0),
 #undef SETTING
 #undef LATER_SETTING
 };

@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "base/table.h"
 #include "storages/acl/users.h"
+#include "storages/cluster/slot_rules.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/compatibility.h"
@@ -419,11 +420,27 @@ static struct bytes *take_arguments(const struct waiter *waiter) {
     return args;
 }
 
+/* The error that the command would get now, if cluster mode forbids it. */
+static const char *slot_refusal(const struct waiters *waiters, const struct waiter *waiter) {
+    const struct storages_settings *settings = &waiters->storages->settings;
+    if (settings->cluster_enabled == 0) return NULL;
+    struct bytes *args = take_arguments(waiter);
+    struct slot_request request = {waiter->command, args, waiter->count + 1, waiter->db};
+    enum slot_verdict verdict = slot_rules_check(settings, &request, NULL);
+    memory_release(args);
+    return slot_verdict_text(verdict);
+}
+
 static void judge_all(struct waiters *waiters, const struct command_registry *registry) {
     struct waiter *next;
     for (struct waiter *waiter = waiters->first; waiter != NULL; waiter = next) {
         char text[ACL_VERDICT_TEXT_SIZE];
         next = waiter->next;
+        const char *refusal = slot_refusal(waiters, waiter);
+        if (refusal != NULL) {
+            dismiss(waiters, waiter, refusal);
+            continue;
+        }
         if (!users_may_bind(storages_users(waiters->storages), waiter->user)) continue;
         struct bytes *args = take_arguments(waiter);
         struct acl_request judged = {

@@ -2,6 +2,7 @@
 #include "storages/source/source_commands.h"
 
 #include "base/number.h"
+#include "storages/cluster/slot_rules.h"
 #include "storages/effects/effects.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -82,6 +83,7 @@ static void run_replicaof(struct command_call *call) {
     struct source_request request;
     const char *problem =
         source_parse_request(call->args + 2, call->count - 2 - is_initial, &request);
+    if (call->storages->settings.cluster_enabled != 0) problem = REPLY_REPLICAOF_IN_CLUSTER;
     if (problem != NULL)
         reply_error(call->reply, problem);
     else if (is_initial && call->storages->source.generation > 0)
@@ -104,6 +106,7 @@ static const char *hand_over(const struct command_call *call) {
     struct storages *storages = call->storages;
     struct source_handover handover = {0};
     uint64_t offset;
+    if (storages->settings.cluster_enabled != 0) return REPLY_FAILOVER_IN_CLUSTER;
     const char *problem = parse_address(call->args + 2, &handover.address);
     if (problem != NULL) return problem;
     for (uint32_t at = 6; at < call->count; at++) {

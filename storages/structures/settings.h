@@ -45,6 +45,7 @@ struct storages_settings {
     int64_t redis_compatibility;                              /* enum redis_compatibility */
     int64_t set_max_listpack_entries, set_max_listpack_value; /* only OBJECT ENCODING reads them */
     int64_t stream_idmp_duration, stream_idmp_maxsize; /* for new streams: seconds, records */
+    int64_t cluster_enabled;                           /* 0 or 1: storages/cluster/slot_rules.h */
 };
 
 static const int64_t STANDARD_LUA_BUDGET = 2000000000, STANDARD_LUA_MEMORY = 64 << 20;

@@ -9,6 +9,7 @@
 #include "src/replica/session/provisional_login.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/session/slot_checks.h"
 #include "storages/command/exec_condition.h"
 #include "storages/generic/eviction.h"
 #include "storages/structures/settings.h"
@@ -281,6 +282,8 @@ static const char *why_refused(struct replica *replica, struct session *session,
         return replica_awaits_level(replica, session, request)
                    ? session_not_yet
                    : replica_refuse_above_level(replica, request);
+    if (replica_is_in_cluster_mode(replica) && text == NULL)
+        text = session_slot_refusal(replica, session, request);
     bool is_group = command->id == ID_EXEC && session->in_multi && !session->multi_failed;
     if (text == NULL && is_group) text = multi_refusal(replica, session);
     bool may_stop = UNLIKELY(storages_pause(replica->storages)->mode != PAUSE_NONE) && text == NULL;

@@ -6,6 +6,7 @@
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/tracking.h"
+#include "storages/cluster/slot_rules.h"
 #include "storages/emitter/emitter.h"
 
 /* Literals stand in the log: a group's long ones end where its body has this size. */
@@ -30,9 +31,10 @@ static void multi_end(struct replica *replica, struct session *session) {
 static bool plan_database(const struct replica *replica, const struct request *request,
                           uint8_t *selected) {
     int64_t db;
+    const struct storages_settings *settings = storages_settings(replica->storages);
     bool selects = (request->command->flags & COMMAND_SELECTS) != 0 &&
                    number_parse_i64(request->args[1], &db) && db >= 0 &&
-                   db < storages_settings(replica->storages)->databases;
+                   db < (settings->cluster_enabled != 0 ? 1 : settings->databases);
     if (selects) *selected = (uint8_t)db;
     return selects;
 }
@@ -69,6 +71,10 @@ void multi_refuse(struct replica *replica, struct session *session, const struct
     }
     session_unwatch(replica, session); /* also without MULTI, as in Redis */
     multi_forget(session);
+    if (text == slot_rules_cross_slot) { /* Cluster clients look for its prefix. */
+        reply_error(reply, text);
+        return;
+    }
     reply_error_format(reply, "EXECABORT Transaction discarded because of: %s",
                        strncmp(text, "ERR ", 4) == 0 ? text + 4 : text);
 }

@@ -11,6 +11,7 @@
 #include "src/replica/session/prefetch.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/session/slot_checks.h"
 
 /* --- life ------------------------------------------------------------------------------------ */
 
@@ -283,7 +284,9 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     struct command_call call = replica_call(replica, session->id, request, &reply);
     bool was_judged = command->place == COMMAND_LOCAL || command->place == COMMAND_SESSION;
     if (refuses_unloaded(replica, command, &reply) ||
-        (!was_judged && !replica_allows(replica, session->user, session, request, &reply))) {
+        (!was_judged && !replica_allows(replica, session->user, session, request, &reply)) ||
+        (replica_is_in_cluster_mode(replica) && !was_judged &&
+         replica_slots_refuse(replica, session, request, &reply))) {
         session->watches_open -= command->id == ID_WATCH;
         replica->statistics.error_replies++;
         session_end_reply(replica, session, &reply);

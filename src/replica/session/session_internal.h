@@ -215,8 +215,6 @@ void session_note_gone(struct replica *replica, struct session *session);
 void session_write(struct replica *replica, struct session *session, const struct request *request);
 /* Runs a READ now, or when it may. */
 void session_read(struct replica *replica, struct session *session, const struct request *request);
-/* A read may run now, on what is applied. */
-bool replica_may_read_at_once(struct replica *replica);
 
 /* --- multi.c ---------------------------------------------------------------------------------- */
 

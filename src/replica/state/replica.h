@@ -499,6 +499,8 @@ bool replica_operation_answered(const struct replica *replica, uint64_t number,
 /* Nobody waits for it any more. */
 void replica_operation_forget(struct replica *replica, uint64_t number);
 
+/* Whether a read needs no read index now: by the leader's lease, or by raft-read-mode local. */
+bool replica_may_read_at_once(struct replica *replica);
 /* A linearizable read of nothing, whatever the read mode: it is passed once everything that was
  * committed before it was begun is applied here. */
 uint64_t replica_barrier_begin(struct replica *replica);

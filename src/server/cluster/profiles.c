@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "src/server/cluster/own_address.h"
+#include "src/server/cluster/status.h"
 #include "src/server/peer/peers.h"
 
 static const uint64_t repeat_us = 1000 * 1000;
@@ -61,9 +62,31 @@ static void replace_port(uint16_t *plain, uint16_t *tls, int64_t announced) {
     if (announced != 0 && *port != 0) *port = (uint16_t)announced;
 }
 
+static void copy_host(char to[static PROFILE_HOST_SIZE], const char *host) {
+    if (profile_is_valid_host(bytes_of_text(host))) snprintf(to, PROFILE_HOST_SIZE, "%s", host);
+}
+
 static void set_host(struct profile *profile, const char *host) {
-    if (profile_is_valid_host(bytes_of_text(host)))
-        snprintf(profile->host, sizeof(profile->host), "%s", host);
+    copy_host(profile->host, host);
+}
+
+static uint16_t first_port(int64_t preferred, int64_t other) {
+    return (uint16_t)(preferred != 0 ? preferred : other);
+}
+
+/* Valkey's cluster-announce-client-* directives take precedence. */
+static void describe_announcement(const struct config *config, struct profile *profile) {
+    struct profile_announcement *cluster = &profile->cluster;
+    copy_host(cluster->host, CONFIG_STRING(config, CLUSTER_ANNOUNCE_IP));
+    copy_host(cluster->host, CONFIG_STRING(config, CLUSTER_ANNOUNCE_CLIENT_IPV4));
+    copy_host(cluster->hostname, CONFIG_STRING(config, CLUSTER_ANNOUNCE_HOSTNAME));
+    uint16_t port = first_port(CONFIG_NUMBER(config, CLUSTER_ANNOUNCE_CLIENT_PORT),
+                               CONFIG_NUMBER(config, CLUSTER_ANNOUNCE_PORT));
+    uint16_t tls_port = first_port(CONFIG_NUMBER(config, CLUSTER_ANNOUNCE_CLIENT_TLS_PORT),
+                                   CONFIG_NUMBER(config, CLUSTER_ANNOUNCE_TLS_PORT));
+    if (profile->port != 0) cluster->port = port;
+    if (profile->tls_port != 0)
+        cluster->tls_port = profile->port != 0 ? tls_port : first_port(tls_port, port);
 }
 
 static void describe_self(const struct server *server, const struct member *self,
@@ -95,6 +118,7 @@ static void describe_self(const struct server *server, const struct member *self
     replace_port(&profile->port, &profile->tls_port, CONFIG_NUMBER(config, REPLICA_ANNOUNCE_PORT));
     replace_port(&profile->sentinel_port, &profile->sentinel_tls_port,
                  CONFIG_NUMBER(config, SENTINEL_ANNOUNCE_PORT));
+    describe_announcement(config, profile);
 }
 
 /* --- the others' profiles -------------------------------------------------------------------- */
@@ -169,7 +193,8 @@ void profiles_tend(struct server *server) {
         struct peer_status status;
         if (!peers_status(server->peers, id, &status)) continue;
         const struct known_profile *known = &profiles->of[id];
-        bool monitors = known->profile.sentinel_port != 0 || known->profile.sentinel_tls_port != 0;
+        bool monitors = known->profile.sentinel_port != 0 ||
+                        known->profile.sentinel_tls_port != 0 || status_is_cluster_mode(server);
         bool is_due = has_changed || monitors || now_us - known->sent_us >= repeat_us;
         if (is_due) profiles_send(server, id);
     }

@@ -1,8 +1,9 @@
 /* profiles.h: exchanges profiles (peer/profile.h) with the other members, and keeps theirs.
  *
  * A node sends its profile when a link comes up, when it starts or stops serving, and once a
- * second. A member with a Sentinel port gets it twice per election timeout, because followers send
- * each other nothing else by which to detect a failure. Nodes below peer protocol 10 send none. */
+ * second. In cluster mode, or if a member has a Sentinel port, it gets the profile twice per
+ * election timeout, because followers send each other nothing else by which to detect a failure.
+ * Nodes below peer protocol 10 send none. */
 #pragma once
 
 #include "src/server/peer/profile.h"

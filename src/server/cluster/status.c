@@ -2,6 +2,7 @@
 #include "src/server/cluster/status.h"
 
 #include "src/server/cluster/cluster.h"
+#include "storages/structures/settings.h"
 
 bool status_is_leader(const struct server *server) {
     const struct raft *raft = replica_raft(server->replica);
@@ -10,6 +11,11 @@ bool status_is_leader(const struct server *server) {
 
 bool status_is_master(const struct server *server) {
     return status_is_leader(server) || CONFIG_IS_ON(&server->config, ANNOUNCE_AS_MASTER);
+}
+
+bool status_is_cluster_mode(const struct server *server) {
+    return server->cluster_mode.is_expected ||
+           storages_settings(replica_storages(server->replica))->cluster_enabled != 0;
 }
 
 const char *status_state_name(const struct server *server) {

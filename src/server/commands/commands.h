@@ -30,6 +30,7 @@ const struct command_family *raft_member_family(void);
 const struct command_family *raft_skip_family(void);
 
 enum { COMMANDS_ID_DEBUG = 776, COMMANDS_ID_RAFT_CRASH = 698 }; /* locked by enable-debug-command */
+enum { COMMANDS_ID_CLUSTER = 790 };
 /* Whether RAFT CRASH aborts this process when it is applied. */
 void commands_allow_crash(bool allowed);
 
@@ -37,6 +38,8 @@ void commands_allow_crash(bool allowed);
 bool commands_turn_is_long(const struct session *session);
 /* Who may log in is not known yet. */
 extern const char commands_still_loading[];
+/* What CLUSTER replies instead of LOADING. */
+extern const char commands_cluster_loading[];
 /* Replica's admission (replica_config.admit): NOAUTH, OOM, DEBUG's lock. NULL: go on. */
 const char *commands_admit(struct session *session, const struct command *command);
 /* A Redis replica may send only replication commands. False: it is being disconnected. */
@@ -48,6 +51,9 @@ void commands_look_at_memory(const struct session *session);
 void commands_log_in_certified(struct session *session, bool users_are_known);
 /* redis.log() of a script. */
 void commands_write_line(const struct session *session, int level, struct bytes text);
+
+/* Makes `node` the leader, or any other voter if it is 0. The call waits until that is done. */
+void commands_transfer_leadership(struct command_call *call, uint32_t node);
 
 /* All users there are, in their order, each a line as redis.conf and ACL files have it. */
 void acl_print_users(const struct command_call *call, struct buffer *text);

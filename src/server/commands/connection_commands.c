@@ -9,6 +9,7 @@
 #include "src/server/monitor/acl_log.h"
 #include "src/server/os/version.h"
 #include "storages/acl/users.h"
+#include "storages/cluster/slot_rules.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/storages.h"
 
@@ -55,9 +56,23 @@ static bool await_database(struct command_call *call, int64_t db) {
     return true;
 }
 
+/* False if the node knows that cluster mode is off. Otherwise the command has replied, or waits. */
+static bool refuse_database(struct command_call *call) {
+    const uint64_t wait_max_us = 5L * 1000 * 1000;
+    if (storages_settings(call->storages)->cluster_enabled != 0) {
+        reply_error(call->reply, REPLY_SELECT_IN_CLUSTER);
+        return true;
+    }
+    if (!call_server(call)->cluster_mode.is_expected) return false;
+    call->later = !call->in_group && call->waited_us < wait_max_us;
+    if (!call->later)
+        reply_error(call->reply, "LOADING it is not known yet whether cluster mode is on");
+    return true;
+}
+
 static void run_select(struct command_call *call) {
     int64_t db;
-    if (!command_int(call, 1, &db)) return;
+    if (!command_int(call, 1, &db) || (db != 0 && refuse_database(call))) return;
     if (db < 0 || db >= storages_settings(call->storages)->databases) {
         if (!await_database(call, db)) reply_error(call->reply, "ERR DB index is out of range");
         return;
@@ -195,7 +210,7 @@ static void reply_hello(struct command_call *call) {
     reply_bulk_text(reply, "id");
     reply_integer(reply, (int64_t)session->id);
     reply_bulk_text(reply, "mode");
-    reply_bulk_text(reply, "standalone");
+    reply_bulk_text(reply, status_is_cluster_mode(call_server(call)) ? "cluster" : "standalone");
     reply_bulk_text(reply, "role");
     reply_bulk_text(reply, status_is_master(call_server(call)) ? "master" : "replica");
     reply_bulk_text(reply, "modules");

@@ -13,6 +13,7 @@
 #include "src/server/monitor/halt_log.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/handover.h"
+#include "storages/cluster/slot_rules.h"
 
 /* What a command waits for at most, where its client does not say. */
 enum { TRANSFER_ELECTIONS = 3, VERIFY_TIMEOUT_MS = 60 * 1000 };
@@ -318,15 +319,9 @@ static void end_transfer(struct command_call *call, uint32_t wanted) {
                            leader);
 }
 
-static void run_transfer(struct command_call *call) {
+void commands_transfer_leadership(struct command_call *call, uint32_t node) {
     struct server *server = call_server(call);
     struct session *session = call->session;
-    uint32_t node = 0;
-    if (call->count > 3) {
-        command_refuse_arguments(call);
-        return;
-    }
-    if (call->count == 3 && !read_node(call, 2, &node)) return;
     if (session->wait_number == 0) {
         if (node != 0 && node == present_leader(server)) { /* Nothing is left to be done. */
             reply_ok(call->reply);
@@ -336,6 +331,16 @@ static void run_transfer(struct command_call *call) {
             server->replica, &(struct replica_operation){.kind = REPLICA_TRANSFER, .node = node});
     }
     end_transfer(call, node);
+}
+
+static void run_transfer(struct command_call *call) {
+    uint32_t node = 0;
+    if (call->count > 3) {
+        command_refuse_arguments(call);
+        return;
+    }
+    if (call->count == 3 && !read_node(call, 2, &node)) return;
+    commands_transfer_leadership(call, node);
 }
 
 /* --- BARRIER -----------------------------------------------------------------------------------
@@ -623,6 +628,10 @@ static void run_failover(struct command_call *call) {
     struct server *server = call_server(call);
     struct failover failover = {0};
     if (!read_failover(call, &failover)) return;
+    if (storages_settings(call->storages)->cluster_enabled != 0 && !failover.abort) {
+        reply_error(call->reply, REPLY_FAILOVER_IN_CLUSTER);
+        return;
+    }
     if (fail_over_to_redis(call, &failover)) return;
     bool leads = status_is_leader(server);
     bool is_under_way = leads && raft_transfer_target(replica_raft(server->replica)) != 0;

@@ -3,10 +3,14 @@
 #include "src/server/commands/commands.h"
 
 #include "src/server/acl/initial_users.h"
+#include "src/server/cluster/status.h"
+#include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/peer/watchdog.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/allowance.h"
+
+const char commands_cluster_loading[] = "CLUSTERDOWN this node has not loaded its data yet";
 
 static bool is_debug_allowed(const struct session *session) {
     const struct client *client = session->owner;
@@ -37,6 +41,19 @@ static const char *hold_back(const struct server *server, const struct session *
                                                            : commands_still_loading;
 }
 
+static const char *admit_in_cluster_mode(const struct session *session,
+                                         const struct command *command) {
+    const struct server *server = session->server;
+    if (session->owner != NULL && cluster_mode_holds_back(server, command))
+        return hold_back(server, session);
+    bool is_loading =
+        replica_state(server->replica) < REPLICA_RUNNING || replica_is_unloaded(server->replica);
+    /* Cluster clients try the next node after CLUSTERDOWN, but some give up after LOADING. */
+    if (command->id == COMMANDS_ID_CLUSTER && is_loading && status_is_cluster_mode(server))
+        return commands_cluster_loading;
+    return NULL;
+}
+
 const char *commands_admit(struct session *session, const struct command *command) {
     const struct server *server = session->server;
     if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
@@ -60,6 +77,10 @@ const char *commands_admit(struct session *session, const struct command *comman
     if (UNLIKELY(server->initial_source.is_pending) &&
         (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0)
         return hold_back(server, session);
+    if (UNLIKELY(server->cluster_mode.is_expected || command->id == COMMANDS_ID_CLUSTER)) {
+        const char *text = admit_in_cluster_mode(session, command);
+        if (text != NULL) return text;
+    }
     bool on_keys = command->place == COMMAND_LOG || command->place == COMMAND_READ;
     if (UNLIKELY(server->monitor_count > 0) && on_keys && client != NULL &&
         client->session->monitors)

@@ -1,6 +1,7 @@
 /* replicaof_commands.c: REPLICAOF and SLAVEOF. The log's part is in storages/source/. */
 #include "src/server/commands/commands.h"
 #include "src/server/replication/promotion.h"
+#include "storages/cluster/slot_rules.h"
 #include "storages/source/source_commands.h"
 
 enum { ID_REPLICAOF = 785, ID_SLAVEOF };
@@ -58,6 +59,8 @@ static void run_replicaof(struct command_call *call) {
     }
     struct source_request request;
     const char *problem = source_parse_request(call->args + 1, call->count - 1, &request);
+    if (storages_settings(call->storages)->cluster_enabled != 0)
+        problem = REPLY_REPLICAOF_IN_CLUSTER;
     if (problem != NULL)
         reply_error(call->reply, problem);
     else if (request.is_no_one)

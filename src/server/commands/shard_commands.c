@@ -1,25 +1,267 @@
-/* shard_commands.c: what clients of a Redis Cluster ask. A node of ours is a Redis without cluster
- * support to them, and says so in Redis's words: tools that try which kind a server is rely on it.
- */
+/* shard_commands.c: CLUSTER, READONLY, READWRITE and ASKING.
+ *
+ * Without cluster mode they all reply with the error of a standalone Redis, by which tools detect
+ * the kind of server. That is why CLUSTER is one row with its own table of subcommands. ACL rules
+ * know the subcommands from storages/acl/foreign_commands.c. */
+#include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
+#include "src/server/shards/shard_replies.h"
+#include "src/server/shards/shard_view.h"
+#include "storages/generic/slot_keys.h"
 
-static void run_refused(struct command_call *call) {
-    reply_error(call->reply, "ERR This instance has cluster support disabled");
+static const char disabled[] = "ERR This instance has cluster support disabled";
+
+/* --- the topology ----------------------------------------------------------------------------- */
+
+/* False if the call has to wait. During an election the old master would be of no use to a client,
+ * and its commands could not run before the election ends anyway. */
+static bool read_view(struct command_call *call, struct shard_view *view) {
+    shard_view_read(call_client(call), view);
+    call->later =
+        !call->in_group && shard_view_awaits_leader(call_server(call), view, call->waited_us);
+    return !call->later;
+}
+
+static void run_info(struct command_call *call) {
+    struct shard_view view;
+    if (read_view(call, &view)) shards_reply_info(&view.map, call->reply);
+}
+
+static void run_nodes(struct command_call *call) {
+    struct shard_view view;
+    if (read_view(call, &view)) shards_reply_nodes(&view.map, call->reply);
+}
+
+static void run_slots(struct command_call *call) {
+    struct shard_view view;
+    if (read_view(call, &view)) shards_reply_slots(&view.map, call->reply);
+}
+
+static void run_shards(struct command_call *call) {
+    struct shard_view view;
+    if (read_view(call, &view)) shards_reply_shards(&view.map, call->reply);
+}
+
+static void run_replicas(struct command_call *call) {
+    struct shard_view view;
+    if (read_view(call, &view)) shards_reply_replicas(&view.map, call->args[2], call->reply);
+}
+
+static void run_links(struct command_call *call) {
+    struct shard_view view;
+    shard_view_read(call_client(call), &view);
+    shards_reply_links(&view.map, call->reply);
+}
+
+static void run_count_failure_reports(struct command_call *call) {
+    struct shard_view view;
+    shard_view_read(call_client(call), &view);
+    shards_reply_failure_reports(&view.map, call->args[2], call->reply);
+}
+
+static void run_myid(struct command_call *call) {
+    char id[SHARD_ID_SIZE];
+    shard_format_id(call_server(call)->identity.node, id);
+    reply_bulk_text(call->reply, id);
+}
+
+static void run_myshardid(struct command_call *call) {
+    char id[SHARD_ID_SIZE];
+    shard_format_id(call_server(call)->identity.cluster, id);
+    reply_bulk_text(call->reply, id);
+}
+
+/* --- keys ------------------------------------------------------------------------------------- */
+
+static void run_keyslot(struct command_call *call) {
+    reply_integer(call->reply, key_slot(call->args[2]));
+}
+
+/* Makes the call a linearizable read. False if it has to wait or has replied with an error. */
+static bool may_read_keys(struct command_call *call) {
+    const struct server *server = call_server(call);
+    struct session *session = call->session;
+    bool is_current = call->in_group || replica_may_read_at_once(server->replica);
+    if (!is_current) {
+        if (session->wait_number == 0)
+            session->wait_number = replica_barrier_begin(server->replica);
+        is_current = replica_barrier_is_passed(server->replica, session->wait_number);
+    }
+    uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
+    call->later = !is_current && call->waited_us < limit_us;
+    if (call->later) return false;
+    session->wait_number = 0;
+    if (!is_current)
+        reply_error(call->reply, replica_cut_off_text);
+    else if (replica_is_unloaded(server->replica))
+        reply_error(call->reply, commands_cluster_loading);
+    else if (storages_settings(call->storages)->cluster_enabled == 0)
+        reply_error(call->reply, disabled);
+    else
+        return true;
+    return false;
+}
+
+static void run_countkeysinslot(struct command_call *call) {
+    int64_t slot;
+    if (!command_integer(call, 2, &slot)) return;
+    if (slot < 0 || slot >= SLOT_COUNT)
+        reply_error(call->reply, "ERR Invalid slot");
+    else if (may_read_keys(call))
+        slot_keys_reply_count(call, (uint16_t)slot);
+}
+
+static void run_getkeysinslot(struct command_call *call) {
+    int64_t slot, keys_max;
+    if (!command_integer(call, 2, &slot) || !command_integer(call, 3, &keys_max)) return;
+    if (slot < 0 || slot >= SLOT_COUNT || keys_max < 0)
+        reply_error(call->reply, "ERR Invalid slot or number of keys");
+    else if (may_read_keys(call))
+        slot_keys_reply_list(call, (uint16_t)slot, (uint64_t)keys_max);
+}
+
+/* --- administration --------------------------------------------------------------------------- */
+
+/* FORCE and TAKEOVER change nothing: a new leader always needs a quorum and the complete log. */
+static void run_failover(struct command_call *call) {
+    const struct server *server = call_server(call);
+    bool has_begun = call_session(call)->wait_number != 0;
+    if (call->count > 3)
+        reply_error(call->reply, "ERR unknown subcommand or wrong number of arguments for "
+                                 "'failover'. Try CLUSTER HELP.");
+    else if (call->count == 3 && !command_option(call, 2, "force") &&
+             !command_option(call, 2, "takeover"))
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+    else if (call->in_group)
+        reply_error(call->reply, "ERR CLUSTER FAILOVER is not allowed in a transaction");
+    else if (!has_begun && status_is_leader(server))
+        reply_error(call->reply, "ERR You should send CLUSTER FAILOVER to a replica");
+    else
+        commands_transfer_leadership(call, server->identity.id);
+}
+
+/* The members and the setting are durable before they take effect, so they are always saved. */
+static void run_saveconfig(struct command_call *call) {
+    reply_ok(call->reply);
+}
+
+static void run_help(struct command_call *call);
+
+/* --- dispatch --------------------------------------------------------------------------------- */
+
+static const char one_shard[] = "the cluster is one shard, which owns all slots";
+static const char epochs[] = "the epoch is the Raft term, which rises with each election";
+
+static const struct subcommand {
+    const char *name;
+    command_function *run; /* NULL: it is refused, and `text` says why */
+    int arity;
+    const char *usage, *text; /* for HELP */
+} subcommands[] = {
+    {"countkeysinslot", run_countkeysinslot, 3, "COUNTKEYSINSLOT <slot>",
+     "    Return the number of keys in a slot."},
+    {"count-failure-reports", run_count_failure_reports, 3, "COUNT-FAILURE-REPORTS <node-id>",
+     "    Return 0: nodes do not report failures to each other."},
+    {"failover", run_failover, -2, "FAILOVER [FORCE|TAKEOVER]",
+     "    Transfer leadership to this node."},
+    {"getkeysinslot", run_getkeysinslot, 4, "GETKEYSINSLOT <slot> <count>",
+     "    Return up to <count> keys of a slot."},
+    {"info", run_info, 2, "INFO", "    Return the state of the cluster."},
+    {"keyslot", run_keyslot, 3, "KEYSLOT <key>", "    Return the hash slot of a key."},
+    {"links", run_links, 2, "LINKS", "    Return this node's connections to the other nodes."},
+    {"myid", run_myid, 2, "MYID", "    Return this node's id."},
+    {"myshardid", run_myshardid, 2, "MYSHARDID", "    Return the id of this node's shard."},
+    {"nodes", run_nodes, 2, "NODES",
+     "    Return all nodes with their addresses, roles and slots, one per line."},
+    {"replicas", run_replicas, 3, "REPLICAS <node-id>",
+     "    Return the replicas of a master, in the format of NODES."},
+    {"saveconfig", run_saveconfig, 2, "SAVECONFIG",
+     "    Return OK: the configuration is always on disk."},
+    {"shards", run_shards, 2, "SHARDS", "    Return each shard with its slots and nodes."},
+    {"slots", run_slots, 2, "SLOTS",
+     "    Return each range of slots with its master and usable replicas."},
+    {.name = "slaves", .run = run_replicas, .arity = 3},
+    {.name = "help", .run = run_help, .arity = 2},
+    {.name = "meet", .text = "start the new node with --join, or use RAFT ADD"},
+    {.name = "replicate", .text = "start the new node with --join, or use RAFT ADD"},
+    {.name = "forget", .text = "use RAFT REMOVE"},
+    {.name = "reset", .text = "use RAFT REMOVE, and start the node with an empty directory"},
+    {.name = "bumpepoch", .text = epochs},
+    {.name = "set-config-epoch", .text = epochs},
+    {.name = "addslots", .text = one_shard},
+    {.name = "addslotsrange", .text = one_shard},
+    {.name = "delslots", .text = one_shard},
+    {.name = "delslotsrange", .text = one_shard},
+    {.name = "flushslots", .text = one_shard},
+    {.name = "setslot", .text = one_shard},
+    {.name = "migrateslots", .text = one_shard},
+    {.name = "getslotmigrations", .text = one_shard},
+    {.name = "cancelslotmigrations", .text = one_shard},
+    {.name = "migration", .text = one_shard},
+    {.name = "syncslots", .text = one_shard},
+    {.name = "flushslot", .text = "use CLUSTER GETKEYSINSLOT and UNLINK"},
+    {.name = "slot-stats", .text = "use CLUSTER COUNTKEYSINSLOT for the number of keys"},
+};
+
+static void run_help(struct command_call *call) {
+    const char *lines[2 * COUNT_OF(subcommands)];
+    uint32_t count = 0;
+    for (size_t i = 0; i < COUNT_OF(subcommands); i++) {
+        if (subcommands[i].usage == NULL) continue;
+        lines[count++] = subcommands[i].usage;
+        lines[count++] = subcommands[i].text;
+    }
+    commands_reply_help(call, lines, count);
+}
+
+static const struct subcommand *find_subcommand(const struct command_call *call) {
+    for (size_t i = 0; i < COUNT_OF(subcommands); i++)
+        if (command_option(call, 1, subcommands[i].name)) return &subcommands[i];
+    return NULL;
+}
+
+static void run_cluster(struct command_call *call) {
+    const struct subcommand *subcommand = find_subcommand(call);
+    struct bytes typed = bytes_slice(call->args[1], 0, 128);
+    /* A call that holds a barrier or a transfer has to release it, whatever the mode is now. */
+    bool has_begun = call_session(call)->wait_number != 0;
+    if (!has_begun && !status_is_cluster_mode(call_server(call)))
+        reply_error(call->reply, disabled);
+    else if (subcommand == NULL)
+        reply_error_format(call->reply, "ERR unknown subcommand '%.*s'. Try CLUSTER HELP.",
+                           (int)typed.size, typed.data);
+    else if (subcommand->run == NULL)
+        reply_error_format(call->reply, "ERR 'cluster|%s' is not supported: %s", subcommand->name,
+                           subcommand->text);
+    else if (subcommand->arity > 0 && call->count != (uint32_t)subcommand->arity)
+        reply_error_format(call->reply, "ERR wrong number of arguments for 'cluster|%s' command",
+                           subcommand->name);
+    else
+        subcommand->run(call);
+}
+
+/* Every node serves reads and writes of all slots, so a connection needs no state for these. */
+static void run_routing_hint(struct command_call *call) {
+    if (status_is_cluster_mode(call_server(call)))
+        reply_ok(call->reply);
+    else
+        reply_error(call->reply, disabled);
 }
 
 static const struct command shard_commands[] = {
-    {.id = 790,
+    {.id = COMMANDS_ID_CLUSTER,
      .name = "cluster",
-     .run = run_refused,
+     .run = run_cluster,
      .arity = -2,
      .place = COMMAND_LOCAL,
+     .waits = true,
      .group = "cluster",
      .since = "3.0.0",
      .complexity = "Depends on subcommand.",
      .summary = "A container for cluster commands"},
     {.id = 791,
      .name = "readonly",
-     .run = run_refused,
+     .run = run_routing_hint,
      .arity = 1,
      .place = COMMAND_LOCAL,
      .flags = COMMAND_LOADING | COMMAND_STALE | COMMAND_FAST,
@@ -30,7 +272,7 @@ static const struct command shard_commands[] = {
      .summary = "Enables read queries for a connection to a cluster replica node"},
     {.id = 792,
      .name = "readwrite",
-     .run = run_refused,
+     .run = run_routing_hint,
      .arity = 1,
      .place = COMMAND_LOCAL,
      .flags = COMMAND_LOADING | COMMAND_STALE | COMMAND_FAST,
@@ -41,7 +283,7 @@ static const struct command shard_commands[] = {
      .summary = "Disables read queries for a connection to a cluster replica node"},
     {.id = 793,
      .name = "asking",
-     .run = run_refused,
+     .run = run_routing_hint,
      .arity = 1,
      .place = COMMAND_LOCAL,
      .flags = COMMAND_FAST,

@@ -95,13 +95,13 @@
       CONFIG_HIDDEN | CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                      \
     /* Redis Cluster */                                                                            \
     X(CLUSTER_ANNOUNCE_CLIENT_IPV4, "cluster-announce-client-ipv4", NULL, "",                      \
-      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_ANY_TEXT)                         \
+      CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                        \
     X(CLUSTER_ANNOUNCE_CLIENT_IPV6, "cluster-announce-client-ipv6", NULL, "",                      \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_ANY_TEXT)                         \
     X(CLUSTER_ANNOUNCE_CLIENT_PORT, "cluster-announce-client-port", NULL, "0",                     \
-      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, 65535))             \
+      CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                            \
     X(CLUSTER_ANNOUNCE_CLIENT_TLS_PORT, "cluster-announce-client-tls-port", NULL, "0",             \
-      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, 65535))             \
+      CONFIG_NEWER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                            \
     X(CLUSTER_ANNOUNCE_HUMAN_NODENAME, "cluster-announce-human-nodename", NULL, "",                \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_ANY_TEXT)                         \
     X(CLUSTER_BLACKLIST_TTL, "cluster-blacklist-ttl", NULL, "60",                                  \
@@ -111,7 +111,7 @@
     X(CLUSTER_CONFIG_SAVE_BEHAVIOR, "cluster-config-save-behavior", NULL, "sync",                  \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_CHOICE_OF(cluster_save))          \
     X(CLUSTER_DATABASES, "cluster-databases", NULL, "1",                                           \
-      CONFIG_NEWER, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(1, INT32_MAX))                          \
+      CONFIG_NEWER, "cluster mode has only database 0", CONFIG_INTEGER_OF(1, INT32_MAX))           \
     X(CLUSTER_MANUAL_FAILOVER_TIMEOUT, "cluster-manual-failover-timeout", NULL, "5000",            \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(1, INT32_MAX))         \
     X(CLUSTER_SLOT_MIGRATION_HANDOFF_MAX_LAG_BYTES,                                                \

@@ -9,7 +9,8 @@
 #define CONFIG_NOTE_SNAPSHOT                                                                       \
     "snapshots always have a checksum, and a failed one loses nothing because the Raft log is "    \
     "kept"
-#define CONFIG_NOTE_CLUSTER "nodes form one Raft cluster (--cluster), not a Redis Cluster"
+#define CONFIG_NOTE_CLUSTER                                                                        \
+    "the cluster is one shard, whose nodes use Raft instead of a cluster bus"
 #define CONFIG_NOTE_EVICTION "selecting keys to evict is limited to half a millisecond"
 #define CONFIG_NOTE_MEMORY "large values are always freed incrementally on the event loop"
 #define CONFIG_NOTE_DEFRAGMENTATION "active defragmentation is not supported"
@@ -351,29 +352,29 @@
       CONFIG_MUTABLE, "a write always waits for a quorum", CONFIG_INTEGER_OF(0, INT32_MAX))        \
     /* Redis Cluster */                                                                            \
     X(CLUSTER_ENABLED, "cluster-enabled", NULL, "no",                                              \
-      CONFIG_REFUSED, "nodes form one Raft cluster: remove it, and use --cluster", CONFIG_YES_NO)  \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                        \
     X(CLUSTER_CONFIG_FILE, "cluster-config-file", NULL, "nodes.conf",                              \
-      0, CONFIG_NOTE_CLUSTER, CONFIG_ANY_TEXT)                                                     \
+      0, "the members are stored in the Raft log", CONFIG_ANY_TEXT)                                \
     X(CLUSTER_NODE_TIMEOUT, "cluster-node-timeout", NULL, "15000",                                 \
-      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, INT64_MAX))                        \
+      CONFIG_MUTABLE, "raft-election-timeout detects failures", CONFIG_INTEGER_OF(0, INT64_MAX))   \
     X(CLUSTER_PORT, "cluster-port", NULL, "0",                                                     \
       CONFIG_FIXED, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, 65535))                              \
     X(CLUSTER_ANNOUNCE_IP, "cluster-announce-ip", NULL, "",                                        \
-      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_ANY_TEXT)                                        \
+      CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
     X(CLUSTER_ANNOUNCE_HOSTNAME, "cluster-announce-hostname", NULL, "",                            \
-      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_ANY_TEXT)                                        \
+      CONFIG_MUTABLE, NULL, CONFIG_ANY_TEXT)                                                       \
     X(CLUSTER_ANNOUNCE_PORT, "cluster-announce-port", NULL, "0",                                   \
-      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, 65535))                            \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
     X(CLUSTER_ANNOUNCE_TLS_PORT, "cluster-announce-tls-port", NULL, "0",                           \
-      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, 65535))                            \
+      CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))                                           \
     X(CLUSTER_ANNOUNCE_BUS_PORT, "cluster-announce-bus-port", NULL, "0",                           \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, 65535))                            \
     X(CLUSTER_PREFERRED_ENDPOINT_TYPE, "cluster-preferred-endpoint-type", NULL, "ip",              \
-      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_CHOICE_OF(endpoint))                             \
+      CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(endpoint))                                            \
     X(CLUSTER_REQUIRE_FULL_COVERAGE, "cluster-require-full-coverage", NULL, "yes",                 \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_YES_NO)                                          \
     X(CLUSTER_ALLOW_READS_WHEN_DOWN, "cluster-allow-reads-when-down", NULL, "no",                  \
-      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_YES_NO)                                          \
+      CONFIG_MUTABLE, "raft-read-mode local allows reads without a leader", CONFIG_YES_NO)         \
     X(CLUSTER_ALLOW_PUBSUBSHARD_WHEN_DOWN, "cluster-allow-pubsubshard-when-down", NULL, "yes",     \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_YES_NO)                                          \
     X(CLUSTER_ALLOW_REPLICA_MIGRATION, "cluster-allow-replica-migration", NULL, "yes",             \
@@ -382,7 +383,7 @@
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, INT32_MAX))                        \
     X(CLUSTER_REPLICA_NO_FAILOVER, "cluster-replica-no-failover", "cluster-slave-no-failover",     \
       "no",                                                                                        \
-      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_YES_NO)                                          \
+      CONFIG_MUTABLE, "raft-priority 0 keeps a node from leading", CONFIG_YES_NO)                  \
     X(CLUSTER_REPLICA_VALIDITY_FACTOR, "cluster-replica-validity-factor",                          \
       "cluster-slave-validity-factor", "10",                                                       \
       CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_INTEGER_OF(0, INT32_MAX))                        \

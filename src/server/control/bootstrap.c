@@ -6,6 +6,7 @@
 #include "src/server/acl/initial_users.h"
 #include "src/server/client/client.h"
 #include "src/server/config/config_text.h"
+#include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/more_databases.h"
 #include "src/server/disk/own_files.h"
@@ -14,6 +15,7 @@ static void adopt_setting(struct server *server, enum config_id id) {
     const struct planned_setting *setting = &server->plan->settings[id];
     if (setting->source == SETTING_DEFAULT) return;
     if (id == CONFIG_DATABASES_ROW) more_databases_want(server, setting->value);
+    if (id == CONFIG_CLUSTER_ENABLED_ROW) cluster_mode_expect(server, setting->value != 0);
     int64_t own = cluster_settings_replace_initial(server, id, setting->value);
     if (own == setting->value) return;
     struct buffer text = {0};

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/generic/cluster_mode.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/storages.h"
 #include "storages/structures/event_classes.h"
@@ -164,6 +165,10 @@ static bool is_wanted(struct server *server, enum config_id id) {
     /* The log would refuse this, and with it all other settings of the same entry. */
     if (id == CONFIG_DATABASES_ROW && storages_has_keys_from(replica_storages(server->replica),
                                                              server->cluster_settings->of_file[id]))
+        return false;
+    char room[CLUSTER_OBSTACLE_SIZE];
+    if (id == CONFIG_CLUSTER_ENABLED_ROW &&
+        cluster_mode_obstacle(replica_storages(server->replica), room) != NULL)
         return false;
     const struct storages_settings *settings = storages_settings(replica_storages(server->replica));
     if (field == &settings->notify_keyspace_events &&

@@ -86,6 +86,10 @@ static void print_redis_version(const struct info_facts *facts, struct buffer *o
     buffer_append_format(out, "%s",
                          compatibility_version_text(replica_storages(facts->server->replica)));
 }
+static void print_mode(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s",
+                         status_is_cluster_mode(facts->server) ? "cluster" : "standalone");
+}
 static void print_commit(const struct info_facts *facts, struct buffer *out) {
     (void)facts;
     buffer_append_format(out, "%s", version_commit());
@@ -125,8 +129,7 @@ static const struct info_field server_fields[] = {
     TEXT("hamok_commit", print_commit),
     CONSTANT("redis_git_sha1", "00000000", "not built from Redis's repository"),
     CONSTANT("redis_git_dirty", "0", "not built from Redis's repository"),
-    CONSTANT("redis_mode", "standalone",
-             "Sentinel has its own port, and there is no Redis Cluster"),
+    TEXT("redis_mode", print_mode),
     TEXT("os", print_system),
     CONSTANT("arch_bits", "64", "the build refuses other machines"),
     CONSTANT("monotonic_clock", "POSIX clock_gettime", "the only one it reads"),
@@ -1005,8 +1008,9 @@ static void print_keyspace(const struct info_facts *facts, struct buffer *out) {
 }
 
 static const struct info_field keyspace_fields[] = {LINES(print_keyspace)};
+DEFINE_NUMBER(cluster_enabled, status_is_cluster_mode(facts->server))
 static const struct info_field cluster_fields[] = {
-    CONSTANT("cluster_enabled", "0", "Redis Cluster's protocol is not spoken"),
+    NUMBER("cluster_enabled", cluster_enabled),
 };
 
 static void print_error_counts(const struct info_facts *facts, struct buffer *out) {

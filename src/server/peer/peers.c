@@ -21,6 +21,7 @@ void tell_up_or_down(struct peers *peers, uint32_t position) {
     peer->status.connected = is_up;
     if (is_up == peer->is_up) return;
     peer->is_up = is_up;
+    if (is_up) peer->status.connected_ms = (uint64_t)(ev_now(peers->config.loop) * 1000);
     peers->handlers.link(peers->handlers.context, position + 1, is_up);
 }
 
@@ -313,6 +314,7 @@ bool peers_status(const struct peers *peers, uint32_t peer, struct peer_status *
     if (peer == 0 || peer > RAFT_NODES_MAX || !peers->peer[peer - 1].used) return false;
     const struct peer *known = &peers->peer[peer - 1];
     *status = known->status;
+    status->queued_bytes = known->control.out.bytes + known->bulk.out.bytes;
     status->is_encrypted =
         status->connected && known->control.stream.tls != NULL && known->bulk.stream.tls != NULL;
     return true;

@@ -106,6 +106,8 @@ struct peer_status {
     bool connected;    /* both outgoing connections are up */
     bool is_encrypted; /* and so */
     uint64_t connects, connect_errors, refusals, bytes_in, bytes_out;
+    uint64_t connected_ms; /* wall time at which `connected` last became true */
+    uint64_t queued_bytes; /* not yet written to the outgoing connections */
     char host[IDENTITY_HOST_SIZE];
     uint16_t port;
 };

@@ -1,7 +1,7 @@
 /* profile.c: see profile.h. */
 #include "src/server/peer/profile.h"
 
-enum { FLAG_SERVES = 1, FLAG_STOPPING = 2 };
+enum { FLAG_SERVES = 1, FLAG_STOPPING = 2, FLAG_ANNOUNCES = 4 };
 enum { PORTS_OFFSET = 1, INDEX_OFFSET = 11, TEXTS_OFFSET = 19 };
 
 static bool is_plain(struct bytes text) {
@@ -28,12 +28,21 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
     const uint16_t ports[] = {profile->port, profile->tls_port, profile->sentinel_port,
                               profile->sentinel_tls_port, profile->http_port};
     int flags = (profile->serves ? FLAG_SERVES : 0) | (profile->is_stopping ? FLAG_STOPPING : 0);
+    const struct profile_announcement *cluster = &profile->cluster;
+    bool announces = cluster->port != 0 || cluster->tls_port != 0 || cluster->host[0] != '\0' ||
+                     cluster->hostname[0] != '\0';
+    if (announces) flags |= FLAG_ANNOUNCES;
     buffer_append_byte(out, (char)flags);
     buffer_append(out, ports, sizeof(ports));
     buffer_append_u64(out, profile->applied_index);
     append_text(out, profile->run_id);
     append_text(out, profile->version);
     append_text(out, profile->host);
+    if (!announces) return;
+    const uint16_t announced_ports[] = {cluster->port, cluster->tls_port};
+    buffer_append(out, announced_ports, sizeof(announced_ports));
+    append_text(out, cluster->host);
+    append_text(out, cluster->hostname);
 }
 
 static enum error take_text(struct bytes *rest, char *text, size_t capacity) {
@@ -45,6 +54,16 @@ static enum error take_text(struct bytes *rest, char *text, size_t capacity) {
     text[size] = '\0';
     *rest = bytes_slice(*rest, 1 + size, SIZE_MAX);
     return ERROR_NONE;
+}
+
+static enum error take_announcement(struct bytes rest, struct profile_announcement *cluster) {
+    if (rest.size < 4) return ERROR_TRUNCATED;
+    cluster->port = load_u16(rest.data);
+    cluster->tls_port = load_u16(rest.data + 2);
+    rest = bytes_slice(rest, 4, SIZE_MAX);
+    enum error error = take_text(&rest, cluster->host, sizeof(cluster->host));
+    if (error == ERROR_NONE) error = take_text(&rest, cluster->hostname, sizeof(cluster->hostname));
+    return error;
 }
 
 enum error profile_decode(struct bytes body, struct profile *profile) {
@@ -64,6 +83,8 @@ enum error profile_decode(struct bytes body, struct profile *profile) {
     enum error error = take_text(&rest, decoded.run_id, sizeof(decoded.run_id));
     if (error == ERROR_NONE) error = take_text(&rest, decoded.version, sizeof(decoded.version));
     if (error == ERROR_NONE) error = take_text(&rest, decoded.host, sizeof(decoded.host));
+    if (error == ERROR_NONE && (body.data[0] & FLAG_ANNOUNCES) != 0)
+        error = take_announcement(rest, &decoded.cluster);
     if (error == ERROR_NONE) *profile = decoded;
     return error;
 }

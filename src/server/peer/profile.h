@@ -5,10 +5,11 @@
  * The format, little-endian:
  *
  *   offset  size  field
- *        0     1  flags: 1 serves, 2 is stopping
+ *        0     1  flags: 1 serves, 2 is stopping, 4 has an announcement
  *        1    10  port, tls_port, sentinel_port, sentinel_tls_port, http_port
  *       11     8  applied index
  *       19        run id, version and host, each as one byte of size and the text
+ *                 with flag 4: its port and tls_port (2 bytes each), its host and hostname
  *
  * Later versions may add flags and append fields; the reader ignores both. Pure. */
 #pragma once
@@ -18,6 +19,12 @@
 
 enum { PROFILE_RUN_ID_SIZE = 41, PROFILE_VERSION_SIZE = 32, PROFILE_HOST_SIZE = 256 };
 
+/* The cluster-announce-* directives, which apply to the replies of CLUSTER. 0 or empty: not set. */
+struct profile_announcement {
+    uint16_t port, tls_port;
+    char host[PROFILE_HOST_SIZE], hostname[PROFILE_HOST_SIZE];
+};
+
 struct profile {
     bool serves;      /* it has its data; an election does not change this */
     bool is_stopping; /* it has begun a clean shutdown */
@@ -26,6 +33,7 @@ struct profile {
     char run_id[PROFILE_RUN_ID_SIZE];
     char version[PROFILE_VERSION_SIZE];
     char host[PROFILE_HOST_SIZE]; /* for clients; a name is not resolved */
+    struct profile_announcement cluster;
 };
 
 /* Whether `text` can be a profile's host: letters, digits and ". : - _ % +", and not too long. All

@@ -18,6 +18,7 @@
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/restore.h"
+#include "storages/generic/cluster_mode.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
@@ -150,6 +151,20 @@ static bool fail_for_level(struct import *import) {
     return true;
 }
 
+/* True if it has failed. The node would otherwise start without the mode that it was given. */
+static bool conflicts_with_cluster_mode(struct import *import) {
+    char room[CLUSTER_OBSTACLE_SIZE];
+    if (!CONFIG_IS_ON(&import->server->config, CLUSTER_ENABLED)) return false;
+    const char *obstacle = cluster_mode_obstacle(import->storages, room);
+    if (obstacle == NULL) return false;
+    import->failed = true;
+    buffer_append_format(import->error,
+                         "%s/%s can't be imported in cluster mode: start without cluster-enabled, "
+                         "and turn it on after solving this: %s",
+                         import->server->directory, import->name, obstacle);
+    return true;
+}
+
 static bool finish_reading(struct import *import) {
     enum error error = rdb_reader_end(import->reader);
     if (error != ERROR_NONE) return fail(import, rdb_reader_error(import->reader));
@@ -158,6 +173,7 @@ static bool finish_reading(struct import *import) {
     if (!bootstrap_take_feeds(import->server, import->reader, import->storages))
         return fail(import, "its change feeds are corrupt");
     if (needs_higher_level(import)) return fail_for_level(import);
+    if (conflicts_with_cluster_mode(import)) return true;
     if (rdb_reader_is_of_redis_8(import->reader)) bootstrap_prefer_redis_8(import->server);
     take_digest(import);
     struct rdb_read_statistics statistics = rdb_reader_statistics(import->reader);
@@ -193,6 +209,7 @@ static bool read_piece(struct import *import) {
 static bool finish_log(struct import *import) {
     struct aof_statistics statistics = aof_reader_statistics(import->log_reader);
     if (needs_higher_level(import)) return fail_for_level(import);
+    if (conflicts_with_cluster_mode(import)) return true;
     if (statistics.has_newer_base) bootstrap_prefer_redis_8(import->server);
     take_digest(import);
     log_line(&import->server->log, LOG_LEVEL_NOTICE,

@@ -100,6 +100,16 @@ struct more_databases {
     uint64_t propose_us;     /* the earliest time of the next proposal */
 };
 
+struct expected_cluster_mode {
+    bool is_expected;   /* this node's configuration has it, and the log has not decided yet */
+    uint64_t served_us; /* when the node began to serve; 0: not yet */
+};
+
+struct leader_outage {
+    uint64_t since_us; /* when a CLUSTER command first found no leader; 0: the last one found one */
+    uint64_t applied_index;
+};
+
 struct initial_source {
     bool is_pending;
     struct session *session; /* of the proposal in flight, or NULL */
@@ -130,9 +140,11 @@ struct server {
     struct psync_links *psync_links; /* link.h */
     struct handover *handover;
     struct more_databases more_databases;
-    struct peers *peers;                 /* NULL in a cluster of one */
-    struct watchdog *watchdog;           /* so is this */
-    struct founding_wait *founding_wait; /* while the cluster is being founded */
+    struct expected_cluster_mode cluster_mode; /* control/cluster_mode.h */
+    struct leader_outage leader_outage;        /* shards/shard_view.h */
+    struct peers *peers;                       /* NULL in a cluster of one */
+    struct watchdog *watchdog;                 /* so is this */
+    struct founding_wait *founding_wait;       /* while the cluster is being founded */
     bool found_cluster; /* this node is empty, and a node in --cluster has a cluster to join */
     bool founded_now;   /* by this start */
     struct cluster_settings *cluster_settings;

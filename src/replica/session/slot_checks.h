@@ -1,0 +1,29 @@
+/* slot_checks.h: applies the rules of cluster mode (storages/cluster/slot_rules.h) to clients.
+ *
+ * Like permissions (rights.h), they are checked where a command runs: a write in the apply, on
+ * every node, and a read at its read index. So the setting takes effect at one place in the log,
+ * also for commands that were in flight. The check at parse time keeps refused writes out of the
+ * log, and gives a transaction its errors while it is queued. */
+#pragma once
+
+#include "src/replica/session/session_internal.h"
+
+static inline bool replica_is_in_cluster_mode(const struct replica *replica) {
+    return storages_settings(replica->storages)->cluster_enabled != 0;
+}
+
+/* The functions below require cluster mode. */
+
+/* Why the command just parsed is refused: NULL, an error or session_not_yet. */
+const char *session_slot_refusal(struct replica *replica, struct session *session,
+                                 const struct request *request);
+
+/* Where a command runs: true after an error reply. `session` is NULL unless the client is on this
+ * node. */
+bool replica_slots_refuse(struct replica *replica, struct session *session,
+                          const struct request *request, struct reply *reply);
+
+/* The same for a whole transaction in the apply, before any of it runs. `records` begins with the
+ * `count` records of its group. */
+bool replica_slots_refuse_group(struct replica *replica, struct session *session,
+                                struct bytes records, uint32_t count, struct reply *reply);

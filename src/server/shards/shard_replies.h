@@ -1,0 +1,17 @@
+/* shard_replies.h: the replies of the CLUSTER subcommands that describe the topology. Pure. */
+#pragma once
+
+#include "resp/reply.h"
+#include "src/server/shards/shard_map.h"
+
+void shards_reply_info(const struct shard_map *map, struct reply *reply);
+void shards_reply_nodes(const struct shard_map *map, struct reply *reply);
+void shards_reply_links(const struct shard_map *map, struct reply *reply);
+/* These two reply CLUSTERDOWN if this node's shard has no master, so that the client asks another
+ * node instead of storing a map without its slots. */
+void shards_reply_slots(const struct shard_map *map, struct reply *reply);
+void shards_reply_shards(const struct shard_map *map, struct reply *reply);
+/* `id` is a node's, as a client has sent it. */
+void shards_reply_replicas(const struct shard_map *map, struct bytes id, struct reply *reply);
+void shards_reply_failure_reports(const struct shard_map *map, struct bytes id,
+                                  struct reply *reply);

@@ -1,0 +1,127 @@
+/* shard_view.c: see shard_view.h. */
+#include "src/server/shards/shard_view.h"
+
+#include <netdb.h>
+#include <stdio.h>
+
+#include "src/sentinel/tracker.h"
+#include "src/server/cluster/node_figures.h"
+#include "src/server/cluster/profiles.h"
+#include "src/server/peer/address.h"
+#include "src/server/peer/peers.h"
+#include "storages/slots/key_slot.h"
+
+void shard_format_id(const char uuid[static MEMBER_UUID_SIZE], char id[static SHARD_ID_SIZE]) {
+    sha1_text(bytes_of(uuid, MEMBER_UUID_SIZE), id);
+    id[SHA1_TEXT_SIZE] = '\0';
+}
+
+/* A remote client would take a loopback address for its own machine, so it gets the address at
+ * which it has reached this node. */
+static void replace_loopback(const struct client *client, char host[static PROFILE_HOST_SIZE]) {
+    struct sockaddr_storage address;
+    socklen_t size = sizeof(address);
+    if (client->is_local || !address_is_loopback(host)) return;
+    if (getsockname(client->stream.fd, (struct sockaddr *)&address, &size) == 0)
+        (void)getnameinfo((struct sockaddr *)&address, size, host, PROFILE_HOST_SIZE, NULL, 0,
+                          NI_NUMERICHOST);
+}
+
+static void read_address(const struct client *client, const struct profile *profile,
+                         struct shard_node *node) {
+    const struct profile_announcement *announced = &profile->cluster;
+    bool has_host = announced->host[0] != '\0';
+    memcpy(node->host, has_host ? announced->host : profile->host, sizeof(node->host));
+    if (!has_host) replace_loopback(client, node->host);
+    memcpy(node->hostname, announced->hostname, sizeof(node->hostname));
+    node->port = announced->port != 0 ? announced->port : profile->port;
+    node->tls_port = announced->tls_port != 0 ? announced->tls_port : profile->tls_port;
+}
+
+static void assume_ports(const struct server *server, const struct member *member,
+                         struct profile *profile) {
+    struct sentinel_address assumed;
+    struct sentinel_address own = {.port = (uint16_t)CONFIG_NUMBER(&server->config, PORT),
+                                   .tls_port = (uint16_t)CONFIG_NUMBER(&server->config, TLS_PORT)};
+    sentinel_assume_ports(&assumed, (uint16_t)member->port, &own);
+    profile->port = assumed.port;
+    profile->tls_port = assumed.tls_port;
+}
+
+/* Returns whether the node is reachable. A killed process closes its connections at once. A frozen
+ * or partitioned one is detected by its silence. */
+static bool read_link(const struct server *server, uint32_t id, struct shard_node *node) {
+    struct peer_status status;
+    if (server->peers == NULL || !peers_status(server->peers, id, &status)) return false;
+    uint64_t packet_us = profiles_last_packet_us(server, id);
+    if (packet_us == 0) return false;
+    uint64_t silent_us = server->turn_began_us - packet_us;
+    node->last_packet_ms = server->wall_ms - silent_us / 1000;
+    node->connected_ms = status.connected_ms;
+    node->queued_bytes = status.queued_bytes;
+    return status.connected &&
+           silent_us < SENTINEL_DOWN_ELECTIONS * replica_timing(server->replica).election_us;
+}
+
+/* Returns whether the node can be reported as the master. */
+static bool read_node(const struct client *client, const struct node_figures *figures,
+                      struct shard_node *node) {
+    const struct server *server = client->server;
+    const struct member *member = &figures->member;
+    struct profile profile;
+    bool has_profile = profiles_find(server, member, &profile);
+    if (!has_profile) assume_ports(server, member, &profile);
+    *node = (struct shard_node){
+        .peer_port = member->port + PEER_PORT_OFFSET,
+        .is_self = figures->is_self,
+        .is_voter = figures->standing == RAFT_VOTER,
+        .is_stopping = profile.is_stopping,
+        .applied_index = profile.applied_index,
+        .is_connected = figures->is_connected,
+    };
+    shard_format_id(member->uuid, node->id);
+    read_address(client, &profile, node);
+    bool is_reachable = figures->is_self || read_link(server, member->id, node);
+    bool leads =
+        figures->is_leader && is_reachable && has_profile && replica_serves(server->replica);
+    node->health = !is_reachable             ? SHARD_NODE_FAILED
+                   : leads || profile.serves ? SHARD_NODE_ONLINE
+                                             : SHARD_NODE_LOADING;
+    return leads;
+}
+
+void shard_view_read(const struct client *client, struct shard_view *view) {
+    static const struct slot_range all_slots = {0, SLOT_COUNT - 1};
+    const struct server *server = client->server;
+    const struct raft *raft = replica_raft(server->replica);
+    struct shard *own = &view->own;
+    *own = (struct shard){
+        .epoch = raft == NULL ? 0 : raft_term(raft), .ranges = &all_slots, .range_count = 1};
+    shard_format_id(server->identity.cluster, own->id);
+    struct node_figures figures[RAFT_NODES_MAX];
+    own->node_count = node_figures_list(server, figures);
+    for (uint32_t i = 0; i < own->node_count; i++)
+        if (read_node(client, &figures[i], &own->nodes[i])) own->master = &own->nodes[i];
+    view->map = (struct shard_map){
+        .shards = own,
+        .count = 1,
+        .endpoint =
+            (enum shard_endpoint)CONFIG_NUMBER(&server->config, CLUSTER_PREFERRED_ENDPOINT_TYPE),
+        .is_tls = client->stream.tls != NULL,
+    };
+}
+
+bool shard_view_awaits_leader(struct server *server, const struct shard_view *view,
+                              uint64_t waited_us) {
+    struct leader_outage *outage = &server->leader_outage;
+    if (view->own.master != NULL && !view->own.master->is_stopping) {
+        outage->since_us = 0;
+        return false;
+    }
+    /* Every leader appends an entry, so another index means that this is another outage. */
+    uint64_t now_us = clock_us(), index = replica_applied_index(server->replica);
+    if (outage->since_us == 0 || outage->applied_index != index)
+        *outage = (struct leader_outage){.since_us = now_us, .applied_index = index};
+    uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
+    return now_us - outage->since_us < limit_us && waited_us < limit_us;
+}

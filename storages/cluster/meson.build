@@ -1,0 +1,3 @@
+storages_sources += files(
+  'slot_rules.c',
+)

@@ -1,0 +1,118 @@
+/* slot_rules.c: see slot_rules.h. */
+#include "storages/cluster/slot_rules.h"
+
+#include "storages/command/exec_condition.h"
+#include "storages/slots/key_slot.h"
+
+const char slot_rules_cross_slot[] = "CROSSSLOT Keys in request don't hash to the same slot";
+
+/* --- the slot of a command -------------------------------------------------------------------- */
+
+/* Like the other add functions, returns false if a key is outside of the scope's slot. */
+static bool add_key(struct slot_scope *scope, struct bytes key) {
+    uint16_t slot = key_slot(key);
+    scope->hashed_bytes += key.size;
+    if (scope->has_slot) return slot == scope->slot;
+    scope->has_slot = true;
+    scope->slot = slot;
+    return true;
+}
+
+static bool add_range(struct slot_scope *scope, const struct slot_request *request) {
+    const struct command_keys *keys = &request->command->keys;
+    int64_t last = keys->last < 0 ? (int64_t)request->count + keys->last : keys->last;
+    for (int64_t i = keys->first; i > 0 && i <= last && i < request->count; i += keys->step)
+        if (!add_key(scope, request->args[i])) return false;
+    return true;
+}
+
+static bool add_movable(struct slot_scope *scope, const struct slot_request *request) {
+    struct buffer positions = {0};
+    bool fits = true;
+    if (!command_key_positions(request->command, request->args, request->count, &positions))
+        positions.size = 0;
+    for (size_t i = 0; fits && i < positions.size; i += sizeof(uint32_t))
+        fits = add_key(scope, request->args[load_u32(positions.data + i)]);
+    buffer_clear(&positions);
+    return fits;
+}
+
+static bool add_conditions(struct slot_scope *scope, const struct slot_request *request) {
+    struct exec_condition condition;
+    for (uint32_t at = 1; exec_condition_next(request->args, request->count, &at, &condition);)
+        if (!add_key(scope, request->args[condition.key_at])) return false;
+    return true;
+}
+
+static bool has_movable_keys(const struct command_keys *keys) {
+    return keys->numkeys_at != 0 || keys->behind != NULL || keys->list_behind != NULL ||
+           keys->all_behind != NULL;
+}
+
+static bool add_command(struct slot_scope *scope, const struct slot_request *request) {
+    if (request->command->takes_conditions) return add_conditions(scope, request);
+    return has_movable_keys(&request->command->keys) ? add_movable(scope, request)
+                                                     : add_range(scope, request);
+}
+
+/* --- the rules -------------------------------------------------------------------------------- */
+
+static bool uses_database(const struct slot_request *request) {
+    const struct command *command = request->command;
+    if (command->takes_conditions) return request->count > 1;
+    if ((command->flags & COMMAND_PUBSUB) != 0) return false;
+    return command->key_flags != NULL || (command->flags & (COMMAND_WRITE | COMMAND_READONLY)) != 0;
+}
+
+/* Redis 8 lets a client leave the sharded channels of several slots at once. */
+static bool is_exempt(const struct storages_settings *settings, const struct command *command) {
+    return (command->flags & COMMAND_SUBSCRIBES) != 0 &&
+           settings->redis_compatibility == COMPATIBILITY_REDIS_8 &&
+           strcmp(command->name, "sunsubscribe") == 0;
+}
+
+static enum slot_verdict check_keys(const struct storages_settings *settings,
+                                    const struct slot_request *request, struct slot_scope *scope) {
+    if (is_exempt(settings, request->command)) return SLOT_ALLOWED;
+    struct slot_scope own = {0};
+    bool has_one_slot = add_command(&own, request);
+    if (scope != NULL) scope->hashed_bytes += own.hashed_bytes;
+    if (!has_one_slot) return SLOT_KEYS_DIFFER;
+    if (scope == NULL || !own.has_slot) return SLOT_ALLOWED;
+    if (scope->has_slot && scope->slot != own.slot) return SLOT_OUTSIDE_SCOPE;
+    scope->has_slot = true;
+    scope->slot = own.slot;
+    return SLOT_ALLOWED;
+}
+
+enum slot_verdict slot_rules_check(const struct storages_settings *settings,
+                                   const struct slot_request *request, struct slot_scope *scope) {
+    const struct command *command = request->command;
+    if (UNLIKELY(request->db != 0) && uses_database(request)) return SLOT_OTHER_DATABASE;
+    /* This shard owns every slot, so a single key need not be hashed. */
+    bool has_one_key = command->keys.first == command->keys.last &&
+                       !has_movable_keys(&command->keys) && !command->takes_conditions;
+    if (LIKELY(has_one_key && scope == NULL)) return SLOT_ALLOWED;
+    return check_keys(settings, request, scope);
+}
+
+const char *slot_verdict_text(enum slot_verdict verdict) {
+    if (verdict == SLOT_ALLOWED) return NULL;
+    return verdict == SLOT_OTHER_DATABASE ? REPLY_OTHER_DATABASE : slot_rules_cross_slot;
+}
+
+/* As in Redis, all special characters of a glob pattern count as wildcards. A hash tag that is
+ * complete before the first of them decides the slot. */
+bool slot_rules_pattern_stays(struct bytes pattern, struct bytes key, struct slot_scope *scope) {
+    size_t fixed = 0;
+    while (fixed < pattern.size && memchr("*?[\\", pattern.data[fixed], 4) == NULL)
+        fixed++;
+    if (fixed < pattern.size) {
+        const char *open = memchr(pattern.data, '{', fixed);
+        const char *close =
+            open == NULL ? NULL : memchr(open, '}', fixed - (size_t)(open - pattern.data));
+        if (close == NULL || close == open + 1) return false;
+    }
+    if (!scope->has_slot) (void)add_key(scope, key);
+    return add_key(scope, pattern);
+}

@@ -1,0 +1,50 @@
+/* slot_rules.h: which keys and databases a command may use in cluster mode (`cluster-enabled`).
+ *
+ * The apply, reads, transactions, scripts and blocked clients all call slot_rules_check(), so it is
+ * also the place to check who owns a slot once there are several shards. Everything here requires
+ * that the mode is on. */
+#pragma once
+
+#include "storages/command/command.h"
+#include "storages/structures/settings.h"
+
+enum slot_verdict {
+    SLOT_ALLOWED,
+    SLOT_KEYS_DIFFER,    /* the command's own keys are in several slots */
+    SLOT_OUTSIDE_SCOPE,  /* its slot is not that of the earlier commands of its scope */
+    SLOT_OTHER_DATABASE, /* its client selected another database before the mode was turned on */
+};
+
+struct slot_request {
+    const struct command *command;
+    const struct bytes *args; /* args[0] is the name; the arity has been checked */
+    uint32_t count;
+    uint8_t db;
+};
+
+/* The commands of one transaction or script, which must share a slot. Zeroed: no key was seen. */
+struct slot_scope {
+    bool has_slot;
+    uint16_t slot;
+    uint64_t hashed_bytes; /* of all keys so far, for the budget of a script */
+};
+
+/* `scope` is NULL for a command on its own. Otherwise the first key sets the scope's slot.
+ * Sharded channels and the conditions of EXEC count as keys. If the arguments do not say which are
+ * keys, the command is allowed, and replies with its own error. */
+enum slot_verdict slot_rules_check(const struct storages_settings *settings,
+                                   const struct slot_request *request, struct slot_scope *scope);
+
+/* The error for a client; NULL for SLOT_ALLOWED. */
+const char *slot_verdict_text(enum slot_verdict verdict);
+extern const char slot_rules_cross_slot[];
+
+#define REPLY_SELECT_IN_CLUSTER "ERR SELECT is not allowed in cluster mode"
+#define REPLY_REPLICAOF_IN_CLUSTER "ERR REPLICAOF not allowed in cluster mode."
+#define REPLY_FAILOVER_IN_CLUSTER                                                                  \
+    "ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead."
+#define REPLY_OTHER_DATABASE "ERR only database 0 is available in cluster mode: run SELECT 0"
+
+/* Whether every key that SORT can form from this pattern is in the slot of `key`. Pass the same
+ * scope for all patterns of a command, so that the key is hashed only once. */
+bool slot_rules_pattern_stays(struct bytes pattern, struct bytes key, struct slot_scope *scope);

@@ -155,6 +155,12 @@ test('user_files', find_program('test-user-files'), suite: ['cluster', 'users', 
 foreach name : ['databases', 'server-options', 'typed-names', 'stream-pipelines']
   test(name.underscorify(), find_program('test-' + name), suite: 'cluster', timeout: 200, args: [hamok_server])
 endforeach
+test('cluster_mode_nodes', find_program('test-cluster-mode'), suite: ['cluster', 'once'], timeout: 200,
+  args: [hamok_server])
+test('cluster_replies', find_program('test-cluster-replies'), suite: ['cluster', 'once'], timeout: 200,
+  args: [hamok_server])
+test('cluster_replies_redis_8', find_program('test-cluster-replies'), suite: ['cluster', 'once', 'long'],
+  timeout: 200, args: [hamok_server, 'HAMOK_REDIS_8'])
 test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])

@@ -8,6 +8,7 @@
 #include "storages/acl/users.h"
 #include "storages/effects/effects.h"
 #include "storages/generic/eviction.h"
+#include "storages/keyspace/state.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
 #include "tests/generator/coverage.h"
@@ -72,7 +73,7 @@ struct run {
     struct coverage *coverage;
     struct twins twins;
     struct shadow *shadow; /* of node 1; NULL while effects are off */
-    uint64_t steps, followed_steps;
+    uint64_t steps, followed_steps, cluster_steps;
     uint64_t random_units;
     uint32_t episode_sample;
     bool needs_setup;
@@ -473,6 +474,38 @@ static void switch_tracking(struct run *run) {
     finish_requests(run);
 }
 
+static bool is_in_cluster_mode(struct run *run) {
+    return storages_settings(twins_storages(&run->twins, 1))->cluster_enabled != 0;
+}
+
+/* The mode refuses most calls with several keys, so it is on only after the coverage goals have
+ * been met, in every third episode. Keys and feeds of the other databases would keep it off. */
+static void switch_cluster_mode(struct run *run) {
+    struct storages *storages = twins_storages(&run->twins, 1);
+    bool is_on = is_in_cluster_mode(run), is_wanted = run->random_units / EPISODE_UNITS % 3 == 1;
+    if (is_on && storages_has_keys_from(storages, 1)) fail("cluster mode has another database");
+    run->cluster_steps += is_on;
+    if (is_on == is_wanted) return;
+    if (is_wanted && storages_has_keys_from(storages, 1)) flush_keys(run);
+    for (uint32_t i = storages->feeds.count; is_wanted && i-- > 0;) {
+        const struct feed *feed = &storages->feeds.at[i];
+        if (feed->db == 0) continue;
+        struct words words = {0};
+        struct unit drop = {0};
+        template_words(run->generator, "raft feed drop", &words);
+        words_add(&words, buffer_bytes(&feed->key));
+        words_write(&words, &drop.requests);
+        words_clear(&words);
+        send_unit(run, find_client(run, 1), (struct twin_session){2, feed->db, USER_OPERATOR},
+                  &drop);
+        finish_requests(run);
+    }
+    struct unit unit = unit_of_template(run->generator, is_wanted ? "raft set cluster-enabled 1"
+                                                                  : "raft set cluster-enabled 0");
+    send_as_operator(run, &unit);
+    finish_requests(run);
+}
+
 static void between_steps(struct run *run) {
     struct generator *generator = run->generator;
     follow_effects(run);
@@ -482,6 +515,7 @@ static void between_steps(struct run *run) {
     if (key_count(run) > KEYS_MAX) flush_keys(run);
     if (generator_one_in(generator, 40)) evict(run);
     if (generator_one_in(generator, 60)) switch_compatibility(run);
+    switch_cluster_mode(run);
     if (generator_one_in(generator, 16)) twins_compare_states(&run->twins);
     size_t bytes = (size_t)1 << generator_below(generator, 12);
     run->report->snapshots += twins_continue_snapshot(&run->twins, bytes);
@@ -530,6 +564,8 @@ void run_seed(const struct run_options *options, struct run_report *report) {
     if (missing > 0) fail("%u coverage goals were not met", missing);
 
     if (run->followed_steps < run->steps / 2) fail("the shadow has checked too few steps");
+    if (run->random_units >= 5 * EPISODE_UNITS && run->cluster_steps == 0)
+        fail("no step has run in cluster mode");
     shadow_destroy(run->shadow);
     twins_stop(&run->twins);
     coverage_destroy(run->coverage);

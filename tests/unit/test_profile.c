@@ -31,6 +31,26 @@ Test(profile, ignores_later_fields_and_rejects_missing_ones) {
     cr_expect_eq(profile_decode(bytes_of(wire, sizeof(wire)), &profile), ERROR_NONE);
 }
 
+Test(profile, appends_the_announcement_for_cluster_mode) {
+    static const char appended[] = "\x07\x00\x08\x00\x01h\x02hn";
+    struct profile profile, again;
+    cr_assert_eq(profile_decode(bytes_of(wire, sizeof(wire) - 1), &profile), ERROR_NONE);
+    profile.cluster = (struct profile_announcement){7, 8, "h", "hn"};
+    struct buffer out = {0};
+    profile_encode(&profile, &out);
+    struct bytes body = buffer_bytes(&out);
+    cr_expect_eq(body.data[0], 5);
+    cr_expect(bytes_equal(bytes_slice(body, sizeof(wire) - 1, SIZE_MAX),
+                          bytes_of(appended, sizeof(appended) - 1)));
+    for (size_t size = 0; size < body.size; size++)
+        cr_expect_eq(profile_decode(bytes_slice(body, 0, size), &again), ERROR_TRUNCATED);
+    cr_assert_eq(profile_decode(body, &again), ERROR_NONE);
+    cr_expect(again.cluster.port == 7 && again.cluster.tls_port == 8);
+    cr_expect_str_eq(again.cluster.host, "h");
+    cr_expect_str_eq(again.cluster.hostname, "hn");
+    buffer_clear(&out);
+}
+
 Test(profile, rejects_a_host_that_is_not_plain_text) {
     static const char bad[] = {' ', '\r', '\n', ',', '<', '"', '\0', '\xc3'};
     for (size_t i = 0; i < sizeof(bad); i++) {

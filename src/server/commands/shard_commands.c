@@ -127,8 +127,10 @@ static void run_failover(struct command_call *call) {
     const struct server *server = call_server(call);
     bool has_begun = call_session(call)->wait_number != 0;
     if (call->count > 3)
-        reply_error(call->reply, "ERR unknown subcommand or wrong number of arguments for "
-                                 "'failover'. Try CLUSTER HELP.");
+        reply_error_format(
+            call->reply,
+            "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try CLUSTER HELP.",
+            (int)call->args[1].size, call->args[1].data);
     else if (call->count == 3 && !command_option(call, 2, "force") &&
              !command_option(call, 2, "takeover"))
         reply_error(call->reply, REPLY_SYNTAX_ERROR);

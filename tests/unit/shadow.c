@@ -61,6 +61,7 @@ struct shadow *shadow_create(const struct command_registry *registry, struct sto
     copy->is_waited_for = false;
     copy->listening = false;
     copy->settings.notify_keyspace_events = 0;
+    copy->settings.cluster_enabled = 0; /* A Redis replica is a standalone server. */
     copy->settings.proto_max_bulk_len = INT64_MAX;
     return shadow;
 }

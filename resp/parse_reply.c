@@ -139,6 +139,15 @@ static enum reply_status read_aggregate(struct cursor *cursor, struct bytes line
     return status;
 }
 
+/* INCREX replies with a long double. Beyond the range of a double it becomes an infinity. */
+static bool read_double(struct bytes line, double *number) {
+    long double wide;
+    if (number_parse_double(line, number)) return true;
+    if (!number_parse_long_double(line, &wide)) return false;
+    *number = (double)wide;
+    return true;
+}
+
 static enum reply_status read_scalar(struct bytes line, struct reply_value *value) {
     value->text = line;
     bool valid = true;
@@ -149,7 +158,7 @@ static enum reply_status read_scalar(struct bytes line, struct reply_value *valu
         break;
     case REPLY_DOUBLE:
         value->number = NAN;
-        valid = bytes_equal(line, BYTES("nan")) || number_parse_double(line, &value->number);
+        valid = bytes_equal(line, BYTES("nan")) || read_double(line, &value->number);
         break;
     case REPLY_BOOLEAN:
         value->integer = bytes_equal(line, BYTES("t"));

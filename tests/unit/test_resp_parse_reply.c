@@ -143,6 +143,7 @@ Test(parse_reply, reads_every_type) {
         {BYTES("(-12\r\n"), BYTES("(-12")},
         {BYTES(",nan\r\n"), BYTES(",nan")},
         {BYTES(",-inf\r\n"), BYTES(",-inf")},
+        {BYTES(",1e309\r\n"), BYTES(",1e309")},
         {BYTES("=4\r\nmkd:\r\n"), BYTES("mkd:\"\"")},
         {BYTES("|1\r\n+a\r\n:1\r\n*1\r\n|0\r\n_\r\n"), BYTES("|{+\"a\": 1} [|{} null]")},
         {BYTES("%1\r\n*0\r\n~2\r\n#t\r\n#f\r\n"), BYTES("{[]: ~[true, false]}")},

@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "src/server/cluster/own_address.h"
-#include "src/server/cluster/status.h"
 #include "src/server/peer/peers.h"
+#include "storages/structures/settings.h"
 
 static const uint64_t repeat_us = 1000 * 1000;
 
@@ -189,12 +189,14 @@ void profiles_tend(struct server *server) {
     profiles->sent_stopping = is_stopping;
     profiles->next_round_us = now_us + replica_timing(server->replica).election_us / 2;
 
+    bool is_cluster_mode =
+        storages_settings(replica_storages(server->replica))->cluster_enabled != 0;
     for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
         struct peer_status status;
         if (!peers_status(server->peers, id, &status)) continue;
         const struct known_profile *known = &profiles->of[id];
         bool monitors = known->profile.sentinel_port != 0 ||
-                        known->profile.sentinel_tls_port != 0 || status_is_cluster_mode(server);
+                        known->profile.sentinel_tls_port != 0 || is_cluster_mode;
         bool is_due = has_changed || monitors || now_us - known->sent_us >= repeat_us;
         if (is_due) profiles_send(server, id);
     }

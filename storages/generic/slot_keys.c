@@ -1,17 +1,11 @@
 /* slot_keys.c: see slot_keys.h. */
 #include "storages/generic/slot_keys.h"
 
-#include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
-#include "storages/keyspace/work.h"
 #include "storages/slots/slot_index.h"
 
-enum {
-    /* A command indexes up to this many keys itself, which takes a few milliseconds. */
-    BACKLOG_MAX = 1 << 18,
-    /* The bitmaps of the index differ between nodes, so a search is charged as if none helped. */
-    POSITIONS_PER_UNIT = 16,
-};
+/* A command indexes up to this many keys itself, which takes a few milliseconds. */
+enum { BACKLOG_MAX = 1 << 18 };
 
 static const struct slot_index *complete_index(struct storages *storages) {
     CHECK(storages->slot_index != NULL);
@@ -19,11 +13,9 @@ static const struct slot_index *complete_index(struct storages *storages) {
     return storages->slot_index;
 }
 
-/* True after an error reply. The backlog is node-local, so a transaction or a script, whose course
- * may depend on the reply, is never refused. */
+/* True after an error reply. */
 static bool refuse_while_building(struct command_call *call) {
-    if (call->in_group || slot_index_backlog(call->storages->slot_index) <= BACKLOG_MAX)
-        return false;
+    if (slot_index_backlog(call->storages->slot_index) <= BACKLOG_MAX) return false;
     reply_error(call->reply, "TRYAGAIN The keys are still being indexed by slot");
     return true;
 }
@@ -37,16 +29,15 @@ void slot_keys_reply_list(struct command_call *call, uint16_t slot, uint64_t key
     struct storages *storages = call->storages;
     if (refuse_while_building(call)) return;
     uint32_t count = slot_keys_count(storages, slot), cursor = 0;
-    uint64_t listed = 0, visited = 0;
+    uint64_t listed = 0;
     size_t mark = reply_deferred_open(call->reply);
-    for (; visited < count && listed < keys_max; visited++) {
+    for (uint32_t visited = 0; visited < count && listed < keys_max; visited++) {
         const struct item *item = slot_keys_next(storages, slot, &cursor);
         if (!keyspace_item_is_live(call, item)) continue;
         reply_bulk(call->reply, item_key(item));
         listed++;
     }
     reply_deferred_array(call->reply, mark, listed);
-    work_add(storages, cursor / POSITIONS_PER_UNIT + visited * COST_KEY);
 }
 
 uint32_t slot_keys_count(struct storages *storages, uint16_t slot) {

@@ -1,7 +1,7 @@
 /* slot_keys.h: the keys of database 0 by hash slot, for CLUSTER commands.
  *
  * Everything here requires that storages_index_slots() has turned the index on, and a slot below
- * SLOT_COUNT. Results and counted work are equal on every node. */
+ * SLOT_COUNT. */
 #pragma once
 
 #include "storages/keyspace/keyspace.h"
@@ -10,12 +10,13 @@
 /* The replies of CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT. As with DBSIZE and KEYS, a key
  * that has expired but is not deleted yet is counted and is not listed.
  *
- * While much of the index is still to be built, a command outside of a transaction or script gets
- * TRYAGAIN, because completing the index at once would stall the node. */
+ * While much of the index is still to be built, they reply TRYAGAIN, because completing it at once
+ * would stall the node. That differs between nodes, so the apply must not call them. */
 void slot_keys_reply_count(struct command_call *call, uint16_t slot);
 void slot_keys_reply_list(struct command_call *call, uint16_t slot, uint64_t keys_max);
 
-/* The functions below include expired keys, and complete the index first if necessary. */
+/* The functions below complete the index first, however long that takes, so their results are equal
+ * on every node. They include expired keys. */
 
 uint32_t slot_keys_count(struct storages *storages, uint16_t slot);
 

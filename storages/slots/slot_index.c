@@ -12,17 +12,17 @@
 
 enum {
     NO_SLOT = UINT16_MAX, /* a hole, or a position that is not covered */
-    BLOCK_POSITIONS = 1024,
-    GROUP_POSITIONS = 32,       /* compared at once: one cache line */
-    REMOVALS_PER_REFRESH = 509, /* a prime, so that periodic workloads refresh all their blocks */
-    BUILD_LOOKAHEAD = 16,       /* positions */
+    BLOCK_POSITIONS = 2048,
+    GROUP_POSITIONS = 32,        /* compared at once: one cache line */
+    REMOVALS_PER_REFRESH = 1021, /* a prime, so that periodic workloads refresh all their blocks */
+    BUILD_LOOKAHEAD = 16,        /* positions */
 };
 
 struct block {
     uint16_t slots[BLOCK_POSITIONS];
     uint64_t may_hold[SLOT_COUNT / 64];
 };
-_Static_assert(sizeof(struct block) == 4 * (size_t)BLOCK_POSITIONS, "4 bytes per key");
+_Static_assert(sizeof(struct block) == 3 * (size_t)BLOCK_POSITIONS, "3 bytes per key");
 
 static const struct segments_layout block_layout = {sizeof(struct block), 4, 1};
 

@@ -4,7 +4,7 @@
  * index can be added to a large table in small steps while the table changes. Queries require a
  * complete index. They return positions in ascending order, which is equal on every node.
  *
- * The index is node-local and is never stored. It takes 4 bytes per key and 64 KiB. The table's
+ * The index is node-local and is never stored. It takes 3 bytes per key and 64 KiB. The table's
  * owner reports every key that is added or removed, and fills the table's holes through the index.
  */
 #pragma once

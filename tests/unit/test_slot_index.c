@@ -7,8 +7,9 @@
 #include "storages/generic/eviction.h"
 #include "storages/generic/slot_keys.h"
 #include "storages/keyspace/state.h"
-#include "storages/keyspace/work.h"
 #include "storages/slots/slot_index.h"
+#include "storages/snapshot/rdb_read.h"
+#include "storages/snapshot/rdb_write.h"
 #include "tests/unit/storages_fixture.h"
 
 /* --- the slot of a key ------------------------------------------------------------------------ */
@@ -172,15 +173,15 @@ Test(slot_index, follows_a_table_that_grows_and_shrinks_while_it_is_built) {
     cr_expect(complete > 30 && incomplete > 30, "%u and %u", complete, incomplete);
 }
 
-Test(slot_index, takes_four_bytes_per_key_and_releases_them) {
-    const size_t slack = 64 << 10;
+Test(slot_index, takes_three_bytes_per_key_and_releases_them) {
+    const size_t slack = 96 << 10; /* one segment */
     struct indexed_table *self = indexed_table_create(1);
     size_t empty = slot_index_memory(self->index);
     cr_expect_lt(empty, (size_t)65 << 10);
     for (unsigned i = 0; i < NAMES; i++)
         add_name(self, &self->names[i]);
-    cr_expect_geq(slot_index_memory(self->index), empty + 4 * (size_t)NAMES);
-    cr_expect_leq(slot_index_memory(self->index), empty + 4 * (size_t)NAMES + slack);
+    cr_expect_geq(slot_index_memory(self->index), empty + 3 * (size_t)NAMES);
+    cr_expect_leq(slot_index_memory(self->index), empty + 3 * (size_t)NAMES + slack);
     while (table_size(self->table) > 0) {
         remove_position(self, 0);
         slot_index_fill_holes(self->index);
@@ -308,11 +309,10 @@ static void load_keys(struct storages *storages, unsigned count) {
 }
 
 /* A negative `keys_max` asks for the count. */
-static void expect_reply(struct storages *storages, bool in_group, int keys_max,
-                         const char *expected) {
+static void expect_reply(struct storages *storages, int keys_max, const char *expected) {
     struct buffer out = {0};
     struct reply reply = {.out = &out, .protocol = 2};
-    struct command_call call = {.storages = storages, .reply = &reply, .in_group = in_group};
+    struct command_call call = {.storages = storages, .reply = &reply};
     if (keys_max < 0)
         slot_keys_reply_count(&call, key_slot(BYTES("0")));
     else
@@ -326,35 +326,69 @@ Test(slot_keys, an_expired_key_is_counted_but_not_listed) {
     struct fixture *fixture = fixture_create();
     struct storages *storages = fixture_storages(fixture);
     storages_index_slots(storages, true);
-    expect_reply(storages, false, 10, "*0\r\n");
+    expect_reply(storages, 10, "*0\r\n");
     (void)fixture_run(fixture, "set {0}a v px 5");
     (void)fixture_run(fixture, "mset {0}b v other v {0}c v");
     (void)fixture_run(fixture, "%now 2000");
-    expect_reply(storages, false, -1, ":3\r\n");
-    expect_reply(storages, false, 0, "*0\r\n");
-    expect_reply(storages, false, 1, "*1\r\n$4\r\n{0}b\r\n");
-    expect_reply(storages, false, 10, "*2\r\n$4\r\n{0}b\r\n$4\r\n{0}c\r\n");
+    expect_reply(storages, -1, ":3\r\n");
+    expect_reply(storages, 0, "*0\r\n");
+    expect_reply(storages, 1, "*1\r\n$4\r\n{0}b\r\n");
+    expect_reply(storages, 10, "*2\r\n$4\r\n{0}b\r\n$4\r\n{0}c\r\n");
     fixture_destroy(fixture);
 }
 
-Test(slot_keys, a_large_backlog_refuses_reads_but_not_transactions) {
+Test(slot_keys, a_command_completes_a_small_backlog_but_not_a_large_one) {
     static const char *const refusal = "-TRYAGAIN The keys are still being indexed by slot\r\n";
-    static const char *const first_key = "*1\r\n$4\r\n{0}0\r\n";
     struct storages *storages = storages_create(1);
     load_keys(storages, 270000);
     storages_index_slots(storages, true);
     cr_expect(storages_build_slot_index(storages, 1000));
-    expect_reply(storages, false, -1, refusal);
-    expect_reply(storages, false, 1, refusal);
-
-    uint64_t began = work_done(storages);
-    expect_reply(storages, true, 1, first_key);
-    uint64_t work_with_backlog = work_done(storages) - began;
+    expect_reply(storages, -1, refusal);
+    expect_reply(storages, 1, refusal);
+    cr_expect(storages_build_slot_index(storages, 10000));
+    expect_reply(storages, 1, "*1\r\n$4\r\n{0}0\r\n");
+    expect_reply(storages, -1, ":270000\r\n");
     cr_expect_not(storages_build_slot_index(storages, 0));
-    expect_reply(storages, true, 1, first_key);
-    cr_expect_eq(work_done(storages) - began, 2 * work_with_backlog);
-    expect_reply(storages, false, -1, ":270000\r\n");
     storages_destroy(storages);
+}
+
+static void turn_cluster_mode_on(struct storages *storages) {
+    storages_raise_level(storages, LEVEL_NEWEST);
+    storages_settings(storages)->cluster_enabled = 1;
+    storages_follow_settings(storages);
+}
+
+static void copy_through_file(const struct storages *from, struct storages *to,
+                              enum rdb_mode mode) {
+    struct buffer file = {0};
+    struct rdb_write_options options = {.redis_version = BYTES("7.0.15")};
+    struct rdb_writer *writer = rdb_writer_create(from, &options);
+    while (!rdb_writer_next(writer, &file, 1 << 20))
+        continue;
+    struct rdb_reader *reader =
+        rdb_reader_create(&(struct rdb_read_options){.storages = to, .mode = mode});
+    cr_assert_eq(rdb_reader_feed(reader, buffer_bytes(&file)), ERROR_NONE);
+    cr_assert_eq(rdb_reader_end(reader), ERROR_NONE);
+    rdb_reader_destroy(reader);
+    rdb_writer_destroy(writer);
+    buffer_clear(&file);
+}
+
+Test(slot_keys, a_snapshot_or_an_import_is_indexed_while_it_loads) {
+    static const enum rdb_mode modes[] = {RDB_LITERAL, RDB_IMPORT};
+    struct storages *original = storages_create(1);
+    load_keys(original, 3000);
+    turn_cluster_mode_on(original);
+    for (size_t i = 0; i < COUNT_OF(modes); i++) {
+        struct storages *loaded = storages_create(2);
+        if (modes[i] == RDB_IMPORT) turn_cluster_mode_on(loaded); /* a snapshot has the setting */
+        copy_through_file(original, loaded, modes[i]);
+        cr_expect_not(storages_build_slot_index(loaded, 0));
+        storages_check(loaded);
+        expect_reply(loaded, -1, ":3000\r\n");
+        storages_destroy(loaded);
+    }
+    storages_destroy(original);
 }
 
 Test(slot_keys, the_index_is_counted_and_is_freed_as_garbage) {
@@ -363,7 +397,7 @@ Test(slot_keys, the_index_is_counted_and_is_freed_as_garbage) {
     size_t without = storages_memory(storages);
     storages_index_slots(storages, true);
     cr_expect_not(storages_build_slot_index(storages, UINT32_MAX));
-    cr_expect_gt(storages_memory(storages), without + 4 * (size_t)40000);
+    cr_expect_gt(storages_memory(storages), without + 3 * (size_t)40000);
     storages_index_slots(storages, false);
     cr_expect_eq(storages_memory(storages), without);
     cr_expect(storages_free_some(storages, 1));
@@ -371,7 +405,7 @@ Test(slot_keys, the_index_is_counted_and_is_freed_as_garbage) {
 
     storages_index_slots(storages, true);
     storages_unload(storages);
-    expect_reply(storages, false, -1, ":0\r\n");
+    expect_reply(storages, -1, ":0\r\n");
     storages_take_garbage(next, storages);
     storages_destroy(next);
 }

@@ -16,6 +16,7 @@ import subprocess
 import sys
 import time
 
+import cluster_mode
 import consensus
 import discovery
 import encrypted
@@ -254,6 +255,8 @@ PARTS = {
     "waiting": waiting.measure_waiting,
     "scripts": scripting.measure_scripts,
     "users": limited.measure_users,
+    "cluster-mode": cluster_mode.measure_cluster_mode,
+    "slot-index": cluster_mode.measure_slot_index,
     "http": scraping.measure_http,
     "replica": replicated.measure_replica,
     "tls": encrypted.measure_tls,
@@ -393,7 +396,7 @@ def parse_options(arguments):
     parser.add_argument("--failovers", type=int, default=operations.FAILOVERS,
                         help="how many leaders to kill")
     parser.add_argument("--elements", type=int, default=growth.SIZES[-1],
-                        help="how far the data grows in the part growth")
+                        help="growth, slot-index: how far the data grows")
     parser.add_argument("--plot", metavar="FILE", help="draw what growth costs there, as an SVG")
     parser.add_argument("--quick", action="store_true",
                         help="SET and GET, P = 1 and 16, 2 pairs, 3 failovers")

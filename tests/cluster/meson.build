@@ -133,6 +133,19 @@ foreach name, variable : {'': [], '_redis_8': ['HAMOK_REDIS_8'], '_valkey': ['HA
     args: [hamok_server, meson.project_build_root() / 'npm'] + variable)
 endforeach
 
+# Redis Cluster's clients and tools. HAMOK_REDIS_8 and HAMOK_VALKEY name the newer servers.
+foreach name, options : {'': [], '_thorough': ['--thorough']}
+  test('cluster_clients' + name, find_program('test-cluster-clients'), timeout: 400,
+    suite: ['cluster', 'libraries', 'once', name == '' ? 'full' : 'long'],
+    args: [hamok_server, meson.project_build_root() / 'npm'] + options)
+endforeach
+foreach name, variable : {'': [], '_redis_8': ['HAMOK_REDIS_8'], '_valkey': ['HAMOK_VALKEY']}
+  test('cluster_tools' + name, find_program('test-cluster-tools'), timeout: 200,
+    suite: ['cluster', 'once', name == '' ? 'full' : 'long'], args: [hamok_server] + variable)
+  test('cluster_migration' + name, find_program('test-cluster-migration'), timeout: 200,
+    suite: ['cluster', 'once', 'long'], args: [hamok_server] + variable)
+endforeach
+
 # Following a Redis with REPLICAOF.
 test('source_link', find_program('test-source'), suite: 'cluster', timeout: 300, args: [hamok_server])
 test('source_data', find_program('test-source-data'), suite: ['corpus', 'once', 'full'], timeout: 300,

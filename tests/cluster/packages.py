@@ -30,7 +30,7 @@ def install(directory):
 
 def install_locked(directory):
     for name in ("package.json", "client.mjs", "sessions.mjs", "expiry.mjs", "bullmq.mjs", "locks.mjs",
-                 "sentinel.mjs"):
+                 "sentinel.mjs", "cluster.mjs"):
         shutil.copy(os.path.join(HERE, "clients", name), os.path.join(directory, "new"))
         os.replace(os.path.join(directory, "new"), os.path.join(directory, name))
     if all(os.path.isdir(os.path.join(directory, "node_modules", name)) for name in NAMES):

@@ -1,4 +1,5 @@
 """Throughput and CPU time compared with Redis 8 and Valkey, and the effect of `io-threads`."""
+import functools
 import os
 import subprocess
 
@@ -16,6 +17,7 @@ GOALS = {(1, "GET", 16): 1.5, (3, "GET", 16): 1.5, (1, "80% GET", 16): 1.0, (3, 
 DURABLE_GOALS = {(1, "SET", 16): 2.2}
 # (command, pipeline): the most CPU time of the main thread with one I/O thread, relative to none.
 IO_THREAD_GOALS = {("GET", 1): 0.25, ("GET", 16): 0.5, ("SET", 16): 0.7}
+IO_THREAD_TOTAL_GOAL = 1.25  # the same for all threads together
 WARM_UP_PIPELINES_PER_S = 20_000
 # Hamok writes a snapshot every few seconds of pipelined SETs. The median of shorter runs would leave its cost out.
 LONGER_RUNS = {("SET", 16): 3}
@@ -111,6 +113,20 @@ def measure_peers(options, report):
                               for one in columns if one in runs and one != redis]
 
 
+def run_saturated(options, clusters, command, contender):
+    """Without pipelining, redis-benchmark is slower than an I/O thread. The main thread then gets a few commands at a
+    time and pays mostly for waking up. The program `load` is fast enough to keep the server busy."""
+    cluster = clusters[contender]
+    node = cluster.nodes[0]
+    cpu_s, main_cpu_s = cluster.cpu_s(), main_thread_cpu_s(node)
+    result = contenders.run_load(
+        contenders.load_command(options, contender, command.lower(), node.port, 1, options.run_seconds),
+        options.run_seconds)
+    cpu_s, main_cpu_s = cluster.cpu_s() - cpu_s, main_thread_cpu_s(node) - main_cpu_s
+    requests = result["requests"]
+    return Run(requests / result["seconds"], cpu_s * 1e6 / requests, main_cpu_s * 1e6 / requests)
+
+
 def measure_io_threads(options, report):
     without, threaded = (contenders.hamok(options, 1, ["--io-threads", count]) for count in ("1", "2"))
     rows = []
@@ -120,13 +136,21 @@ def measure_io_threads(options, report):
             print("io-threads: skipped, because `io-threads 2` starts no thread in this build", flush=True)
             return
         for (command, pipeline), goal in IO_THREAD_GOALS.items():
-            runs = measure_cell(options, clusters, command, pipeline, options.run_seconds)
-            main, total, rate = (ratio(runs[threaded], runs[without], field)
-                                 for field in ("main_cpu_us", "cpu_us", "rate"))
-            rows.append([command, str(pipeline), *(f"{median(runs[one], 'main_cpu_us'):.2f}" for one in clusters),
-                         main.text(), f"{total.median:.2f}", f"{rate.median:.2f}"])
-            report.judge(f"io-threads 2, {command}, P = {pipeline}: CPU time of the main thread", f"at most {goal}",
-                         main.text(), main.median <= goal)
+            cells = {"redis-benchmark": measure_cell(options, clusters, command, pipeline, options.run_seconds)}
+            if pipeline == 1:
+                cells["load"] = contenders.alternate(
+                    options, list(clusters), functools.partial(run_saturated, options, clusters, command))
+            for client, runs in cells.items():
+                main, total, rate = (ratio(runs[threaded], runs[without], field)
+                                     for field in ("main_cpu_us", "cpu_us", "rate"))
+                rows.append([command, str(pipeline), f"`{client}`",
+                             *(f"{median(runs[one], 'main_cpu_us'):.2f}" for one in clusters),
+                             main.text(), f"{total.median:.2f}", f"{rate.median:.2f}"])
+                cell = f"io-threads 2, {command}, P = {pipeline}, {client}"
+                report.judge(f"{cell}: CPU time of the main thread", f"at most {goal}", main.text(),
+                             main.median <= goal)
+                report.judge(f"{cell}: CPU time of all threads", f"at most {IO_THREAD_TOTAL_GOAL}", total.text(),
+                             total.median <= IO_THREAD_TOTAL_GOAL)
     report.block("io-threads", "One I/O thread compared with none",
-                 ["Command", "Pipeline", "Main thread µs, `io-threads 1`", "`io-threads 2`", "Ratio",
+                 ["Command", "Pipeline", "Client", "Main thread µs, `io-threads 1`", "`io-threads 2`", "Ratio",
                   "Total CPU ratio", "Throughput ratio"], rows)

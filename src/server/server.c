@@ -53,7 +53,8 @@
 enum { ROUNDS_MAX = 4 };
 
 /* After a commit the disk is idle until the answered clients send again. So their replies go out in
- * slices, with a poll after each, until the next batch is sealed or the slices are used up. */
+ * slices, with a poll after each, until the next batch is sealed or the slices are used up. With
+ * I/O threads the loop does not spend time on sending, so there are no slices. */
 enum { SLICE_SESSIONS = 16, SLICES_MAX = 4 };
 
 /* With a maxmemory, the allocator is asked this often at most. */
@@ -120,7 +121,8 @@ enum flush_result { FLUSHED_NOTHING, FLUSHED_SLICE, FLUSHED_EVERYTHING };
 static enum flush_result flush_sessions(struct server *server, struct replica_moment moment) {
     struct event_loop *state = server->event_loop;
     bool is_committing = replica_has_batch_in_flight(server->replica);
-    bool is_sliced = !is_committing && state->slices_left > 0 && server->stop_phase == STOP_NONE;
+    bool is_sliced = !is_committing && state->slices_left > 0 && server->stop_phase == STOP_NONE &&
+                     server->io_threads == NULL;
     struct session *session;
     uint32_t count = 0;
     while ((session = replica_next_dirty(server->replica)) != NULL) {

@@ -45,7 +45,7 @@ lines: nobody asks for it, and
 branches: the same
     fits: a > 0 && b
 rare branches: seldom
-    fits: a > 1000
+    half: return a / 2
 """
 ONE_FILE = {"raft/all.c": HALF + FITS, "raft/main.c": MAIN}
 TWO_FILES = {"raft/half.c": HALF, "raft/main.c": FITS + MAIN}
@@ -83,6 +83,11 @@ class Coverage(unittest.TestCase):
         self.assertEqual(status, 1)
         self.assertIn("raft/all.c:5: half: return -half(-a);\n", said)
         self.assertIn("branch raft/all.c:11: fits: return a > 0 && b > 0;", said)
+
+    def test_a_rare_place_must_exist(self):
+        status, said = self.judge(ONE_FILE, EXPLAINED + "    fits: a > 1000\n")
+        self.assertEqual(status, 1)
+        self.assertIn("is not there: fits: a > 1000\n", said)
 
     def test_another_functions_reason_does_not_fit(self):
         status, said = self.judge(ONE_FILE, EXPLAINED.replace("    half:", "    fits:"))

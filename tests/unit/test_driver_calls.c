@@ -217,7 +217,10 @@ Test(driver_calls, a_write_is_synced_only_after_the_disk_has_it, .init = begin_o
     uint64_t ticket = 0, index = replica_applied_index(replica) + 1;
     box_client_send(&box, client, "SET a 1\r\n");
     cr_expect_not(replica_has_synced(replica, index, &ticket));
+    replica_seal(replica);
+    cr_expect(replica_has_batch_in_flight(replica));
     exchange("", "+OK\r\n");
+    cr_expect_not(replica_has_batch_in_flight(replica));
     cr_expect(replica_has_synced(replica, index, &ticket));
     cr_expect_gt(replica_write_durations(replica)->sum_us, 0);
     box_client_send(&box, client, "SET a 2\r\n");
@@ -689,7 +692,9 @@ Test(driver_calls, many_clients_can_wait_at_once, .init = begin_three, .fini = e
 Test(driver_calls, a_node_that_stops_participating_ends_its_waiting_clients, .init = begin_three,
      .fini = end) {
     struct box_client *blocked = replica_box_client(&box, client->node);
+    struct box_client *reader = replica_box_client(&box, client->node);
     box_client_send(&box, blocked, "BLPOP list 0\r\n");
+    box_client_send(&box, reader, "XREAD BLOCK 0 STREAMS s $\r\n");
     expect_silence("WAIT\r\n", SECOND);
     cr_assert(replica_unblock(replica, client->session->id, UNBLOCK_LIKE_TIMEOUT));
     replica_note_removed(replica, replica->applied_index);
@@ -698,5 +703,154 @@ Test(driver_calls, a_node_that_stops_participating_ends_its_waiting_clients, .in
     box.cut[client->node] = true;
     replica_box_run(&box, (uint64_t)15 * SECOND);
     cr_expect(session_may_end(blocked->session));
+    cr_expect(session_may_end(reader->session));
     box_client_close(&box, blocked);
+    box_client_close(&box, reader);
+}
+
+/* The node cannot tell any more whether the watched key was among the changed ones. */
+Test(driver_calls, one_entry_that_touches_too_many_keys_fails_a_watch, .init = begin_one,
+     .fini = end) {
+    exchange("WATCH a\r\n", "+OK\r\n");
+    run_on_leader(
+        "EVAL \"redis.call('set', 'a', 1) for i = 1, 66000 do redis.call('set', i, 1) end "
+        "return {ok = 'OK'}\" 0\r\n");
+    exchange("MULTI\r\nEXEC\r\n", "+OK\r\n*-1\r\n");
+}
+
+Test(driver_calls, a_script_that_is_tried_as_a_read_sees_no_expired_key, .init = begin_one,
+     .fini = end) {
+#define SCRIPT "EVAL \"return redis.call('exists', 'a')\" 0\r\n"
+    replica_expire_lazily(replica, true);
+    for (int i = 0; i < 100 && replica->statistics.reads_immediate == 0; i++)
+        exchange(SCRIPT, ":0\r\n");
+    cr_assert_gt(replica->statistics.reads_immediate, 0);
+    exchange("SET a 1 PX 50\r\n", "+OK\r\n");
+    replica_box_run(&box, (uint64_t)100 * MS);
+    exchange(SCRIPT, ":0\r\n");
+    exchange("SET a 1 PX 100000\r\n", "+OK\r\n");
+    exchange(SCRIPT, ":1\r\n");
+}
+
+static const char *refusal; /* of commands that need memory */
+
+static const char *admit(struct session *session, const struct command *command) {
+    (void)session;
+    return (command->flags & COMMAND_DENYOOM) != 0 ? refusal : NULL;
+}
+
+Test(driver_calls, a_script_is_restricted_only_by_a_current_lack_of_memory, .init = begin_three,
+     .fini = end) {
+#define WRITING_SCRIPT "EVAL \"return redis.call('incr', 'a')\" 0\r\n"
+    replica->config.admit = admit;
+    refusal = "MISCONF not about memory";
+    exchange(WRITING_SCRIPT, ":1\r\n");
+    refusal = "OOM above maxmemory";
+    expect_reply_with(WRITING_SCRIPT, "OOM");
+    exchange("DEL a\r\n", ":1\r\n");
+
+    box.starved[client->node] = true; /* What it has not applied may free memory. */
+    run_on_leader("SET b 1\r\n");
+    expect_silence(WRITING_SCRIPT, SECOND);
+    refusal = NULL;
+    box.starved[client->node] = false;
+    exchange("", ":1\r\n");
+
+    refusal = "OOM above maxmemory";
+    box.starved[client->node] = true;
+    run_on_leader("SET b 2\r\n");
+    expect_silence("SET a 1\r\n", (uint64_t)4 * SECOND);
+    replica_box_run(&box, (uint64_t)2 * SECOND);
+    exchange("", "-OOM above maxmemory\r\n");
+}
+
+Test(driver_calls, a_loading_node_answers_local_commands, .init = begin_three, .fini = end) {
+    restart(configure);
+    box_client_send(&box, client, "WHOAMI\r\n");
+    cr_expect(bytes_equal(buffer_bytes(&client->session->output), BYTES("+OK\r\n")));
+}
+
+Test(driver_calls, a_monitor_has_the_output_limit_of_a_subscriber, .init = begin_one, .fini = end) {
+    replica_set_output_limits(replica, (struct replica_output_limits){.pubsub_bytes = 100});
+    expect_reply_with("FLOOD\r\n", "$600");
+    client->session->monitors = true;
+    box_client_send(&box, client, "MULTI\r\nFLOOD\r\nEXEC\r\n");
+    cr_expect_eq(client->session->ending, SESSION_ENDS_NOW);
+}
+
+Test(driver_calls, a_removed_node_answers_local_commands_of_a_new_client, .init = begin_three,
+     .fini = end) {
+    box.cut[client->node] = true;
+    replica_note_removed(replica, replica->applied_index);
+    replica_session_confirm_login(replica, client->session);
+    exchange("HELLO\r\n", "+OK\r\n");
+}
+
+static void wait_for_bootstrap(struct replica_config *config) {
+    config->is_unfounded = config->is_alone = true;
+}
+
+Test(driver_calls, a_single_node_accepts_subscribers_before_bootstrap, .init = begin_one,
+     .fini = end) {
+    restart(wait_for_bootstrap);
+    cr_expect_lt(client->session->id, 1ULL << SESSION_ID_NODE_SHIFT, "it will be node 1");
+    expect_reply_with("SUBSCRIBE channel\r\n", "subscribe");
+}
+
+Test(driver_calls, a_login_is_never_final_below_the_level_of_users, .fini = end) {
+    replica_box_init(&box, 1);
+    box.configure = configure;
+    box.protocol = LEVEL_RELEASED;
+    connect_to(replica_box_start(&box));
+    session_await_user(client->session);
+    exchange("EXISTS a\r\nEXISTS a\r\n", ":0\r\n:0\r\n");
+    cr_expect_eq(early_logins, 2);
+    replica_session_log_in(replica, client->session, USER_DEFAULT);
+    cr_expect_not(client->session->is_bound);
+    replica->config.admit = admit;
+    refusal = "NOAUTH by this node's own password";
+    exchange("SET a 1\r\n", "-NOAUTH by this node's own password\r\n");
+}
+
+static void be_alone_with_other_lua(struct replica_config *config) {
+    believe_to_be_alone(config);
+    have_other_lua(config);
+}
+
+Test(driver_calls, an_early_subscriber_ends_if_the_node_cannot_start, .init = begin_three,
+     .fini = end) {
+    run_script();
+    restart(be_alone_with_other_lua);
+    expect_reply_with("SUBSCRIBE channel\r\n", "subscribe");
+    replica_box_run(&box, SECOND);
+    replica_turn_end(replica, replica_box_moment(&box, client->node));
+    cr_expect(session_may_end(client->session));
+    cr_expect_not(replica_could_not_read(replica), "another start would fail too");
+}
+
+Test(driver_calls, a_read_error_at_start_is_worth_another_start, .init = begin_one, .fini = end) {
+    simulated_disk_configure(box.disks[1],
+                             &(struct simulated_disk_config){.read_errors_per_mille = 1000});
+    restart(configure);
+    replica_box_run(&box, SECOND);
+    cr_expect(replica_could_not_read(replica));
+}
+
+static void belong_to_another_cluster(struct replica_config *config) {
+    config->cluster[0]++;
+}
+
+Test(driver_calls, a_foreign_log_is_not_worth_another_start, .init = begin_one, .fini = end) {
+    restart(belong_to_another_cluster);
+    replica_box_run(&box, SECOND);
+    cr_expect_not_null(replica_trouble(replica));
+    cr_expect_not(replica_could_not_read(replica));
+}
+
+Test(driver_calls, a_local_read_waits_for_the_write_before_it, .init = begin_three, .fini = end) {
+    restart(read_locally);
+    cr_assert(replica_box_settle(&box));
+    box_client_send(&box, client, "SET a 1\r\n");
+    replica_seal(replica);
+    exchange("EXISTS a\r\n", "+OK\r\n:1\r\n");
 }

@@ -427,3 +427,79 @@ Test(halt, a_decision_is_about_one_entry_and_ends_only_earlier_promises) {
     cr_expect_null(skips_find(&skips, (struct apply_position){5, 2, 0}));
     skips_clear(&skips);
 }
+
+Test(halt, a_peer_is_sent_all_decisions_about_the_entries_that_it_gets, .fini = end) {
+    poison_all(3);
+    replica_box_start(&box);
+    commit_unapplied("SET second 1\r\nSET poisoned 2\r\n");
+    for (uint32_t node = 1; node <= 3; node++)
+        crash(node, HALT_AFTER_CRASHES);
+    uint32_t leader = replica_box_start(&box);
+    add_node(4, leader);
+    replica_box_join(&box, 4, leader);
+    cr_assert(replica_box_settle(&box));
+    expect_skipped(4);
+    cr_expect_eq(replica_statistics(box.replicas[4])->commands_skipped, 2);
+}
+
+Test(halt, a_diverged_node_writes_no_snapshot_and_decides_nothing, .fini = end) {
+    poison_all(1);
+    replica_box_start(&box);
+    replica_box_run(&box, SECOND_US);
+    replica_box_kill(&box, 1);
+    simulated_disk_remove(box.disks[1], SKIPS_NAME);
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, SECOND_US);
+    expect_halt(1, HALT_DIVERGED, HALT_NO_SOURCE, 0);
+    cr_expect_not(replica_snapshot_may_begin(box.replicas[1]));
+    cr_expect_eq(decide(1, REPLICA_RETRY), RAFT_REFUSED_NOT_HALTED);
+}
+
+Test(halt, no_promise_is_given_for_an_entry_that_may_be_applied, .fini = end) {
+    begin_with(1);
+    struct replica *replica = box.replicas[1];
+    struct apply_position applied = {.index = replica_applied_index(replica)};
+    cr_expect_not(replica_give_promise(replica, applied));
+    markers[1].is_exact = false;
+    cr_expect_not(replica_give_promise(replica, (struct apply_position){applied.index + 1}));
+}
+
+static void set_disk(uint32_t node, struct simulated_disk_config config) {
+    config.delay_min_us = 100;
+    config.delay_max_us = 400;
+    simulated_disk_configure(box.disks[node], &config);
+}
+
+Test(halt, a_promise_counts_only_once_it_is_on_the_disk, .fini = end) {
+    poison_all(3);
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    replica_box_run(&box, 3 * SECOND_US);
+    replica_box_boot(&box, 3);
+    while (replica_state(box.replicas[3]) != REPLICA_RUNNING)
+        replica_box_run(&box, 10);
+    while (!replica_is_halted(box.replicas[3]))
+        replica_box_run(&box, 10);
+    set_disk(3, (struct simulated_disk_config){.replace_is_full = true});
+    replica_box_run(&box, 3 * SECOND_US);
+    expect_halt(1, HALT_PROMISED, HALT_WAITS_FOR_PROMISE, 3);
+    poison.index++;
+    cr_expect_eq(decide(1, REPLICA_SKIP), RAFT_REFUSED_NOT_HALTED, "another entry");
+    set_disk(3, (struct simulated_disk_config){0});
+    cr_assert(replica_box_settle(&box));
+    expect_skipped(3);
+    cr_expect_eq(decide(1, REPLICA_SKIP), RAFT_REFUSED_NOT_HALTED, "another entry");
+}
+
+Test(halt, a_node_that_cannot_read_its_decisions_does_not_start, .fini = end) {
+    poison_all(1);
+    replica_box_start(&box);
+    replica_box_run(&box, SECOND_US);
+    replica_box_kill(&box, 1);
+    set_disk(1, (struct simulated_disk_config){.read_errors_per_mille = 1000});
+    replica_box_boot(&box, 1);
+    replica_box_run(&box, SECOND_US);
+    cr_assert_not_null(replica_trouble(box.replicas[1]));
+    cr_expect(strstr(replica_trouble(box.replicas[1]), SKIPS_NAME " can't be read") != NULL);
+    cr_expect(replica_could_not_read(box.replicas[1]));
+}

@@ -1983,6 +1983,10 @@ Test(journal, compaction_releases_space_for_writes_that_wait_for_it) {
 
 Test(journal, refuses_to_found_on_a_full_disk) {
     struct node *node = node_create(16);
+    simulated_disk_configure(node->disk, &(struct simulated_disk_config){.replace_is_full = true});
+    cr_expect_neq(node_recover(node), JOURNAL_READY);
+    cr_expect_eq(journal_error(node->journal), ERROR_DISK_FULL, "no space for the vote");
+    node_drop(node);
     simulated_disk_configure(node->disk, &(struct simulated_disk_config){.capacity_bytes = 1});
     cr_expect_eq(node_recover(node), JOURNAL_REFUSED);
     cr_expect_eq(journal_error(node->journal), ERROR_DISK_FULL);

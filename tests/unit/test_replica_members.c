@@ -825,16 +825,20 @@ Test(replica_members, malformed_questions_are_refused) {
     replica_box_clear(&box);
 }
 
-/* The first answer may have been lost. */
-Test(replica_members, a_replacement_can_be_requested_again) {
+Test(replica_members, a_lagging_node_can_request_a_replacement_that_has_begun) {
     struct replica_box box;
-    uint32_t leader = replica_box_begin(&box, 3), lost = leader % 3 + 1;
-    struct replica_change order = replace(&box, 4, lost), join = add(&box, 4);
+    uint32_t leader = replica_box_begin(&box, 3), lagging = leader % 3 + 1, old = lagging % 3 + 1;
+    struct replica_change order = replace(&box, 4, old), join = add(&box, 4);
     cr_assert_eq(replica_box_change(&box, leader, &join).state, REPLICA_CHANGE_DONE);
-    for (int round = 0; round < 2; round++) {
-        struct replica_change_status status = replica_box_change(&box, leader, &order);
-        cr_expect_eq(status.state, REPLICA_CHANGE_DONE, "round %d: %s", round, status.reason);
-        cr_expect_eq(status.id, 4);
-    }
+    replica_box_run(&box, 500 * 1000);
+    box.starved[lagging] = true;
+    cr_assert_eq(replica_box_change(&box, leader, &order).state, REPLICA_CHANGE_DONE);
+    uint64_t ticket =
+        replica_change_members(box.replicas[lagging], &order, replica_box_moment(&box, lagging));
+    replica_box_run(&box, 500 * 1000);
+    box.starved[lagging] = false;
+    struct replica_change_status status = replica_box_await_change(&box, lagging, ticket);
+    cr_expect_eq(status.state, REPLICA_CHANGE_DONE, "%s", status.reason);
+    cr_expect_eq(status.id, 4);
     replica_box_clear(&box);
 }

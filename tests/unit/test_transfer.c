@@ -1167,3 +1167,12 @@ Test(transfer, the_data_is_not_freed_while_it_is_being_read, .init = begin, .fin
     snapshot_writer_destroy(writer);
     cr_expect(await_equal());
 }
+
+Test(transfer, a_node_without_data_can_stop, .init = begin, .fini = end) {
+    struct cast cast = fall_behind_with_data();
+    replica_unload(cast.replica);
+    replica_stop(cast.replica, replica_box_moment(&box, cast.behind));
+    replica_box_run(&box, 100 * 1000);
+    cr_expect(replica_is_stopped(cast.replica));
+    cr_expect_eq(replica_statistics(cast.replica)->reloads, 0);
+}

@@ -507,6 +507,19 @@ static void window_pop(struct replica *replica) {
     batch_destroy(batch);
 }
 
+/* Whether a deferral (deferral.h) or a pause (client_pause.c) returns the batch to its node. */
+static bool is_batch_skipped(struct replica *replica, uint32_t node,
+                             const struct entry_header *header) {
+    struct meter *meter = storages_meter(replica->storages);
+    if (meter->deferred_nodes != 0 && deferral_skips_batch(replica, node, header->flags))
+        return true;
+    if (!replica_postpones(replica, header->flags) || header->count == 0) return false;
+    /* The batches behind it must not overtake it if the pause ends before they are applied. */
+    if (storages_level(replica->storages) >= LEVEL_OF_PAUSE_ORDER)
+        meter->deferred_nodes |= 1ull << node;
+    return true;
+}
+
 static void apply_batch(struct replica *replica, const struct entry_header *header,
                         const char *image) {
     struct origin *origin = origins_find(&replica->origins, header->origin);
@@ -533,16 +546,10 @@ static void apply_batch(struct replica *replica, const struct entry_header *head
     }
     (void)storages_expire(replica->storages, EXPIRED_BY_BATCH);
     storages_mix_digest(replica->storages, header->body_hash);
-    if (UNLIKELY(apply.meter->deferred_nodes != 0) &&
-        deferral_skips_batch(replica, origin->node, header->flags)) {
-        CHECK(apply.own == NULL || apply.own->is_taken_back);
+    if (UNLIKELY(is_batch_skipped(replica, origin->node, header))) {
         if (replica->leading && apply.own == NULL) replica->notify_nodes |= 1u << origin->node;
-        if (apply.own != NULL) window_pop(replica);
-        return;
-    }
-    if (replica_postpones(replica, header->flags) && header->count > 0) {
         if (apply.own == NULL) return;
-        replica_postpone_batch(replica, apply.own);
+        if (!apply.own->is_taken_back) replica_postpone_batch(replica, apply.own);
         window_pop(replica);
         return;
     }

@@ -24,5 +24,6 @@ enum storages_level {
     LEVEL_OF_REDIS_8 = 9,  /* commands and options of Redis 7.2 to 8.8 and Valkey 9 */
     LEVEL_OF_REPLICATION = 10, /* replication to and from Redis; change feeds */
     LEVEL_OF_SLOTS = 11,       /* cluster-enabled: the rules of Redis Cluster */
+    LEVEL_OF_PAUSE_ORDER = 11, /* batches behind one that CLIENT PAUSE skips are skipped too */
     LEVEL_NEWEST = LEVEL_OF_SLOTS,
 };

@@ -1,7 +1,8 @@
 /* CLIENT PAUSE: after its answer nothing is written on any node, and nothing is lost. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/consensus/consensus_internal.h"
 #include "storages/scripts/scripts.h"
 #include "tests/unit/replica_box.h"
 
@@ -26,13 +27,18 @@ static const struct command_family family = {rows, COUNT_OF(rows)};
 static struct replica_box box;
 static struct box_client *clients[4]; /* by node */
 
-static void begin(void) {
+static void begin_at(uint32_t level) {
     replica_box_init(&box, 3);
+    box.protocol = level;
     command_registry_add(box.registry, &family);
     (void)replica_box_start(&box);
     for (uint32_t node = 1; node <= 3; node++)
         clients[node] = replica_box_client(&box, node);
     replica_box_run(&box, 1000 * 1000);
+}
+
+static void begin(void) {
+    begin_at(LEVEL_NEWEST);
 }
 
 static void end(void) {
@@ -308,8 +314,8 @@ Test(pause, a_sealed_write_stays_ahead_of_an_unsealed_one) {
         {"APPEND a 2\r\nGET a\r\n", ":1\r\n:2\r\n$2\r\n12\r\n"},
         {"SUBSCRIBE c\r\n", ":1\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n"},
     };
-    for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        begin();
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
+        begin_at(i % 2 == 0 ? LEVEL_NEWEST : LEVEL_OF_REDIS_8);
         uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
         struct replica *replica = box.replicas[node];
         replica->config.inflight_batches_max = 1;
@@ -317,12 +323,12 @@ Test(pause, a_sealed_write_stays_ahead_of_an_unsealed_one) {
         exchange(leader, "CLIENT PAUSE 100000 WRITE\r\n", "+OK\r\n");
         box_client_send(&box, clients[node], "APPEND a 1\r\n");
         replica_box_run(&box, 10 * 1000);
-        box_client_send(&box, clients[node], cases[i].second);
+        box_client_send(&box, clients[node], cases[i / 2].second);
         cr_assert(replica->window_count == 1 && replica->open != NULL);
         replica_hold(replica, false);
         expect_silence(node, 100 * 1000);
         exchange(leader, "CLIENT UNPAUSE\r\n", "+OK\r\n");
-        exchange(node, "", cases[i].replies);
+        exchange(node, "", cases[i / 2].replies);
         end();
     }
 }
@@ -371,4 +377,37 @@ Test(pause, wall_time_is_not_set_back_during_it, .init = begin, .fini = end) {
     exchange(1, "CLIENT UNPAUSE\r\n", "+OK\r\n");
     replica_box_run(&box, 15 * 1000 * 1000);
     cr_expect_lt(storages_offset_ms(storages), offset_ms);
+}
+
+/* Pauses begin and end while several batches of a node are in flight. */
+Test(pause, pipelined_writes_run_in_order_whenever_it_begins_and_ends, .init = begin, .fini = end) {
+    enum { WRITES = 400 };
+    static const char *const pauses[] = {"CLIENT PAUSE 1 WRITE\r\n", "CLIENT PAUSE 9 WRITE\r\n",
+                                         "CLIENT UNPAUSE\r\n"};
+    uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
+    struct replica *replica = box.replicas[node];
+    struct random random;
+    random_init(&random, 1);
+    struct buffer expected = {0};
+    for (int i = 1; i <= WRITES; i++) {
+        char command[64]; /* The length in the reply shows that no later write ran before. */
+        snprintf(command, sizeof(command), "SETRANGE a %d x\r\n", i - 1);
+        buffer_append_format(&expected, ":%d\r\n", i);
+        box_client_send(&box, clients[node], command);
+        if (replica_can_seal(replica)) replica_seal(replica);
+        uint64_t choice = random_next(&random) % 12;
+        if (choice < COUNT_OF(pauses)) box_client_send(&box, clients[leader], pauses[choice]);
+        replica_box_run(&box, random_next(&random) % (i % 10 == 0 ? 20000 : 400));
+    }
+    buffer_append_byte(&expected, '\0');
+    exchange(node, "", expected.data);
+    buffer_clear(&expected);
+}
+
+Test(pause, a_key_that_was_due_before_watch_does_not_count_as_touched, .init = begin, .fini = end) {
+    exchange(1, "SET a 1 PX 100\r\nCLIENT PAUSE 100000 WRITE\r\n", "+OK\r\n+OK\r\n");
+    replica_box_run(&box, 300 * 1000);
+    exchange(2, "WATCH a\r\n", "+OK\r\n");
+    exchange(1, "CLIENT UNPAUSE\r\n", "+OK\r\n");
+    exchange(2, "MULTI\r\nSET a 2\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
 }

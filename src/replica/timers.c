@@ -1,4 +1,5 @@
 /* timers.c: ticks, the end of an event-loop iteration, and the time of the next tick. */
+#include "base/table.h"
 #include "src/replica/node_internal.h"
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/waiters.h"
@@ -48,6 +49,16 @@ static void fail_all(struct replica *replica) {
     replica_fail_old_reads(replica, 0);
     replica_release_followers(replica);
     replica_pump_asking(replica, true);
+}
+
+/* Other nodes may still serve its blocked clients, and publish what its subscribers wait for. */
+static void end_listeners(struct replica *replica) {
+    replica_release_parked(replica,
+                           "UNKNOWN this node has stopped participating: this command may or may "
+                           "not have been executed",
+                           true);
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++)
+        session_end_subscriber(replica, table_at(replica->sessions, i));
 }
 
 static void tend_window(struct replica *replica) {
@@ -129,7 +140,10 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         if (replica->stopping) journal_close(replica->journal);
     } else {
         if (replica->paused.count > 0) replica_resume_paused(replica);
-        if (replica->state == REPLICA_DAMAGED) fail_all(replica);
+        if (replica->state == REPLICA_DAMAGED) {
+            fail_all(replica);
+            end_listeners(replica);
+        }
     }
     replica->more_to_free |= replica_tend_tracking(replica);
     replica_trim_args(replica);

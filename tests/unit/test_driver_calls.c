@@ -854,3 +854,15 @@ Test(driver_calls, a_local_read_waits_for_the_write_before_it, .init = begin_thr
     replica_seal(replica);
     exchange("EXISTS a\r\n", "+OK\r\n:1\r\n");
 }
+
+Test(driver_calls, a_node_that_fails_ends_blocked_clients_and_subscribers, .init = begin_three,
+     .fini = end) {
+    struct box_client *subscriber = replica_box_client(&box, client->node);
+    box_client_send(&box, subscriber, "SUBSCRIBE channel\r\n");
+    expect_silence("BLPOP list 0\r\n", SECOND);
+    replica_fail(replica, "its state differs from the majority's");
+    expect_reply_with("", "-UNKNOWN this node has stopped participating");
+    cr_expect(session_may_end(client->session));
+    cr_expect(session_may_end(subscriber->session));
+    box_client_close(&box, subscriber);
+}

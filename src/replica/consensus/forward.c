@@ -89,6 +89,8 @@ static uint64_t open_batch_free_us(const struct replica *replica) {
         return deferral_may_retry(replica) ? throttled_us : UINT64_MAX;
     if (replica->window_count == 0 || replica->open->body_size >= SEAL_LARGE_BYTES)
         return throttled_us;
+    /* At earlier levels CLIENT PAUSE can reorder batches that are in flight together. */
+    if (storages_level(replica->storages) < LEVEL_OF_PAUSE_ORDER) return UINT64_MAX;
     struct pacing_window window = {.count = replica->window_count,
                                    .oldest_sealed_us = replica->window_first->sealed_us,
                                    .newest_sealed_us = replica->window_last->sealed_us};

@@ -442,6 +442,7 @@ static bool only_reads(const struct world *world, const struct history_command *
 
 static void write_command(struct world *world, struct buffer *out, uint32_t object,
                           const struct history_command *command) {
+    if (cluster_mode_is_used(world)) object |= DIALOGUE_HASH_TAG;
     if (world_chance(world, world->clients->script_per_mille))
         dialogue_write_script(out, object, command, only_reads(world, command));
     else
@@ -648,6 +649,9 @@ static void ask_something(struct world *world, struct client *client, struct buf
         work_as_guest(world, client, out);
     } else if (client->works) {
         wait_for_work(world, client, out);
+    } else if (!client->watches && cluster_mode_wants_switch(world)) {
+        cluster_mode_write_switch(out, world_chance(world, 600));
+        expect(client, WAITING_NOISE, 0);
     } else if (!client->watches && counting_is_wanted(world, index)) {
         count_on(world, client, out);
     } else if (counting_is_open(world, index)) {
@@ -681,6 +685,10 @@ static uint32_t count_of_all(const struct world *world) {
 static void ask_for_all(struct world *world, struct client *client, struct buffer *out) {
     const struct clients *clients = world->clients;
     uint32_t end = client->ask_from + 16;
+    if (client->ask_from == 0 && cluster_mode_is_used(world)) { /* The lists are in many slots. */
+        cluster_mode_write_switch(out, false);
+        expect(client, WAITING_NOISE, 0);
+    }
     for (; client->ask_from < end && client->ask_from < count_of_all(world); client->ask_from++) {
         if (client->ask_from >= clients->object_count) {
             uint32_t count;
@@ -886,6 +894,12 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
     client->asked_us = world->now_us;
     if (waiting.last_of_pipeline) client->pipelines_open--;
     bool fine = true;
+    if (dialogue_is_error(value, "CROSSSLOT")) {
+        bool has_several_slots = waiting.what == WAITING_TRANSACTION || waiting.what == WAITING_JOB;
+        if (!has_several_slots || !cluster_mode_is_used(world))
+            world_violation(world, "c%u gets CROSSSLOT for a request that is allowed", index);
+        world->result->figures.slot_refusals++;
+    }
     switch (waiting.what) {
     case WAITING_MULTI:
         fine = dialogue_is_status(value, "OK");

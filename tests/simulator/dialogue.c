@@ -34,7 +34,8 @@ static void write_word(struct buffer *out, struct bytes word, uint32_t object,
         size_t room = sizeof(text) - size;
         switch (word.data[i]) {
         case '#':
-            size += (size_t)snprintf(at, room, "%u", object);
+            size += (size_t)snprintf(at, room, object & DIALOGUE_HASH_TAG ? "{%u}" : "%u",
+                                     object % DIALOGUE_HASH_TAG);
             break;
         case '@':
         case '&':
@@ -116,7 +117,7 @@ static bool is_above_level(const struct reply_value *value) {
 bool dialogue_certainly_not(const struct reply_value *value) {
     return dialogue_is_error(value, "CLUSTERDOWN") || dialogue_is_error(value, "LOADING") ||
            is_above_level(value) || dialogue_is_error(value, "MISCONF") ||
-           dialogue_is_error(value, "EXECABORT");
+           dialogue_is_error(value, "EXECABORT") || dialogue_is_error(value, "CROSSSLOT");
 }
 
 bool dialogue_is_null(const struct reply_value *value) {

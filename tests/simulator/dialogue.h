@@ -7,6 +7,9 @@
 #include "resp/parse_reply.h"
 #include "tests/simulator/history.h"
 
+/* Add this bit to an object's number to make that number the hash tag of its keys. */
+enum { DIALOGUE_HASH_TAG = 1 << 30 };
+
 /* Appends a request: the words of a line, parted by single spaces. */
 void dialogue_write(struct buffer *out, const char *words);
 void dialogue_write_command(struct buffer *out, uint32_t object,

@@ -482,6 +482,7 @@ static void step(struct world *world, struct node *node) {
         node->owes_tick |= turn_is_long(world, node);
         node->turn_began_us = world->now_us;
         operate(world, node);
+        cluster_mode_check(world, node);
         if (world->crashing != NULL) crashing_tend(world, node);
         if (world->replicating != NULL) replicating_tend(world, node);
         node->events_left = (uint32_t)world_between(world, 1, 16);

@@ -14,6 +14,7 @@
  *              workloads: appending.c, caching.c, counting.c, granting.c, jobs.c, presence.c,
  *              publishing.c, replicating.c, streams.c
  *   crashing.c commands that kill the node that applies them
+ *   cluster_mode.c  turns cluster-enabled on and off
  *   checks.c   what must hold after each step
  *
  * Nothing here knows which bug is planted. */
@@ -119,6 +120,8 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(entries_claimed)                                                                             \
     X(entries_acknowledged)                                                                        \
     X(entries_followed)                                                                            \
+    X(slot_refusals)                                                                               \
+    X(slot_indexes_checked)                                                                        \
     X(evictions_asked)                                                                             \
     X(counted)                                                                                     \
     X(exec_conditions_held)                                                                        \
@@ -597,6 +600,12 @@ void replicating_create(struct world *world);
 void replicating_destroy(struct world *world);
 void replicating_tend(struct world *world, struct node *node); /* at a turn's beginning */
 void replicating_hear(struct world *world, struct node *node, struct session *session);
+
+/* cluster_mode.c */
+bool cluster_mode_is_used(const struct world *world); /* in this seed */
+bool cluster_mode_wants_switch(struct world *world);  /* now, at random */
+void cluster_mode_write_switch(struct buffer *out, bool is_on);
+void cluster_mode_check(struct world *world, const struct node *node); /* at a turn's beginning */
 
 /* evicting.c */
 bool evicting_is_wanted(struct world *world); /* now, by chance */

@@ -101,11 +101,15 @@ const char *slot_verdict_text(enum slot_verdict verdict) {
     return verdict == SLOT_OTHER_DATABASE ? REPLY_OTHER_DATABASE : slot_rules_cross_slot;
 }
 
-/* As in Redis, all special characters of a glob pattern count as wildcards. A hash tag that is
- * complete before the first of them decides the slot. */
+/* As in Redis, all special characters of a glob pattern count. */
+static bool is_wildcard(char c) {
+    return c == '*' || c == '?' || c == '[' || c == '\\';
+}
+
+/* A hash tag that is complete before the first wildcard decides the slot. */
 bool slot_rules_pattern_stays(struct bytes pattern, struct bytes key, struct slot_scope *scope) {
     size_t fixed = 0;
-    while (fixed < pattern.size && memchr("*?[\\", pattern.data[fixed], 4) == NULL)
+    while (fixed < pattern.size && !is_wildcard(pattern.data[fixed]))
         fixed++;
     if (fixed < pattern.size) {
         const char *open = memchr(pattern.data, '{', fixed);

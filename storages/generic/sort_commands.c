@@ -74,6 +74,8 @@ static bool may_use_pattern(struct sorting *sorting, const char *option, struct 
     struct command_call *call = sorting->call;
     if (storages_settings(call->storages)->cluster_enabled == 0) return may_read_all(call, option);
     bool is_redis_8 = storages_replies_as_redis_8(call->storages);
+    /* The pattern is searched for wildcards, and then hashed. */
+    if (is_redis_8) work_add(call->storages, 2 * cost_of_slots(pattern.size));
     if (is_redis_8 && (bytes_equal(pattern, BYTES("#")) ||
                        slot_rules_pattern_stays(pattern, call->args[1], &sorting->scope)))
         return may_read_all(call, option);

@@ -602,6 +602,8 @@ void keyspace_flush(struct command_call *call, uint8_t db) {
     struct storages *storages = call->storages;
     struct database *database = &storages->databases[db];
     work_add(storages, COST_FLUSH);
+    if (db == 0 && storages->settings.cluster_enabled != 0) /* the counters of a new slot index */
+        work_add(storages, cost_of_new_bytes(SLOT_COUNT * sizeof(uint32_t)));
     mix_change(storages, CHANGE_FLUSH, db, table_size(database->table));
     if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_flush(&storages->touches, db);
     if (database->table != storages->no_keys) detach_database(storages, db);

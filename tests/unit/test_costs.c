@@ -266,6 +266,31 @@ Test(costs, older_levels_keep_their_costs) {
     cr_expect_lt(rounds[1], 1000);
 }
 
+Test(costs, include_the_work_of_cluster_mode) {
+    static const struct {
+        const char *script;
+        uint64_t extra; /* at least */
+    } cases[] = {
+        {"redis.call('exists', ('x'):rep(1e5))", 25000},
+        {"redis.call('sort_ro', 'k', 'GET', '{k}' .. ('x'):rep(1e5))", 50000},
+        {"redis.call('sort_ro', 'k', 'BY', '{k}' .. ('x'):rep(1e5) .. '*')", 50000},
+        {"redis.call('flushdb')", 1000},
+    };
+    struct cost_box box;
+    cost_box_init(&box, 1);
+    (void)run(&box, "raft set redis-compatibility 1");
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        (void)run(&box, "raft set cluster-enabled 0");
+        (void)cost_box_eval(&box, cases[i].script); /* compiles it */
+        uint64_t standalone = cost_box_eval(&box, cases[i].script);
+        (void)run(&box, "raft set cluster-enabled 1");
+        cr_expect_geq(cost_box_eval(&box, cases[i].script), standalone + cases[i].extra, "%s",
+                      cases[i].script);
+        cr_expect_neq(box.reply.data[0], '-', "%s", box.reply.data);
+    }
+    cost_box_clear(&box);
+}
+
 Test(costs, long_similar_strings_are_cheap) {
     struct cost_box box;
     cost_box_init(&box, 1);

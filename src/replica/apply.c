@@ -126,7 +126,8 @@ static bool run_record(struct apply *apply, const struct command_record *record,
     bool is_free = (replica->config.planted & REPLICA_PLANTED_JUDGE_ONCE) != 0;
     if (UNLIKELY(!is_free && !replica_allows(replica, record->user, session, &request, reply)))
         return note_refusal(apply, command, session);
-    if (replica_is_in_cluster_mode(replica) &&
+    /* An element that is given back would be lost if its database were refused. */
+    if (replica_is_in_cluster_mode(replica) && (record->flags & RECORD_OWED) == 0 &&
         replica_slots_refuse(replica, session, &request, reply))
         return note_refusal(apply, command, session);
     struct command_call call = replica_call(replica, record->client, &request, reply);

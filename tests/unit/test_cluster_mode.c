@@ -150,6 +150,23 @@ Test(cluster_mode, unblocks_the_clients_that_it_forbids) {
     end();
 }
 
+/* The element was served before the switch, and its node gives it back after it. */
+Test(cluster_mode, keeps_an_element_that_is_given_back_to_another_database) {
+    begin();
+    struct box_client *gone = connect_to(follower, 2), *pusher = connect_to(leader, 2);
+    box_client_send(&box, gone, "BLPOP k 0\r\n");
+    replica_box_run(&box, SECOND);
+    box.starved[follower] = true;
+    exchange(pusher, "RPUSH k x\r\n" ON, ":1\r\n" OK);
+    box_client_close(&box, gone);
+    box.starved[follower] = false;
+    replica_box_run(&box, SECOND);
+    cr_assert_eq(replica_statistics(box.replicas[follower])->given_back, 1);
+    exchange(pusher, "LLEN k\r\n" OFF "LLEN k\r\n", OTHER_DATABASE OK ":1\r\n");
+    box_client_close(&box, pusher);
+    end();
+}
+
 /* --- commands in flight ----------------------------------------------------------------------- */
 
 /* The follower parses them while the mode is off for it, and the log has them behind the switch. */

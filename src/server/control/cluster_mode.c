@@ -38,6 +38,12 @@ void cluster_mode_tend(struct server *server) {
     bool is_on = storages_settings(replica_storages(server->replica))->cluster_enabled != 0;
     mode->is_expected =
         !is_on && server->founding_waits && clock_us() - mode->served_us < expect_max_us;
+    if (!mode->is_expected && storages_level(replica_storages(server->replica)) < LEVEL_OF_SLOTS &&
+        server->founding_waits)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Serving without cluster mode until all members support feature level %d: upgrade "
+                 "the older nodes",
+                 LEVEL_OF_SLOTS);
 }
 
 bool cluster_mode_holds_back(const struct server *server, const struct command *command) {

@@ -159,11 +159,16 @@ static void note_without_effect(struct command_call *call, struct config *wanted
     }
 }
 
+/* NULL if the command does not name this directive. */
+static const struct bytes *find_value(const struct command_call *call, enum config_id id) {
+    for (uint32_t i = 2; i + 1 < call->count; i += 2)
+        if (config_find(call->args[i]) == id) return &call->args[i + 1];
+    return NULL;
+}
+
 /* NULL: it is not about requirepass. */
 static const struct bytes *find_password(const struct command_call *call) {
-    for (uint32_t i = 2; i + 1 < call->count; i += 2)
-        if (config_find(call->args[i]) == CONFIG_REQUIREPASS_ROW) return &call->args[i + 1];
-    return NULL;
+    return find_value(call, CONFIG_REQUIREPASS_ROW);
 }
 
 /* Once all members know users it is the default user's, on every node. */
@@ -272,7 +277,9 @@ static void run_set(struct command_call *call) {
         call->later = true;
     } else if (is_taken) {
         note_without_effect(call, &wanted);
-        call->instead_count = cluster_settings_arguments(server, &wanted, &call->instead_args);
+        bool names_cluster_mode = find_value(call, CONFIG_CLUSTER_ENABLED_ROW) != NULL;
+        call->instead_count =
+            cluster_settings_arguments(server, &wanted, names_cluster_mode, &call->instead_args);
         /* The log's, which may refuse it. */
         if (sets_password(call))
             config_set_password(&wanted, CONFIG_BYTES(&server->config, REQUIREPASS));

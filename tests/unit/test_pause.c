@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/node_internal.h"
 #include "storages/scripts/scripts.h"
 #include "tests/unit/replica_box.h"
 
@@ -365,6 +365,63 @@ Test(pause, a_write_behind_a_command_that_ran_can_still_be_refused, .init = begi
     exchange(node, "", NO_LEADER);
 }
 
+/* A pause lets the transaction pass and postpones the write behind it. The node applies the next
+ * command, which ends or renews the pause, before or after it has sealed the transaction again. */
+Test(pause, a_postponed_write_stays_behind_a_command_that_passed) {
+    static const char *const next[] = {"CLIENT UNPAUSE\r\n", "CLIENT PAUSE 200000 WRITE\r\n"};
+    for (size_t i = 0; i < 2 * COUNT_OF(next); i++) {
+        begin();
+        uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
+        struct replica *replica = box.replicas[node];
+        replica_hold(replica, true);
+        exchange(leader, "CLIENT PAUSE 100000 WRITE\r\n", "+OK\r\n");
+        box_client_send(&box, clients[node], "MULTI\r\nEXISTS a\r\nEXEC\r\nSET a 1\r\n");
+        replica_box_run(&box, 10 * 1000);
+        if (i % 2 == 1) {
+            replica_hold(replica, false);
+            replica_drain(replica);
+            cr_assert(replica->postponed != NULL && replica->open != NULL);
+            replica_hold(replica, true);
+            box_client_send(&box, clients[leader], next[i / 2]);
+            replica_seal(box.replicas[leader]);
+            exchange(leader, "", "+OK\r\n");
+        } else {
+            exchange(leader, next[i / 2], "+OK\r\n");
+        }
+        replica_box_run(&box, 200 * 1000);
+        replica_hold(replica, false);
+        replica_box_run(&box, 200 * 1000);
+        exchange(leader, "CLIENT UNPAUSE\r\n", "+OK\r\n");
+        exchange(node, "", "+OK\r\n+QUEUED\r\n*1\r\n:0\r\n+OK\r\n");
+        end();
+    }
+}
+
+/* The client's commands are in flight when it leaves, and the pause returns them afterwards. */
+Test(pause, a_client_that_left_or_was_reset_is_not_subscribed_later) {
+    for (int is_reset = 0; is_reset <= 1; is_reset++) {
+        begin();
+        uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
+        struct box_client *leaving = replica_box_client(&box, node);
+        replica_hold(box.replicas[node], true);
+        exchange(leader, "CLIENT PAUSE 100000 WRITE\r\n", "+OK\r\n");
+        box_client_send(&box, leaving, "SET a 1\r\nSUBSCRIBE c\r\n");
+        replica_box_run(&box, 10 * 1000);
+        if (is_reset)
+            replica_session_reset(box.replicas[node], leaving->session);
+        else
+            box_client_close(&box, leaving);
+        replica_hold(box.replicas[node], false);
+        replica_box_run(&box, 100 * 1000);
+        exchange(leader, "CLIENT UNPAUSE\r\n", "+OK\r\n");
+        replica_box_run(&box, 100 * 1000);
+        exchange(leader, "PUBSUB NUMSUB c\r\n", "*2\r\n$1\r\nc\r\n:0\r\n");
+        exchange(leader, "EXISTS a\r\n", is_reset ? ":1\r\n" : ":0\r\n");
+        if (is_reset) box_client_close(&box, leaving);
+        end();
+    }
+}
+
 /* Keys that are due must expire before wall time is set back, and a pause lets none expire. */
 Test(pause, wall_time_is_not_set_back_during_it, .init = begin, .fini = end) {
     const struct storages *storages = replica_storages(box.replicas[1]);
@@ -402,6 +459,72 @@ Test(pause, pipelined_writes_run_in_order_whenever_it_begins_and_ends, .init = b
     buffer_append_byte(&expected, '\0');
     exchange(node, "", expected.data);
     buffer_clear(&expected);
+}
+
+/* Appends a command on `key`, whose length is `*length`, and the reply that it has in this order.
+ */
+static void append_step(struct random *random, uint32_t key, uint32_t *length,
+                        struct buffer *request, struct buffer *expected) {
+    switch (random_next(random) % 3) {
+    case 0:
+        buffer_append_format(request, "SETRANGE k%u %u x\r\n", key, (*length)++);
+        break;
+    case 1: /* goes through the log, but a pause does not stop it */
+        buffer_append_format(request, "MULTI\r\nSTRLEN k%u\r\nEXEC\r\n", key);
+        buffer_append_format(expected, "+OK\r\n+QUEUED\r\n*1\r\n");
+        break;
+    default:
+        buffer_append_format(request, "STRLEN k%u\r\n", key);
+    }
+    buffer_append_format(expected, ":%u\r\n", *length);
+}
+
+/* Also with a node that lags and applies many entries at once, and with deferrals by maxmemory. */
+Test(pause, mixed_pipelines_keep_their_order) {
+    enum { SEEDS = 12, STEPS = 300, WRITERS = 3 };
+    static const char *const pauses[] = {"CLIENT PAUSE 1 WRITE\r\n", "CLIENT PAUSE 9 WRITE\r\n",
+                                         "CLIENT UNPAUSE\r\n"};
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        begin();
+        uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
+        struct replica *replica = box.replicas[node];
+        struct random random;
+        random_init(&random, seed);
+        struct box_client *writers[WRITERS];
+        struct buffer expected[WRITERS] = {0};
+        uint32_t lengths[WRITERS] = {0};
+        for (uint32_t i = 0; i < WRITERS; i++)
+            writers[i] = replica_box_client(&box, node);
+        for (int step = 1; step <= STEPS; step++) {
+            uint32_t i = (uint32_t)(random_next(&random) % WRITERS);
+            struct buffer request = {0};
+            append_step(&random, i, &lengths[i], &request, &expected[i]);
+            buffer_append_byte(&request, '\0');
+            box_client_send(&box, writers[i], request.data);
+            buffer_clear(&request);
+            if (replica->deferral.is_holding || seed % 2 == 0) {
+                int64_t room = replica->deferral.is_holding ? 1 << 20 : -(1 << 20);
+                struct replica_memory memory = {
+                    .room_bytes = room, .overshoot_bytes = 1 << 30, .evicts = true};
+                replica_report_memory(replica, &memory);
+            }
+            if (replica_can_seal(replica) && !replica->deferral.is_holding) replica_seal(replica);
+            uint64_t choice = random_next(&random) % 16;
+            if (choice < COUNT_OF(pauses)) box_client_send(&box, clients[leader], pauses[choice]);
+            if (choice >= 13) replica_hold(replica, choice == 13);
+            replica_box_run(&box, random_next(&random) % (step % 10 == 0 ? 20000 : 400));
+        }
+        replica_hold(replica, false);
+        replica_report_memory(replica, NULL);
+        for (uint32_t i = 0; i < WRITERS; i++) {
+            buffer_append_byte(&expected[i], '\0');
+            cr_expect(box_client_expect(&box, writers[i], expected[i].data), "seed %llu",
+                      (unsigned long long)seed);
+            buffer_clear(&expected[i]);
+            box_client_close(&box, writers[i]);
+        }
+        end();
+    }
 }
 
 Test(pause, a_key_that_was_due_before_watch_does_not_count_as_touched, .init = begin, .fini = end) {

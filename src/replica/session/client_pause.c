@@ -7,7 +7,9 @@
  * rest goes into its next batch. No client hears an error.
  *
  * A client's commands must keep their order. So the node seals nothing until all those batches are
- * back, and only then divides their commands, followed by those of the open batch. */
+ * back, and only then divides their commands, followed by those of the open batch. From then on,
+ * a client's postponed commands are later than any of its commands that are open or in flight. */
+#include "base/table.h"
 #include "src/replica/session/session_internal.h"
 #include "storages/acl/users.h"
 
@@ -107,6 +109,9 @@ static struct batch *new_open_batch(struct replica *replica) {
 }
 
 void replica_postpone_batch(struct replica *replica, struct batch *batch) {
+    /* Commands that an earlier pause holds are later than these. Nothing is sealed meanwhile. */
+    if (replica->postponed_come_last) replica_release_postponed(replica);
+    replica->postponed_come_last = false;
     for (uint32_t i = 0; i < batch->count; i++)
         if (batch->slots[i].session != NULL) reopen_pending(batch->slots[i].session);
     struct bytes body = body_of(batch);
@@ -114,8 +119,28 @@ void replica_postpone_batch(struct replica *replica, struct batch *batch) {
     move_records(postponed_batch(replica), batch, first, &body, batch->count - first);
 }
 
-/* Moves each command to the open batch, or to the postponed ones if the pause `holds` it. Destroys
- * `batch`, which may be NULL. */
+static void drop_records(struct batch *batch, uint32_t at, struct bytes *body, uint32_t records) {
+    for (uint32_t i = at; i < at + records; i++) {
+        if (batch->slots[i].session != NULL) session_let_go(batch->slots[i].session);
+        batch->slots[i].session = NULL;
+        *body = bytes_slice(*body, load_u32(body->data), SIZE_MAX);
+    }
+}
+
+/* Whether `body` begins with the RESET of a client whose earlier commands are postponed. */
+static bool resets_postponed_client(const struct replica *replica, struct bytes body) {
+    struct command_record record;
+    enum error error = command_record_read(body, &record);
+    CHECK(error == ERROR_NONE);
+    if (record.id != RECORD_CLIENT_GONE) return false;
+    const struct session *session =
+        table_get(replica->sessions, bytes_of(&record.client, sizeof(record.client)));
+    return session != NULL && session->is_postponed;
+}
+
+/* Moves each command to the open batch, or to the postponed ones if the pause `holds` it. Drops the
+ * commands of clients that have left, like any that are not sealed. Destroys `batch`, which may be
+ * NULL. */
 static void take_apart(struct replica *replica, struct batch *batch, bool holds) {
     if (batch == NULL) return;
     struct bytes body = body_of(batch);
@@ -123,7 +148,14 @@ static void take_apart(struct replica *replica, struct batch *batch, bool holds)
     for (uint32_t at = skip_allowance(batch, &body); at < batch->count; at += records) {
         struct session *session = batch->slots[at].session;
         bool waits = is_stopped(replica, body, &records) && holds;
-        if (session != NULL) waits = session->is_postponed |= waits;
+        if (session != NULL && session->closed) {
+            drop_records(batch, at, &body, records);
+            continue;
+        }
+        if (session != NULL)
+            waits = session->is_postponed |= waits;
+        else
+            waits |= resets_postponed_client(replica, body);
         move_records(waits ? postponed_batch(replica) : new_open_batch(replica), batch, at, &body,
                      records);
     }
@@ -137,14 +169,15 @@ static void go_on(struct replica *replica, struct session *session) {
     session_pause(replica, session); /* What it sent behind is parsed with this turn's end. */
 }
 
-/* Divides all unsealed commands anew. The postponed ones are the older ones, so they come first. */
+/* Divides all unsealed commands anew, the older ones first. */
 static void sort_unsealed(struct replica *replica, bool holds) {
     struct batch *postponed = replica->postponed, *open = replica->open;
     replica->postponed = replica->open = NULL;
     for (uint32_t i = 0; postponed != NULL && i < postponed->count; i++)
         if (postponed->slots[i].session != NULL) go_on(replica, postponed->slots[i].session);
-    take_apart(replica, postponed, holds);
-    take_apart(replica, open, holds);
+    take_apart(replica, replica->postponed_come_last ? open : postponed, holds);
+    take_apart(replica, replica->postponed_come_last ? postponed : open, holds);
+    replica->postponed_come_last = true;
 }
 
 void replica_tend_pause(struct replica *replica) {

@@ -485,6 +485,7 @@ struct replica {
     struct batch *postponed;  /* until the end of CLIENT PAUSE; NULL: nothing */
     uint64_t obstacle_us;     /* since when it can't be sealed; 0: it can */
     uint32_t pause_seen;      /* the newest one that `open` was looked through for */
+    bool postponed_come_last; /* they were divided from `open`; else they are older than it */
     struct chunk *chunk;      /* whose rest serves the next open batch */
     struct batch *window_first, *window_last; /* sealed, not yet applied */
     uint32_t window_count;

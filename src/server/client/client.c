@@ -447,6 +447,7 @@ void client_flush(struct client *client, struct replica_moment moment) {
             client_close_later(client);
             return;
         }
+        client->replied_us = moment.now_us;
         forget_sent(client);
         replica_client_sent(client->server->replica, session, moment);
     }
@@ -832,6 +833,7 @@ void client_accept(struct server *server, struct stream stream, enum client_door
     if (stream.tls != NULL) (void)tls_peer_name(stream.tls, &client->certificate_name);
     client->door = door;
     client->is_local = is_local;
+    client->uses_tls = stream.tls != NULL;
     client->opened_us = client->active_us = moment.now_us;
     client->session = replica_client_open(server->replica, client, moment);
     client->session->server = server;
@@ -879,13 +881,16 @@ void client_note_authentication(struct client *client) {
 
 /* --- from time to time ----------------------------------------------------------------------- */
 
+/* As in Redis, a reply counts as activity. That of a dirty session is about to be sent. */
 static bool is_timed_out(const struct client *client, uint64_t now_us) {
     const struct config *config = &client->server->config;
-    uint64_t idle_s = (now_us - client->active_us) / 1000000;
+    uint64_t last_us =
+        client->replied_us > client->active_us ? client->replied_us : client->active_us;
+    uint64_t idle_s = (now_us - last_us) / 1000000;
     uint64_t timeout_s = (uint64_t)CONFIG_NUMBER(config, TIMEOUT);
     uint64_t unauthenticated_s = (uint64_t)CONFIG_NUMBER(config, UNAUTHENTICATED_TIMEOUT);
     bool waits = client->session->monitors || client_class(client) != CONFIG_CLASS_NORMAL ||
-                 client->session->pending_count > 0;
+                 client->session->pending_count > 0 || client->session->dirty;
     if (timeout_s != 0 && !waits && idle_s > timeout_s) return true;
     return client->unauthenticated && unauthenticated_s != 0 &&
            (now_us - client->opened_us) / 1000000 >= unauthenticated_s;

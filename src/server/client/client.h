@@ -23,13 +23,14 @@ struct client {
     struct io_connection *connection; /* NULL: the event loop reads and writes the socket */
     struct buffer certificate_name;   /* the common name of its verified certificate, or empty */
     uint64_t opened_us, active_us;
+    uint64_t replied_us;          /* when its output was last written */
     uint64_t soft_limit_since_us; /* 0: below the soft output limit */
     uint64_t taken_bytes;         /* of its replies, when it was last looked at while stopping; */
     uint64_t taken_us;            /* and since when it has been as many; 0: not looked at yet */
     uint64_t release_wait_us;     /* see release_waits() */
     struct hold hold;
     enum client_door door;
-    bool is_local;
+    bool is_local, uses_tls;
     bool unauthenticated; /* counted as such */
     bool write_blocked;   /* the socket takes no more: a watcher or its I/O thread will report */
     bool paused;          /* back-pressure: in the server's paused list */

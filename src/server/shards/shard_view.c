@@ -107,7 +107,7 @@ void shard_view_read(const struct client *client, struct shard_view *view) {
         .count = 1,
         .endpoint =
             (enum shard_endpoint)CONFIG_NUMBER(&server->config, CLUSTER_PREFERRED_ENDPOINT_TYPE),
-        .is_tls = client->stream.tls != NULL,
+        .is_tls = client->uses_tls,
     };
 }
 

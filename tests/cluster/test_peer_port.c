@@ -15,6 +15,7 @@
 #include "base/buffer.h"
 #include "base/hash.h"
 #include "base/random.h"
+#include "storages/command/levels.h"
 #include "tests/cluster/harness.h"
 
 enum { PEER_PORT_OFFSET = 10000 };
@@ -238,7 +239,7 @@ static const struct {
     {"another architecture", "floating-point", {PROTOCOL, 113, PURPOSE_FOUNDING, 0, false, 0, 0}},
     {"another interpreter",
      "different results in scripts",
-     {PROTOCOL, __LDBL_MANT_DIG__, PURPOSE_FOUNDING, 0, false, 4, 12345}},
+     {PROTOCOL, __LDBL_MANT_DIG__, PURPOSE_FOUNDING, 0, false, LEVEL_NEWEST, 12345}},
     {"no purpose", "unknown type of connection", {PROTOCOL, __LDBL_MANT_DIG__, 99, 2, true, 0, 0}},
     {"another cluster",
      "another cluster",

@@ -159,16 +159,11 @@ static void note_without_effect(struct command_call *call, struct config *wanted
     }
 }
 
-/* NULL if the command does not name this directive. */
-static const struct bytes *find_value(const struct command_call *call, enum config_id id) {
-    for (uint32_t i = 2; i + 1 < call->count; i += 2)
-        if (config_find(call->args[i]) == id) return &call->args[i + 1];
-    return NULL;
-}
-
 /* NULL: it is not about requirepass. */
 static const struct bytes *find_password(const struct command_call *call) {
-    return find_value(call, CONFIG_REQUIREPASS_ROW);
+    for (uint32_t i = 2; i + 1 < call->count; i += 2)
+        if (config_find(call->args[i]) == CONFIG_REQUIREPASS_ROW) return &call->args[i + 1];
+    return NULL;
 }
 
 /* Once all members know users it is the default user's, on every node. */
@@ -199,6 +194,17 @@ static uint32_t logged_words(const struct command_call *call) {
 static const char *why_not_in_part(const struct command_call *call) {
     const struct replica *replica = call_server(call)->replica;
     return replica_serves(replica) ? replica_write_refusal(replica) : replica_cut_off_text;
+}
+
+/* This node may not have applied the latest change of a cluster setting, so the named ones go to
+ * the log even if they look unchanged. Not where that would turn OK into an error, except for
+ * cluster-enabled: programs written against 0.10 may rely on that OK. */
+static void mark_forced(const struct command_call *call, bool is_forced[CONFIG_ROW_COUNT]) {
+    bool log_takes_them = why_not_in_part(call) == NULL && !sets_password(call) && !call->is_alone;
+    for (uint32_t i = 2; i + 1 < call->count; i += 2) {
+        enum config_id id = config_find(call->args[i]);
+        is_forced[id] = log_takes_them || id == CONFIG_CLUSTER_ENABLED_ROW;
+    }
 }
 
 /* This node's part is done. */
@@ -277,9 +283,10 @@ static void run_set(struct command_call *call) {
         call->later = true;
     } else if (is_taken) {
         note_without_effect(call, &wanted);
-        bool names_cluster_mode = find_value(call, CONFIG_CLUSTER_ENABLED_ROW) != NULL;
+        bool is_forced[CONFIG_ROW_COUNT] = {false};
+        mark_forced(call, is_forced);
         call->instead_count =
-            cluster_settings_arguments(server, &wanted, names_cluster_mode, &call->instead_args);
+            cluster_settings_arguments(server, &wanted, is_forced, &call->instead_args);
         /* The log's, which may refuse it. */
         if (sets_password(call))
             config_set_password(&wanted, CONFIG_BYTES(&server->config, REQUIREPASS));

@@ -127,13 +127,13 @@ static uint32_t add_pair(struct server *server, uint32_t count, enum config_id i
 }
 
 uint32_t cluster_settings_arguments(struct server *server, struct config *wanted,
-                                    bool names_cluster_mode, const struct bytes **arguments) {
+                                    const bool is_forced[CONFIG_ROW_COUNT],
+                                    const struct bytes **arguments) {
     uint32_t none = begin_arguments(server, false), count = none;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         if (field_of(server, id) == NULL || is_held_back(server, id)) continue;
         int64_t value = value_in_force(server, id);
-        bool is_forced = names_cluster_mode && id == CONFIG_CLUSTER_ENABLED_ROW;
-        if (wanted->values[id].number == value && !is_forced) continue;
+        if (wanted->values[id].number == value && !is_forced[id]) continue;
         count = add_pair(server, count, id, wanted->values[id].number);
         wanted->values[id].number = value;
     }

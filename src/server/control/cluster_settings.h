@@ -12,10 +12,10 @@ void cluster_settings_refresh(struct server *server);
 
 /* The arguments of a RAFT SET for all such directives in which `wanted` differs from what is in
  * force; the differences are taken out of `wanted`. Lent until the next call; 0: no difference.
- * If the client names cluster-enabled, that is included even without a difference, because this
- * node may not have applied the latest switch yet. */
+ * Those marked in `is_forced` are included even without a difference. */
 uint32_t cluster_settings_arguments(struct server *server, struct config *wanted,
-                                    bool names_cluster_mode, const struct bytes **arguments);
+                                    const bool is_forced[CONFIG_ROW_COUNT],
+                                    const struct bytes **arguments);
 
 /* What may not be told yet, since some member would not understand it: the error for it. */
 extern const char cluster_settings_older[];

@@ -286,6 +286,21 @@ Test(pause, a_partitioned_node_gives_up_postponed_writes, .init = begin, .fini =
     exchange(1, "CLIENT UNPAUSE\r\nEXISTS a b\r\n", "+OK\r\n:0\r\n");
 }
 
+/* The rest of the transaction arrives when the node has a leader again and the pause is over. */
+Test(pause, a_partitioned_node_does_not_refuse_multi, .init = begin, .fini = end) {
+    uint32_t leader = replica_box_leader(&box), node = leader % 3 + 1;
+    exchange(node, "CLIENT PAUSE 100000 ALL\r\n", "+OK\r\n");
+    box.cut[node] = true;
+    replica_box_run(&box, 7 * 1000 * 1000);
+    exchange(node, "UNWATCH\r\nMULTI\r\nDISCARD\r\n", "+OK\r\n+OK\r\n+OK\r\n");
+    exchange(node, "MULTI\r\nSET a 1\r\n", "+OK\r\n" NO_LEADER);
+    box.cut[node] = false;
+    exchange(leader, "CLIENT UNPAUSE\r\n", "+OK\r\n");
+    replica_box_run(&box, 1000 * 1000);
+    exchange(node, "SET b 1\r\nEXEC\r\nEXISTS a b\r\n",
+             "+QUEUED\r\n-EXECABORT Transaction discarded because of previous errors.\r\n:0\r\n");
+}
+
 Test(pause, a_transaction_queued_before_it_waits, .init = begin, .fini = end) {
     exchange(2, "MULTI\r\nGET a\r\nINCR a\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
     exchange(1, "CLIENT PAUSE 500 WRITE\r\n", "+OK\r\n");

@@ -253,6 +253,12 @@ static void refuse_unresolved(struct replica *replica, struct session *session,
     session->multi_failed = session->in_multi;
 }
 
+/* These commands must not fail for a temporary reason. After a refused MULTI, for example, the
+ * commands that the client has pipelined behind it would run outside a transaction. */
+static bool delimits_transaction(const struct command *command) {
+    return command->id == ID_MULTI || command->id == ID_DISCARD || command->id == ID_UNWATCH;
+}
+
 /* In Redis's order. */
 static const char *why_refused(struct replica *replica, struct session *session,
                                const struct request *request) {
@@ -292,7 +298,8 @@ static const char *why_refused(struct replica *replica, struct session *session,
                                        (is_group && multi_is_stopped(replica, session)));
     if (LIKELY(!session->is_stopped)) return text;
     session->is_stopped = !replica_is_cut_off(replica);
-    return session->is_stopped ? session_not_yet : replica_cut_off_text;
+    if (session->is_stopped) return session_not_yet;
+    return delimits_transaction(command) ? NULL : replica_cut_off_text;
 }
 
 /* --- routing -----------------------------------------------------------------------------------

@@ -35,6 +35,8 @@ enum waiting_for {
     WAITING_CACHED,   /* operation: the counter */
     WAITING_RAISED,   /* likewise */
     WAITING_RIGHT,    /* operation: granting.c's number */
+    WAITING_PROBE,    /* operation: the value that it writes, or 0 */
+    WAITING_PAUSE,
     WAITING_NOISE,
 };
 
@@ -643,6 +645,31 @@ static void work_as_guest(struct world *world, struct client *client, struct buf
     } while (!granting_is_last(world, due++));
 }
 
+/* At earlier levels a pause can reorder the batches of a node. */
+static bool wants_pause(struct world *world) {
+    return has_reached_level(world, LEVEL_OF_PAUSE_ORDER) && pausing_is_wanted(world);
+}
+
+/* A transaction that only reads goes through the log, but CLIENT PAUSE WRITE lets it pass. */
+static void pause_or_probe(struct world *world, struct client *client, struct buffer *out) {
+    if (world_chance(world, 300)) {
+        pausing_write(world, out);
+        expect(client, WAITING_PAUSE, 0);
+        return;
+    }
+    bool is_watching = counting_is_open(world, (uint32_t)(client - world->clients->at));
+    bool is_transaction = !is_watching && world_chance(world, 400);
+    uint64_t value = world_chance(world, is_transaction ? 200 : 800) ? clients_moment(world) : 0;
+    if (is_transaction) {
+        dialogue_write(out, "MULTI");
+        expect(client, WAITING_MULTI, 0);
+        expect(client, WAITING_QUEUED, 0);
+    }
+    pausing_write_probe(client->connection, value, out);
+    if (is_transaction) dialogue_write(out, "EXEC");
+    expect(client, WAITING_PROBE, value);
+}
+
 static void ask_something(struct world *world, struct client *client, struct buffer *out) {
     uint32_t index = (uint32_t)(client - world->clients->at);
     if (client->is_guest) {
@@ -652,6 +679,8 @@ static void ask_something(struct world *world, struct client *client, struct buf
     } else if (!client->watches && cluster_mode_wants_switch(world)) {
         cluster_mode_write_switch(out, world_chance(world, 600));
         expect(client, WAITING_NOISE, 0);
+    } else if (!client->watches && wants_pause(world)) {
+        pause_or_probe(world, client, out);
     } else if (!client->watches && counting_is_wanted(world, index)) {
         count_on(world, client, out);
     } else if (counting_is_open(world, index)) {
@@ -930,6 +959,12 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         break;
     case WAITING_PUBLISH:
         fine = publishing_take(world, waiting.operation, value);
+        break;
+    case WAITING_PROBE:
+        fine = pausing_take_probe(client->connection, waiting.operation, value);
+        break;
+    case WAITING_PAUSE:
+        fine = dialogue_is_status(value, "OK") || dialogue_certainly_not(value);
         break;
     case WAITING_NOISE:
         fine = dialogue_is_null(value) || dialogue_is_status(value, "OK") ||

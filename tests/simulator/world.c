@@ -320,6 +320,7 @@ static void set_up(struct world *world) {
     command_registry_add(world->registry, replica_family());
     command_registry_add(world->registry, &script_family);
     command_registry_add(world->registry, &function_family);
+    command_registry_add(world->registry, &pausing_family);
     /* Decided beside the world's own chance. */
     world->peer_protocol = random_mix(world->options->seed ^ 0xce11) % 4 == 0 ? 4 : LEVEL_NEWEST;
     world->checks = checks_create();

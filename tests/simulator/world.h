@@ -15,6 +15,7 @@
  *              publishing.c, replicating.c, streams.c
  *   crashing.c commands that kill the node that applies them
  *   cluster_mode.c  turns cluster-enabled on and off
+ *   pausing.c  sends CLIENT PAUSE and CLIENT UNPAUSE
  *   checks.c   what must hold after each step
  *
  * Nothing here knows which bug is planted. */
@@ -122,6 +123,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(entries_followed)                                                                            \
     X(slot_refusals)                                                                               \
     X(slot_indexes_checked)                                                                        \
+    X(client_pauses)                                                                               \
     X(evictions_asked)                                                                             \
     X(counted)                                                                                     \
     X(exec_conditions_held)                                                                        \
@@ -213,6 +215,7 @@ struct connection {
     bool closed_by_client;             /* the node may not have noticed yet */
     uint64_t to_node_us, to_client_us; /* when the last bytes arrive: it is in order */
     struct farewell *farewell;         /* jobs.c: its client has left, and waited for something */
+    uint64_t probe_value;              /* pausing.c: the last acknowledged one; 0: none */
 };
 
 struct inbox_item {
@@ -606,6 +609,15 @@ bool cluster_mode_is_used(const struct world *world); /* in this seed */
 bool cluster_mode_wants_switch(struct world *world);  /* now, at random */
 void cluster_mode_write_switch(struct buffer *out, bool is_on);
 void cluster_mode_check(struct world *world, const struct node *node); /* at a turn's beginning */
+
+/* pausing.c */
+extern const struct command_family pausing_family;
+bool pausing_is_wanted(struct world *world); /* now, at random: a pause or a probe */
+void pausing_write(struct world *world, struct buffer *out);
+void pausing_write_probe(const struct connection *connection, uint64_t value, struct buffer *out);
+/* Checks the reply to a probe, or to an EXEC of one; false if it is wrong. */
+bool pausing_take_probe(struct connection *connection, uint64_t value,
+                        const struct reply_value *reply);
 
 /* evicting.c */
 bool evicting_is_wanted(struct world *world); /* now, by chance */

@@ -73,6 +73,10 @@ static struct box_client *connect_to(uint32_t node, uint8_t db) {
 
 /* --- rules that Redis has no counterpart for -------------------------------------------------- */
 
+#define EIGHT_KEYS "a a a a a a a a "
+#define MANY_KEYS                                                                                  \
+    EIGHT_KEYS EIGHT_KEYS EIGHT_KEYS EIGHT_KEYS EIGHT_KEYS EIGHT_KEYS EIGHT_KEYS EIGHT_KEYS
+
 static const struct {
     uint8_t db;
     const char *requests, *replies;
@@ -82,6 +86,8 @@ static const struct {
     {0, "MULTI\r\nSET a 1\r\nEXEC NX b\r\n", OK QUEUED CROSSSLOT},
     {0, "MULTI\r\nEXEC NX a IFNE b a\r\n", OK CROSSSLOT},
     {0, "MULTI\r\nSET a 1\r\nEXEC NX {a}x IFNE {a}y b\r\n", OK QUEUED "*1\r\n" OK},
+    {0, "MULTI\r\nDEL " MANY_KEYS "\r\nEXEC\r\n", OK QUEUED "*1\r\n:1\r\n"},
+    {0, "MULTI\r\nDEL " MANY_KEYS "\r\nSET b 1\r\nEXEC\r\n", OK QUEUED QUEUED CROSSSLOT},
     {0, "RAFT FEED CREATE feed MATCH * MAXLEN 9\r\nSET a 2\r\nXLEN feed\r\n", OK OK ":1\r\n"},
     {0, "RAFT REPLICAOF box 1 DISCARD\r\n", "-" REPLY_REPLICAOF_IN_CLUSTER "\r\n"},
     {0, "RAFT HANDOVER box 1 id 0\r\n", "-" REPLY_FAILOVER_IN_CLUSTER "\r\n"},

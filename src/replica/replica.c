@@ -30,6 +30,14 @@ void replica_config_defaults(struct replica_config *config) {
         .tracked_keys_max = 1000000,
         .snapshot = {.log_min = 64 << 20, .log_ratio = 100, .log_retain = 256 << 20},
         .snapshot_part_size = 256 << 10,
+        .shards = {.step_keys = 1024,
+                   .step_bytes = 1 << 20,
+                   .piece_bytes = 256 << 10,
+                   .report_us = 1000 * 1000,
+                   .retry_us = 100 * 1000,
+                   .step_timeout_us = 2 * 1000 * 1000,
+                   .job_timeout_us = 60 * 1000 * 1000,
+                   .hold_us = 5 * 1000 * 1000},
     };
 }
 

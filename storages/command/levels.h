@@ -25,5 +25,6 @@ enum storages_level {
     LEVEL_OF_REPLICATION = 10, /* replication to and from Redis; change feeds */
     LEVEL_OF_SLOTS = 11,       /* cluster-enabled: the rules of Redis Cluster */
     LEVEL_OF_PAUSE_ORDER = 11, /* batches behind one that CLIENT PAUSE skips are skipped too */
-    LEVEL_NEWEST = LEVEL_OF_SLOTS,
+    LEVEL_OF_SHARDS = 12,      /* several shards, and the migration of slots */
+    LEVEL_NEWEST = LEVEL_OF_SHARDS,
 };

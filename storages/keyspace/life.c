@@ -3,6 +3,7 @@
 #include "storages/keyspace/storages.h"
 
 #include "base/memory.h"
+#include "storages/cluster/shard_state.h"
 #include "storages/effects/effects.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/keyspace/events.h"
@@ -35,6 +36,7 @@ static const struct storages_settings default_settings = {
     .lfu_log_factor = 10,
     .lfu_decay_time = 1,
     .command_budget = STANDARD_COMMAND_BUDGET,
+    .cluster_migration_max_slot_size = STANDARD_MAX_SLOT_SIZE,
 };
 
 static struct bytes table_key(const void *item) {
@@ -74,6 +76,10 @@ void storages_reset_slot_index(struct storages *storages) {
     if (storages->slot_index == NULL) return;
     storages_index_slots(storages, false);
     storages_index_slots(storages, true);
+}
+
+struct shard_state *storages_shards(const struct storages *storages) {
+    return storages->shards;
 }
 
 bool storages_build_slot_index(struct storages *storages, uint32_t budget) {

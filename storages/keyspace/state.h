@@ -22,6 +22,7 @@
 #include "storages/structures/work_counter.h"
 
 struct rdb_reader;
+struct shard_state;
 struct slot_index;
 
 /* See field_schedule.h. */
@@ -79,6 +80,8 @@ struct storages {
     struct buffer garbage;              /* of struct garbage, a stack */
     uint64_t hash_seed;                 /* node-local */
     struct slot_index *slot_index;      /* of database 0, in cluster mode; node-local; owned */
+    struct shard_state *shards;         /* NULL unless the group has met another one; owned */
+    uint32_t planted_shards;            /* enum shard_planted */
     struct field_names_pool *names;     /* of maps; node-local; owned */
     struct buffer
         other_names; /* of struct field_names_pool *: maps among the garbage still have them */

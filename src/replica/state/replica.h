@@ -21,6 +21,7 @@
 #include "raft/types/disk.h"
 #include "src/replica/state/halt_status.h"
 #include "src/replica/state/session.h"
+#include "src/replica/state/shard_config.h"
 #include "src/replica/state/snapshot.h"
 #include "storages/acl/acl_check.h"
 #include "storages/keyspace/storages.h"
@@ -167,6 +168,7 @@ struct replica_config {
     uint64_t tracked_keys_max; /* tracking.h; 0: no limit */
     uint32_t planted;
     uint32_t planted_source; /* enum source_planted */
+    struct shard_config shards;
 
     /* Asked before a command is accepted, after arity: NULL, or an error text ("NOAUTH …", "OOM …",
      * "LOADING …"), or session_not_yet. Pure drivers may leave it NULL. */

@@ -25,6 +25,8 @@
 struct table;
 struct rdb_reader;
 struct replay;
+struct shard_links;
+struct shard_relay;
 
 enum { ARGS_ON_ROW = 64 };
 
@@ -532,6 +534,10 @@ struct replica {
 
     struct admin_requests admin;
 
+    /* Other shards: node-local, owned, and NULL until they are needed. */
+    struct shard_links *shard_links;
+    struct shard_relay *shard_relay;
+
     /* Sessions. */
     struct table *sessions; /* by id */
     struct watches watches;
@@ -623,6 +629,7 @@ enum packet_kind {
     PACKET_THROTTLE = 60, /* the write rate that the sender's disk can take (disk_space.c) */
     PACKET_UNSYNCED = 70, /* the sender acknowledges entries without a sync (durability.c) */
     PACKET_PROFILE = 80,  /* the sender's client addresses; the driver writes and reads it */
+    PACKET_SETTLED = 90,  /* index: the sender has no write in flight from before it (settling.c) */
 };
 
 enum { PACKET_FORWARD_HEAD = 8 };

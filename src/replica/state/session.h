@@ -150,6 +150,7 @@ struct session {
     uint64_t memory_barrier; /* before it is passed nobody is told "OOM" (refusal.c); 0: none */
     bool is_out_of_memory;   /* its node, when it last sent a script */
     uint64_t memory_asked_us;
+    uint64_t slot_wait_us; /* since when its next command waits for a slot; 0: it does not */
     uint64_t login_barrier, login_us; /* provisional_login.h; barrier 0: the login is final */
     bool subscribed_ever;
     bool subscribed_sealed; /* and the cluster may know it: its end has to be told */

@@ -353,6 +353,8 @@
     /* Redis Cluster */                                                                            \
     X(CLUSTER_ENABLED, "cluster-enabled", NULL, "no",                                              \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                        \
+    X(CLUSTER_MIGRATION_MAX_SLOT_SIZE, "cluster-migration-max-slot-size", NULL, "64mb",            \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1, INT64_MAX))                       \
     X(CLUSTER_CONFIG_FILE, "cluster-config-file", NULL, "nodes.conf",                              \
       0, "the members are stored in the Raft log", CONFIG_ANY_TEXT)                                \
     X(CLUSTER_NODE_TIMEOUT, "cluster-node-timeout", NULL, "15000",                                 \
@@ -449,7 +451,7 @@
     X(RAFT_ELECTION_TIMEOUT, "raft-election-timeout", NULL, "400",                                 \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(10, 600000))                        \
     X(RAFT_PRIORITY, "raft-priority", NULL, "1", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1))    \
-    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "11", 0, NULL, CONFIG_INTEGER_OF(2, 11))     \
+    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "12", 0, NULL, CONFIG_INTEGER_OF(2, 12))     \
     X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     X(RAFT_READ_MODE, "raft-read-mode", NULL, "lease", 0, NULL, CONFIG_CHOICE_OF(read_mode))       \
     X(RAFT_FSYNC, "raft-fsync", NULL, "yes", 0, NULL, CONFIG_YES_NO)                               \

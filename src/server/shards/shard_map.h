@@ -4,11 +4,11 @@
 
 #include "base/sha1.h"
 #include "raft/types/members.h"
+#include "src/replica/state/shard_config.h"
 #include "src/server/peer/profile.h"
+#include "storages/cluster/shard_state.h"
 
 enum { SHARD_ID_SIZE = SHA1_TEXT_SIZE + 1 };
-
-enum shard_health { SHARD_NODE_ONLINE, SHARD_NODE_LOADING, SHARD_NODE_FAILED };
 
 struct shard_node {
     char id[SHARD_ID_SIZE];
@@ -25,10 +25,6 @@ struct shard_node {
     uint64_t connected_ms, queued_bytes;
 };
 
-struct slot_range {
-    uint16_t first, last;
-};
-
 struct shard {
     char id[SHARD_ID_SIZE];
     uint64_t epoch; /* the Raft term */
@@ -38,9 +34,6 @@ struct shard {
     uint32_t node_count;
     struct shard_node nodes[RAFT_NODES_MAX];
 };
-
-/* The values of cluster-preferred-endpoint-type. */
-enum shard_endpoint { SHARD_ENDPOINT_IP, SHARD_ENDPOINT_HOSTNAME, SHARD_ENDPOINT_UNKNOWN };
 
 struct shard_map {
     const struct shard *shards; /* this node's own comes first */

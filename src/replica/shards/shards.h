@@ -1,0 +1,50 @@
+/* shards.h: the driver's interface to the protocol between shards (docs/internals/shards.md).
+ *
+ * Shards exchange one-way messages, which may be lost, delayed, repeated and reordered. Each names
+ * the address for its answer. The driver only has to make sure that they come from a node that
+ * knows the cluster's secret. It also provides replica_config.shards.
+ *
+ * Any node accepts messages. One that does not lead tells the sender who does. */
+#pragma once
+
+#include "src/replica/state/replica.h"
+
+/* Neither this version nor a later one sends a larger message, except to relay a large PUBLISH. */
+enum { SHARD_MESSAGE_USUAL_MAX = 4 << 20 };
+
+struct shard_message {
+    struct shard_message *next;
+    struct shard_address to;
+    struct buffer body;
+};
+
+/* The next message to send, or NULL. Fetch them wherever packets are fetched. The driver owns it,
+ * and may drop it if it cannot be sent soon. */
+struct shard_message *replica_next_shard_message(struct replica *replica);
+void shard_message_destroy(struct shard_message *message);
+
+/* The bytes are lent for the call. An error means that they are no message of this version. */
+enum error replica_shard_message(struct replica *replica, struct bytes body,
+                                 struct replica_moment moment) MUST_USE;
+
+/* --- CLUSTER MEET, on any node of the group that is to join ----------------------------------- */
+
+enum meet_progress {
+    MEET_WAITING,
+    MEET_ANSWERED, /* `answer` is the argument for RAFT SHARDS JOIN */
+    MEET_JOINED,   /* that node belongs to this shard's cluster already */
+    MEET_REFUSED,  /* `answer` is an error for the client */
+};
+
+/* Returns a ticket. A node has one meeting at a time: a new one makes the earlier one fail. */
+uint64_t replica_meet_begin(struct replica *replica, const struct shard_address *address);
+/* Call every few milliseconds until the result is another than MEET_WAITING, or give up. Each call
+ * may queue a message. `answer` is lent until the next replica_meet_begin(). */
+enum meet_progress replica_meet_poll(struct replica *replica, uint64_t ticket,
+                                     struct bytes *answer);
+
+/* --- for operators ---------------------------------------------------------------------------- */
+
+/* On the leader: what the open job waits for, as a printable phrase. Otherwise, and while the job
+ * makes progress, an empty text. */
+const char *replica_migration_obstacle(const struct replica *replica);

@@ -1,0 +1,34 @@
+/* shard_config.h: what the protocol between shards needs from the driver. */
+#pragma once
+
+#include "storages/cluster/shard_members.h"
+
+struct session;
+
+/* The values of cluster-preferred-endpoint-type. */
+enum shard_endpoint { SHARD_ENDPOINT_IP, SHARD_ENDPOINT_HOSTNAME, SHARD_ENDPOINT_UNKNOWN };
+
+/* How MOVED names a node to one client. */
+struct shard_addressing {
+    enum shard_endpoint endpoint;
+    bool is_tls;
+};
+
+struct shard_config {
+    /* Lists this group's nodes, this one among them, as far as this node knows. NULL: the node
+     * sends no messages to other shards. */
+    void (*list_members)(void *context, struct shard_members *members);
+    void *context;
+    /* NULL: the host and the plain port. */
+    struct shard_addressing (*addressing)(const struct session *session);
+
+    /* replica_config_defaults() sets the rest. */
+    uint64_t step_keys, step_bytes; /* a step takes as many slots as stay within both */
+    uint32_t piece_bytes;           /* of a message and an entry with keys */
+    uint64_t report_us;             /* between two reports to each other shard (1 s) */
+    uint64_t retry_us;              /* before a message is sent again, to another node (100 ms) */
+    uint64_t step_timeout_us;       /* without progress, before a frozen step is aborted (2 s) */
+    uint64_t job_timeout_us;        /* without progress, before a job fails (60 s) */
+    uint64_t hold_us;               /* before a command that waits for a slot gets TRYAGAIN (5 s) */
+    uint32_t planted;               /* enum shard_planted */
+};

@@ -1,0 +1,17 @@
+/* shard_planted.h: injected bugs of the handover, which the simulator has to find. Always 0 in the
+ * server. */
+#pragma once
+
+enum shard_planted {
+    SHARD_PLANTED_WRITE_WHILE_FROZEN = 1 << 0, /* writes go on, and do not void the copy */
+    SHARD_PLANTED_ABORT_AFTER_GIVE = 1 << 1,   /* a new leader takes given slots back */
+    SHARD_PLANTED_GIVE_AFTER_ABORT = 1 << 2,   /* GIVE does not check that its step is frozen */
+    SHARD_PLANTED_ANY_READY = 1 << 3,          /* READY of another step counts */
+    SHARD_PLANTED_TARGET_TIMES_OUT = 1 << 4,   /* the target drops staged keys by itself */
+    SHARD_PLANTED_FORGET_CLOSED = 1 << 5,      /* the target does not remember closed steps */
+    SHARD_PLANTED_TAKE_WITHOUT_TIME = 1 << 6,  /* deadlines are read by the target's clocks */
+    SHARD_PLANTED_DONE_EARLY = 1 << 7,         /* DONE before the target has confirmed TAKE */
+    SHARD_PLANTED_CHECK_AT_PARSE = 1 << 8,     /* the apply does not check who owns a slot */
+    SHARD_PLANTED_EVICT_FROZEN = 1 << 9,       /* a frozen key is evicted, and its copy stays */
+    SHARD_PLANTED_GIVE_UNSETTLED = 1 << 10,    /* GIVE does not wait for what nodes give back */
+};

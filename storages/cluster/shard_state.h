@@ -1,0 +1,159 @@
+/* shard_state.h: what a Raft group knows of the cluster of shards that it belongs to: the other
+ * shards, the owner of each slot, and the migrations. See docs/internals/shards.md.
+ *
+ * This is replicated state. A group has it from the first CLUSTER MEET on, and owns all slots until
+ * then. Only storages/shards changes it. What it says of this shard's own slots is the truth; the
+ * rest is a hint for redirections. */
+#pragma once
+
+#include "storages/cluster/shard_members.h"
+#include "storages/slots/key_slot.h"
+
+struct storages;
+
+enum {
+    SHARDS_MAX = 64,         /* that are not forgotten */
+    SHARD_RECORDS_MAX = 255, /* including forgotten ones */
+    SHARD_SELF = 0,          /* the index of this shard's own record */
+    SHARD_NOBODY = 255,      /* the owner of a slot of which nothing is known */
+    SHARD_JOBS_MAX = 128,    /* including finished ones; the oldest of those makes room */
+    SHARD_REASON_SIZE = 256,
+};
+
+/* The Raft cluster's id at the time when it became a shard. */
+struct shard_id {
+    char bytes[SHARD_UUID_SIZE];
+};
+
+static inline bool shard_id_equal(const struct shard_id *a, const struct shard_id *b) {
+    return memcmp(a, b, sizeof(*a)) == 0;
+}
+
+enum slot_status {
+    SLOT_OWNED,
+    SLOT_FROZEN,   /* owned, but being copied: nodes hold writes back */
+    SLOT_ARRIVING, /* its keys are staged here, and the source decides whether it moves */
+    SLOT_ELSEWHERE,
+};
+
+/* A shard's standing only rises, and the highest value that anybody knows wins. An odd one means
+ * that it is forgotten. A forgotten shard that turns out to have slots takes the next even one. */
+static const uint32_t STANDING_LOST = UINT32_MAX; /* CLUSTER FORGET … FORCE: final */
+
+/* The keys of a step of another shard, as far as they have arrived. */
+struct shard_import {
+    uint64_t step; /* 0: none */
+    struct slot_range range;
+    uint64_t size;      /* of all its bytes */
+    struct buffer keys; /* slot_transfer.h */
+};
+
+struct shard_record {
+    struct shard_id id;
+    uint32_t standing;
+    struct shard_id heir;  /* with STANDING_LOST: who takes its slots */
+    bool is_unreachable;   /* for this shard's leader */
+    uint64_t term, serial; /* of the leader's report that `members` is from */
+    struct buffer members; /* shard_members.h; empty for SHARD_SELF */
+    uint64_t closed_step;  /* its steps up to this one were taken or dropped here */
+    struct shard_import import;
+    uint64_t relay_index, relay_ordinal; /* the last of its PUBLISH messages that was delivered */
+};
+
+enum shard_step_phase { STEP_NONE, STEP_FROZEN, STEP_GIVEN };
+
+/* The handover of one range of slots from this shard. */
+struct shard_step {
+    uint8_t phase;   /* enum shard_step_phase */
+    uint64_t number; /* the index of its FREEZE entry; kept when the step ends */
+    uint64_t job;
+    uint8_t target; /* a record's index */
+    struct slot_range range;
+    uint32_t epoch;
+    uint64_t changes;                    /* of its keys, while frozen: each one voids a copy */
+    int64_t given_log_ms, given_wall_ms; /* STEP_GIVEN */
+};
+
+enum shard_job_state { JOB_WAITING, JOB_RUNNING, JOB_SUCCEEDED, JOB_FAILED, JOB_CANCELLED };
+
+/* One target of a CLUSTER MIGRATESLOTS. Jobs run one after the other. */
+struct shard_job {
+    uint64_t number; /* counted from 1 on this shard */
+    uint8_t state;   /* enum shard_job_state */
+    struct shard_id target;
+    char target_node[SHARD_UUID_SIZE]; /* the node that the operator named */
+    struct buffer ranges;              /* of struct slot_range, ascending and disjoint */
+    uint32_t next_slot;                /* its slots below this one have moved */
+    uint32_t epoch;                    /* that they get */
+    int64_t created_ms, updated_ms;    /* wall time */
+    uint64_t moved_keys, moved_bytes;
+    char reason[SHARD_REASON_SIZE]; /* why it failed, or why its last step did; printable */
+};
+
+/* Since the shard joined. */
+struct shard_counters {
+    uint64_t slots_exported, keys_exported, bytes_exported;
+    uint64_t slots_imported, keys_imported, bytes_imported;
+    uint64_t steps_aborted;
+};
+
+struct shard_state {
+    uint8_t statuses[SLOT_COUNT]; /* enum slot_status; derived by shard_state_update_statuses() */
+    uint8_t owners[SLOT_COUNT];   /* a record's index, or SHARD_NOBODY */
+    uint32_t epochs[SLOT_COUNT];  /* rises whenever the slot changes hands */
+    struct shard_id cluster;      /* that of the first shard */
+    uint32_t record_count, job_count;
+    struct shard_record records[SHARD_RECORDS_MAX];
+    struct shard_job jobs[SHARD_JOBS_MAX]; /* oldest first */
+    uint64_t last_job;
+    struct shard_step step;
+    struct shard_counters counters;
+};
+
+/* NULL unless the group has met another one. In storages/keyspace. */
+struct shard_state *storages_shards(const struct storages *storages);
+
+/* A shard that knows no other one, and no slot's owner. */
+struct shard_state *shard_state_create(const struct shard_id *cluster, const struct shard_id *self);
+void shard_state_destroy(struct shard_state *state); /* NULL is allowed. */
+/* Call after an owner, the step or an import has changed. */
+void shard_state_update_statuses(struct shard_state *state);
+
+static inline bool shard_state_owns(const struct shard_state *state, uint16_t slot) {
+    return state->statuses[slot] <= SLOT_FROZEN;
+}
+
+static inline bool shard_is_forgotten(const struct shard_record *record) {
+    return record->standing % 2 != 0;
+}
+
+/* These return a record's index, or SHARD_NOBODY. */
+uint8_t shard_state_find(const struct shard_state *state, const struct shard_id *id);
+uint8_t shard_state_find_node(const struct shard_state *state, const char uuid[SHARD_UUID_SIZE]);
+
+uint32_t shard_state_count_slots(const struct shard_state *state, uint8_t owner);
+/* The next range of this owner from slot *from on, which it advances. Start with 0. */
+bool shard_state_next_range(const struct shard_state *state, uint8_t owner, uint32_t *from,
+                            struct slot_range *range);
+/* Whether clients and other shards should know of it: it is not forgotten, or still has slots. */
+bool shard_state_is_listed(const struct shard_state *state, uint8_t index);
+uint32_t shard_state_count_listed(const struct shard_state *state);
+
+static inline bool shard_job_is_open(const struct shard_job *job) {
+    return job->state <= JOB_RUNNING;
+}
+uint32_t shard_job_range_count(const struct shard_job *job);
+struct slot_range shard_job_range(const struct shard_job *job, uint32_t index);
+/* The first range of slots that have not moved yet; false if there is none. */
+bool shard_job_next_range(const struct shard_job *job, struct slot_range *range);
+struct shard_job_progress {
+    uint32_t slots, moved_slots;
+};
+struct shard_job_progress shard_job_progress(const struct shard_job *job);
+/* The oldest open job, or NULL. */
+const struct shard_job *shard_state_open_job(const struct shard_state *state);
+
+/* For snapshots (AUX field hamok-shards) and digests. A NULL state leaves the digest as it is. */
+void shard_state_save(const struct shard_state *state, struct buffer *out);
+struct shard_state *shard_state_load(struct bytes bytes); /* NULL: malformed */
+uint64_t shard_state_digest(const struct shard_state *state, uint64_t digest);

@@ -1,0 +1,17 @@
+/* shard_commands.h: RAFT SHARDS, which a node writes into the log for an operator's CLUSTER
+ * command. The reply comes from the apply: OK, or an error with the reason.
+ *
+ *   RAFT SHARDS JOIN <answer>                    the answer is replica_meet_poll()'s
+ *   RAFT SHARDS MIGRATE <node> <ranges> [<node> <ranges> ...]
+ *   RAFT SHARDS CANCEL
+ *   RAFT SHARDS FORGET <node> [FORCE]
+ *
+ * <node> is the 16-byte uuid of any node of the other shard. <ranges> is a sequence of struct
+ * slot_range, in any order. A MIGRATE starts all of its jobs or none. */
+#pragma once
+
+#include "storages/command/command.h"
+
+enum { COMMAND_ID_RAFT_SHARDS = 666 };
+
+extern const struct command_family shards_family;

@@ -22,6 +22,7 @@ struct watched_key watched_begin(const struct storages *storages, uint8_t db, st
 /* Whether this touch concerns the key. */
 bool watched_is_meant(const struct storages *storages, struct touch touch,
                       const struct watched_key *watched);
-/* Whether the key was touched after the first `since` touches. */
+/* Whether the key was touched after the first `since` touches, or is in a slot that this shard
+ * does not own. */
 bool watched_is_hit(const struct storages *storages, uint64_t since,
                     const struct watched_key *watched);

@@ -121,7 +121,7 @@ static void restore_encoding(struct rdb_loader *loader, bool is_packed) {
 static bool restore_deadline(struct rdb_loader *loader, size_t index, bool is_date) {
     struct loaded_deadline loaded;
     memcpy(&loaded, loader->deadlines.data + index * sizeof(loaded), sizeof(loaded));
-    uint64_t offset_ms = is_date ? 0 : (uint64_t)storages_offset_ms(loader->storages);
+    uint64_t offset_ms = is_date ? 0 : (uint64_t)rdb_loader_offset_ms(loader);
     struct deadline deadline = {(int64_t)((uint64_t)loaded.wall_ms - offset_ms), is_date};
     if (deadline.at_ms < 1 || deadline.at_ms > FIELD_DEADLINE_MAX_MS) return false;
     map_set_deadline_at(loader->value, (uint32_t)loaded.position, deadline);

@@ -87,6 +87,10 @@ struct item *rdb_loader_item(struct rdb_loader *loader, struct bytes key, unsign
     return item_create(key, type, flags | ITEM_WORD, value, (struct bytes){0});
 }
 
+int64_t rdb_loader_offset_ms(const struct rdb_loader *loader) {
+    return loader->has_log_times ? 0 : storages_offset_ms(loader->storages);
+}
+
 bool rdb_loader_is_empty(const struct rdb_loader *loader) {
     return loader->codec->is_empty != NULL && loader->codec->is_empty(loader->value);
 }

@@ -41,6 +41,7 @@ struct rdb_loader {
     struct rdb_input *input;
     struct storages *storages; /* settings and hash seed */
     bool literal;              /* in the file's form; else in the one that settings ask for */
+    bool has_log_times;        /* written with an offset_ms of 0: slot_transfer.h */
     struct rdb_source source;  /* format version and feature level */
     int64_t now_ms;            /* of an import: hash fields that expire by then are left out */
     const struct rdb_codec *codec;
@@ -132,6 +133,8 @@ void rdb_loader_begin(struct rdb_loader *loader, const struct rdb_codec *codec,
  */
 struct item *rdb_loader_item(struct rdb_loader *loader, struct bytes key, unsigned flags,
                              enum item_text kind);
+/* What the writer has added to the times that count in log time. */
+int64_t rdb_loader_offset_ms(const struct rdb_loader *loader);
 bool rdb_loader_is_empty(const struct rdb_loader *loader);
 void rdb_loader_drop(struct rdb_loader *loader); /* the value in the making, if there is one */
 void rdb_loader_clear(struct rdb_loader *loader);

@@ -22,7 +22,8 @@ struct slot_selection {
 };
 
 /* As many slots from the start of `offered` as stay within both of `limit`'s numbers, but at least
- * one. It may stop measuring that one slot as soon as its bytes exceed `slot_bytes_max`. */
+ * one. The load exceeds `slot_bytes_max` only if the first slot does by itself, and that slot is
+ * then not measured to its end. */
 struct slot_selection slot_transfer_select(struct storages *storages, struct slot_range offered,
                                            struct slot_load limit, uint64_t slot_bytes_max);
 

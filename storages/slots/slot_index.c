@@ -46,8 +46,13 @@ static uint16_t *slot_at(const struct slot_index *index, uint32_t position) {
     return &block_of(index, position)->slots[position % BLOCK_POSITIONS];
 }
 
-static bool block_may_hold(const struct block *block, uint16_t slot) {
-    return block->may_hold[slot / 64] >> slot % 64 & 1;
+static bool block_may_hold(const struct block *block, struct slot_range range) {
+    uint64_t mask = UINT64_MAX << range.first % 64;
+    for (uint32_t word = range.first / 64; word < range.last / 64; word++) {
+        if ((block->may_hold[word] & mask) != 0) return true;
+        mask = UINT64_MAX;
+    }
+    return (block->may_hold[range.last / 64] & mask & UINT64_MAX >> (63 - range.last % 64)) != 0;
 }
 
 static void block_mark(struct block *block, uint16_t slot) {
@@ -61,18 +66,18 @@ static void block_refresh(struct block *block) {
 }
 
 /* Has no early exit, so that the compiler vectorizes it. */
-static bool group_holds(const uint16_t *group, uint16_t slot) {
+static bool group_holds(const uint16_t *group, struct slot_range range) {
     uint16_t found = 0;
     for (uint32_t i = 0; i < GROUP_POSITIONS; i++)
-        found |= group[i] == slot ? UINT16_MAX : 0;
+        found |= slot_range_has(range, group[i]) ? UINT16_MAX : 0;
     return found != 0;
 }
 
-/* The lowest offset at or above `from` that has this slot, or BLOCK_POSITIONS. */
-static uint32_t block_find(const struct block *block, uint16_t slot, uint32_t from) {
+/* The lowest offset at or above `from` with a slot of the range, or BLOCK_POSITIONS. */
+static uint32_t block_find(const struct block *block, struct slot_range range, uint32_t from) {
     uint32_t at = from;
-    while (at < BLOCK_POSITIONS && block->slots[at] != slot) {
-        bool skips = at % GROUP_POSITIONS == 0 && !group_holds(&block->slots[at], slot);
+    while (at < BLOCK_POSITIONS && !slot_range_has(range, block->slots[at])) {
+        bool skips = at % GROUP_POSITIONS == 0 && !group_holds(&block->slots[at], range);
         at += skips ? GROUP_POSITIONS : 1;
     }
     return at;
@@ -186,11 +191,27 @@ uint32_t slot_index_count(const struct slot_index *index, uint16_t slot) {
 
 uint32_t slot_index_next(const struct slot_index *index, uint16_t slot, uint32_t from) {
     if (slot_index_count(index, slot) == 0) return TABLE_NONE;
+    return slot_index_next_in_range(index, (struct slot_range){slot, slot}, from);
+}
+
+uint32_t slot_index_count_range(const struct slot_index *index, struct slot_range range) {
+    CHECK(range.first <= range.last && range.last < SLOT_COUNT);
+    CHECK(slot_index_backlog(index) == 0);
+    uint32_t count = 0;
+    for (uint32_t slot = range.first; slot <= range.last; slot++)
+        count += index->counts[slot];
+    return count;
+}
+
+uint32_t slot_index_next_in_range(const struct slot_index *index, struct slot_range range,
+                                  uint32_t from) {
+    CHECK(range.first <= range.last && range.last < SLOT_COUNT);
+    CHECK(slot_index_backlog(index) == 0);
     uint32_t offset = from % BLOCK_POSITIONS;
     for (uint64_t first = from - offset; first < index->covered; first += BLOCK_POSITIONS) {
         const struct block *block = block_of(index, (uint32_t)first);
-        if (block_may_hold(block, slot)) {
-            uint32_t found = block_find(block, slot, offset);
+        if (block_may_hold(block, range)) {
+            uint32_t found = block_find(block, range, offset);
             if (found < BLOCK_POSITIONS) return (uint32_t)first + found;
         }
         offset = 0;
@@ -214,7 +235,7 @@ void slot_index_check(const struct slot_index *index) {
         uint16_t slot = *slot_at(index, position);
         CHECK(slot == (entry == NULL ? NO_SLOT : key_slot(index->key(entry))));
         if (slot == NO_SLOT) continue;
-        CHECK(block_may_hold(block_of(index, position), slot));
+        CHECK(block_may_hold(block_of(index, position), (struct slot_range){slot, slot}));
         counts[slot]++;
     }
     CHECK(memcmp(counts, index->counts, SLOT_COUNT * sizeof(*counts)) == 0);

@@ -37,6 +37,12 @@ uint32_t slot_index_count(const struct slot_index *index, uint16_t slot);
 /* The lowest position at or above `from` whose key is in the slot, or TABLE_NONE. */
 uint32_t slot_index_next(const struct slot_index *index, uint16_t slot, uint32_t from);
 
+/* The same two for a range of slots. A walk reads each part of the index once, however many slots
+ * there are. End it after the counted number of keys, or it searches the rest of the index. */
+uint32_t slot_index_count_range(const struct slot_index *index, struct slot_range range);
+uint32_t slot_index_next_in_range(const struct slot_index *index, struct slot_range range,
+                                  uint32_t from);
+
 size_t slot_index_memory(const struct slot_index *index); /* bytes; NULL is allowed */
 /* Compares the index with the table. For tests. */
 void slot_index_check(const struct slot_index *index);

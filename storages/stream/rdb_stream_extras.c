@@ -26,7 +26,7 @@ struct record {
 };
 
 int64_t stream_loaded_ms(const struct rdb_loader *loader, uint64_t wall_ms) {
-    return (int64_t)(wall_ms - (uint64_t)storages_offset_ms(loader->storages));
+    return (int64_t)(wall_ms - (uint64_t)rdb_loader_offset_ms(loader));
 }
 
 /* A long string is only lent to the output, so finish it before its memory is used again. */

@@ -10,6 +10,10 @@
 
 enum { CAPACITY_MIN = 1024, MARK_SWAP = 1, MARKS = 2 * 256 };
 
+/* A range of slots is stored like the hash of a key: 1 in its upper half, then 16 bits each for the
+ * first slot and twice the last one. A key with such a hash touches too much, never too little. */
+enum { SLOTS_UPPER_HALF = 1 };
+
 void watch_ring_clear(struct watch_ring *touches) {
     memory_release(touches->ring);
     *touches = (struct watch_ring){0};
@@ -59,6 +63,10 @@ void watch_ring_note_swap(struct watch_ring *touches, uint8_t a, uint8_t b) {
     note(touches, 2u * b + MARK_SWAP);
 }
 
+void watch_ring_note_slots(struct watch_ring *touches, struct slot_range range) {
+    note(touches, (uint64_t)SLOTS_UPPER_HALF << 32 | (uint64_t)range.first << 16 | 2u * range.last);
+}
+
 /* --- the state ----------------------------------------------------------------------------------
  */
 
@@ -95,4 +103,10 @@ struct touch watch_ring_at(const struct watch_ring *touches, uint64_t number) {
     if (touch >= MARKS)
         return (struct touch){.hash = touch & ~(uint64_t)1, .is_expiry = (touch & 1) != 0};
     return (struct touch){.db = (uint8_t)(touch / 2), .is_swap = touch % 2 == MARK_SWAP};
+}
+
+bool touch_has_slots(struct touch touch, struct slot_range *range) {
+    if (LIKELY(touch.hash >> 32 != SLOTS_UPPER_HALF)) return false;
+    *range = (struct slot_range){(uint16_t)(touch.hash >> 16), (uint16_t)touch.hash / 2};
+    return range->first <= range->last;
 }

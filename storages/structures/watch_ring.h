@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "storages/slots/key_slot.h"
 
 enum { WATCH_RING_KEPT = 65536 };
 
@@ -30,6 +31,8 @@ void watch_ring_note_change(struct watch_ring *touches, uint64_t hash);
 void watch_ring_note_expiry(struct watch_ring *touches, uint64_t hash);
 void watch_ring_note_flush(struct watch_ring *touches, uint8_t db);
 void watch_ring_note_swap(struct watch_ring *touches, uint8_t a, uint8_t b);
+/* Notes that these slots have left this shard or arrived at it, from LEVEL_OF_SHARDS on. */
+void watch_ring_note_slots(struct watch_ring *touches, struct slot_range range);
 
 /* The last ones: from this number on. */
 uint64_t watch_ring_first_kept(const struct watch_ring *touches);
@@ -41,3 +44,5 @@ struct touch {
     bool is_swap;   /* the database has changed places with another one; or all of it went */
 };
 struct touch watch_ring_at(const struct watch_ring *touches, uint64_t number);
+/* Whether the touch may be one of watch_ring_note_slots(). It may be that of a key all the same. */
+bool touch_has_slots(struct touch touch, struct slot_range *range);

@@ -65,7 +65,7 @@ void watches_catch_up(struct watches *watches, const struct storages *storages) 
     if (touches->count - watches->seen > WATCH_RING_KEPT) watches_lose(watches, storages);
     for (; watches->seen < touches->count; watches->seen++) {
         struct touch touch = watch_ring_at(touches, watches->seen);
-        if (touch.hash != 0) {
+        if (touch.hash != 0 && !touch_has_slots(touch, &(struct slot_range){0})) {
             look_at_bucket(*bucket_of(watches, touch.hash), storages, touch);
             continue;
         }

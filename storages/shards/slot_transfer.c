@@ -1,0 +1,212 @@
+/* slot_transfer.c: see slot_transfer.h. The bytes are in slot_format.c, the times in slot_times.c.
+ */
+#include "storages/shards/slot_transfer.h"
+
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "storages/cluster/shard_planted.h"
+#include "storages/generic/restore_effect.h"
+#include "storages/keyspace/changes.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/waiters.h"
+#include "storages/shards/slot_format.h"
+#include "storages/shards/slot_times.h"
+#include "storages/slots/slot_index.h"
+
+/* --- walking a range -------------------------------------------------------------------------- */
+
+/* The keys of a range, expired ones included, in the order of their positions. That order is equal
+ * on all nodes. The present key may be deleted. */
+struct range_walk {
+    const struct storages *storages;
+    struct slot_range range;
+    uint32_t left, from;
+};
+
+static const struct slot_index *complete_index(struct storages *storages) {
+    CHECK(storages->slot_index != NULL);
+    slot_index_build(storages->slot_index, UINT32_MAX);
+    return storages->slot_index;
+}
+
+static struct range_walk walk_range(struct storages *storages, struct slot_range range) {
+    uint32_t count = slot_index_count_range(complete_index(storages), range);
+    return (struct range_walk){.storages = storages, .range = range, .left = count};
+}
+
+static struct item *next_item(struct range_walk *walk) {
+    if (walk->left == 0) return NULL;
+    const struct storages *storages = walk->storages;
+    uint32_t position = slot_index_next_in_range(storages->slot_index, walk->range, walk->from);
+    CHECK(position != TABLE_NONE);
+    walk->left--;
+    walk->from = position + 1;
+    return table_at(storages->databases[0].table, position);
+}
+
+static void add_to_load(struct slot_load *load, const struct storages *storages,
+                        const struct item *item) {
+    load->keys++;
+    load->bytes += keyspace_logical_size(storages, item);
+}
+
+/* --- selecting and encoding ------------------------------------------------------------------- */
+
+static struct slot_range limit_by_keys(const struct slot_index *index, struct slot_range offered,
+                                       uint64_t keys_max) {
+    struct slot_range range = {offered.first, offered.first};
+    uint64_t keys = slot_index_count(index, offered.first);
+    for (; range.last < offered.last; range.last++) {
+        keys += slot_index_count(index, (uint16_t)(range.last + 1));
+        if (keys > keys_max) break;
+    }
+    return range;
+}
+
+struct slot_selection slot_transfer_select(struct storages *storages, struct slot_range offered,
+                                           struct slot_load limit, uint64_t slot_bytes_max) {
+    struct slot_range range = limit_by_keys(complete_index(storages), offered, limit.keys);
+    struct range_walk walk = walk_range(storages, range);
+    if (walk.left == 0) return (struct slot_selection){.range = range};
+
+    uint32_t slots = range.last - range.first + 1u;
+    struct slot_load *loads = memory_allocate_zeroed(slots * sizeof(*loads));
+    for (const struct item *item; loads[0].bytes <= slot_bytes_max && (item = next_item(&walk));)
+        add_to_load(&loads[key_slot(item_key_span(item)) - range.first], storages, item);
+
+    uint64_t bytes_max = limit.bytes < slot_bytes_max ? limit.bytes : slot_bytes_max;
+    struct slot_selection selection = {{range.first, range.first}, loads[0]};
+    for (uint32_t i = 1; i < slots && selection.load.bytes + loads[i].bytes <= bytes_max; i++) {
+        selection.range.last++;
+        selection.load.keys += loads[i].keys;
+        selection.load.bytes += loads[i].bytes;
+    }
+    memory_release(loads);
+    return selection;
+}
+
+struct slot_load slot_transfer_encode(struct storages *storages, struct slot_range range,
+                                      struct buffer *out) {
+    struct slot_load load = {0};
+    struct slot_writer writer = slot_writer_begin(storages, out);
+    struct range_walk walk = walk_range(storages, range);
+    for (const struct item *item; (item = next_item(&walk)) != NULL;) {
+        add_to_load(&load, storages, item);
+        slot_writer_put(&writer, item);
+    }
+    slot_writer_end(&writer);
+    return load;
+}
+
+/* --- validating ------------------------------------------------------------------------------- */
+
+static int compare_names(const void *one, const void *other) {
+    return bytes_compare(*(const struct bytes *)one, *(const struct bytes *)other);
+}
+
+/* Sorts the names. */
+static bool has_duplicate(struct bytes *names, size_t count) {
+    if (count > 1) qsort(names, count, sizeof(*names), compare_names);
+    for (size_t i = 1; i < count; i++)
+        if (bytes_equal(names[i - 1], names[i])) return true;
+    return false;
+}
+
+bool slot_transfer_validate(struct storages *storages, struct slot_range range, struct bytes keys) {
+    struct buffer names = {0};
+    struct slot_reader reader;
+    bool is_in_range = true;
+    slot_reader_begin(&reader, storages, keys);
+    for (struct slot_key key; is_in_range && slot_reader_next(&reader, &key);) {
+        slot_item_destroy(storages, key.item);
+        is_in_range = slot_range_has(range, key_slot(key.name));
+        buffer_append(&names, &key.name, sizeof(key.name));
+    }
+    bool is_valid = slot_reader_end(&reader) && is_in_range &&
+                    !has_duplicate((void *)names.data, names.size / sizeof(struct bytes));
+    buffer_clear(&names);
+    return is_valid;
+}
+
+/* --- deleting and inserting ------------------------------------------------------------------- */
+
+/* One touch stands for all keys of the slots, absent ones included. */
+static void end_move(struct storages *storages, struct slot_range range, int64_t growth) {
+    watch_ring_note_slots(&storages->touches, range);
+    storages->meter.growth += growth;
+    storages_mix_digest(storages,
+                        hash_chain((uint64_t)range.first << 16 | range.last, (uint64_t)growth));
+    storages_unit_end(storages);
+}
+
+static void invalidate_key(struct storages *storages, struct bytes key) {
+    if (storages->tells_changes) (void)outbox_note(&storages->outbox, LETTER_CHANGED, key, 0, 0);
+}
+
+/* Each key is committed by itself: one MULTI would make a replica buffer the whole step. */
+static void replicate_deletion(struct storages *storages, struct bytes key) {
+    effect_write(&storages->effects, 0, (struct bytes[]){BYTES("UNLINK"), key}, 2);
+    changes_commit(storages);
+}
+
+static void replicate_insertion(struct storages *storages, struct bytes key) {
+    struct bytes args[] = {BYTES("RESTORE"), key, BYTES("0"), BYTES(""), BYTES("REPLACE")};
+    restore_effect(
+        &(struct command_call){.storages = storages, .args = args, .count = COUNT_OF(args)});
+    changes_commit(storages);
+}
+
+struct slot_load slot_transfer_delete(struct storages *storages, struct slot_range range) {
+    struct slot_load load = {0};
+    struct command_call call = {.storages = storages};
+    struct range_walk walk = walk_range(storages, range);
+    for (struct item *item; (item = next_item(&walk)) != NULL;) {
+        add_to_load(&load, storages, item);
+        invalidate_key(storages, item_key_span(item));
+        if (effects_are_on(storages)) replicate_deletion(storages, item_key_span(item));
+        keyspace_delete_item(&call, item);
+    }
+    end_move(storages, range, -(int64_t)load.bytes);
+    return load;
+}
+
+static struct slot_clocks clocks_of(const struct storages *storages, struct slot_moment given) {
+    struct deadline now = {storages->now_ms, false};
+    if (storages->planted_shards & SHARD_PLANTED_TAKE_WITHOUT_TIME)
+        given = (struct slot_moment){now.at_ms, storages_wall_ms(storages, now)};
+    return (struct slot_clocks){given, now.at_ms};
+}
+
+static void announce_insertion(struct storages *storages, const struct item *item) {
+    struct bytes key = item_key_span(item);
+    storages_mix_digest(storages, keyspace_key_digest(item));
+    invalidate_key(storages, key);
+    if (storages->is_waited_for) waiters_note_key(storages, 0, key);
+    if (effects_are_on(storages)) replicate_insertion(storages, key);
+}
+
+struct slot_load slot_transfer_insert(struct storages *storages, struct slot_range range,
+                                      struct bytes keys, struct slot_moment given) {
+    struct slot_load load = {0};
+    struct slot_clocks clocks = clocks_of(storages, given);
+    struct slot_reader reader;
+    slot_reader_begin(&reader, storages, keys);
+    for (struct slot_key key; slot_reader_next(&reader, &key);) {
+        if (!slot_times_convert(key.item, &clocks)) {
+            slot_item_destroy(storages, key.item);
+            continue;
+        }
+        if (!slot_range_has(range, key_slot(key.name)) ||
+            !keyspace_load(storages, 0, key.item, storages_key_hash(storages, key.name))) {
+            slot_item_destroy(storages, key.item);
+            break;
+        }
+        add_to_load(&load, storages, key.item);
+        announce_insertion(storages, key.item);
+    }
+    (void)slot_reader_end(&reader);
+    end_move(storages, range, (int64_t)load.bytes);
+    return load;
+}

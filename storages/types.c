@@ -21,6 +21,7 @@
 #include "storages/record/increx.h"
 #include "storages/record/record.h"
 #include "storages/set/set.h"
+#include "storages/shards/shard_commands.h"
 #include "storages/sorted_set/geo_commands.h"
 #include "storages/sorted_set/sorted_set.h"
 #include "storages/sorted_set/sorted_set_commands.h"
@@ -63,6 +64,7 @@ static const struct command_family *const families[] = {
     &effects_family,
     &feed_family,
     &source_family,
+    &shards_family,
     &sort_family,
     &sorted_set_algebra_family,
     &sorted_set_family,

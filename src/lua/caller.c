@@ -265,11 +265,25 @@ static const char *denial_text(const struct caller *caller, const struct command
     return text;
 }
 
+/* Nodes hold a script back only if the slot of its declared keys is frozen. Its writes to other
+ * slots would void every copy of those. */
+static bool writes_undeclared_frozen(const struct caller *caller,
+                                     const struct slot_request *request) {
+    const struct command_call *outer = caller->outer;
+    if (LIKELY(request->shards == NULL) || !(request->command->flags & COMMAND_WRITE) ||
+        !caller->scope.has_slot || request->shards->statuses[caller->scope.slot] != SLOT_FROZEN)
+        return false;
+    int64_t key_count;
+    bool declares = number_parse_i64(outer->args[2], &key_count) && key_count > 0;
+    if (declares) work_add(outer->storages, cost_of_slots(outer->args[3].size));
+    return !declares || key_slot(outer->args[3]) != caller->scope.slot;
+}
+
 static const char *slot_refusal(struct caller *caller, const struct command *command,
                                 const struct bytes *args, uint32_t count,
                                 char room[ACL_VERDICT_TEXT_SIZE]) {
     struct storages *storages = caller->outer->storages;
-    struct slot_request request = {command, args, count, caller->db};
+    struct slot_request request = {command, args, count, caller->db, storages_shards(storages)};
     if (!caller->keeps_slot) caller->scope.has_slot = false;
     caller->scope.hashed_bytes = 0;
     enum slot_verdict verdict =
@@ -277,6 +291,10 @@ static const char *slot_refusal(struct caller *caller, const struct command *com
     work_add(storages, cost_of_slots(caller->scope.hashed_bytes));
     if (verdict == SLOT_OUTSIDE_SCOPE)
         return "ERR Script attempted to access keys that do not hash to the same slot";
+    if (verdict == SLOT_NOT_OWNED)
+        return "ERR Script attempted to access a non local key in a cluster node";
+    if (verdict == SLOT_ALLOWED && writes_undeclared_frozen(caller, &request))
+        return "ERR Script attempted to write an undeclared key whose slot is being migrated";
     if (verdict != SLOT_KEYS_DIFFER) return slot_verdict_text(verdict);
     if (!storages_replies_as_redis_8(storages))
         return "ERR Script attempted to access a non local key in a cluster node";
@@ -459,7 +477,7 @@ static void caller_log(struct engine_host *host, int level, struct bytes text) {
 
 void caller_keep_slot(struct caller *caller) {
     const struct command_call *outer = caller->outer;
-    struct slot_request request = {outer->command, outer->args, outer->count, outer->db};
+    struct slot_request request = {outer->command, outer->args, outer->count, outer->db, NULL};
     caller->keeps_slot = true;
     /* The verdict was reached before the command ran. */
     (void)slot_rules_check(storages_settings(outer->storages), &request, &caller->scope);

@@ -127,8 +127,10 @@ static bool run_record(struct apply *apply, const struct command_record *record,
     if (UNLIKELY(!is_free && !replica_allows(replica, record->user, session, &request, reply)))
         return note_refusal(apply, command, session);
     /* An element that is given back would be lost if its database were refused. */
-    if (replica_is_in_cluster_mode(replica) && (record->flags & RECORD_OWED) == 0 &&
-        replica_slots_refuse(replica, session, &request, reply))
+    if (replica_is_in_cluster_mode(replica) &&
+        ((record->flags & RECORD_OWED) != 0
+             ? replica_slots_drop_owed(replica, &request)
+             : replica_slots_refuse(replica, session, &request, reply)))
         return note_refusal(apply, command, session);
     struct command_call call = replica_call(replica, record->client, &request, reply);
     call.key_hash = apply->key_hash;
@@ -674,6 +676,9 @@ static void apply_entry(struct replica *replica, const char *image) {
         break;
     case REPLICA_ENTRY_SOURCE:
         source_apply_entry(replica, &header, entry_body(image));
+        break;
+    case REPLICA_ENTRY_SHARD:
+        shards_apply_entry(replica, &header, entry_body(image));
         break;
     case REPLICA_ENTRY_SKIP:
         replica_apply_decision(replica, image);

@@ -79,6 +79,8 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return replica_receive_key_usage(replica, from, body);
     case PACKET_HALT:
         return replica_receive_halt(replica, from, body);
+    case PACKET_SETTLED:
+        return settling_receive(replica, from, body);
     case PACKET_SKIPS:
         return replica_receive_skips(replica, body);
     case PACKET_SNAPSHOT_ASK:

@@ -173,6 +173,7 @@ void replica_destroy(struct replica *replica) {
     replica_sender_clear(replica);
     replica_receiver_clear(replica);
     replica_reload_clear(replica);
+    shards_clear(replica);
     replica_clear_tracking(replica);
     storages_destroy(replica->storages);
     storages_destroy(replica->early);

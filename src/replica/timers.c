@@ -134,6 +134,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         replica_tend_reads(replica);
         replica_tend_clock(replica);
         replica_tend_liveness(replica);
+        shards_tend(replica);
         tend_ticks(replica);
         replica_drain(replica);
         if (replica->is_removed || replica_is_halted(replica)) fail_all(replica);
@@ -185,6 +186,8 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (space < deadline) deadline = space;
     uint64_t tracking = replica_tracking_deadline_us(replica);
     if (tracking < deadline) deadline = tracking;
+    uint64_t shards = shards_deadline_us(replica);
+    if (shards < deadline) deadline = shards;
     uint64_t followers = replica_followers_deadline_us(replica);
     if (followers < deadline) deadline = followers;
     bool is_asked = replica->readers.count > 0 || replica->asking.count > 0;

@@ -2,6 +2,10 @@
  * server. */
 #pragma once
 
+#include <stdint.h>
+
+struct storages;
+
 enum shard_planted {
     SHARD_PLANTED_WRITE_WHILE_FROZEN = 1 << 0, /* writes go on, and do not void the copy */
     SHARD_PLANTED_ABORT_AFTER_GIVE = 1 << 1,   /* a new leader takes given slots back */
@@ -15,3 +19,6 @@ enum shard_planted {
     SHARD_PLANTED_EVICT_FROZEN = 1 << 9,       /* a frozen key is evicted, and its copy stays */
     SHARD_PLANTED_GIVE_UNSETTLED = 1 << 10,    /* GIVE does not wait for what nodes give back */
 };
+
+/* In storages/keyspace. */
+void storages_plant_shard_bugs(struct storages *storages, uint32_t bugs);

@@ -18,6 +18,7 @@ enum {
     SHARD_NOBODY = 255,      /* the owner of a slot of which nothing is known */
     SHARD_JOBS_MAX = 128,    /* including finished ones; the oldest of those makes room */
     SHARD_REASON_SIZE = 256,
+    SHARD_STEP_BYTES_MAX = 3 << 29, /* of one step's encoded keys, and of all that are staged */
 };
 
 /* The Raft cluster's id at the time when it became a shard. */
@@ -108,6 +109,8 @@ struct shard_state {
     uint64_t last_job;
     struct shard_step step;
     struct shard_counters counters;
+    bool has_arrivals; /* derived: some slot is SLOT_ARRIVING */
+    uint64_t revision; /* node-local: rises with each change */
 };
 
 /* NULL unless the group has met another one. In storages/keyspace. */
@@ -116,7 +119,7 @@ struct shard_state *storages_shards(const struct storages *storages);
 /* A shard that knows no other one, and no slot's owner. */
 struct shard_state *shard_state_create(const struct shard_id *cluster, const struct shard_id *self);
 void shard_state_destroy(struct shard_state *state); /* NULL is allowed. */
-/* Call after an owner, the step or an import has changed. */
+/* Call after any change. */
 void shard_state_update_statuses(struct shard_state *state);
 
 static inline bool shard_state_owns(const struct shard_state *state, uint16_t slot) {
@@ -125,6 +128,21 @@ static inline bool shard_state_owns(const struct shard_state *state, uint16_t sl
 
 static inline bool shard_is_forgotten(const struct shard_record *record) {
     return record->standing % 2 != 0;
+}
+
+static inline bool shard_import_is_complete(const struct shard_import *import) {
+    return import->step != 0 && import->keys.size == import->size;
+}
+
+/* Call before or after any change of a key of database 0, except its expiry. */
+static inline void shard_state_note_change(struct shard_state *state, struct bytes key) {
+    if (state->step.phase == STEP_FROZEN && state->statuses[key_slot(key)] == SLOT_FROZEN)
+        state->step.changes++;
+}
+
+/* The same for a change that may concern any key. NULL is allowed. */
+static inline void shard_state_void_copy(struct shard_state *state) {
+    if (state != NULL && state->step.phase == STEP_FROZEN) state->step.changes++;
 }
 
 /* These return a record's index, or SHARD_NOBODY. */
@@ -153,7 +171,27 @@ struct shard_job_progress shard_job_progress(const struct shard_job *job);
 /* The oldest open job, or NULL. */
 const struct shard_job *shard_state_open_job(const struct shard_state *state);
 
-/* For snapshots (AUX field hamok-shards) and digests. A NULL state leaves the digest as it is. */
+/* --- shard_state_codec.c ---------------------------------------------------------------------- */
+
+void slot_range_put(struct slot_range range, struct buffer *out);
+struct slot_range slot_range_take(struct wire *wire);
+
+/* The slot map is written as runs of equal slots: the last slot (2 bytes), the owner (1) and the
+ * epoch (4). The first run begins at slot 0, and the last one ends at the last slot. */
+struct slot_run {
+    struct slot_range range;
+    uint8_t owner;
+    uint32_t epoch;
+};
+/* The slots of `hidden`, which may be NULL, are written as unknown. */
+void slot_runs_put(const struct shard_state *state, const struct slot_range *hidden,
+                   struct buffer *out);
+/* False after the last run, or if the input is malformed. Start with *from = 0. */
+bool slot_run_take(struct wire *wire, uint32_t record_count, uint32_t *from, struct slot_run *run);
+
+#define RDB_AUX_SHARDS "hamok-shards"
+
+/* For snapshots and digests. A NULL state leaves the digest as it is. */
 void shard_state_save(const struct shard_state *state, struct buffer *out);
 struct shard_state *shard_state_load(struct bytes bytes); /* NULL: malformed */
 uint64_t shard_state_digest(const struct shard_state *state, uint64_t digest);

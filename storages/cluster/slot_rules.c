@@ -1,10 +1,13 @@
 /* slot_rules.c: see slot_rules.h. */
 #include "storages/cluster/slot_rules.h"
 
+#include <stdio.h>
+
 #include "storages/command/exec_condition.h"
 #include "storages/slots/key_slot.h"
 
-const char slot_rules_cross_slot[] = "CROSSSLOT Keys in request don't hash to the same slot";
+static const char not_served[] = "CLUSTERDOWN Hash slot not served";
+static const char slot_rules_cross_slot[] = "CROSSSLOT Keys in request don't hash to the same slot";
 
 /* --- the slot of a command -------------------------------------------------------------------- */
 
@@ -82,14 +85,15 @@ static enum slot_verdict check_keys(const struct storages_settings *settings,
     if (scope->has_slot && scope->slot != own.slot) return SLOT_OUTSIDE_SCOPE;
     scope->has_slot = true;
     scope->slot = own.slot;
-    return SLOT_ALLOWED;
+    bool is_owned = request->shards == NULL || shard_state_owns(request->shards, own.slot);
+    return is_owned ? SLOT_ALLOWED : SLOT_NOT_OWNED;
 }
 
 enum slot_verdict slot_rules_check(const struct storages_settings *settings,
                                    const struct slot_request *request, struct slot_scope *scope) {
     const struct command *command = request->command;
     if (UNLIKELY(request->db != 0) && uses_database(request)) return SLOT_OTHER_DATABASE;
-    /* This shard owns every slot, so a single key need not be hashed. */
+    /* Without a scope this group owns every slot, so a single key need not be hashed. */
     bool has_one_key = command->keys.first == command->keys.last &&
                        !has_movable_keys(&command->keys) && !command->takes_conditions;
     if (LIKELY(has_one_key && scope == NULL)) return SLOT_ALLOWED;
@@ -99,6 +103,30 @@ enum slot_verdict slot_rules_check(const struct storages_settings *settings,
 const char *slot_verdict_text(enum slot_verdict verdict) {
     if (verdict == SLOT_ALLOWED) return NULL;
     return verdict == SLOT_OTHER_DATABASE ? REPLY_OTHER_DATABASE : slot_rules_cross_slot;
+}
+
+/* Any node of the owner serves, so its first one will do if it has no leader. */
+const char *slot_redirection(const struct shard_state *shards, uint16_t slot,
+                             struct shard_addressing addressing,
+                             char room[static SLOT_REDIRECTION_SIZE]) {
+    uint8_t owner = shards->owners[slot];
+    struct shard_member node;
+    if (owner == SHARD_NOBODY || shards->records[owner].standing == STANDING_LOST ||
+        !shard_members_first(buffer_bytes(&shards->records[owner].members), &node))
+        return not_served;
+    const char *host = addressing.endpoint == SHARD_ENDPOINT_IP        ? node.host
+                       : addressing.endpoint == SHARD_ENDPOINT_UNKNOWN ? ""
+                       : node.hostname[0] != '\0'                      ? node.hostname
+                                                                       : "?";
+    bool uses_tls = (addressing.is_tls && node.tls_port != 0) || node.port == 0;
+    (void)snprintf(room, SLOT_REDIRECTION_SIZE, "MOVED %u %s:%u", slot, host,
+                   uses_tls ? node.tls_port : node.port);
+    return room;
+}
+
+bool slot_error_is_for_routing(const char *text) {
+    return text == slot_rules_cross_slot || text == not_served || strncmp(text, "MOVED ", 6) == 0 ||
+           strcmp(text, REPLY_SLOT_IS_MOVING) == 0;
 }
 
 /* As in Redis, all special characters of a glob pattern count. */

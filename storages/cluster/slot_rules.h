@@ -1,10 +1,10 @@
 /* slot_rules.h: which keys and databases a command may use in cluster mode (`cluster-enabled`).
  *
- * The apply, reads, transactions, scripts and blocked clients all call slot_rules_check(), so it is
- * also the place to check who owns a slot once there are several shards. Everything here requires
- * that the mode is on. */
+ * The apply, reads, transactions, scripts and blocked clients all call slot_rules_check(), which
+ * also checks that this shard owns the slot. Everything here requires that the mode is on. */
 #pragma once
 
+#include "storages/cluster/shard_state.h"
 #include "storages/command/command.h"
 #include "storages/structures/settings.h"
 
@@ -13,6 +13,7 @@ enum slot_verdict {
     SLOT_KEYS_DIFFER,    /* the command's own keys are in several slots */
     SLOT_OUTSIDE_SCOPE,  /* its slot is not that of the earlier commands of its scope */
     SLOT_OTHER_DATABASE, /* its client selected another database before the mode was turned on */
+    SLOT_NOT_OWNED,      /* the scope's slot belongs to another shard */
 };
 
 struct slot_request {
@@ -20,6 +21,7 @@ struct slot_request {
     const struct bytes *args; /* args[0] is the name; the arity has been checked */
     uint32_t count;
     uint8_t db;
+    const struct shard_state *shards; /* NULL: this group owns all slots */
 };
 
 /* The commands of one transaction or script, which must share a slot. Zeroed: no key was seen. */
@@ -29,15 +31,34 @@ struct slot_scope {
     uint64_t hashed_bytes; /* of all keys so far, for the budget of a script */
 };
 
-/* `scope` is NULL for a command on its own. Otherwise the first key sets the scope's slot.
- * Sharded channels and the conditions of EXEC count as keys. If the arguments do not say which are
- * keys, the command is allowed, and replies with its own error. */
+/* The first key sets the scope's slot. `scope` may be NULL for a command on its own, unless there
+ * are shards. Sharded channels and the conditions of EXEC count as keys. If the arguments do not
+ * say which are keys, the command is allowed, and replies with its own error. */
 enum slot_verdict slot_rules_check(const struct storages_settings *settings,
                                    const struct slot_request *request, struct slot_scope *scope);
 
-/* The error for a client; NULL for SLOT_ALLOWED. */
+/* The error for a client; NULL for SLOT_ALLOWED. Not for SLOT_NOT_OWNED. */
 const char *slot_verdict_text(enum slot_verdict verdict);
-extern const char slot_rules_cross_slot[];
+
+/* The values of cluster-preferred-endpoint-type. */
+enum shard_endpoint { SHARD_ENDPOINT_IP, SHARD_ENDPOINT_HOSTNAME, SHARD_ENDPOINT_UNKNOWN };
+
+/* How MOVED names a node to one client. Zeroed: by its host and its plain port. */
+struct shard_addressing {
+    enum shard_endpoint endpoint;
+    bool is_tls;
+};
+
+/* The error for a slot that this shard does not own: MOVED, or CLUSTERDOWN if no owner is known.
+ * It may be stored in `room`. */
+enum { SLOT_REDIRECTION_SIZE = SHARD_HOST_SIZE + 32 };
+const char *slot_redirection(const struct shard_state *shards, uint16_t slot,
+                             struct shard_addressing addressing,
+                             char room[static SLOT_REDIRECTION_SIZE]);
+
+/* Whether cluster clients act on this error's prefix, which must therefore reach them as it is. */
+bool slot_error_is_for_routing(const char *text);
+#define REPLY_SLOT_IS_MOVING "TRYAGAIN The slot is being migrated: not executed"
 
 #define REPLY_SELECT_IN_CLUSTER "ERR SELECT is not allowed in cluster mode"
 #define REPLY_REPLICAOF_IN_CLUSTER "ERR REPLICAOF not allowed in cluster mode."

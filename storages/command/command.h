@@ -128,8 +128,8 @@ struct command_call {
                                 key that a READ met (SAFETY 3); the caller sets it to 0 before */
     uint32_t letters;        /* out: how many the outbox has by what was read or missed */
     bool notes_reads;        /* letters are to say which keys its client was shown */
-    /* Out, SESSION only: this row runs instead, through the log, with these arguments; the array
-     * is the callee's and has to last until its next call. */
+    /* Out, SESSION, and LOCAL where the row `waits`: this row runs instead, through the log, with
+     * these arguments; the array is the callee's and has to last until its next call. */
     const struct command *instead;
     const struct bytes *instead_args;
     uint32_t instead_count;

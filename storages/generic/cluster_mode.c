@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "storages/cluster/shard_state.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 
@@ -25,4 +26,17 @@ const char *cluster_mode_obstacle(const struct storages *storages,
         return room;
     }
     return NULL;
+}
+
+bool cluster_mode_may_end(const struct storages *storages) {
+    const struct shard_state *shards = storages->shards;
+    if (shards == NULL || !shard_state_is_listed(shards, SHARD_SELF)) return true;
+    return shard_state_count_listed(shards) == 1 &&
+           shard_state_count_slots(shards, SHARD_SELF) == SLOT_COUNT &&
+           shard_state_open_job(shards) == NULL;
+}
+
+void cluster_mode_end(struct storages *storages) {
+    shard_state_destroy(storages->shards);
+    storages->shards = NULL;
 }

@@ -1,4 +1,4 @@
-/* cluster_mode.h: the conditions for turning `cluster-enabled` on. */
+/* cluster_mode.h: the conditions for turning `cluster-enabled` on and off. */
 #pragma once
 
 #include "storages/structures/settings.h"
@@ -9,3 +9,8 @@ enum { CLUSTER_OBSTACLE_SIZE = 128 };
  * be stored in `room`. */
 const char *cluster_mode_obstacle(const struct storages *storages,
                                   char room[static CLUSTER_OBSTACLE_SIZE]);
+
+/* Whether the mode may be turned off: the group is the only shard, or has been forgotten. */
+bool cluster_mode_may_end(const struct storages *storages);
+/* The group leaves its cluster of shards, if it has one, and serves all keys again. */
+void cluster_mode_end(struct storages *storages);

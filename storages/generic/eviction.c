@@ -5,6 +5,8 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "storages/cluster/shard_planted.h"
+#include "storages/cluster/shard_state.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/key_usage.h"
@@ -46,8 +48,17 @@ static uint64_t merit_of(const struct storages *storages, const struct item *ite
     return 0; /* at random: as they were drawn */
 }
 
+/* Evicting it would void the copy that is on its way to another shard. */
+static bool is_frozen(const struct storages *storages, const struct item *item) {
+    const struct shard_state *shards = storages->shards;
+    return UNLIKELY(shards != NULL) && shards->step.phase == STEP_FROZEN &&
+           shards->statuses[key_slot(item_key_span(item))] == SLOT_FROZEN;
+}
+
 static bool may_go(const struct storages *storages, uint8_t db, const struct item *item) {
     if (item == NULL || feeds_find(&storages->feeds, db, item_key_span(item)) >= 0) return false;
+    if (is_frozen(storages, item) && !(storages->planted_shards & SHARD_PLANTED_EVICT_FROZEN))
+        return false;
     return !eviction_is_volatile(storages->settings.maxmemory_policy) ||
            (item->flags & ITEM_DEADLINE) != 0;
 }
@@ -286,6 +297,9 @@ static bool evict(struct command_call *call, const char *name) {
     call->db = (uint8_t)name[0];
     call->storages->statistics.evicted_keys++;
     keyspace_changed(call, item_key_span(item), "evicted", 0);
+    if (is_frozen(call->storages, item) &&
+        !(call->storages->planted_shards & SHARD_PLANTED_WRITE_WHILE_FROZEN))
+        call->storages->shards->step.changes--;   /* SHARD_PLANTED_EVICT_FROZEN */
     struct meter *meter = &call->storages->meter; /* It cannot measure keys named by position. */
     if (meter->is_active) meter->growth -= (int64_t)keyspace_logical_size(call->storages, item);
     EFFECT(call, BYTES("DEL"), item_key_span(item));

@@ -58,6 +58,8 @@ static bool has_room(struct command_call *call, struct bytes key) {
         return refuse(call, "ERR DB index is out of range");
     if (call->db != 0 && storages->settings.cluster_enabled != 0)
         return refuse(call, REPLY_OTHER_DATABASE);
+    if (storages->shards != NULL)
+        return refuse(call, "ERR change feeds are not available in a cluster of several shards");
     if (feeds_find(&storages->feeds, call->db, key) >= 0)
         return refuse(call, "BUSYFEED this key already has a feed");
     if (item != NULL && !keyspace_has_expired(storages, item) && item_type(item) != ITEM_STREAM)

@@ -95,6 +95,11 @@ static bool is_passed_over(const struct command_call *call, const struct setting
 
 /* False after an error reply. */
 static bool allows_cluster_mode(struct command_call *call, const struct storages_settings *wanted) {
+    if (wanted->cluster_enabled == 0 && !cluster_mode_may_end(call->storages)) {
+        reply_error(call->reply, "ERR cluster-enabled can't be turned off while there are other "
+                                 "shards: move their slots here and use CLUSTER FORGET");
+        return false;
+    }
     if (wanted->cluster_enabled <= storages_settings(call->storages)->cluster_enabled) return true;
     char room[CLUSTER_OBSTACLE_SIZE];
     const char *obstacle = cluster_mode_obstacle(call->storages, room);
@@ -143,6 +148,7 @@ static void run_set(struct command_call *call) {
         storages_mix_digest(call->storages, hash_bytes(bytes_of_text(setting->name), 0));
         storages_mix_digest(call->storages, (uint64_t)value);
     }
+    if (settings->cluster_enabled == 0) cluster_mode_end(call->storages);
     storages_follow_settings(call->storages);
     if (settings->cluster_enabled > was_cluster_enabled)
         waiters_judge(call->storages, call->registry);

@@ -6,6 +6,8 @@
  * the item in its position. An item that grows may move in memory: item_moved() then tells the
  * table and the heap of deadlines. */
 #include "base/hash.h"
+#include "storages/cluster/shard_planted.h"
+#include "storages/cluster/shard_state.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/events.h"
@@ -604,6 +606,7 @@ void keyspace_flush(struct command_call *call, uint8_t db) {
     work_add(storages, COST_FLUSH);
     if (db == 0 && storages->settings.cluster_enabled != 0) /* the counters of a new slot index */
         work_add(storages, cost_of_new_bytes(SLOT_COUNT * sizeof(uint32_t)));
+    shard_state_void_copy(storages->shards);
     mix_change(storages, CHANGE_FLUSH, db, table_size(database->table));
     if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_flush(&storages->touches, db);
     if (database->table != storages->no_keys) detach_database(storages, db);
@@ -650,10 +653,18 @@ static __attribute__((noinline, cold)) void tell_changed(struct command_call *ca
     keyspace_signal(storages, call->db, key, event);
 }
 
+/* A change of a frozen key voids the copy that is on its way to another shard. */
+static inline void note_frozen(struct storages *storages, struct bytes key) {
+    if (LIKELY(storages->shards == NULL)) return;
+    if (!(storages->planted_shards & SHARD_PLANTED_WRITE_WHILE_FROZEN))
+        shard_state_note_change(storages->shards, key);
+}
+
 void keyspace_changed(struct command_call *call, struct bytes key, const char *event,
                       uint64_t detail) {
     struct storages *storages = call->storages;
     if (UNLIKELY(storages->listening | storages->tells_changes)) tell_changed(call, key, event);
+    note_frozen(storages, key);
     if (changes_are_tracked(storages)) changes_note_event(call, key, event);
     uint64_t what = (uint64_t)call->command->id << 16 | (uint64_t)call->db << 8 | (uint8_t)event[0];
     if (UNLIKELY(storages->level < LEVEL_OF_TOUCHES)) {
@@ -682,6 +693,7 @@ void keyspace_changed_within(struct command_call *call, struct bytes key, const 
                              uint64_t detail) {
     struct storages *storages = call->storages;
     keyspace_signal(storages, call->db, key, event);
+    note_frozen(storages, key);
     if (changes_are_tracked(storages)) changes_note_event(call, key, event);
     uint64_t what = (uint64_t)call->command->id << 16 | (uint64_t)call->db << 8 | (uint8_t)event[0];
     storages_mix_digest(storages, hash_chain(hash_bytes(key, what), detail));

@@ -2,6 +2,7 @@
 #include <stddef.h>
 
 #include "base/hash.h"
+#include "storages/cluster/shard_state.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/settings_table.h"
@@ -36,6 +37,7 @@ uint64_t storages_digest_begin(const struct storages *storages) {
         digest = meter_digest(&storages->meter, digest);
     }
     digest = source_state_digest(&storages->source, digest);
+    digest = shard_state_digest(storages->shards, digest);
     if (storages->script_time_us != 0)
         digest = hash_chain(digest, (uint64_t)storages->script_time_us);
     digest = effects_state_digest(&storages->effects.state, digest);

@@ -3,6 +3,7 @@
 #include "storages/keyspace/storages.h"
 
 #include "base/memory.h"
+#include "storages/cluster/shard_planted.h"
 #include "storages/cluster/shard_state.h"
 #include "storages/effects/effects.h"
 #include "storages/emitter/emitter_internal.h"
@@ -78,6 +79,10 @@ void storages_reset_slot_index(struct storages *storages) {
     storages_index_slots(storages, true);
 }
 
+void storages_plant_shard_bugs(struct storages *storages, uint32_t bugs) {
+    storages->planted_shards = bugs;
+}
+
 struct shard_state *storages_shards(const struct storages *storages) {
     return storages->shards;
 }
@@ -151,6 +156,7 @@ void storages_destroy(struct storages *storages) {
     }
     table_destroy(storages->no_keys);
     slot_index_destroy(storages->slot_index);
+    shard_state_destroy(storages->shards);
     storages_free_some(storages, UINT64_MAX);
     field_names_pool_destroy(storages->names);
     emitter_destroy(storages->emitter);

@@ -1,4 +1,5 @@
 /* log_time.c: log time, its offset to wall time, and the expiry of keys. See storages.h. */
+#include "storages/cluster/shard_state.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/script_clock.h"
@@ -40,6 +41,8 @@ bool storages_set_offset(struct storages *storages, int64_t offset_ms, uint64_t 
     if (falls && !may_fall) return false;
     storages->offset_ms = offset_ms;
     if (falls) script_clock_follow_step_back(storages);
+    /* A frozen key that has expired here would be alive in its copy. */
+    if (falls) shard_state_void_copy(storages->shards);
     storages_mix_digest(storages, (uint64_t)offset_ms);
     return true;
 }

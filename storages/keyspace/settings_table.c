@@ -53,7 +53,7 @@ static const struct setting settings[] = {
     LATER_SETTING("stream-idmp-maxsize", stream_idmp_maxsize, 1, STREAM_IDMP_MAXSIZE_MAX,
                   LEVEL_OF_REDIS_8, STREAM_IDMP_MAXSIZE),
     LATER_SETTING("cluster-enabled", cluster_enabled, 0, 1, LEVEL_OF_SLOTS, 0),
-    LATER_SETTING("cluster-migration-max-slot-size", cluster_migration_max_slot_size, 1, INT64_MAX,
+    LATER_SETTING("cluster-migration-max-slot-size", cluster_migration_max_slot_size, 1, 1 << 30,
                   LEVEL_OF_SHARDS, STANDARD_MAX_SLOT_SIZE),
 #undef SETTING
 #undef LATER_SETTING

@@ -421,13 +421,18 @@ static struct bytes *take_arguments(const struct waiter *waiter) {
 }
 
 /* The error that the command would get now, if cluster mode forbids it. */
-static const char *slot_refusal(const struct waiters *waiters, const struct waiter *waiter) {
+static const char *slot_refusal(const struct waiters *waiters, const struct waiter *waiter,
+                                char room[static SLOT_REDIRECTION_SIZE]) {
     const struct storages_settings *settings = &waiters->storages->settings;
     if (settings->cluster_enabled == 0) return NULL;
     struct bytes *args = take_arguments(waiter);
-    struct slot_request request = {waiter->command, args, waiter->count + 1, waiter->db};
-    enum slot_verdict verdict = slot_rules_check(settings, &request, NULL);
+    struct slot_request request = {waiter->command, args, waiter->count + 1, waiter->db,
+                                   waiters->storages->shards};
+    struct slot_scope scope = {0};
+    enum slot_verdict verdict = slot_rules_check(settings, &request, &scope);
     memory_release(args);
+    if (verdict == SLOT_NOT_OWNED)
+        return slot_redirection(request.shards, scope.slot, (struct shard_addressing){0}, room);
     return slot_verdict_text(verdict);
 }
 
@@ -436,7 +441,8 @@ static void judge_all(struct waiters *waiters, const struct command_registry *re
     for (struct waiter *waiter = waiters->first; waiter != NULL; waiter = next) {
         char text[ACL_VERDICT_TEXT_SIZE];
         next = waiter->next;
-        const char *refusal = slot_refusal(waiters, waiter);
+        char redirection[SLOT_REDIRECTION_SIZE];
+        const char *refusal = slot_refusal(waiters, waiter, redirection);
         if (refusal != NULL) {
             dismiss(waiters, waiter, refusal);
             continue;

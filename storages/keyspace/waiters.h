@@ -55,8 +55,8 @@ void waiters_note_key(struct storages *storages, uint8_t db, struct bytes key);
 void waiters_note_database(struct storages *storages, uint8_t db);
 /* At a unit's end: whoever waits for what has come to be gets it. */
 void waiters_serve(struct storages *storages);
-/* Call when users have changed or cluster mode was turned on: a client whose command is no longer
- * allowed is unblocked with the error. */
+/* Call when users have changed, cluster mode was turned on or slots have left: a client whose
+ * command is no longer allowed is unblocked with the error. */
 void waiters_judge(struct storages *storages, const struct command_registry *registry);
 /* The same of this node's own, whom another state has been given (storages_take_followers()). */
 void waiters_judge_followers(struct storages *storages, const struct command_registry *registry);

@@ -1,4 +1,9 @@
 storages_sources += files(
+  'shard_changes.c',
+  'shard_commands.c',
+  'shard_entries.c',
+  'shard_report.c',
+  'shard_steps.c',
   'slot_format.c',
   'slot_times.c',
   'slot_transfer.c',

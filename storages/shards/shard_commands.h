@@ -15,3 +15,6 @@
 enum { COMMAND_ID_RAFT_SHARDS = 666 };
 
 extern const struct command_family shards_family;
+
+/* Whether this group could join a cluster of shards. If not, appends the error for a client. */
+bool shards_may_join(const struct storages *storages, struct buffer *error);

@@ -1,10 +1,55 @@
 /* shard_entries.h: the log entries that a shard's leader proposes for the protocol between shards,
- * and their apply. See docs/internals/shards.md. */
+ * and their apply. See docs/internals/shards.md.
+ *
+ * An entry may meet another state than the one for which it was proposed, because an operator's
+ * command or a new leader came in between. It is then ignored. */
 #pragma once
 
-#include "storages/cluster/shard_state.h"
+#include "storages/shards/shard_changes.h"
+#include "storages/shards/slot_transfer.h"
 
-/* The first byte of an entry's body. The numbers are stored. */
+/* The first byte of an entry's body, and what follows it. The numbers are stored. */
 enum shard_entry_kind {
+    SHARD_ENTRY_FOUND = 1, /* the id of the new cluster of shards, and that of this shard */
+    SHARD_ENTRY_REPORT,    /* shard_report.h */
+    SHARD_ENTRY_HEALTH,    /* a shard's id; 1 if it is unreachable, else 0 */
+    SHARD_ENTRY_INHERIT,   /* the id of a lost shard */
+    /* In the source's log: */
+    SHARD_ENTRY_FREEZE, /* job (8), range */
+    SHARD_ENTRY_GIVE,   /* step (8), its count of changes when it was copied (8) */
+    SHARD_ENTRY_ABORT,  /* step (8), the reason */
+    SHARD_ENTRY_DONE,   /* step (8) */
+    SHARD_ENTRY_FAIL,   /* job (8), the reason */
+    /* In the target's log: */
+    SHARD_ENTRY_PIECE,      /* the source's id, struct shard_piece */
+    SHARD_ENTRY_TAKE,       /* the source's id, struct shard_take */
+    SHARD_ENTRY_DROP,       /* the source's id; only for SHARD_PLANTED_TARGET_TIMES_OUT */
     SHARD_ENTRY_RELAY = 16, /* messages that were published in another shard */
 };
+
+/* False if the body is malformed or of an unknown kind; nothing has changed then. */
+bool shard_entry_apply(const struct shard_apply *apply, struct bytes body) MUST_USE;
+
+/* Why this group cannot become a shard, or NULL. The text completes "this group …". */
+const char *shards_obstacle(const struct storages *storages);
+
+/* --- the two entries whose fields are also sent as messages ----------------------------------- */
+
+struct shard_piece {
+    uint64_t step;
+    struct slot_range range;
+    uint64_t size, offset; /* of all of the step's bytes, and of this piece among them */
+    uint64_t memory;       /* an estimate of what the keys will need */
+    struct bytes keys;     /* the rest of the body */
+};
+void shard_piece_write(const struct shard_piece *piece, struct buffer *out);
+bool shard_piece_read(struct wire *wire, struct shard_piece *piece) MUST_USE;
+
+struct shard_take {
+    uint64_t step;
+    struct slot_range range;
+    uint32_t epoch;
+    struct slot_moment given;
+};
+void shard_take_write(const struct shard_take *take, struct buffer *out);
+bool shard_take_read(struct wire *wire, struct shard_take *take) MUST_USE;

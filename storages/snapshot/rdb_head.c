@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "storages/cluster/shard_state.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/state.h"
@@ -70,6 +71,14 @@ static bool put_source(struct rdb_head *head, struct rdb_output *output) {
     head->scratch.size = 0;
     source_state_save(source, &head->scratch);
     rdb_put_aux(output, BYTES(RDB_AUX_SOURCE), buffer_bytes(&head->scratch));
+    return true;
+}
+
+static bool put_shards(struct rdb_head *head, struct rdb_output *output) {
+    if (head->storages->shards == NULL) return true;
+    head->scratch.size = 0;
+    shard_state_save(head->storages->shards, &head->scratch);
+    rdb_put_aux(output, BYTES(RDB_AUX_SHARDS), buffer_bytes(&head->scratch));
     return true;
 }
 
@@ -174,8 +183,8 @@ static bool put_libraries(struct rdb_head *head, struct rdb_output *output) {
 }
 
 static bool (*const sections[])(struct rdb_head *, struct rdb_output *) = {
-    put_head,  put_effects, put_source,  put_touches, put_users,
-    put_feeds, put_waiters, put_emitter, put_scripts, put_libraries};
+    put_head,    put_effects, put_source, put_touches, put_users,    put_feeds,
+    put_waiters, put_emitter, put_shards, put_scripts, put_libraries};
 
 /* --- the head --------------------------------------------------------------------------------- */
 

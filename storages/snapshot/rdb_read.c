@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/cluster/shard_state.h"
 #include "storages/effects/effects.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/generic/settings_commands.h"
@@ -466,6 +467,11 @@ static bool take_head_field(struct rdb_reader *reader, struct bytes name, struct
         return pause_parse(&reader->storages->pause, value);
     if (bytes_equal(name, BYTES(RDB_AUX_SOURCE)))
         return source_state_load(&reader->storages->source, value);
+    if (bytes_equal(name, BYTES(RDB_AUX_SHARDS))) {
+        shard_state_destroy(reader->storages->shards);
+        reader->storages->shards = shard_state_load(value);
+        return reader->storages->shards != NULL;
+    }
     if (bytes_equal(name, BYTES(RDB_AUX_GROWTH)))
         return number_parse_i64(value, &reader->storages->meter.growth) &&
                allowance_is_in_range(reader->storages->meter.growth);

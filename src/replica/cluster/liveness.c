@@ -29,6 +29,10 @@ static uint32_t nodes_heard(const struct replica *replica, uint64_t bound_us, bo
     return heard;
 }
 
+uint32_t replica_nodes_in_touch(const struct replica *replica) {
+    return nodes_heard(replica, SILENT_HEARTBEATS * replica->config.raft.heartbeat_us, true);
+}
+
 /* A new leader says so before anything else: the one before it is dead, perhaps, and what waited
  * for a leader meanwhile would go to its clients. What it has not applied yet may hold some. */
 void replica_tell_heard(struct replica *replica, bool begins) {

@@ -14,10 +14,6 @@ static int64_t clamp_bytes(__int128 bytes) {
     return bytes < -ALLOWANCE_BYTES_MAX ? -ALLOWANCE_BYTES_MAX : (int64_t)bytes;
 }
 
-static struct bytes body_of(const struct batch *batch) {
-    return bytes_of(batch->image + ENTRY_HEADER_SIZE, batch->body_size);
-}
-
 /* --- proposing -------------------------------------------------------------------------------- */
 
 void replica_report_memory(struct replica *replica, const struct replica_memory *memory) {
@@ -76,7 +72,7 @@ void deferral_pass_eviction(struct replica *replica) {
         !replica_can_seal(replica) || deferral_may_retry(replica))
         return;
     replica->deferral.has_eviction = false;
-    const char *at = body_of(open).data;
+    const char *at = batch_body(open).data;
     for (uint32_t i = 0; i < open->count; i++, at += load_u32(at)) {
         struct session *session = open->slots[i].session;
         if (load_u16(at + 4) != COMMAND_ID_RAFT_EVICT || session == NULL ||
@@ -84,7 +80,7 @@ void deferral_pass_eviction(struct replica *replica) {
             continue;
         struct batch *ahead = batch_create(NULL, replica->now.now_us);
         batch_append_copy(ahead, bytes_of(at, load_u32(at)), session);
-        batch_remove(open, i, (size_t)(at - body_of(open).data));
+        batch_remove(open, i, (size_t)(at - batch_body(open).data));
         replica_seal_batch(replica, ahead);
         return;
     }
@@ -124,10 +120,10 @@ static void take_back(struct replica *replica, struct batch *own, uint32_t ordin
                             sizeof(uint32_t) + ALLOWANCE_ARGUMENT_SIZE);
     deferral_open_batch(replica, open);
     take_records(open, own, ordinal,
-                 bytes_slice(body_of(own), own->body_size - rest_size, SIZE_MAX));
+                 bytes_slice(batch_body(own), own->body_size - rest_size, SIZE_MAX));
     for (struct batch *batch = own->next; batch != NULL; batch = batch->next)
-        take_records(open, batch, 0, body_of(batch));
-    if (later != NULL) take_records(open, later, 0, body_of(later));
+        take_records(open, batch, 0, batch_body(batch));
+    if (later != NULL) take_records(open, later, 0, batch_body(later));
     batch_destroy(later);
     for (uint32_t i = 0; i < open->count; i++)
         if (open->slots[i].session != NULL) open->slots[i].session->unsealed_writes = 0;

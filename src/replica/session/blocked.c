@@ -8,6 +8,7 @@
 #include "base/table.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/session/slot_checks.h"
 #include "storages/keyspace/waiters.h"
 
 void session_park(struct replica *replica, struct session *session, bool silent) {
@@ -42,7 +43,8 @@ void replica_answer_parked(struct replica *replica, const struct letter *letter)
     if (session == NULL || !session->is_parked) return;
     const struct pending *pending = &session->pending[session->pending_first];
     struct reply reply = session_begin_reply(replica, session, session->protocol, pending->silent);
-    reply_encoded(&reply, letter->text);
+    if (!replica_reply_redirection(replica, session, letter->text, &reply))
+        reply_encoded(&reply, letter->text);
     session_end_reply(replica, session, &reply);
     note_answer(replica, session, reply.errors);
     session_pop_parked(replica, session);

@@ -84,10 +84,6 @@ static void move_records(struct batch *to, struct batch *from, uint32_t at, stru
     }
 }
 
-static struct bytes body_of(const struct batch *batch) {
-    return bytes_of(batch->image + ENTRY_HEADER_SIZE, batch->body_size);
-}
-
 /* Returns the number of its first command, and removes an allowance from `body`: the next batch has
  * its own. */
 static uint32_t skip_allowance(const struct batch *batch, struct bytes *body) {
@@ -114,7 +110,7 @@ void replica_postpone_batch(struct replica *replica, struct batch *batch) {
     replica->postponed_come_last = false;
     for (uint32_t i = 0; i < batch->count; i++)
         if (batch->slots[i].session != NULL) reopen_pending(batch->slots[i].session);
-    struct bytes body = body_of(batch);
+    struct bytes body = batch_body(batch);
     uint32_t first = skip_allowance(batch, &body);
     move_records(postponed_batch(replica), batch, first, &body, batch->count - first);
 }
@@ -143,7 +139,7 @@ static bool resets_postponed_client(const struct replica *replica, struct bytes 
  * NULL. */
 static void take_apart(struct replica *replica, struct batch *batch, bool holds) {
     if (batch == NULL) return;
-    struct bytes body = body_of(batch);
+    struct bytes body = batch_body(batch);
     uint32_t records;
     for (uint32_t at = skip_allowance(batch, &body); at < batch->count; at += records) {
         struct session *session = batch->slots[at].session;

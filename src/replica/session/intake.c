@@ -32,7 +32,7 @@ void session_write(struct replica *replica, struct session *session,
         .db = request->db,
         .flags = (uint8_t)(request->protocol | (request->silent ? RECORD_SILENT : 0)),
         .client = session->id,
-        .user = session->user,
+        .user = request->is_judged ? USER_OPERATOR : session->user,
         .count = request->count - 1,
     };
     fields.flags |= session_memory_flag(session, request->command) | request_touch_flag(request);

@@ -63,7 +63,8 @@ void multi_queue(struct replica *replica, struct session *session, const struct 
 void multi_refuse(struct replica *replica, struct session *session, const struct command *command,
                   const char *text, struct reply *reply) {
     /* What it was to watch nobody does: its EXEC must not take that for "untouched". */
-    if (command->id == ID_WATCH && !session->in_multi) session->watches_open++;
+    if (command->id == ID_WATCH && !session->in_multi && !slot_error_is_for_routing(text))
+        session->watches_open++;
     if (command->id != ID_EXEC) {
         session->multi_failed = session->in_multi;
         reply_error(reply, text);
@@ -71,7 +72,7 @@ void multi_refuse(struct replica *replica, struct session *session, const struct
     }
     session_unwatch(replica, session); /* also without MULTI, as in Redis */
     multi_forget(session);
-    if (text == slot_rules_cross_slot) { /* Cluster clients look for its prefix. */
+    if (slot_error_is_for_routing(text)) {
         reply_error(reply, text);
         return;
     }

@@ -9,6 +9,7 @@
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/prefetch.h"
+#include "src/replica/session/provisional_login.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
@@ -276,6 +277,25 @@ static bool refuses_unloaded(const struct replica *replica, const struct command
     return text != NULL;
 }
 
+/* A local command that waits has nothing behind it, so its substitute's reply takes its place.
+ * False: it has to be run again, when its client's login is final. */
+static bool write_substitute(struct replica *replica, struct session *session,
+                             const struct request *request, const struct command_call *call) {
+    CHECK(request->command->waits);
+    if (login_is_provisional(replica, session)) {
+        const char *text = provisional_login_await(replica, session);
+        if (text != session_not_yet) reply_error(call->reply, text);
+        return text != session_not_yet;
+    }
+    struct request instead = *request;
+    instead.command = call->instead;
+    instead.args = call->instead_args;
+    instead.count = call->instead_count;
+    instead.is_judged = true;
+    session_write(replica, session, &instead);
+    return true;
+}
+
 bool session_run(struct replica *replica, struct session *session, const struct request *request,
                  bool may_need_tick, uint64_t waited_us) {
     const struct command *command = request->command;
@@ -311,6 +331,8 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     storages_run(&call);
     CHECK(!call.later || command->waits);
     if (call.later) return false;
+    if (UNLIKELY(call.instead != NULL) && !write_substitute(replica, session, request, &call))
+        return false;
     session->follows = call.is_parked;
     if (UNLIKELY(call.is_trial) && (call.has_failed || call.deadline_met_ms != 0)) {
         session->output.size = before;

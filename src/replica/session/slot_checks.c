@@ -3,12 +3,41 @@
 
 #include "base/memory.h"
 #include "src/replica/session/exec_conditions.h"
+#include "storages/cluster/shard_planted.h"
 #include "storages/cluster/slot_rules.h"
 
 static enum slot_verdict check(const struct replica *replica, const struct request *request,
                                uint8_t db, struct slot_scope *scope) {
-    struct slot_request checked = {request->command, request->args, request->count, db};
+    struct slot_request checked = {request->command, request->args, request->count, db,
+                                   storages_shards(replica->storages)};
     return slot_rules_check(storages_settings(replica->storages), &checked, scope);
+}
+
+/* The slot of a single command is needed only if there are shards. */
+static enum slot_verdict check_alone(const struct replica *replica, const struct request *request,
+                                     uint8_t db, struct slot_scope *scope) {
+    return check(replica, request, db, storages_shards(replica->storages) == NULL ? NULL : scope);
+}
+
+static const char *redirection(struct replica *replica, const struct session *session,
+                               uint16_t slot) {
+    const struct shard_config *config = &replica->config.shards;
+    struct shard_addressing addressing = {0};
+    if (session != NULL && config->addressing != NULL) addressing = config->addressing(session);
+    return slot_redirection(storages_shards(replica->storages), slot, addressing,
+                            replica->redirection_text);
+}
+
+static const char *refusal_text(struct replica *replica, const struct session *session,
+                                enum slot_verdict verdict, const struct slot_scope *scope) {
+    return verdict == SLOT_NOT_OWNED ? redirection(replica, session, scope->slot)
+                                     : slot_verdict_text(verdict);
+}
+
+static bool is_allowed_where_run(const struct replica *replica, enum slot_verdict verdict) {
+    return LIKELY(verdict == SLOT_ALLOWED) ||
+           (verdict == SLOT_NOT_OWNED &&
+            (replica->config.shards.planted & SHARD_PLANTED_CHECK_AT_PARSE) != 0);
 }
 
 static void observe_refusal(const struct replica *replica, struct session *session,
@@ -43,13 +72,12 @@ static bool take_record(struct bytes *rest, struct command_record *record) {
 
 /* The database of each command was checked when it was queued. */
 static enum slot_verdict check_queued(const struct replica *replica, const struct session *session,
-                                      const struct request *exec) {
-    struct slot_scope scope = {0};
-    enum slot_verdict verdict = check(replica, exec, exec->db, &scope);
+                                      const struct request *exec, struct slot_scope *scope) {
+    enum slot_verdict verdict = check(replica, exec, exec->db, scope);
     struct bytes rest = buffer_bytes(&session->multi);
     for (struct command_record record; verdict == SLOT_ALLOWED && take_record(&rest, &record);)
         verdict = check_record(replica, command_by_id(replica->config.registry, record.id), &record,
-                               &scope);
+                               scope);
     return verdict;
 }
 
@@ -74,8 +102,8 @@ bool replica_slots_refuse_group(struct replica *replica, struct session *session
             verdict = check(replica, &exec, exec.db, &scope);
         }
     }
-    if (verdict == SLOT_ALLOWED) return false;
-    reply_error(reply, slot_verdict_text(verdict));
+    if (is_allowed_where_run(replica, verdict)) return false;
+    reply_error(reply, refusal_text(replica, session, verdict, &scope));
     observe_refusal(replica, session, command_by_id(registry, ID_EXEC));
     /* Its subscriptions were planned when it was parsed. */
     if (subscribes && session != NULL) session_end_subscriber(replica, session);
@@ -90,26 +118,81 @@ static bool selects_other_database(const struct request *request) {
            !bytes_equal(request->args[1], BYTES("0"));
 }
 
+/* A read is checked where it runs. With shards that is too late if it has to wait for its slot. */
+static bool is_checked_later(struct replica *replica, const struct session *session,
+                             const struct command *command) {
+    if (command->place != COMMAND_READ || session->in_multi) return false;
+    const struct shard_state *shards = storages_shards(replica->storages);
+    return shards == NULL || (!shards->has_arrivals && replica_may_read_at_once(replica));
+}
+
+static bool would_change_frozen(const struct replica *replica, const struct session *session,
+                                const struct command *command) {
+    if (replica->config.shards.planted & SHARD_PLANTED_WRITE_WHILE_FROZEN) return false;
+    if (session->in_multi) return command->id == ID_EXEC;
+    return command->place == COMMAND_LOG && (command->flags & COMMAND_PUBSUB) == 0;
+}
+
+/* The commands that came together share the time limit. */
+static const char *wait_for_slot(const struct replica *replica, struct session *session) {
+    uint64_t now_us = replica->now.now_us, limit_us = replica->config.shards.hold_us;
+    if (session->slot_wait_us == 0 || session->last_active_us > session->slot_wait_us + limit_us)
+        session->slot_wait_us = now_us;
+    return now_us - session->slot_wait_us < limit_us ? session_not_yet : REPLY_SLOT_IS_MOVING;
+}
+
 const char *session_slot_refusal(struct replica *replica, struct session *session,
                                  const struct request *request) {
     const struct command *command = request->command;
-    if (command->place == COMMAND_READ && !session->in_multi) return NULL; /* where it runs */
-    enum slot_verdict verdict;
-    if (command->id == ID_EXEC)
-        verdict = session->in_multi ? check_queued(replica, session, request) : SLOT_ALLOWED;
-    else
-        verdict =
-            check(replica, request, session->multi_selects ? session->multi_db : request->db, NULL);
+    if (is_checked_later(replica, session, command)) return NULL;
+    struct slot_scope scope = {0};
+    enum slot_verdict verdict = SLOT_ALLOWED;
+    if (command->id != ID_EXEC)
+        verdict = check_alone(replica, request,
+                              session->multi_selects ? session->multi_db : request->db, &scope);
+    else if (session->in_multi)
+        verdict = check_queued(replica, session, request, &scope);
+    const struct shard_state *shards = storages_shards(replica->storages);
+    if (shards != NULL && scope.has_slot) {
+        enum slot_status status = shards->statuses[scope.slot];
+        if (UNLIKELY(status == SLOT_FROZEN && verdict == SLOT_ALLOWED &&
+                     would_change_frozen(replica, session, command)) ||
+            UNLIKELY(status == SLOT_ARRIVING && verdict == SLOT_NOT_OWNED))
+            return wait_for_slot(replica, session);
+        session->slot_wait_us = 0;
+    }
     if (LIKELY(verdict == SLOT_ALLOWED) && !selects_other_database(request)) return NULL;
-    /* The mode may have been turned off in an entry that this node has not applied yet. */
-    return session_is_outdated(replica, session) ? session_not_yet : slot_verdict_text(verdict);
+    /* An entry that this node has not applied yet may have turned the mode off, or brought the
+     * slot. */
+    if (session_is_outdated(replica, session)) return session_not_yet;
+    return refusal_text(replica, session, verdict, &scope);
 }
 
 bool replica_slots_refuse(struct replica *replica, struct session *session,
                           const struct request *request, struct reply *reply) {
-    enum slot_verdict verdict = check(replica, request, request->db, NULL);
-    if (LIKELY(verdict == SLOT_ALLOWED)) return false;
+    struct slot_scope scope = {0};
+    enum slot_verdict verdict = check_alone(replica, request, request->db, &scope);
+    if (is_allowed_where_run(replica, verdict)) return false;
     if (!request->in_group) observe_refusal(replica, session, request->command);
-    reply_error(reply, slot_verdict_text(verdict));
+    reply_error(reply, refusal_text(replica, session, verdict, &scope));
+    return true;
+}
+
+bool replica_slots_drop_owed(const struct replica *replica, const struct request *request) {
+    struct slot_scope scope = {0};
+    return check_alone(replica, request, request->db, &scope) == SLOT_NOT_OWNED ||
+           (request->db != 0 && storages_shards(replica->storages) != NULL);
+}
+
+bool replica_reply_redirection(struct replica *replica, const struct session *session,
+                               struct bytes answer, struct reply *reply) {
+    struct bytes prefix = BYTES("-MOVED ");
+    if (LIKELY(!bytes_equal(bytes_slice(answer, 0, prefix.size), prefix)) ||
+        storages_shards(replica->storages) == NULL)
+        return false;
+    uint32_t slot = 0;
+    for (size_t at = prefix.size; at < answer.size && answer.data[at] != ' '; at++)
+        slot = slot * 10 + (uint32_t)(answer.data[at] - '0');
+    reply_error(reply, redirection(replica, session, (uint16_t)(slot % SLOT_COUNT)));
     return true;
 }

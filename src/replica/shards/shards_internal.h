@@ -1,13 +1,14 @@
 /* shards_internal.h: what the files of src/replica/shards share. */
 #pragma once
 
-#include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/cluster/cluster_internal.h"
 #include "src/replica/shards/shards.h"
+#include "storages/cluster/shard_planted.h"
 #include "storages/shards/shard_entries.h"
 
 /* The numbers are on the wire. */
 enum shard_message_kind {
-    MESSAGE_MEET = 1,   /* a group asks to join; empty */
+    MESSAGE_MEET = 1,   /* 1 if the sender's group is free to join, else 0 */
     MESSAGE_WELCOME,    /* the answer: a report */
     MESSAGE_REFUSAL,    /* or a text */
     MESSAGE_REDIRECT,   /* the address of the sender's leader */
@@ -18,6 +19,105 @@ enum shard_message_kind {
     MESSAGE_RELAY = 16, /* messages of PUBLISH */
     MESSAGE_RELAYED,    /* the answer */
 };
+
+/* What the target says of a step in MESSAGE_PROGRESS, whose fields are: the step (8), the closed
+ * step (8), the staged bytes (8), this verdict (1), and a reason as text. */
+enum import_verdict {
+    IMPORT_GO_ON,
+    IMPORT_READY,   /* all bytes are committed, and valid */
+    IMPORT_LATER,   /* the source should abort the step, and try again */
+    IMPORT_REFUSED, /* the job fails */
+};
+
+/* --- node-local state ------------------------------------------------------------------------- */
+
+/* What the leader knows of one other shard. It is reset when the term begins. */
+struct shard_link {
+    struct shard_id id; /* of the record, whose place may pass to another shard */
+    uint64_t known_us;  /* since when */
+
+    /* messages.c */
+    struct shard_address contact; /* an empty host: not chosen yet */
+    uint32_t next_node;
+    uint64_t heard_us;   /* any message of its leader */
+    uint64_t changed_us; /* when `contact` became another one */
+    uint64_t redirected_us;
+    bool is_redirected; /* what awaits an answer should be sent again at once */
+
+    /* reports.c */
+    uint64_t reported_us, told_us; /* when its last report came, and when the last one went */
+    bool is_told;                  /* of the present news */
+    bool awaits_report;
+    uint64_t report_index, health_index; /* of the last such entries */
+    uint64_t confirmed_losses;           /* which lost shards it has confirmed; 0: none */
+
+    /* import.c */
+    struct shard_address answer_to;
+    uint64_t asked_step;                     /* that answers are about */
+    uint64_t proposed_step, proposed_offset; /* what the log will have staged */
+    uint64_t import_index, take_index;       /* of the last entry, and of the last TAKE */
+    bool owes_answer;
+    uint64_t answered_bytes;
+    uint64_t validated_step, staged_us;
+    bool is_valid;
+};
+
+/* export.c: the leader's side of the open job. */
+struct shard_export {
+    uint64_t entry_index; /* of the last entry that it proposed */
+    uint64_t job, job_progress_us;
+    /* Before the first step and after a failed one, the target and the nodes have to answer. */
+    bool is_warm, is_target_willing;
+    uint64_t cold_index;
+    uint64_t rest_until_us;
+    uint32_t failures; /* in a row */
+
+    uint64_t step; /* that this leader has frozen, or whose TAKE it sends; 0: none */
+    uint64_t began_us, progress_us, sent_us;
+    struct buffer keys; /* the copy; empty until it is made */
+    struct slot_load load;
+    uint64_t changes;
+    uint64_t sent_bytes, staged_bytes;
+    uint8_t verdict; /* enum import_verdict */
+    bool is_taken;
+    char obstacle[SHARD_REASON_SIZE];
+};
+
+/* settling.c */
+struct shard_settling {
+    bool is_open;                   /* this node waits for its batches */
+    uint64_t index, origin, number; /* applied when it began; its last batch of that time */
+    uint64_t told_us;
+    uint64_t nodes[RAFT_NODES_MAX + 1]; /* leader: the index that each has reported */
+};
+
+/* meeting.c */
+struct shard_meeting {
+    uint64_t ticket, sent_us;
+    struct shard_address address, leader; /* the second has an empty host until it is known */
+    uint8_t progress;                     /* enum meet_progress */
+    struct buffer answer;
+    uint64_t found_index; /* leader: of the last FOUND */
+};
+
+struct shard_links {
+    struct shard_message *first, *last; /* to be sent */
+    struct shard_address own_address;
+    uint64_t own_address_us; /* when it was read; 0: never */
+
+    uint64_t revision, due_us; /* of the state at the last look, and the time of the next look */
+    uint64_t term;             /* in which this node leads; 0: it does not */
+    uint64_t serial, news;     /* of the last report; a hash of what others should hear at once */
+    uint64_t inherit_index;
+    struct shard_link at[SHARD_RECORDS_MAX];
+    struct shard_export export;
+    struct shard_settling settling;
+    struct shard_meeting meeting;
+};
+
+static inline bool shards_are_planted(const struct replica *replica, enum shard_planted bug) {
+    return (replica->config.shards.planted & bug) != 0;
+}
 
 /* --- messages.c ------------------------------------------------------------------------------- */
 
@@ -39,9 +139,61 @@ struct buffer *shards_answer(struct replica *replica, const struct shard_envelop
 /* That node has not answered: the next message to this shard goes to another one. */
 void shards_try_next_node(struct replica *replica, uint8_t shard);
 
+/* The same for a message to a group that need not be a known shard. */
+struct buffer *shards_send_to(struct replica *replica, const struct shard_address *address,
+                              const struct shard_id *shard, enum shard_message_kind kind);
+/* This node's group: the id of its shard, or the one that it would get. */
+struct shard_id shards_own_id(const struct replica *replica);
+
 /* --- leading.c -------------------------------------------------------------------------------- */
 
 /* This node leads, has applied all entries of earlier terms, and can append. */
 bool shards_may_propose(const struct replica *replica);
 /* Requires that. `entry` begins with an enum shard_entry_kind. Returns its index. */
 uint64_t shards_propose(struct replica *replica, struct bytes entry);
+/* The same; clears the buffer. */
+uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry);
+
+/* Forgets what belongs to an earlier time as leader. */
+void shards_note_term(struct replica *replica);
+/* Creates them if necessary. */
+struct shard_links *shards_links(struct replica *replica);
+struct shard_link *shards_link(struct replica *replica, uint8_t shard);
+/* The next look at the state comes no later than this. */
+void shards_wake_at(struct replica *replica, uint64_t at_us);
+
+/* For the top-level files. */
+void shards_apply_entry(struct replica *replica, const struct entry_header *header,
+                        struct bytes body);
+void shards_tend(struct replica *replica); /* at the end of each turn */
+uint64_t shards_deadline_us(const struct replica *replica);
+void shards_clear(struct replica *replica);
+
+/* --- the parts. Their functions require a shard state and shards_may_propose(), except where
+ * noted. Those that receive a message return false if it is malformed.
+ * ------------------------------- */
+
+/* reports.c */
+void reports_tend(struct replica *replica);
+void reports_write(struct replica *replica, struct buffer *out);
+bool reports_receive(struct replica *replica, const struct shard_envelope *envelope);
+
+/* export.c */
+void export_tend(struct replica *replica);
+bool export_receive_progress(struct replica *replica, const struct shard_envelope *envelope);
+
+/* import.c */
+void import_tend(struct replica *replica);
+bool import_receive_piece(struct replica *replica, const struct shard_envelope *envelope);
+bool import_receive_take(struct replica *replica, const struct shard_envelope *envelope);
+
+/* settling.c: on every node */
+void settling_tend(struct replica *replica);
+bool settling_is_complete(const struct replica *replica);
+enum error settling_receive(struct replica *replica, uint32_t from, struct bytes body) MUST_USE;
+/* Leader: a node that is heard and has not settled at this index, or 0. */
+uint32_t settling_awaited_node(struct replica *replica, uint64_t index);
+
+/* meeting.c: also without a shard state; the second on any node */
+bool meeting_receive_request(struct replica *replica, const struct shard_envelope *envelope);
+bool meeting_receive_answer(struct replica *replica, const struct shard_envelope *envelope);

@@ -157,6 +157,10 @@ struct batch {
 struct batch *batch_create(struct chunk *chunk, uint64_t now_us);
 void batch_destroy(struct batch *batch);
 
+static inline struct bytes batch_body(const struct batch *batch) {
+    return bytes_of(batch->image + ENTRY_HEADER_SIZE, batch->body_size);
+}
+
 /* Its records, not counting the allowance. */
 static inline uint32_t batch_commands(const struct batch *batch) {
     return batch->count - batch->has_allowance;

@@ -537,6 +537,7 @@ struct replica {
     /* Other shards: node-local, owned, and NULL until they are needed. */
     struct shard_links *shard_links;
     struct shard_relay *shard_relay;
+    char redirection_text[SLOT_REDIRECTION_SIZE]; /* the last MOVED */
 
     /* Sessions. */
     struct table *sessions; /* by id */
@@ -572,6 +573,7 @@ struct request {
     bool is_tracked; /* what it reads is noted (tracking.h), if it reads */
     bool is_trial;   /* command_call.is_trial */
     bool no_touch;   /* command_call.no_touch */
+    bool is_judged;  /* it stands for a command that its user may run, and needs no rights itself */
 };
 
 static inline uint64_t request_name_case(const struct request *request) {

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
+#include "storages/cluster/shard_planted.h"
 #include "storages/scripts/scripts.h"
 
 enum {
@@ -132,6 +133,7 @@ static uint32_t node_of_origin(const void *origins, uint64_t id) {
 void replica_set_storages(struct replica *replica, struct storages *storages) {
     replica->storages = storages;
     storages_lend_region(storages, replica->config.script_region);
+    storages_plant_shard_bugs(storages, replica->config.shards.planted);
     emitter_lend_origins(storages_emitter(storages),
                          (struct origin_lookup){node_of_origin, &replica->origins});
 }

@@ -1,18 +1,9 @@
 /* shard_config.h: what the protocol between shards needs from the driver. */
 #pragma once
 
-#include "storages/cluster/shard_members.h"
+#include "storages/cluster/slot_rules.h"
 
 struct session;
-
-/* The values of cluster-preferred-endpoint-type. */
-enum shard_endpoint { SHARD_ENDPOINT_IP, SHARD_ENDPOINT_HOSTNAME, SHARD_ENDPOINT_UNKNOWN };
-
-/* How MOVED names a node to one client. */
-struct shard_addressing {
-    enum shard_endpoint endpoint;
-    bool is_tls;
-};
 
 struct shard_config {
     /* Lists this group's nodes, this one among them, as far as this node knows. NULL: the node

@@ -16,7 +16,7 @@ enum {
 };
 
 enum step {
-    STEP_NONE,
+    STEP_IDLE,
     STEP_PAUSE,    /* pauses writes and waits for the replica's ACK */
     STEP_HANDOVER, /* RAFT HANDOVER was proposed; waits for the leader to promote the replica */
     STEP_UNPAUSE,
@@ -62,7 +62,7 @@ static const struct effects_state *effects_of(const struct handover *handover) {
 
 const char *handover_state_name(const struct handover *handover) {
     if (source_of(handover)->phase == SOURCE_HANDING_OVER) return "failover-in-progress";
-    if (handover->step == STEP_NONE) return NULL;
+    if (handover->step == STEP_IDLE) return NULL;
     return handover->step < STEP_HANDOVER ? "waiting-for-sync" : "failover-in-progress";
 }
 
@@ -164,7 +164,7 @@ void handover_begin(struct handover *handover, const struct handover_request *re
 
 bool handover_abort(struct handover *handover) {
     if (handover_state_name(handover) == NULL) return false;
-    if (handover->step == STEP_NONE) /* Another node began it. */
+    if (handover->step == STEP_IDLE) /* Another node began it. */
         *handover = (struct handover){.server = handover->server, .step = STEP_HANDOVER};
     handover->is_aborted = true;
     return true;
@@ -173,7 +173,7 @@ bool handover_abort(struct handover *handover) {
 /* --- the steps -------------------------------------------------------------------------------- */
 
 static void finish(struct handover *handover) {
-    handover->step = handover->must_unpause ? STEP_UNPAUSE : STEP_NONE;
+    handover->step = handover->must_unpause ? STEP_UNPAUSE : STEP_IDLE;
     if (handover->must_unpause)
         own_command_send(handover->server, &handover->command, "CLIENT UNPAUSE");
 }
@@ -268,7 +268,7 @@ static bool await_promotion(struct handover *handover) {
 }
 
 bool handover_tend(struct handover *handover) {
-    if (handover->step == STEP_NONE) return false;
+    if (handover->step == STEP_IDLE) return false;
     if (handover->command.session != NULL) {
         enum own_command_status status = own_command_poll(handover->server, &handover->command);
         if (status == OWN_COMMAND_RUNNING) return false;
@@ -281,6 +281,6 @@ bool handover_tend(struct handover *handover) {
     }
     if (handover->step == STEP_PAUSE) return await_replica(handover, clock_us());
     if (handover->step == STEP_HANDOVER) return await_promotion(handover);
-    handover->step = STEP_NONE;
+    handover->step = STEP_IDLE;
     return false;
 }

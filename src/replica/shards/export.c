@@ -1,0 +1,338 @@
+/* export.c: the source's leader. It carries out the open job one step at a time: freeze, copy,
+ * send, give, and have the target take. It has at most one entry in flight, and decides from the
+ * applied state, so a new leader continues from whatever the log holds. */
+#include <stdio.h>
+
+#include "src/replica/shards/shards_internal.h"
+
+enum {
+    PIECES_IN_FLIGHT = 4,
+    SLOW_BYTES_PER_US = 10, /* a large step gets more time, for the target's validation */
+    FAILED_REST_FACTOR = 4, /* times as long as the failed step held its slots */
+    NARROWINGS_MAX = 12,
+};
+
+static struct shard_export *export_of(struct replica *replica) {
+    return &replica->shard_links->export;
+}
+
+PRINTF_LIKE(2, 3) static void note_obstacle(struct replica *replica, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(export_of(replica)->obstacle, SHARD_REASON_SIZE, format, arguments);
+    va_end(arguments);
+}
+
+/* An entry that has a step's or job's number, and then these bytes. */
+static void propose(struct replica *replica, enum shard_entry_kind kind, uint64_t number,
+                    struct bytes rest) {
+    struct buffer entry = {0};
+    wire_put_u8(&entry, (uint8_t)kind);
+    buffer_append_u64(&entry, number);
+    buffer_append_bytes(&entry, rest);
+    export_of(replica)->entry_index = shards_propose_buffer(replica, &entry);
+}
+
+static void propose_with_obstacle(struct replica *replica, enum shard_entry_kind kind,
+                                  uint64_t number) {
+    propose(replica, kind, number, bytes_of_text(export_of(replica)->obstacle));
+}
+
+static void begin_step(struct replica *replica, uint64_t number) {
+    struct shard_export *export = export_of(replica);
+    buffer_clear(&export->keys);
+    export->step = number;
+    export->began_us = export->progress_us = replica->now.now_us;
+    export->sent_us = export->sent_bytes = export->staged_bytes = 0;
+    export->verdict = IMPORT_GO_ON;
+    export->is_taken = false;
+}
+
+/* Whether a message that has no answer should be sent now. If so, picks the node for it. */
+static bool is_due(struct replica *replica, uint8_t target) {
+    struct shard_export *export = export_of(replica);
+    struct shard_link *link = shards_link(replica, target);
+    uint64_t due_us = export->sent_us + replica->config.shards.retry_us;
+    bool is_overdue = export->sent_us != 0 && replica->now.now_us >= due_us;
+    if (export->sent_us != 0 && !is_overdue && !link->is_redirected) return false;
+    if (is_overdue) {
+        shards_try_next_node(replica, target);
+        if (export->verdict == IMPORT_GO_ON) note_obstacle(replica, "the target does not answer");
+    }
+    link->is_redirected = false;
+    export->sent_us = replica->now.now_us;
+    return true;
+}
+
+/* --- a step that is given --------------------------------------------------------------------- */
+
+static void tend_given(struct replica *replica, const struct shard_step *step) {
+    struct shard_export *export = export_of(replica);
+    if (export->step != step->number) {
+        begin_step(replica, step->number);
+        if (shards_are_planted(replica, SHARD_PLANTED_ABORT_AFTER_GIVE)) {
+            propose(replica, SHARD_ENTRY_ABORT, step->number, BYTES(""));
+            return;
+        }
+    }
+    if (export->keys.size > 0) export->sent_us = 0;
+    buffer_clear(&export->keys);
+    export->verdict = IMPORT_GO_ON;
+    if (!export->is_taken && is_due(replica, step->target)) {
+        struct shard_take take = {.step = step->number,
+                                  .range = step->range,
+                                  .epoch = step->epoch,
+                                  .given = {step->given_log_ms, step->given_wall_ms}};
+        shard_take_write(&take, shards_send(replica, step->target, MESSAGE_TAKE));
+        export->is_taken = shards_are_planted(replica, SHARD_PLANTED_DONE_EARLY);
+    }
+    if (export->is_taken) propose(replica, SHARD_ENTRY_DONE, step->number, BYTES(""));
+}
+
+/* --- a step that is frozen -------------------------------------------------------------------- */
+
+static bool have_nodes_settled(struct replica *replica, uint64_t index, uint64_t since_us) {
+    if (shards_are_planted(replica, SHARD_PLANTED_GIVE_UNSETTLED)) return true;
+    uint32_t node = settling_awaited_node(replica, index);
+    if (node != 0 && replica->now.now_us - since_us >= 2 * replica->config.shards.retry_us)
+        note_obstacle(replica, "node %u has not caught up", node);
+    return node == 0;
+}
+
+static void note_oversized(struct replica *replica, uint16_t slot) {
+    note_obstacle(replica,
+                  "slot %u is larger than cluster-migration-max-slot-size (%lld bytes), and writes "
+                  "to it would wait while it is copied",
+                  slot,
+                  (long long)storages_settings(replica->storages)->cluster_migration_max_slot_size);
+}
+
+/* False if the step has been ended. */
+static bool make_copy(struct replica *replica, const struct shard_step *step) {
+    struct shard_export *export = export_of(replica);
+    export->load = slot_transfer_encode(replica->storages, step->range, &export->keys);
+    export->changes = step->changes;
+    export->progress_us = 0; /* The clock has not moved during the copy. */
+    export->obstacle[0] = '\0';
+    if (export->keys.size <= SHARD_STEP_BYTES_MAX) return true;
+    note_obstacle(replica, "slot %u is too large to be moved", step->range.first);
+    propose_with_obstacle(replica, SHARD_ENTRY_FAIL, step->job);
+    return false;
+}
+
+static void send_pieces(struct replica *replica, const struct shard_step *step) {
+    struct shard_export *export = export_of(replica);
+    uint64_t piece_bytes = replica->config.shards.piece_bytes, size = export->keys.size;
+    if (is_due(replica, step->target)) export->sent_bytes = export->staged_bytes;
+    /* Everything is staged, but READY has not come: an old piece asks for it. */
+    bool asks = export->sent_bytes == size && export->sent_us == replica->now.now_us &&
+                export->staged_bytes == size;
+    if (asks) export->sent_bytes = size - 1;
+    while (export->sent_bytes < size &&
+           export->sent_bytes < export->staged_bytes + PIECES_IN_FLIGHT * piece_bytes) {
+        struct shard_piece piece = {
+            .step = step->number,
+            .range = step->range,
+            .size = size,
+            .offset = export->sent_bytes,
+            .memory = export->load.bytes,
+            .keys = bytes_slice(buffer_bytes(&export->keys), export->sent_bytes, piece_bytes)};
+        shard_piece_write(&piece, shards_send(replica, step->target, MESSAGE_PIECE));
+        export->sent_bytes += piece.keys.size;
+    }
+}
+
+static void tend_frozen(struct replica *replica, const struct shard_step *step) {
+    struct shard_export *export = export_of(replica);
+    if (export->step != step->number) {
+        propose(replica, SHARD_ENTRY_ABORT, step->number, BYTES("the leader has changed"));
+        return;
+    }
+    if (export->progress_us == 0) export->progress_us = replica->now.now_us;
+    uint64_t limit_us =
+        replica->config.shards.step_timeout_us + export->keys.size / SLOW_BYTES_PER_US;
+    bool has_copy = export->keys.size > 0;
+    if (export->verdict == IMPORT_READY) {
+        propose(replica, SHARD_ENTRY_GIVE, step->number,
+                bytes_of(&export->changes, sizeof(export->changes)));
+    } else if (export->verdict == IMPORT_REFUSED) {
+        propose_with_obstacle(replica, SHARD_ENTRY_FAIL, step->job);
+    } else if (export->verdict == IMPORT_LATER ||
+               replica->now.now_us - export->progress_us >= limit_us) {
+        propose_with_obstacle(replica, SHARD_ENTRY_ABORT, step->number);
+    } else if (has_copy && export->changes != step->changes) {
+        propose(replica, SHARD_ENTRY_ABORT, step->number,
+                BYTES("keys changed while they were copied"));
+    } else if (has_copy || (have_nodes_settled(replica, step->number, export->began_us) &&
+                            make_copy(replica, step))) {
+        send_pieces(replica, step);
+    }
+}
+
+/* --- between steps ---------------------------------------------------------------------------- */
+
+static void cool_down(struct replica *replica) {
+    struct shard_export *export = export_of(replica);
+    export->is_warm = export->is_target_willing = false;
+    export->cold_index = replica->applied_index;
+    export->began_us = replica->now.now_us;
+    export->sent_us = 0;
+    export->verdict = IMPORT_GO_ON;
+}
+
+/* Clients get at least as much time as the step took from them. */
+static void end_step(struct replica *replica) {
+    struct shard_export *export = export_of(replica);
+    uint64_t now_us = replica->now.now_us, took_us = now_us - export->began_us;
+    uint64_t rest_max_us = replica->config.shards.step_timeout_us;
+    if (!export->is_taken) took_us *= FAILED_REST_FACTOR;
+    export->rest_until_us = now_us + (took_us < rest_max_us ? took_us : rest_max_us);
+    export->step = 0;
+    buffer_clear(&export->keys);
+    if (export->is_taken) {
+        export->job_progress_us = now_us;
+        export->failures /= 2;
+        export->obstacle[0] = '\0';
+        export->verdict = IMPORT_GO_ON;
+        return;
+    }
+    if (export->failures < NARROWINGS_MAX) export->failures++;
+    cool_down(replica);
+}
+
+/* Slots are frozen only if the step is likely to succeed. */
+static bool warm_up(struct replica *replica, uint8_t target) {
+    struct shard_export *export = export_of(replica);
+    if (export->is_warm) return true;
+    if (!export->is_target_willing && is_due(replica, target))
+        shard_piece_write(&(struct shard_piece){0}, shards_send(replica, target, MESSAGE_PIECE));
+    export->is_warm = export->is_target_willing &&
+                      have_nodes_settled(replica, export->cold_index, export->began_us);
+    return export->is_warm;
+}
+
+/* After a failure the steps are smaller, so that fewer writes can void them. */
+static void freeze(struct replica *replica, const struct shard_job *job, struct slot_range next) {
+    const struct shard_config *config = &replica->config.shards;
+    struct shard_export *export = export_of(replica);
+    uint64_t slot_bytes_max =
+        (uint64_t)storages_settings(replica->storages)->cluster_migration_max_slot_size;
+    uint64_t bytes = config->step_bytes < slot_bytes_max ? config->step_bytes : slot_bytes_max;
+    struct slot_load limit = {config->step_keys >> export->failures, bytes >> export->failures};
+    struct slot_selection selection =
+        slot_transfer_select(replica->storages, next, limit, slot_bytes_max);
+    if (selection.load.bytes > slot_bytes_max) {
+        note_oversized(replica, next.first);
+        propose_with_obstacle(replica, SHARD_ENTRY_FAIL, job->number);
+        return;
+    }
+    export->obstacle[0] = '\0';
+    propose(replica, SHARD_ENTRY_FREEZE, job->number,
+            bytes_of(&selection.range, sizeof(selection.range)));
+    begin_step(replica, export->entry_index);
+}
+
+static void tend_job(struct replica *replica, const struct shard_job *job) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    struct shard_export *export = export_of(replica);
+    uint64_t now_us = replica->now.now_us;
+    if (export->job != job->number) {
+        export->job = job->number;
+        export->job_progress_us = now_us;
+        export->failures = 0;
+        export->obstacle[0] = '\0';
+        cool_down(replica);
+    }
+    uint8_t target = shard_state_find(state, &job->target);
+    struct slot_range next;
+    if (target == SHARD_NOBODY || target == SHARD_SELF || !shard_job_next_range(job, &next)) {
+        propose(replica, SHARD_ENTRY_FAIL, job->number, BYTES("the target is not known any more"));
+    } else if (export->verdict == IMPORT_REFUSED) {
+        propose_with_obstacle(replica, SHARD_ENTRY_FAIL, job->number);
+    } else if (storages_pause(replica->storages)->mode != PAUSE_NONE) {
+        note_obstacle(replica, "clients are paused");
+        export->job_progress_us = now_us;
+    } else if (now_us - export->job_progress_us >= replica->config.shards.job_timeout_us) {
+        if (export->obstacle[0] == '\0') note_obstacle(replica, "%s", job->reason);
+        propose_with_obstacle(replica, SHARD_ENTRY_FAIL, job->number);
+    } else if (now_us < export->rest_until_us) {
+        shards_wake_at(replica, export->rest_until_us);
+    } else if (warm_up(replica, target) && !storages_build_slot_index(replica->storages, 0)) {
+        freeze(replica, job, next);
+    }
+}
+
+void export_tend(struct replica *replica) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    struct shard_export *export = export_of(replica);
+    if (export->entry_index > replica->applied_index) return;
+    if (state->step.phase == STEP_GIVEN) {
+        tend_given(replica, &state->step);
+    } else if (state->step.phase == STEP_FROZEN) {
+        tend_frozen(replica, &state->step);
+    } else {
+        if (export->step != 0) end_step(replica);
+        const struct shard_job *job = shard_state_open_job(state);
+        if (job != NULL)
+            tend_job(replica, job);
+        else
+            export->obstacle[0] = '\0';
+    }
+}
+
+/* --- the target's answers --------------------------------------------------------------------- */
+
+struct progress {
+    uint64_t step, closed_step, staged_bytes;
+    uint8_t verdict;
+    struct bytes reason;
+};
+
+static void note_verdict(struct replica *replica, const struct progress *progress) {
+    struct shard_export *export = export_of(replica);
+    export->verdict = progress->verdict;
+    if (progress->verdict >= IMPORT_LATER) shard_reason_copy(export->obstacle, progress->reason);
+}
+
+static void note_staged(struct replica *replica, const struct progress *progress) {
+    struct shard_export *export = export_of(replica);
+    if (export->keys.size == 0 || export->verdict != IMPORT_GO_ON) return;
+    if (progress->staged_bytes > export->staged_bytes &&
+        progress->staged_bytes <= export->keys.size) {
+        export->staged_bytes = progress->staged_bytes;
+        if (export->sent_bytes < export->staged_bytes) export->sent_bytes = export->staged_bytes;
+        export->progress_us = export->sent_us = replica->now.now_us;
+        export->obstacle[0] = '\0';
+    }
+    note_verdict(replica, progress);
+}
+
+bool export_receive_progress(struct replica *replica, const struct shard_envelope *envelope) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    const struct shard_step *step = &state->step;
+    struct shard_export *export = export_of(replica);
+    struct wire wire = {.rest = envelope->body};
+    struct progress progress;
+    progress.step = wire_u64(&wire);
+    progress.closed_step = wire_u64(&wire);
+    progress.staged_bytes = wire_u64(&wire);
+    progress.verdict = wire_u8(&wire);
+    progress.reason = wire.rest;
+    if (wire.is_malformed || progress.verdict > IMPORT_REFUSED) return false;
+    const struct shard_job *job = shard_state_open_job(state);
+    if (export->step == 0) {
+        if (progress.step != 0 || export->is_warm || job == NULL || job->number != export->job ||
+            !shard_id_equal(&job->target, &envelope->from))
+            return true;
+        export->is_target_willing = progress.verdict == IMPORT_GO_ON;
+        note_verdict(replica, &progress);
+    } else if (export->step == step->number && envelope->sender == step->target) {
+        bool is_current = progress.step == step->number;
+        if (shards_are_planted(replica, SHARD_PLANTED_ANY_READY))
+            is_current |= progress.verdict == IMPORT_READY;
+        if (step->phase == STEP_FROZEN && is_current) note_staged(replica, &progress);
+        if (step->phase == STEP_GIVEN && progress.closed_step >= step->number)
+            export->is_taken = true;
+    }
+    return true;
+}

@@ -1,0 +1,123 @@
+/* leading.c: connects the parts of the protocol between shards to the replica: when they run, and
+ * how their entries enter the log and are applied. */
+#include "base/memory.h"
+#include "src/replica/shards/shards_internal.h"
+
+struct shard_links *shards_links(struct replica *replica) {
+    if (replica->shard_links == NULL)
+        replica->shard_links = memory_allocate_zeroed(sizeof(struct shard_links));
+    return replica->shard_links;
+}
+
+struct shard_link *shards_link(struct replica *replica, uint8_t shard) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    CHECK(shard < state->record_count);
+    struct shard_link *link = &shards_links(replica)->at[shard];
+    const struct shard_id *id = &state->records[shard].id;
+    if (!shard_id_equal(&link->id, id))
+        *link = (struct shard_link){.id = *id, .known_us = replica->now.now_us};
+    return link;
+}
+
+void shards_clear(struct replica *replica) {
+    struct shard_links *links = replica->shard_links;
+    if (links == NULL) return;
+    for (struct shard_message *message; (message = replica_next_shard_message(replica)) != NULL;)
+        shard_message_destroy(message);
+    buffer_clear(&links->export.keys);
+    buffer_clear(&links->meeting.answer);
+    memory_release(links);
+    replica->shard_links = NULL;
+}
+
+/* --- entries ---------------------------------------------------------------------------------- */
+
+bool shards_may_propose(const struct replica *replica) {
+    return replica->leading && replica->applied_term == raft_term(replica->raft) &&
+           replica->state == REPLICA_RUNNING && !replica->stopping && !replica->is_unloaded &&
+           !replica_is_halted(replica) && !replica_is_handing_over(replica) &&
+           !journal_is_full(replica->journal);
+}
+
+uint64_t shards_propose(struct replica *replica, struct bytes entry) {
+    return replica_propose(replica, REPLICA_ENTRY_SHARD, entry);
+}
+
+uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry) {
+    /* An earlier proposal of the same call may have made this node step down. */
+    uint64_t index = replica->leading ? shards_propose(replica, buffer_bytes(entry)) : 0;
+    buffer_clear(entry);
+    return index;
+}
+
+void shards_apply_entry(struct replica *replica, const struct entry_header *header,
+                        struct bytes body) {
+    struct shard_apply apply = {replica->storages, replica->config.registry, header->index};
+    if (storages_level(replica->storages) < LEVEL_OF_SHARDS || !shard_entry_apply(&apply, body)) {
+        replica_fail(replica, "entry %llu of the log contains a malformed command",
+                     (unsigned long long)header->index);
+        return;
+    }
+    storages_mix_digest(replica->storages, header->body_hash);
+    uint8_t kind = (uint8_t)body.data[0];
+    if (kind == SHARD_ENTRY_GIVE || kind == SHARD_ENTRY_TAKE)
+        replica->statistics.commands_changing++; /* for the save points */
+    /* Idle followers would otherwise hold their clients until the next heartbeat. */
+    if (replica->leading && kind != SHARD_ENTRY_RELAY) replica->notify_nodes = UINT32_MAX;
+}
+
+/* --- the turn --------------------------------------------------------------------------------- */
+
+void shards_note_term(struct replica *replica) {
+    struct shard_links *links = shards_links(replica);
+    uint64_t term = replica->leading ? raft_term(replica->raft) : 0;
+    if (term == links->term) return;
+    links->term = term;
+    links->serial = links->news = links->inherit_index = links->meeting.found_index = 0;
+    links->due_us = 0;
+    memset(links->at, 0, sizeof(links->at));
+    memset(links->settling.nodes, 0, sizeof(links->settling.nodes));
+    buffer_clear(&links->export.keys);
+    links->export = (struct shard_export){0};
+}
+
+void shards_wake_at(struct replica *replica, uint64_t at_us) {
+    struct shard_links *links = shards_links(replica);
+    if (at_us < links->due_us) links->due_us = at_us;
+}
+
+static const struct shard_state *state_to_tend(const struct replica *replica) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    if (LIKELY(state == NULL) || replica->config.shards.list_members == NULL) return NULL;
+    return state;
+}
+
+void shards_tend(struct replica *replica) {
+    const struct shard_state *state = state_to_tend(replica);
+    if (LIKELY(state == NULL)) return;
+    struct shard_links *links = shards_links(replica);
+    shards_note_term(replica);
+    settling_tend(replica);
+    if (state->revision == links->revision && replica->now.now_us < links->due_us) return;
+    links->revision = state->revision;
+    links->due_us = replica->now.now_us + replica->config.shards.retry_us / 2;
+    if (!shards_may_propose(replica)) return;
+    import_tend(replica);
+    export_tend(replica);
+    reports_tend(replica);
+}
+
+/* After a change, the next turn also lets the clients go on that waited for a slot. */
+uint64_t shards_deadline_us(const struct replica *replica) {
+    const struct shard_state *state = state_to_tend(replica);
+    if (LIKELY(state == NULL)) return UINT64_MAX;
+    const struct shard_links *links = replica->shard_links;
+    if (links == NULL || state->revision != links->revision) return 0;
+    if (links->settling.is_open && settling_is_complete(replica)) return 0;
+    return replica->leading || shard_state_open_job(state) != NULL ? links->due_us : UINT64_MAX;
+}
+
+const char *replica_migration_obstacle(const struct replica *replica) {
+    const struct shard_links *links = replica->shard_links;
+    return links == NULL || !replica->leading ? "" : links->export.obstacle;
+}

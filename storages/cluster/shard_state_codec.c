@@ -1,0 +1,230 @@
+/* shard_state_codec.c: the stored form of the state. See shard_state.h.
+ *
+ * A format byte, the cluster's id, the records, the slot map, the jobs, the step and the counters,
+ * with their fields in the order in which the functions below write them. */
+#include "base/hash.h"
+#include "storages/cluster/shard_state.h"
+
+enum { STATE_FORMAT = 1 };
+
+void slot_range_put(struct slot_range range, struct buffer *out) {
+    wire_put_u16(out, range.first);
+    wire_put_u16(out, range.last);
+}
+
+struct slot_range slot_range_take(struct wire *wire) {
+    struct slot_range range;
+    range.first = wire_u16(wire);
+    range.last = wire_u16(wire);
+    wire_require(wire, range.first <= range.last && range.last < SLOT_COUNT);
+    return wire->is_malformed ? (struct slot_range){0} : range;
+}
+
+/* --- the slot map ----------------------------------------------------------------------------- */
+
+static void put_run(const struct slot_run *run, struct buffer *out) {
+    wire_put_u16(out, run->range.last);
+    wire_put_u8(out, run->owner);
+    buffer_append_u32(out, run->epoch);
+}
+
+void slot_runs_put(const struct shard_state *state, const struct slot_range *hidden,
+                   struct buffer *out) {
+    struct slot_run run = {0};
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+        bool is_hidden = hidden != NULL && slot >= hidden->first && slot <= hidden->last;
+        uint8_t owner = is_hidden ? SHARD_NOBODY : state->owners[slot];
+        uint32_t epoch = is_hidden ? 0 : state->epochs[slot];
+        if (slot > 0 && (owner != run.owner || epoch != run.epoch)) put_run(&run, out);
+        run = (struct slot_run){.range.last = (uint16_t)slot, .owner = owner, .epoch = epoch};
+    }
+    put_run(&run, out);
+}
+
+bool slot_run_take(struct wire *wire, uint32_t record_count, uint32_t *from, struct slot_run *run) {
+    if (*from >= SLOT_COUNT) return false;
+    run->range.first = (uint16_t)*from;
+    run->range.last = wire_u16(wire);
+    run->owner = wire_u8(wire);
+    run->epoch = wire_u32(wire);
+    wire_require(wire, run->range.last >= *from && run->range.last < SLOT_COUNT);
+    wire_require(wire, run->owner < record_count || run->owner == SHARD_NOBODY);
+    *from = run->range.last + 1u;
+    return !wire->is_malformed;
+}
+
+static void take_runs(struct wire *wire, struct shard_state *state) {
+    struct slot_run run;
+    for (uint32_t from = 0; slot_run_take(wire, state->record_count, &from, &run);) {
+        for (uint32_t slot = run.range.first; slot <= run.range.last; slot++) {
+            state->owners[slot] = run.owner;
+            state->epochs[slot] = run.epoch;
+        }
+    }
+}
+
+/* --- records ---------------------------------------------------------------------------------- */
+
+static void put_record(const struct shard_record *record, struct buffer *out) {
+    buffer_append(out, &record->id, sizeof(record->id));
+    buffer_append_u32(out, record->standing);
+    buffer_append(out, &record->heir, sizeof(record->heir));
+    wire_put_u8(out, record->is_unreachable);
+    buffer_append_u64(out, record->term);
+    buffer_append_u64(out, record->serial);
+    wire_put_sized(out, buffer_bytes(&record->members));
+    buffer_append_u64(out, record->relay_index);
+    buffer_append_u64(out, record->relay_ordinal);
+    buffer_append_u64(out, record->closed_step);
+    buffer_append_u64(out, record->import.step);
+    slot_range_put(record->import.range, out);
+    buffer_append_u64(out, record->import.size);
+    wire_put_sized(out, buffer_bytes(&record->import.keys));
+}
+
+static void take_record(struct wire *wire, struct shard_record *record) {
+    wire_copy(wire, &record->id, sizeof(record->id));
+    record->standing = wire_u32(wire);
+    wire_copy(wire, &record->heir, sizeof(record->heir));
+    record->is_unreachable = wire_u8(wire) != 0;
+    record->term = wire_u64(wire);
+    record->serial = wire_u64(wire);
+    buffer_append_bytes(&record->members, wire_sized(wire));
+    struct shard_members members;
+    wire_require(wire, shard_members_decode(buffer_bytes(&record->members), &members));
+    record->relay_index = wire_u64(wire);
+    record->relay_ordinal = wire_u64(wire);
+    record->closed_step = wire_u64(wire);
+    struct shard_import *import = &record->import;
+    import->step = wire_u64(wire);
+    import->range = slot_range_take(wire);
+    import->size = wire_u64(wire);
+    buffer_append_bytes(&import->keys, wire_sized(wire));
+    wire_require(wire, import->keys.size <= import->size && import->size <= SHARD_STEP_BYTES_MAX);
+}
+
+/* --- jobs and the step ------------------------------------------------------------------------ */
+
+static void put_job(const struct shard_job *job, struct buffer *out) {
+    buffer_append_u64(out, job->number);
+    wire_put_u8(out, job->state);
+    buffer_append(out, &job->target, sizeof(job->target));
+    buffer_append(out, job->target_node, sizeof(job->target_node));
+    wire_put_sized(out, buffer_bytes(&job->ranges));
+    buffer_append_u32(out, job->next_slot);
+    buffer_append_u32(out, job->epoch);
+    buffer_append_u64(out, (uint64_t)job->created_ms);
+    buffer_append_u64(out, (uint64_t)job->updated_ms);
+    buffer_append_u64(out, job->moved_keys);
+    buffer_append_u64(out, job->moved_bytes);
+    wire_put_sized(out, bytes_of_text(job->reason));
+}
+
+static bool are_ascending_ranges(struct bytes ranges) {
+    struct wire wire = {.rest = ranges};
+    for (uint32_t from = 0; wire.rest.size > 0 && !wire.is_malformed;) {
+        struct slot_range range = slot_range_take(&wire);
+        wire_require(&wire, range.first >= from);
+        from = range.last + 1u;
+    }
+    return !wire.is_malformed;
+}
+
+static void take_job(struct wire *wire, struct shard_job *job) {
+    job->number = wire_u64(wire);
+    job->state = wire_u8(wire);
+    wire_copy(wire, &job->target, sizeof(job->target));
+    wire_copy(wire, job->target_node, sizeof(job->target_node));
+    buffer_append_bytes(&job->ranges, wire_sized(wire));
+    job->next_slot = wire_u32(wire);
+    job->epoch = wire_u32(wire);
+    job->created_ms = (int64_t)wire_u64(wire);
+    job->updated_ms = (int64_t)wire_u64(wire);
+    job->moved_keys = wire_u64(wire);
+    job->moved_bytes = wire_u64(wire);
+    struct bytes reason = wire_sized(wire);
+    wire_require(wire, job->state <= JOB_CANCELLED && job->next_slot <= SLOT_COUNT &&
+                           reason.size < SHARD_REASON_SIZE &&
+                           are_ascending_ranges(buffer_bytes(&job->ranges)));
+    if (!wire->is_malformed) memcpy(job->reason, reason.data, reason.size);
+}
+
+static void put_step(const struct shard_step *step, struct buffer *out) {
+    wire_put_u8(out, step->phase);
+    buffer_append_u64(out, step->number);
+    buffer_append_u64(out, step->job);
+    wire_put_u8(out, step->target);
+    slot_range_put(step->range, out);
+    buffer_append_u32(out, step->epoch);
+    buffer_append_u64(out, step->changes);
+    buffer_append_u64(out, (uint64_t)step->given_log_ms);
+    buffer_append_u64(out, (uint64_t)step->given_wall_ms);
+}
+
+static void take_step(struct wire *wire, uint32_t record_count, struct shard_step *step) {
+    step->phase = wire_u8(wire);
+    step->number = wire_u64(wire);
+    step->job = wire_u64(wire);
+    step->target = wire_u8(wire);
+    step->range = slot_range_take(wire);
+    step->epoch = wire_u32(wire);
+    step->changes = wire_u64(wire);
+    step->given_log_ms = (int64_t)wire_u64(wire);
+    step->given_wall_ms = (int64_t)wire_u64(wire);
+    wire_require(wire, step->phase <= STEP_GIVEN && step->target < record_count &&
+                           (step->phase == STEP_NONE || step->target != SHARD_SELF));
+}
+
+/* --- the whole state -------------------------------------------------------------------------- */
+
+_Static_assert(sizeof(struct shard_counters) == 7 * sizeof(uint64_t), "it is stored as it is");
+
+void shard_state_save(const struct shard_state *state, struct buffer *out) {
+    wire_put_u8(out, STATE_FORMAT);
+    buffer_append(out, &state->cluster, sizeof(state->cluster));
+    wire_put_u8(out, (uint8_t)state->record_count);
+    for (uint32_t i = 0; i < state->record_count; i++)
+        put_record(&state->records[i], out);
+    slot_runs_put(state, NULL, out);
+    wire_put_u8(out, (uint8_t)state->job_count);
+    for (uint32_t i = 0; i < state->job_count; i++)
+        put_job(&state->jobs[i], out);
+    buffer_append_u64(out, state->last_job);
+    put_step(&state->step, out);
+    buffer_append(out, &state->counters, sizeof(state->counters));
+}
+
+struct shard_state *shard_state_load(struct bytes bytes) {
+    struct wire wire = {.rest = bytes};
+    struct shard_id cluster;
+    wire_require(&wire, wire_u8(&wire) == STATE_FORMAT);
+    wire_copy(&wire, &cluster, sizeof(cluster));
+    struct shard_state *state = shard_state_create(&cluster, &cluster);
+    state->record_count = wire_u8(&wire);
+    wire_require(&wire, state->record_count > 0);
+    for (uint32_t i = 0; i < state->record_count; i++)
+        take_record(&wire, &state->records[i]);
+    take_runs(&wire, state);
+    uint32_t job_count = wire_u8(&wire);
+    wire_require(&wire, job_count <= SHARD_JOBS_MAX);
+    while (!wire.is_malformed && state->job_count < job_count)
+        take_job(&wire, &state->jobs[state->job_count++]);
+    state->last_job = wire_u64(&wire);
+    take_step(&wire, state->record_count, &state->step);
+    wire_copy(&wire, &state->counters, sizeof(state->counters));
+    if (!wire_is_complete(&wire)) {
+        shard_state_destroy(state);
+        return NULL;
+    }
+    shard_state_update_statuses(state);
+    return state;
+}
+
+uint64_t shard_state_digest(const struct shard_state *state, uint64_t digest) {
+    if (state == NULL) return digest;
+    struct buffer saved = {0};
+    shard_state_save(state, &saved);
+    digest = hash_chain(digest, hash_bytes(buffer_bytes(&saved), 0));
+    buffer_clear(&saved);
+    return digest;
+}

@@ -1,0 +1,112 @@
+/* shard_changes.c: see shard_changes.h. */
+#include "storages/shards/shard_changes.h"
+
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/waiters.h"
+
+void shards_assign(struct shard_state *state, struct slot_range range, uint8_t owner,
+                   uint32_t epoch) {
+    for (uint32_t slot = range.first; slot <= range.last; slot++) {
+        state->owners[slot] = owner;
+        state->epochs[slot] = epoch;
+    }
+}
+
+void release_slots(const struct shard_apply *apply) {
+    shard_state_update_statuses(storages_shards(apply->storages));
+    waiters_judge(apply->storages, apply->registry);
+}
+
+void release_any_slots(const struct shard_apply *apply) {
+    struct storages *storages = apply->storages;
+    release_slots(apply);
+    watch_ring_note_slots(&storages->touches, (struct slot_range){0, SLOT_COUNT - 1});
+    if (storages->tells_changes)
+        (void)outbox_note(&storages->outbox, LETTER_FLUSHED, (struct bytes){0}, 0, 0);
+}
+
+/* --- jobs ------------------------------------------------------------------------------------- */
+
+struct shard_job *shards_find_job(struct shard_state *state, uint64_t number) {
+    for (uint32_t i = 0; i < state->job_count; i++)
+        if (state->jobs[i].number == number) return &state->jobs[i];
+    return NULL;
+}
+
+void shard_reason_copy(char to[static SHARD_REASON_SIZE], struct bytes reason) {
+    memset(to, 0, SHARD_REASON_SIZE);
+    for (size_t i = 0; i < reason.size && i + 1 < SHARD_REASON_SIZE; i++) {
+        char c = reason.data[i];
+        to[i] = (char)(c >= ' ' && c <= '~' ? c : '?');
+    }
+}
+
+void shards_touch_job(struct storages *storages, struct shard_job *job, struct bytes reason) {
+    struct deadline now = {.at_ms = storages_now_ms(storages)};
+    job->updated_ms = storages_wall_ms(storages, now);
+    shard_reason_copy(job->reason, reason);
+}
+
+void shards_abort_step(struct storages *storages, struct bytes reason) {
+    struct shard_state *state = storages_shards(storages);
+    state->step.phase = STEP_NONE;
+    state->counters.steps_aborted++;
+    struct shard_job *job = shards_find_job(state, state->step.job);
+    if (job != NULL) shards_touch_job(storages, job, reason);
+}
+
+void shards_end_job(struct storages *storages, struct shard_job *job, enum shard_job_state end,
+                    struct bytes reason) {
+    const struct shard_step *step = &storages_shards(storages)->step;
+    if (step->phase == STEP_FROZEN && step->job == job->number) shards_abort_step(storages, reason);
+    job->state = (uint8_t)end;
+    shards_touch_job(storages, job, reason);
+}
+
+void shards_close_import(struct shard_record *source) {
+    if (source->import.step > source->closed_step) source->closed_step = source->import.step;
+    buffer_clear(&source->import.keys);
+    source->import = (struct shard_import){0};
+}
+
+/* --- lost shards ------------------------------------------------------------------------------ */
+
+/* The keys stay, so that an operator can still rescue them. */
+static void give_up_all_slots(const struct shard_apply *apply) {
+    struct shard_state *state = storages_shards(apply->storages);
+    for (uint32_t i = 0; i < state->record_count; i++)
+        shards_close_import(&state->records[i]);
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+        if (state->owners[slot] == SHARD_SELF) state->owners[slot] = SHARD_NOBODY;
+    release_any_slots(apply);
+}
+
+void shards_declare_lost(const struct shard_apply *apply, uint8_t index,
+                         const struct shard_id *heir) {
+    struct shard_state *state = storages_shards(apply->storages);
+    struct shard_record *record = &state->records[index];
+    bool is_self = index == SHARD_SELF;
+    record->standing = STANDING_LOST;
+    record->heir = *heir;
+    shards_close_import(record);
+    for (uint32_t i = 0; i < state->job_count; i++) {
+        struct shard_job *job = &state->jobs[i];
+        if (shard_job_is_open(job) && (is_self || shard_id_equal(&job->target, &record->id)))
+            shards_end_job(apply->storages, job, JOB_FAILED,
+                           is_self ? BYTES("this shard was forgotten with FORCE")
+                                   : BYTES("the target was forgotten with FORCE"));
+    }
+    if (is_self || state->step.target == index) state->step.phase = STEP_NONE;
+    if (is_self) give_up_all_slots(apply);
+}
+
+bool shards_is_heir_of(const struct shard_state *state, uint8_t index) {
+    if (state->records[SHARD_SELF].standing == STANDING_LOST) return false;
+    for (uint32_t hops = 0; hops < state->record_count; hops++) {
+        if (index == SHARD_NOBODY || state->records[index].standing != STANDING_LOST) break;
+        index = shard_state_find(state, &state->records[index].heir);
+        if (index == SHARD_SELF) return true;
+    }
+    return false;
+}

@@ -1,0 +1,278 @@
+/* shard_commands.c: see shard_commands.h. */
+#include "storages/shards/shard_commands.h"
+
+#include "base/hash.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/shards/shard_entries.h"
+#include "storages/shards/shard_report.h"
+
+enum { NO_JOB = UINT8_MAX };
+
+static struct shard_apply apply_of(const struct command_call *call) {
+    return (struct shard_apply){.storages = call->storages, .registry = call->registry};
+}
+
+/* Like the functions below that return bool, false means that an error has been replied. */
+static bool refuse(struct command_call *call, const char *text) {
+    reply_error(call->reply, text);
+    return false;
+}
+
+/* --- JOIN ------------------------------------------------------------------------------------- */
+
+bool shards_may_join(const struct storages *storages, struct buffer *error) {
+    const char *obstacle = shards_obstacle(storages);
+    if (obstacle == NULL && storages->shards != NULL)
+        obstacle =
+            "is a shard of another cluster already: send CLUSTER MEET to the new group. If "
+            "this one is the only shard, CONFIG SET cluster-enabled no and then yes resets it";
+    if (obstacle == NULL && storages_db_size(storages, 0) > 0)
+        obstacle = "has keys, and only an empty group can join: send CLUSTER MEET to the new group";
+    if (obstacle != NULL) buffer_append_format(error, "ERR this group %s", obstacle);
+    return obstacle == NULL;
+}
+
+static bool begin_as_shard(struct command_call *call, const struct shard_id *cluster,
+                           const struct shard_id *self) {
+    struct buffer error = {0};
+    bool may_join = shards_may_join(call->storages, &error);
+    if (may_join)
+        call->storages->shards = shard_state_create(cluster, self);
+    else
+        reply_error_format(call->reply, "%.*s", (int)error.size, error.data);
+    buffer_clear(&error);
+    return may_join;
+}
+
+/* A shard that was forgotten may join its cluster again. */
+static bool join(struct command_call *call) {
+    struct storages *storages = call->storages;
+    struct wire wire = {.rest = call->args[3]};
+    struct shard_id self;
+    struct shard_report report;
+    wire_copy(&wire, &self, sizeof(self));
+    if (wire.is_malformed || !shard_report_read(wire.rest, &report))
+        return refuse(call, REPLY_SYNTAX_ERROR);
+    bool is_member =
+        storages->shards != NULL && shard_id_equal(&storages->shards->cluster, &report.cluster);
+    uint32_t standing = is_member ? storages->shards->records[SHARD_SELF].standing : 0;
+    if (is_member) self = storages->shards->records[SHARD_SELF].id;
+    if (standing == STANDING_LOST || shard_report_standing(&report, &self) == STANDING_LOST)
+        return refuse(call, "ERR this group was forgotten with FORCE: to join again, start its "
+                            "nodes with empty directories");
+    if (!is_member && !begin_as_shard(call, &report.cluster, &self)) return false;
+    struct shard_apply apply = apply_of(call);
+    shard_report_merge(&apply, &report);
+    struct shard_record *own = &storages->shards->records[SHARD_SELF];
+    if (shard_is_forgotten(own) && own->standing != STANDING_LOST) own->standing++;
+    if (!is_member) release_any_slots(&apply);
+    return true;
+}
+
+/* --- MIGRATE ---------------------------------------------------------------------------------- */
+
+/* The shard of the node at this argument, or SHARD_NOBODY after an error reply. */
+static uint8_t read_shard(struct command_call *call, uint32_t at) {
+    const struct shard_state *state = call->storages->shards;
+    uint8_t index = SHARD_NOBODY;
+    if (state != NULL && call->args[at].size == SHARD_UUID_SIZE)
+        index = shard_state_find_node(state, call->args[at].data);
+    if (index != SHARD_NOBODY && index != SHARD_SELF) return index;
+    reply_error(call->reply, "ERR Unknown node");
+    return SHARD_NOBODY;
+}
+
+static bool is_moving(const struct shard_job *job, uint32_t slot) {
+    if (!shard_job_is_open(job) || slot < job->next_slot) return false;
+    uint32_t low = 0, high = shard_job_range_count(job);
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        struct slot_range range = shard_job_range(job, middle);
+        if (slot >= range.first && slot <= range.last) return true;
+        if (slot < range.first)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return false;
+}
+
+static bool may_move(struct command_call *call, uint32_t slot) {
+    const struct shard_state *state = call->storages->shards;
+    if (state->owners[slot] != SHARD_SELF)
+        return refuse(call, "ERR Slots are not served by this node.");
+    for (uint32_t i = 0; i < state->job_count; i++) {
+        if (!is_moving(&state->jobs[i], slot)) continue;
+        reply_error_format(call->reply, "ERR I am already migrating slot %u.", slot);
+        return false;
+    }
+    return true;
+}
+
+/* Marks the slots of the pair of arguments at `at` with `mark`. No slot is visited twice. */
+static bool plan_job(struct command_call *call, uint32_t at, uint8_t mark,
+                     uint8_t plan[static SLOT_COUNT]) {
+    uint8_t target = read_shard(call, at);
+    if (target == SHARD_NOBODY) return false;
+    if (shard_is_forgotten(&call->storages->shards->records[target]))
+        return refuse(call, "ERR the target shard has been forgotten");
+    struct wire wire = {.rest = call->args[at + 1]};
+    do {
+        struct slot_range range = slot_range_take(&wire);
+        if (wire.is_malformed) return refuse(call, "ERR Invalid or out of range slot");
+        for (uint32_t slot = range.first; slot <= range.last; slot++) {
+            if (plan[slot] != NO_JOB) return refuse(call, "ERR Slot ranges in migrations overlap");
+            if (!may_move(call, slot)) return false;
+            plan[slot] = mark;
+        }
+    } while (wire.rest.size > 0);
+    return true;
+}
+
+/* The job of an open step stays, also if it was cancelled. */
+static bool may_remove(const struct shard_state *state, const struct shard_job *job) {
+    return !shard_job_is_open(job) &&
+           (state->step.phase == STEP_NONE || state->step.job != job->number);
+}
+
+static uint32_t room_for_jobs(const struct shard_state *state) {
+    uint32_t room = SHARD_JOBS_MAX - state->job_count;
+    for (uint32_t i = 0; i < state->job_count; i++)
+        room += may_remove(state, &state->jobs[i]);
+    return room;
+}
+
+/* Requires room_for_jobs(). */
+static struct shard_job *append_job(struct shard_state *state) {
+    for (uint32_t i = 0; i < state->job_count && state->job_count == SHARD_JOBS_MAX; i++) {
+        if (!may_remove(state, &state->jobs[i])) continue;
+        buffer_clear(&state->jobs[i].ranges);
+        state->job_count--;
+        memmove(&state->jobs[i], &state->jobs[i + 1],
+                (state->job_count - i) * sizeof(struct shard_job));
+    }
+    CHECK(state->job_count < SHARD_JOBS_MAX);
+    struct shard_job *job = &state->jobs[state->job_count++];
+    *job = (struct shard_job){.number = ++state->last_job};
+    return job;
+}
+
+static void start_job(struct command_call *call, uint32_t at, uint8_t mark,
+                      const uint8_t plan[static SLOT_COUNT]) {
+    struct shard_state *state = call->storages->shards;
+    struct shard_job *job = append_job(state);
+    job->target = state->records[read_shard(call, at)].id;
+    memcpy(job->target_node, call->args[at].data, SHARD_UUID_SIZE);
+    struct slot_range range = {0};
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+        if (plan[slot] != mark) continue;
+        if (state->epochs[slot] > job->epoch) job->epoch = state->epochs[slot];
+        if (slot == 0 || plan[slot - 1] != mark) range.first = (uint16_t)slot;
+        range.last = (uint16_t)slot;
+        if (slot + 1 == SLOT_COUNT || plan[slot + 1] != mark) slot_range_put(range, &job->ranges);
+    }
+    job->epoch += EPOCHS_PER_MOVE;
+    shards_touch_job(call->storages, job, BYTES(""));
+    job->created_ms = job->updated_ms;
+}
+
+static bool migrate(struct command_call *call) {
+    const struct shard_state *state = call->storages->shards;
+    uint32_t count = (call->count - 3) / 2;
+    if (state != NULL && count > room_for_jobs(state)) {
+        reply_error_format(call->reply, "ERR a shard can have at most %d open migrations",
+                           SHARD_JOBS_MAX);
+        return false;
+    }
+    uint8_t plan[SLOT_COUNT];
+    memset(plan, NO_JOB, sizeof(plan));
+    for (uint32_t i = 0; i < count; i++)
+        if (!plan_job(call, 3 + 2 * i, (uint8_t)i, plan)) return false;
+    for (uint32_t i = 0; i < count; i++)
+        start_job(call, 3 + 2 * i, (uint8_t)i, plan);
+    return true;
+}
+
+/* --- CANCEL and FORGET ------------------------------------------------------------------------ */
+
+static bool cancel(struct command_call *call) {
+    struct shard_state *state = call->storages->shards;
+    if (state == NULL || shard_state_open_job(state) == NULL)
+        return refuse(call, "ERR No migrations ongoing");
+    for (uint32_t i = 0; i < state->job_count; i++)
+        if (shard_job_is_open(&state->jobs[i]))
+            shards_end_job(call->storages, &state->jobs[i], JOB_CANCELLED, BYTES(""));
+    return true;
+}
+
+static bool is_target(const struct shard_state *state, uint8_t index) {
+    for (uint32_t i = 0; i < state->job_count; i++)
+        if (shard_job_is_open(&state->jobs[i]) &&
+            shard_id_equal(&state->jobs[i].target, &state->records[index].id))
+            return true;
+    return false;
+}
+
+static bool forget(struct command_call *call, bool is_forced) {
+    uint8_t index = read_shard(call, 3);
+    if (index == SHARD_NOBODY) return false;
+    struct shard_state *state = call->storages->shards;
+    struct shard_record *record = &state->records[index];
+    if (shard_is_forgotten(&state->records[SHARD_SELF]))
+        return refuse(call, "ERR this shard has been forgotten itself");
+    if (record->standing == STANDING_LOST) return true;
+    if (is_forced) {
+        if (!record->is_unreachable)
+            return refuse(call, "ERR that shard is reachable: FORCE is only for one that is lost "
+                                "for good. Move its slots with CLUSTER MIGRATESLOTS instead");
+        struct shard_apply apply = apply_of(call);
+        shards_declare_lost(&apply, index, &state->records[SHARD_SELF].id);
+        return true;
+    }
+    if (shard_state_count_slots(state, index) > 0)
+        return refuse(call, "ERR that shard owns slots: move them with CLUSTER MIGRATESLOTS "
+                            "first. If it is lost for good, FORCE takes them over, empty");
+    if (is_target(state, index)) return refuse(call, "ERR slots are being migrated to that shard");
+    if (!shard_is_forgotten(record) && record->standing + 1 != STANDING_LOST) record->standing++;
+    return true;
+}
+
+/* --- the row ---------------------------------------------------------------------------------- */
+
+static bool carry_out(struct command_call *call) {
+    uint32_t count = call->count;
+    if (call->in_group) return refuse(call, "ERR this command is not allowed in a transaction");
+    if (command_option(call, 2, "join") && count == 4) return join(call);
+    if (command_option(call, 2, "migrate") && count >= 5 && count % 2 != 0) return migrate(call);
+    if (command_option(call, 2, "cancel") && count == 3) return cancel(call);
+    if (command_option(call, 2, "forget") && count == 4) return forget(call, false);
+    if (command_option(call, 2, "forget") && count == 5 && command_option(call, 4, "force"))
+        return forget(call, true);
+    return refuse(call, REPLY_SYNTAX_ERROR);
+}
+
+static void run_shards(struct command_call *call) {
+    if (!carry_out(call)) return;
+    struct shard_state *state = call->storages->shards;
+    shard_state_update_statuses(state);
+    storages_mix_digest(call->storages, hash_chain(state->record_count, state->last_job));
+    reply_ok(call->reply);
+}
+
+static const struct command commands[] = {
+    {.id = COMMAND_ID_RAFT_SHARDS,
+     .name = "raft|shards",
+     .run = run_shards,
+     .arity = -3,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE,
+     .level = LEVEL_OF_SHARDS,
+     .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_SUBSTITUTE | COMMAND_IGNORES_PAUSE,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of slots",
+     .summary = "The log's record of the CLUSTER commands that change shards"},
+};
+
+const struct command_family shards_family = {commands, COUNT_OF(commands)};

@@ -1,0 +1,129 @@
+/* shard_entries.c: see shard_entries.h. The entries that move slots are in shard_steps.c. */
+#include "storages/shards/shard_entries.h"
+
+#include "base/hash.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/shards/shard_report.h"
+#include "storages/shards/shard_steps.h"
+
+void shard_piece_write(const struct shard_piece *piece, struct buffer *out) {
+    buffer_append_u64(out, piece->step);
+    slot_range_put(piece->range, out);
+    buffer_append_u64(out, piece->size);
+    buffer_append_u64(out, piece->offset);
+    buffer_append_u64(out, piece->memory);
+    buffer_append_bytes(out, piece->keys);
+}
+
+bool shard_piece_read(struct wire *wire, struct shard_piece *piece) {
+    piece->step = wire_u64(wire);
+    piece->range = slot_range_take(wire);
+    piece->size = wire_u64(wire);
+    piece->offset = wire_u64(wire);
+    piece->memory = wire_u64(wire);
+    piece->keys = wire_take(wire, wire->rest.size);
+    wire_require(wire, piece->size <= SHARD_STEP_BYTES_MAX && piece->offset <= piece->size &&
+                           piece->keys.size <= piece->size - piece->offset);
+    return wire_is_complete(wire);
+}
+
+void shard_take_write(const struct shard_take *take, struct buffer *out) {
+    buffer_append_u64(out, take->step);
+    slot_range_put(take->range, out);
+    buffer_append_u32(out, take->epoch);
+    buffer_append_u64(out, (uint64_t)take->given.log_ms);
+    buffer_append_u64(out, (uint64_t)take->given.wall_ms);
+}
+
+bool shard_take_read(struct wire *wire, struct shard_take *take) {
+    take->step = wire_u64(wire);
+    take->range = slot_range_take(wire);
+    take->epoch = wire_u32(wire);
+    take->given.log_ms = (int64_t)wire_u64(wire);
+    take->given.wall_ms = (int64_t)wire_u64(wire);
+    return wire_is_complete(wire);
+}
+
+/* A feed's stream is a key of one slot, but records the changes of all slots. */
+const char *shards_obstacle(const struct storages *storages) {
+    if (storages->level < LEVEL_OF_SHARDS) return "has a node that is older than 0.12";
+    if (storages->settings.cluster_enabled == 0) return "has cluster support disabled";
+    if (storages->feeds.count > 0) return "has a change feed: remove it with RAFT FEED DROP";
+    return NULL;
+}
+
+/* --- the shards ------------------------------------------------------------------------------- */
+
+static void apply_found(const struct shard_apply *apply, struct wire *wire) {
+    struct storages *storages = apply->storages;
+    struct shard_id cluster, self;
+    wire_copy(wire, &cluster, sizeof(cluster));
+    wire_copy(wire, &self, sizeof(self));
+    if (!wire_is_complete(wire) || storages->shards != NULL || shards_obstacle(storages) != NULL)
+        return;
+    storages->shards = shard_state_create(&cluster, &self);
+    shards_assign(storages->shards, (struct slot_range){0, SLOT_COUNT - 1}, SHARD_SELF,
+                  EPOCH_FIRST);
+}
+
+static void apply_report(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_report report;
+    wire_require(wire, shard_report_read(wire_take(wire, wire->rest.size), &report));
+    if (wire_is_complete(wire)) shard_report_merge(apply, &report);
+}
+
+static uint8_t read_shard(const struct shard_state *state, struct wire *wire) {
+    struct shard_id id;
+    wire_copy(wire, &id, sizeof(id));
+    return shard_state_find(state, &id);
+}
+
+static void apply_health(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_state *state = apply->storages->shards;
+    uint8_t index = read_shard(state, wire);
+    bool is_unreachable = wire_u8(wire) != 0;
+    if (wire_is_complete(wire) && index != SHARD_NOBODY && index != SHARD_SELF)
+        state->records[index].is_unreachable = is_unreachable;
+}
+
+static void apply_inherit(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_state *state = apply->storages->shards;
+    uint8_t index = read_shard(state, wire);
+    if (!wire_is_complete(wire) || !shards_is_heir_of(state, index)) return;
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+        if (state->owners[slot] != index) continue;
+        state->owners[slot] = SHARD_SELF;
+        state->epochs[slot] += EPOCHS_PER_INHERITANCE;
+    }
+    /* It may have been forgotten while it had no slots. */
+    if (shard_is_forgotten(&state->records[SHARD_SELF])) state->records[SHARD_SELF].standing++;
+}
+
+/* --- dispatch --------------------------------------------------------------------------------- */
+
+static void (*const appliers[])(const struct shard_apply *, struct wire *) = {
+    [SHARD_ENTRY_FOUND] = apply_found,        [SHARD_ENTRY_REPORT] = apply_report,
+    [SHARD_ENTRY_HEALTH] = apply_health,      [SHARD_ENTRY_INHERIT] = apply_inherit,
+    [SHARD_ENTRY_FREEZE] = shard_step_freeze, [SHARD_ENTRY_GIVE] = shard_step_give,
+    [SHARD_ENTRY_ABORT] = shard_step_abort,   [SHARD_ENTRY_DONE] = shard_step_done,
+    [SHARD_ENTRY_FAIL] = shard_step_fail,     [SHARD_ENTRY_PIECE] = shard_step_piece,
+    [SHARD_ENTRY_TAKE] = shard_step_take,     [SHARD_ENTRY_DROP] = shard_step_drop,
+};
+
+bool shard_entry_apply(const struct shard_apply *apply, struct bytes body) {
+    struct storages *storages = apply->storages;
+    struct wire wire = {.rest = body};
+    uint8_t kind = wire_u8(&wire);
+    if (kind >= COUNT_OF(appliers) || appliers[kind] == NULL) return false;
+    /* Cluster mode may have been turned off since the entry was proposed. */
+    if (storages->shards == NULL && kind != SHARD_ENTRY_FOUND) return true;
+    appliers[kind](apply, &wire);
+    if (!wire_is_complete(&wire)) return false;
+    struct shard_state *state = storages->shards;
+    if (state == NULL) return true;
+    storages_unit_end(storages);
+    if (kind != SHARD_ENTRY_RELAY) shard_state_update_statuses(state);
+    storages_mix_digest(storages, hash_chain(kind, state->step.phase));
+    return true;
+}

@@ -1,0 +1,195 @@
+/* shard_steps.c: see shard_steps.h. */
+#include "storages/shards/shard_steps.h"
+
+#include "storages/cluster/shard_planted.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+
+static bool is_planted(const struct shard_apply *apply, enum shard_planted bug) {
+    return (apply->storages->planted_shards & bug) != 0;
+}
+
+static uint32_t slots_in(struct slot_range range) {
+    return range.last + 1u - range.first;
+}
+
+/* --- the source ------------------------------------------------------------------------------- */
+
+static bool owns_all(const struct shard_state *state, struct slot_range range) {
+    for (uint32_t slot = range.first; slot <= range.last; slot++)
+        if (state->owners[slot] != SHARD_SELF) return false;
+    return true;
+}
+
+void shard_step_freeze(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_state *state = apply->storages->shards;
+    struct shard_job *job = shards_find_job(state, wire_u64(wire));
+    struct slot_range range = slot_range_take(wire), next;
+    if (!wire_is_complete(wire) || state->step.phase != STEP_NONE) return;
+    if (job == NULL || !shard_job_is_open(job) || !shard_job_next_range(job, &next)) return;
+    uint8_t target = shard_state_find(state, &job->target);
+    if (range.first != next.first || range.last > next.last || !owns_all(state, range)) return;
+    if (target == SHARD_NOBODY || target == SHARD_SELF) return;
+    job->state = JOB_RUNNING;
+    state->step = (struct shard_step){.phase = STEP_FROZEN,
+                                      .number = apply->index,
+                                      .job = job->number,
+                                      .target = target,
+                                      .range = range,
+                                      .epoch = job->epoch};
+}
+
+static void give(const struct shard_apply *apply) {
+    struct storages *storages = apply->storages;
+    struct shard_state *state = storages->shards;
+    struct shard_step *step = &state->step;
+    step->phase = STEP_GIVEN;
+    step->given_log_ms = storages->now_ms;
+    step->given_wall_ms = storages_wall_ms(storages, (struct deadline){.at_ms = storages->now_ms});
+    shards_assign(state, step->range, step->target, step->epoch);
+    release_slots(apply);
+    struct slot_load load = slot_transfer_delete(storages, step->range);
+    state->counters.slots_exported += slots_in(step->range);
+    state->counters.keys_exported += load.keys;
+    state->counters.bytes_exported += load.bytes;
+    struct shard_job *job = shards_find_job(state, step->job);
+    if (job == NULL) return;
+    job->next_slot = step->range.last + 1u;
+    job->moved_keys += load.keys;
+    job->moved_bytes += load.bytes;
+    shards_touch_job(storages, job, BYTES(""));
+}
+
+void shard_step_give(const struct shard_apply *apply, struct wire *wire) {
+    struct storages *storages = apply->storages;
+    const struct shard_step *step = &storages->shards->step;
+    uint64_t number = wire_u64(wire), changes = wire_u64(wire);
+    if (!wire_is_complete(wire) || number != step->number || number == 0) return;
+    if (step->phase == STEP_NONE && is_planted(apply, SHARD_PLANTED_GIVE_AFTER_ABORT)) {
+        give(apply);
+        return;
+    }
+    if (step->phase != STEP_FROZEN) return;
+    if (changes != step->changes)
+        shards_abort_step(storages, BYTES("keys changed while they were copied"));
+    else if (storages->pause.mode != PAUSE_NONE)
+        shards_abort_step(storages, BYTES("clients are paused"));
+    else
+        give(apply);
+}
+
+void shard_step_abort(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_state *state = apply->storages->shards;
+    struct shard_step *step = &state->step;
+    uint64_t number = wire_u64(wire);
+    struct bytes reason = wire_take(wire, wire->rest.size);
+    if (!wire_is_complete(wire) || number != step->number) return;
+    if (step->phase == STEP_GIVEN && is_planted(apply, SHARD_PLANTED_ABORT_AFTER_GIVE)) {
+        shards_assign(state, step->range, SHARD_SELF, step->epoch);
+        step->phase = STEP_FROZEN;
+    }
+    if (step->phase == STEP_FROZEN) shards_abort_step(apply->storages, reason);
+}
+
+void shard_step_done(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_state *state = apply->storages->shards;
+    uint64_t number = wire_u64(wire);
+    if (!wire_is_complete(wire) || number != state->step.number) return;
+    if (state->step.phase != STEP_GIVEN) return;
+    state->step.phase = STEP_NONE;
+    struct shard_job *job = shards_find_job(state, state->step.job);
+    struct slot_range next;
+    if (job != NULL && shard_job_is_open(job) && !shard_job_next_range(job, &next))
+        shards_end_job(apply->storages, job, JOB_SUCCEEDED, BYTES(""));
+}
+
+void shard_step_fail(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_job *job = shards_find_job(apply->storages->shards, wire_u64(wire));
+    struct bytes reason = wire_take(wire, wire->rest.size);
+    if (wire_is_complete(wire) && job != NULL && shard_job_is_open(job))
+        shards_end_job(apply->storages, job, JOB_FAILED, reason);
+}
+
+/* --- the target ------------------------------------------------------------------------------- */
+
+/* NULL if this shard takes nothing from the one that the entry names. */
+static struct shard_record *read_source(struct shard_state *state, struct wire *wire) {
+    struct shard_id id;
+    wire_copy(wire, &id, sizeof(id));
+    uint8_t index = shard_state_find(state, &id);
+    if (index == SHARD_NOBODY || index == SHARD_SELF) return NULL;
+    if (shard_is_forgotten(&state->records[SHARD_SELF])) return NULL;
+    return state->records[index].standing == STANDING_LOST ? NULL : &state->records[index];
+}
+
+static bool is_closed(const struct shard_apply *apply, const struct shard_record *source,
+                      uint64_t step) {
+    return step <= source->closed_step && !is_planted(apply, SHARD_PLANTED_FORGET_CLOSED);
+}
+
+static bool has_staging_room(const struct shard_state *state, const struct shard_record *source,
+                             uint64_t size) {
+    for (uint32_t i = 0; i < state->record_count; i++)
+        if (&state->records[i] != source) size += state->records[i].import.size;
+    return size <= SHARD_STEP_BYTES_MAX;
+}
+
+/* A source begins a step only after it has finished the one before, so a newer step replaces what
+ * is staged. */
+void shard_step_piece(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_state *state = apply->storages->shards;
+    struct shard_record *source = read_source(state, wire);
+    struct shard_piece piece;
+    if (!shard_piece_read(wire, &piece) || source == NULL) return;
+    if (piece.step == 0 || is_closed(apply, source, piece.step)) return;
+    struct shard_import *import = &source->import;
+    if (piece.step > import->step && piece.offset == 0) {
+        if (!has_staging_room(state, source, piece.size)) return;
+        shards_close_import(source);
+        *import =
+            (struct shard_import){.step = piece.step, .range = piece.range, .size = piece.size};
+    }
+    if (piece.step == import->step && piece.size == import->size &&
+        piece.offset == import->keys.size)
+        buffer_append_bytes(&import->keys, piece.keys);
+}
+
+static bool is_newer(const struct shard_state *state, const struct shard_take *take) {
+    for (uint32_t slot = take->range.first; slot <= take->range.last; slot++)
+        if (state->epochs[slot] >= take->epoch) return false;
+    return true;
+}
+
+static void take_slots(const struct shard_apply *apply, const struct shard_import *import,
+                       const struct shard_take *take) {
+    struct storages *storages = apply->storages;
+    struct shard_state *state = storages->shards;
+    /* Keys can be here, and the staged ones missing, only after this shard has been recovered
+     * without its newest entries. The slots need an owner all the same. */
+    (void)slot_transfer_delete(storages, take->range);
+    shards_assign(state, take->range, SHARD_SELF, take->epoch);
+    state->counters.slots_imported += slots_in(take->range);
+    if (import->step != take->step || !shard_import_is_complete(import)) return;
+    struct slot_load load =
+        slot_transfer_insert(storages, take->range, buffer_bytes(&import->keys), take->given);
+    state->counters.keys_imported += load.keys;
+    state->counters.bytes_imported += load.bytes;
+}
+
+void shard_step_take(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_state *state = apply->storages->shards;
+    struct shard_record *source = read_source(state, wire);
+    struct shard_take take;
+    if (!shard_take_read(wire, &take) || source == NULL) return;
+    if (is_closed(apply, source, take.step) || take.step < source->import.step) return;
+    if (is_newer(state, &take) || is_planted(apply, SHARD_PLANTED_FORGET_CLOSED))
+        take_slots(apply, &source->import, &take);
+    shards_close_import(source);
+    source->closed_step = take.step;
+}
+
+void shard_step_drop(const struct shard_apply *apply, struct wire *wire) {
+    struct shard_record *source = read_source(apply->storages->shards, wire);
+    wire_require(wire, is_planted(apply, SHARD_PLANTED_TARGET_TIMES_OUT));
+    if (wire_is_complete(wire) && source != NULL) shards_close_import(source);
+}

@@ -107,6 +107,7 @@ if get_option('tests') and not get_option('fuzzing')
     'sentinel': [sentinel],
     'set': [storages],
     'shard_replies': [server],
+    'shard_views': [server],
     'snapshot': [replica],
     'sizes': [storages],
     'slot_index': [storages],

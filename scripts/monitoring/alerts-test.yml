@@ -350,3 +350,64 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", instance: "a"}
             exp_annotations: {summary: "The TLS certificate of a expires within 14 days."}
+
+  - name: "HamokShardUnreachable: b is a follower"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_shard_up{instance="a",peer_shard="s"}', values: '1 1 0x5'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x7'}
+      - {series: 'hamok_shard_up{instance="b",peer_shard="s"}', values: '1 1 0x5'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '0x7'}
+    alert_rule_test:
+      - {alertname: HamokShardUnreachable, eval_time: 2m}
+      - alertname: HamokShardUnreachable
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a", peer_shard: "s"}
+            exp_annotations: {summary: "a cannot reach shard s."}
+
+  - name: "HamokSlotsUnconfirmed: the steps of b are short"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_slots_unconfirmed_seconds{instance="a"}', values: '0 0 10+60x3'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x5'}
+      - {series: 'hamok_slots_unconfirmed_seconds{instance="b"}', values: '0.1x5'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '1x5'}
+    alert_rule_test:
+      - {alertname: HamokSlotsUnconfirmed, eval_time: 2m}
+      - alertname: HamokSlotsUnconfirmed
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "a has given slots to a shard that has not confirmed them."}
+
+  - name: "HamokSlotMigrationStuck: b makes progress"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_slot_migrations_open{instance="a"}', values: '0 0 1x9'}
+      - {series: 'hamok_slots_exported_total{instance="a"}', values: '7x11'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x11'}
+      - {series: 'hamok_slot_migrations_open{instance="b"}', values: '1x11'}
+      - {series: 'hamok_slots_exported_total{instance="b"}', values: '0+1x11'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '1x11'}
+    alert_rule_test:
+      - {alertname: HamokSlotMigrationStuck, eval_time: 6m}
+      - alertname: HamokSlotMigrationStuck
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "A migration from a has moved no slot for five minutes."}
+
+  - name: "HamokSlotMigrationFailed: it fires for an hour"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_slot_migration_failure_timestamp_seconds{instance="a"}', values: '_ _ 120x70'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x72'}
+    alert_rule_test:
+      - {alertname: HamokSlotMigrationFailed, eval_time: 1m}
+      - {alertname: HamokSlotMigrationFailed, eval_time: 63m}
+      - alertname: HamokSlotMigrationFailed
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations: {summary: "A migration from a has failed. Run CLUSTER GETSLOTMIGRATIONS."}

@@ -70,6 +70,33 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not replicate from its Redis source. See source_error in INFO."
 
+  - name: hamok-shards
+    rules:
+      - alert: HamokShardUnreachable
+        expr: hamok_shard_up == 0 and ignoring (peer_shard) hamok_is_leader == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach shard {{ $labels.peer_shard }}."
+      - alert: HamokSlotsUnconfirmed
+        expr: hamok_slots_unconfirmed_seconds > 30 and hamok_is_leader == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has given slots to a shard that has not confirmed them."
+      - alert: HamokSlotMigrationStuck
+        expr: >-
+          hamok_slot_migrations_open > 0 and changes(hamok_slots_exported_total[5m]) == 0
+          and hamok_is_leader == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A migration from {{ $labels.instance }} has moved no slot for five minutes."
+      - alert: HamokSlotMigrationFailed
+        expr: time() - hamok_slot_migration_failure_timestamp_seconds < 3600 and hamok_is_leader == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "A migration from {{ $labels.instance }} has failed. Run CLUSTER GETSLOTMIGRATIONS."
+
   - name: hamok-latency
     rules:
       - alert: HamokSlowFsync

@@ -100,8 +100,15 @@
         "is the only one. Set it behind port forwarding.")                                         \
     SECTION("Cluster mode")                                                                        \
     DIRECTIVE(CLUSTER_ENABLED,                                                                     \
-        "Serve the protocol of Redis Cluster, as one shard that owns all hash slots. It can be "   \
-        "turned on while only database 0 has keys, and can be turned off again.")                  \
+        "Serve the protocol of Redis Cluster. The Raft group is one shard, which owns all hash "   \
+        "slots until it meets others. It can be turned on while only database 0 has keys, and "    \
+        "off while there is no other shard.")                                                      \
+    DIRECTIVE(CLUSTER_MIGRATION_MAX_SLOT_SIZE,                                                     \
+        "The largest slot that CLUSTER MIGRATESLOTS moves from this shard. A larger one fails "    \
+        "the migration, because writes to a slot wait while it is copied.")                        \
+    DIRECTIVE(CLUSTER_REQUIRE_FULL_COVERAGE,                                                       \
+        "Whether CLUSTER INFO reports cluster_state:fail while another shard's slots are "         \
+        "unavailable. A shard serves its own slots in either case.")                               \
     DIRECTIVE(CLUSTER_ANNOUNCE_IP,                                                                 \
         "The IP address or host name that CLUSTER reports for this node. If it is empty or not "   \
         "a valid host, replica-announce-ip or the node's address in the cluster is reported.")     \

@@ -29,6 +29,7 @@
 #include "src/server/monitor/login_log.h"
 #include "src/server/monitor/repair_log.h"
 #include "src/server/monitor/role_log.h"
+#include "src/server/monitor/shard_log.h"
 #include "src/server/monitor/status_log.h"
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
@@ -446,6 +447,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     listeners_resume(server);
     credentials_cron(server->credentials);
     login_log_cron(server);
+    shard_log_cron(server);
     init_process_reap();
 }
 

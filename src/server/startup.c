@@ -32,6 +32,7 @@
 #include "src/server/monitor/elections.h"
 #include "src/server/monitor/login_log.h"
 #include "src/server/monitor/observer.h"
+#include "src/server/monitor/shard_log.h"
 #include "src/server/net/bind_names.h"
 #include "src/server/net/credentials.h"
 #include "src/server/net/tls_worker.h"
@@ -49,6 +50,7 @@
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
 #include "src/server/sentinel/sentinel.h"
+#include "src/server/shards/shard_view.h"
 #include "src/server/startup_identity.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/script_memory.h"
@@ -139,6 +141,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.forbidden = acl_log_forbidden;
     wanted.log_in = commands_log_in_certified;
     wanted.review_login = client_review_login;
+    wanted.shards.addressing = shard_view_addressing;
     wanted.awaits_snapshot = server->identity.initial != 0;
     wanted.is_unfounded = !identity_is_founded(&server->identity) || import_is_wanted(server) ||
                           server->import != NULL;
@@ -312,6 +315,7 @@ void server_close(struct server *server) {
     initial_users_close(server);
     bootstrap_close(server);
     log_arguments_destroy(server->user_arguments);
+    shard_log_destroy(server->shard_log);
     auth_cache_destroy(server->access);
     cluster_settings_destroy(server->cluster_settings);
     client_list_destroy(server->client_list);

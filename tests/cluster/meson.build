@@ -170,6 +170,10 @@ foreach name : ['databases', 'server-options', 'typed-names', 'stream-pipelines'
 endforeach
 test('cluster_mode_nodes', find_program('test-cluster-mode'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
+test('shard_commands', find_program('test-shard-commands'), suite: ['cluster', 'once'], timeout: 200,
+  args: [hamok_server])
+test('shard_commands_valkey', find_program('test-shard-commands-valkey'), suite: ['cluster', 'once', 'long'],
+  timeout: 300, args: [hamok_server])
 test('cluster_replies', find_program('test-cluster-replies'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 test('cluster_replies_redis_8', find_program('test-cluster-replies'), suite: ['cluster', 'once', 'long'],

@@ -45,6 +45,13 @@ static const struct {
     {{THREE_UP, .is_disk_low = true}, "warning", "almost full"},
     {{THREE_UP, .has_failed_save = true}, "warning", "backup"},
     {{THREE_UP, .has_expiring_certificate = true}, "warning", "certificate"},
+    {{THREE_UP, .unreachable_shards = 1}, "warning", "1 other shard is unreachable, with 0 slots"},
+    {{THREE_UP, .unreachable_shards = 2, .unavailable_slots = 1, .lagging = 2},
+     "critical",
+     "2 other shards are unreachable, with 1 slot."},
+    {{THREE_UP, .has_unconfirmed_slots = true, .unreachable_shards = 1}, "critical", "confirmed"},
+    {{THREE_UP, .has_failed_migration = true}, "warning", "migration"},
+    {{THREE_UP, .is_forgotten = true, .unreachable_shards = 1}, "warning", "has been removed"},
 };
 
 Test(http, health_names_the_most_serious_problem) {

@@ -51,7 +51,8 @@ static void set_up(void) {
         .master = &shards[1].nodes[0],
         .node_count = 1,
         .nodes = {{.id = "e", .host = "he", .port = 5, .peer_port = 25, .is_voter = true}}};
-    map = (struct shard_map){.shards = shards, .count = COUNT_OF(shards)};
+    map = (struct shard_map){
+        .shards = shards, .count = COUNT_OF(shards), .needs_full_coverage = true};
 }
 
 TestSuite(shard_replies, .init = set_up);
@@ -82,10 +83,10 @@ Test(shard_replies, nodes_have_flags_masters_and_ranges) {
 
 Test(shard_replies, slots_list_only_usable_replicas) {
     expect_part(shards_reply_slots,
-                "*4 *4 :0 :99 *4 hb :12 b *2 hostname nb *4 ::1 :1 a *0 *4 :101");
+                "*4 *4 :0 :99 *4 hb :12 b *2 hostname nb *4 ::1 :1 a *0 *3 :100");
     expect_part(shards_reply_slots, "*3 :102 :16383 *4 he :5 e *0 ");
     shards[0].nodes[0].is_stopping = true;
-    expect_part(shards_reply_slots, "*4 *3 :0 :99 *4 hb :12 b *2 hostname nb *3 :101");
+    expect_part(shards_reply_slots, "*4 *3 :0 :99 *4 hb :12 b *2 hostname nb *3 :100");
 }
 
 Test(shard_replies, addresses_follow_the_connection_and_the_endpoint_type) {
@@ -124,4 +125,26 @@ static void replicas_of_replica(const struct shard_map *all, struct reply *reply
 
 Test(shard_replies, only_a_master_has_replicas) {
     expect_part(replicas_of_replica, "-ERR The specified node is not a master");
+}
+
+Test(shard_replies, slots_are_in_ascending_order) {
+    expect_part(shards_reply_slots, "*3 :100 :100 *4 he :5 e *0 *4 :101 :101 *4 hb ");
+    expect_part(shards_reply_slots, "*4 ::1 :1 a *0 *3 :102 :16383 ");
+}
+
+Test(shard_replies, an_unreachable_shard_keeps_its_slots) {
+    shards[1].nodes[0].health = SHARD_NODE_FAILED;
+    expect_part(shards_reply_info, "cluster_state:fail cluster_slots_assigned:16384 "
+                                   "cluster_slots_ok:101 cluster_slots_pfail:0 ");
+    expect_part(shards_reply_nodes, "e he:5@25 master,fail - 0 0 7 disconnected 100 102-16383\n");
+    expect_part(shards_reply_slots, "*3 :102 :16383 *4 he :5 e *0 ");
+    map.needs_full_coverage = false;
+    expect_part(shards_reply_info, "cluster_state:ok ");
+    shards[0].master = NULL;
+    expect_part(shards_reply_info, "cluster_state:fail ");
+}
+
+Test(shard_replies, a_forgotten_shard_is_not_ok) {
+    map.is_forgotten = true;
+    expect_part(shards_reply_info, "cluster_state:fail cluster_slots_assigned:16384 ");
 }

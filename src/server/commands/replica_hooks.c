@@ -9,6 +9,7 @@
 #include "src/server/peer/watchdog.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/shards/shard_commands.h"
 
 const char commands_cluster_loading[] = "CLUSTERDOWN this node has not loaded its data yet";
 
@@ -54,6 +55,13 @@ static const char *admit_in_cluster_mode(const struct session *session,
     return NULL;
 }
 
+static const char *refuse_substitute(const struct command *command) {
+    if (command->id == COMMAND_ID_RAFT_SHARDS)
+        return "ERR nodes write this into the log for their clients: use CLUSTER";
+    return "ERR nodes write this into the log for their clients: use ACL SETUSER, ACL LOAD or "
+           "CONFIG SET requirepass";
+}
+
 const char *commands_admit(struct session *session, const struct command *command) {
     const struct server *server = session->server;
     if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
@@ -69,8 +77,7 @@ const char *commands_admit(struct session *session, const struct command *comman
         !commands_admit_from_replica(client, command))
         return "ERR Replica can't interact with the keyspace";
     if (UNLIKELY((command->flags & COMMAND_SUBSTITUTE) != 0) && client != NULL)
-        return "ERR nodes write this into the log for their clients: use ACL SETUSER, ACL LOAD or "
-               "CONFIG SET requirepass";
+        return refuse_substitute(command);
     if (UNLIKELY(server->first_users_wait) && would_overtake_first_users(server, command))
         return hold_back(server, session);
     /* A write that reached the log first would make the cluster refuse the directive replicaof. */

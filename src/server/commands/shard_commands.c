@@ -5,6 +5,8 @@
  * know the subcommands from storages/acl/foreign_commands.c. */
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
+#include "src/server/commands/slot_migration_commands.h"
+#include "src/server/shards/catch_up.h"
 #include "src/server/shards/shard_replies.h"
 #include "src/server/shards/shard_view.h"
 #include "storages/generic/slot_keys.h"
@@ -13,50 +15,76 @@ static const char disabled[] = "ERR This instance has cluster support disabled";
 
 /* --- the topology ----------------------------------------------------------------------------- */
 
+/* A client may have got MOVED or OK from another node, so this one catches up. It cannot skip that
+ * for a single shard, because the entry that it lacks may be the CLUSTER MEET. */
+static bool needs_catching_up(const struct command_call *call, const struct shard *own) {
+    return own->master != NULL && storages_level(call->storages) >= LEVEL_OF_SHARDS &&
+           catch_up_may_lag(call);
+}
+
 /* False if the call has to wait. During an election the old master would be of no use to a client,
- * and its commands could not run before the election ends anyway. */
-static bool read_view(struct command_call *call, struct shard_view *view) {
-    shard_view_read(call_client(call), view);
+ * and its commands could not run before the election ends anyway. After the wait, the node replies
+ * with what it knows. */
+static bool read_map(struct command_call *call, struct shard_map *map) {
+    struct shard own;
+    shard_view_read_own(call_client(call), &own);
     call->later =
-        !call->in_group && shard_view_awaits_leader(call_server(call), view, call->waited_us);
-    return !call->later;
+        !call->in_group && shard_view_awaits_leader(call_server(call), &own, call->waited_us);
+    if (call->later || catch_up(call, needs_catching_up(call, &own)) == CATCH_UP_WAITING)
+        return false;
+    shard_view_read(call_client(call), &own, map);
+    return true;
+}
+
+static void read_map_now(const struct command_call *call, struct shard_map *map) {
+    struct shard own;
+    shard_view_read_own(call_client(call), &own);
+    shard_view_read(call_client(call), &own, map);
+}
+
+static void describe(struct command_call *call,
+                     void (*generate)(const struct shard_map *map, struct reply *reply)) {
+    struct shard_map map;
+    if (!read_map(call, &map)) return;
+    generate(&map, call->reply);
+    shard_map_clear(&map);
 }
 
 static void run_info(struct command_call *call) {
-    struct shard_view view;
-    if (read_view(call, &view)) shards_reply_info(&view.map, call->reply);
+    describe(call, shards_reply_info);
 }
 
 static void run_nodes(struct command_call *call) {
-    struct shard_view view;
-    if (read_view(call, &view)) shards_reply_nodes(&view.map, call->reply);
+    describe(call, shards_reply_nodes);
 }
 
 static void run_slots(struct command_call *call) {
-    struct shard_view view;
-    if (read_view(call, &view)) shards_reply_slots(&view.map, call->reply);
+    describe(call, shards_reply_slots);
 }
 
 static void run_shards(struct command_call *call) {
-    struct shard_view view;
-    if (read_view(call, &view)) shards_reply_shards(&view.map, call->reply);
+    describe(call, shards_reply_shards);
 }
 
 static void run_replicas(struct command_call *call) {
-    struct shard_view view;
-    if (read_view(call, &view)) shards_reply_replicas(&view.map, call->args[2], call->reply);
+    struct shard_map map;
+    if (!read_map(call, &map)) return;
+    shards_reply_replicas(&map, call->args[2], call->reply);
+    shard_map_clear(&map);
 }
 
 static void run_links(struct command_call *call) {
-    struct shard_view view;
-    shard_view_read(call_client(call), &view);
-    shards_reply_links(&view.map, call->reply);
+    struct shard_map map;
+    read_map_now(call, &map);
+    shards_reply_links(&map, call->reply);
+    shard_map_clear(&map);
 }
 
 static void run_count_failure_reports(struct command_call *call) {
-    struct shard_view view;
-    shard_view_read(call_client(call), &view);
-    shards_reply_failure_reports(&view.map, call->args[2], call->reply);
+    struct shard_map map;
+    read_map_now(call, &map);
+    shards_reply_failure_reports(&map, call->args[2], call->reply);
+    shard_map_clear(&map);
 }
 
 static void run_myid(struct command_call *call) {
@@ -67,7 +95,7 @@ static void run_myid(struct command_call *call) {
 
 static void run_myshardid(struct command_call *call) {
     char id[SHARD_ID_SIZE];
-    shard_format_id(call_server(call)->identity.cluster, id);
+    shard_view_own_id(call_server(call), id);
     reply_bulk_text(call->reply, id);
 }
 
@@ -80,20 +108,8 @@ static void run_keyslot(struct command_call *call) {
 /* Makes the call a linearizable read. False if it has to wait or has replied with an error. */
 static bool may_read_keys(struct command_call *call) {
     const struct server *server = call_server(call);
-    struct session *session = call->session;
-    bool is_current = call->in_group || replica_may_read_at_once(server->replica);
-    if (!is_current) {
-        if (session->wait_number == 0)
-            session->wait_number = replica_barrier_begin(server->replica);
-        is_current = replica_barrier_is_passed(server->replica, session->wait_number);
-    }
-    uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
-    call->later = !is_current && call->waited_us < limit_us;
-    if (call->later) return false;
-    session->wait_number = 0;
-    if (!is_current)
-        reply_error(call->reply, replica_cut_off_text);
-    else if (replica_is_unloaded(server->replica))
+    if (!catch_up_or_refuse(call, !replica_may_read_at_once(server->replica))) return false;
+    if (replica_is_unloaded(server->replica))
         reply_error(call->reply, commands_cluster_loading);
     else if (storages_settings(call->storages)->cluster_enabled == 0)
         reply_error(call->reply, disabled);
@@ -151,7 +167,9 @@ static void run_help(struct command_call *call);
 
 /* --- dispatch --------------------------------------------------------------------------------- */
 
-static const char one_shard[] = "the cluster is one shard, which owns all slots";
+static const char slots[] =
+    "the first shard starts with all slots: move them with CLUSTER MIGRATESLOTS (valkey-cli "
+    "--cluster-use-atomic-slot-migration)";
 static const char epochs[] = "the epoch is the Raft term, which rises with each election";
 
 static const struct subcommand {
@@ -160,17 +178,26 @@ static const struct subcommand {
     int arity;
     const char *usage, *text; /* for HELP */
 } subcommands[] = {
+    {"cancelslotmigrations", cluster_run_cancelslotmigrations, 2, "CANCELSLOTMIGRATIONS",
+     "    End this shard's migrations. Slots that have moved stay with their new shard."},
     {"countkeysinslot", run_countkeysinslot, 3, "COUNTKEYSINSLOT <slot>",
      "    Return the number of keys in a slot."},
     {"count-failure-reports", run_count_failure_reports, 3, "COUNT-FAILURE-REPORTS <node-id>",
      "    Return 0: nodes do not report failures to each other."},
     {"failover", run_failover, -2, "FAILOVER [FORCE|TAKEOVER]",
      "    Transfer leadership to this node."},
+    {"forget", cluster_run_forget, -3, "FORGET <node-id> [FORCE]",
+     "    Remove that node's shard. With FORCE, take over the slots of a lost shard, empty."},
     {"getkeysinslot", run_getkeysinslot, 4, "GETKEYSINSLOT <slot> <count>",
      "    Return up to <count> keys of a slot."},
+    {"getslotmigrations", cluster_run_getslotmigrations, 2, "GETSLOTMIGRATIONS",
+     "    Return the current and recent migrations from this shard."},
     {"info", run_info, 2, "INFO", "    Return the state of the cluster."},
     {"keyslot", run_keyslot, 3, "KEYSLOT <key>", "    Return the hash slot of a key."},
     {"links", run_links, 2, "LINKS", "    Return this node's connections to the other nodes."},
+    {"migrateslots", cluster_run_migrateslots, -4,
+     "MIGRATESLOTS SLOTSRANGE <first> <last> [<first> <last> ...] NODE <node-id> [SLOTSRANGE ...]",
+     "    Start to move slots from this shard to that node's shard."},
     {"myid", run_myid, 2, "MYID", "    Return this node's id."},
     {"myshardid", run_myshardid, 2, "MYSHARDID", "    Return the id of this node's shard."},
     {"nodes", run_nodes, 2, "NODES",
@@ -186,21 +213,19 @@ static const struct subcommand {
     {.name = "help", .run = run_help, .arity = 2},
     {.name = "meet", .text = "start the new node with --join, or use RAFT ADD"},
     {.name = "replicate", .text = "start the new node with --join, or use RAFT ADD"},
-    {.name = "forget", .text = "use RAFT REMOVE"},
-    {.name = "reset", .text = "use RAFT REMOVE, and start the node with an empty directory"},
+    {.name = "reset",
+     .text = "remove the node with RAFT REMOVE, or its whole shard with CLUSTER FORGET, and start "
+             "it with an empty directory"},
     {.name = "bumpepoch", .text = epochs},
     {.name = "set-config-epoch", .text = epochs},
-    {.name = "addslots", .text = one_shard},
-    {.name = "addslotsrange", .text = one_shard},
-    {.name = "delslots", .text = one_shard},
-    {.name = "delslotsrange", .text = one_shard},
-    {.name = "flushslots", .text = one_shard},
-    {.name = "setslot", .text = one_shard},
-    {.name = "migrateslots", .text = one_shard},
-    {.name = "getslotmigrations", .text = one_shard},
-    {.name = "cancelslotmigrations", .text = one_shard},
-    {.name = "migration", .text = one_shard},
-    {.name = "syncslots", .text = one_shard},
+    {.name = "addslots", .text = slots},
+    {.name = "addslotsrange", .text = slots},
+    {.name = "delslots", .text = slots},
+    {.name = "delslotsrange", .text = slots},
+    {.name = "flushslots", .text = slots},
+    {.name = "setslot", .text = slots},
+    {.name = "migration", .text = slots},
+    {.name = "syncslots", .text = slots},
     {.name = "flushslot", .text = "use CLUSTER GETKEYSINSLOT and UNLINK"},
     {.name = "slot-stats", .text = "use CLUSTER COUNTKEYSINSLOT for the number of keys"},
 };
@@ -222,6 +247,11 @@ static const struct subcommand *find_subcommand(const struct command_call *call)
     return NULL;
 }
 
+static bool arity_fits(const struct subcommand *subcommand, uint32_t count) {
+    return subcommand->arity > 0 ? count == (uint32_t)subcommand->arity
+                                 : count >= (uint32_t)-subcommand->arity;
+}
+
 static void run_cluster(struct command_call *call) {
     const struct subcommand *subcommand = find_subcommand(call);
     struct bytes typed = bytes_slice(call->args[1], 0, 128);
@@ -235,14 +265,15 @@ static void run_cluster(struct command_call *call) {
     else if (subcommand->run == NULL)
         reply_error_format(call->reply, "ERR 'cluster|%s' is not supported: %s", subcommand->name,
                            subcommand->text);
-    else if (subcommand->arity > 0 && call->count != (uint32_t)subcommand->arity)
+    else if (!arity_fits(subcommand, call->count))
         reply_error_format(call->reply, "ERR wrong number of arguments for 'cluster|%s' command",
                            subcommand->name);
     else
         subcommand->run(call);
 }
 
-/* Every node serves reads and writes of all slots, so a connection needs no state for these. */
+/* Every node serves reads and writes of its shard, and none replies ASK, so a connection needs no
+ * state for these. */
 static void run_routing_hint(struct command_call *call) {
     if (status_is_cluster_mode(call_server(call)))
         reply_ok(call->reply);

@@ -9,8 +9,7 @@
 #define CONFIG_NOTE_SNAPSHOT                                                                       \
     "snapshots always have a checksum, and a failed one loses nothing because the Raft log is "    \
     "kept"
-#define CONFIG_NOTE_CLUSTER                                                                        \
-    "the cluster is one shard, whose nodes use Raft instead of a cluster bus"
+#define CONFIG_NOTE_CLUSTER "the nodes of a shard use Raft, and there is no cluster bus"
 #define CONFIG_NOTE_EVICTION "selecting keys to evict is limited to half a millisecond"
 #define CONFIG_NOTE_MEMORY "large values are always freed incrementally on the event loop"
 #define CONFIG_NOTE_DEFRAGMENTATION "active defragmentation is not supported"
@@ -374,7 +373,7 @@
     X(CLUSTER_PREFERRED_ENDPOINT_TYPE, "cluster-preferred-endpoint-type", NULL, "ip",              \
       CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(endpoint))                                            \
     X(CLUSTER_REQUIRE_FULL_COVERAGE, "cluster-require-full-coverage", NULL, "yes",                 \
-      CONFIG_MUTABLE, CONFIG_NOTE_CLUSTER, CONFIG_YES_NO)                                          \
+      CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
     X(CLUSTER_ALLOW_READS_WHEN_DOWN, "cluster-allow-reads-when-down", NULL, "no",                  \
       CONFIG_MUTABLE, "raft-read-mode local allows reads without a leader", CONFIG_YES_NO)         \
     X(CLUSTER_ALLOW_PUBSUBSHARD_WHEN_DOWN, "cluster-allow-pubsubshard-when-down", NULL, "yes",     \

@@ -121,6 +121,19 @@ static struct health describe_healthy(const struct health_facts *facts) {
     return health;
 }
 
+static struct health describe_unreachable_shards(const struct health_facts *facts) {
+    struct health health = {facts->unavailable_slots > 0 ? "critical" : "warning", "",
+                            "Restart its nodes or repair the network. This shard keeps serving its "
+                            "own slots.",
+                            "reference/slot-migration.md"};
+    bool is_one = facts->unreachable_shards == 1;
+    snprintf(health.summary, sizeof(health.summary),
+             "%u other shard%s unreachable, with %u slot%s.", facts->unreachable_shards,
+             is_one ? " is" : "s are", facts->unavailable_slots,
+             facts->unavailable_slots == 1 ? "" : "s");
+    return health;
+}
+
 /* The cluster has a leader, and all members are in order. */
 static struct health assess_resources(const struct health_facts *facts) {
     if (facts->is_disk_low)
@@ -134,8 +147,26 @@ static struct health assess_resources(const struct health_facts *facts) {
         return (struct health){
             "warning", "This node's TLS certificate has expired or expires within 14 days.",
             "Replace the certificate file. The node reloads it automatically.", "operate/tls.md"};
+    if (facts->unreachable_shards > 0) return describe_unreachable_shards(facts);
+    if (facts->has_failed_migration)
+        return (struct health){"warning", "The last slot migration from this shard failed.",
+                               "Run CLUSTER GETSLOTMIGRATIONS for the reason. No data was lost.",
+                               "reference/slot-migration.md"};
     if (facts->source != HEALTH_SOURCE_NONE) return source_cases[facts->source];
     return describe_healthy(facts);
+}
+
+static struct health assess_shards(const struct health_facts *facts) {
+    if (facts->is_forgotten)
+        return (struct health){"warning", "This shard has been removed from the cluster.",
+                               "Point its clients at the remaining shards, then stop its nodes.",
+                               "reference/slot-migration.md"};
+    if (facts->has_unconfirmed_slots)
+        return (struct health){
+            "critical", "Slots were handed to another shard, which has not confirmed them.",
+            "Restart the target's nodes or repair the network. The keys are in the target's log.",
+            "reference/slot-migration.md"};
+    return describe_unreachable_shards(facts);
 }
 
 static struct health assess_members(const struct health_facts *facts) {
@@ -186,5 +217,8 @@ struct health health_assess(const struct health_facts *facts) {
         return (struct health){"starting", "This node is catching up with the leader.",
                                "If this lasts, check its disk and its connection to the leader.",
                                "operate/monitoring.md"};
+    if (facts->is_forgotten || facts->has_unconfirmed_slots ||
+        (facts->unreachable_shards > 0 && facts->unavailable_slots > 0))
+        return assess_shards(facts);
     return assess_members(facts);
 }

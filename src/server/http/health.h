@@ -23,6 +23,9 @@ struct health_facts {
     enum health_source source;
     bool refuses_writes; /* for lack of disk space */
     bool is_disk_low, is_out_of_memory, has_failed_save, has_expiring_certificate;
+    /* With several shards. */
+    uint32_t unreachable_shards, unavailable_slots;
+    bool is_forgotten, has_unconfirmed_slots, has_failed_migration;
 };
 
 struct health {

@@ -174,9 +174,10 @@ static void write_replicas(const struct metric *metric, const struct observation
 /* A script chooses the first word of its errors, and may put data there. */
 static bool is_standard_error(struct bytes code) {
     static const char *const codes[] = {
-        "BUSY",    "BUSYGROUP",  "BUSYKEY",   "CLUSTERDOWN", "ERR",       "EXECABORT", "LOADING",
-        "MISCONF", "MASTERDOWN", "NOAUTH",    "NOGROUP",     "NOPERM",    "NOPROTO",   "NOSCRIPT",
-        "OOM",     "READONLY",   "UNBLOCKED", "UNKNOWN",     "WRONGPASS", "WRONGTYPE"};
+        "BUSY",      "BUSYGROUP", "BUSYKEY",    "CLUSTERDOWN", "ERR",       "EXECABORT",
+        "LOADING",   "MISCONF",   "MASTERDOWN", "NOAUTH",      "NOGROUP",   "NOPERM",
+        "NOPROTO",   "NOSCRIPT",  "OOM",        "READONLY",    "UNBLOCKED", "UNKNOWN",
+        "WRONGPASS", "WRONGTYPE", "CROSSSLOT",  "MOVED",       "TRYAGAIN"};
     for (size_t i = 0; i < COUNT_OF(codes); i++)
         if (bytes_equal(code, bytes_of_text(codes[i]))) return true;
     return false;
@@ -290,6 +291,28 @@ static void write_followers(const struct metric *metric, const struct observatio
         add_label(&sample, "peer", follower.name);
         end_with_info(&sample, metric, follower.value);
     }
+}
+
+/* For each other shard, a part of its line in INFO. */
+static void write_shards(const struct metric *metric, const struct observation *now,
+                         struct buffer *out) {
+    struct info_value shard;
+    for (size_t i = 0; i < now->info.count; i++) {
+        if (!is_in_family(metric, &now->info.at[i], &shard)) continue;
+        struct sample sample = begin_sample(metric, "", out);
+        add_label(&sample, "peer_shard", info_value_part(now->info.at[i].value, "id"));
+        end_with_info(&sample, metric, shard.value);
+    }
+}
+
+static void write_own_shard(const struct metric *metric, const struct observation *now,
+                            struct buffer *out) {
+    struct bytes id = info_values_text(&now->info, "cluster_shard_id");
+    if (id.size == 0) return;
+    struct sample sample = begin_sample(metric, "", out);
+    add_label(&sample, "shard_id", id);
+    add_label(&sample, "state", info_values_text(&now->info, "cluster_shard_state"));
+    end_with_integer(&sample, 1);
 }
 
 /* --- histograms ------------------------------------------------------------------------------ */
@@ -441,6 +464,8 @@ static const struct metric metrics[] = {
     GAUGE("redis_repl_backlog_history_bytes", "Data in the replication backlog.", FIELD("repl_backlog_histlen")),
     COUNTER("redis_net_repl_output_bytes_total", "Bytes sent to Redis replicas.", FIELD("total_net_repl_output_bytes")),
 
+    GAUGE("redis_cluster_enabled", "1 in cluster mode.", FIELD("cluster_enabled")),
+
     GAUGE("hamok_build_info", "Always 1, with the labels version and commit.", write_build),
     GAUGE("hamok_node_id", "This node's ID, which other nodes use in the label peer.", FIELD("raft_node_id")),
     GAUGE("hamok_state", "Always 1, with INFO's raft_state in the label state.", write_state, .field = "raft_state"),
@@ -496,6 +521,32 @@ static const struct metric metrics[] = {
     GAUGE("hamok_source_lag_bytes", "How far the cluster is behind its Redis source.", FIELD("source_lag_bytes")),
     GAUGE("hamok_certificate_expiry_timestamp_seconds", "Unix time at which tls-cert-file expires, if it is set.",
           FIELD("tls_certificate_expires"), .omits_zero = true),
+
+    GAUGE("hamok_shard_info", "Always 1, with the labels shard_id and state (member or forgotten).", write_own_shard),
+    GAUGE("hamok_shards", "Shards of the cluster, including this one.", FIELD("cluster_shards")),
+    GAUGE("hamok_shard_up", "1 for each other shard (peer_shard) that this shard's leader can reach.",
+          FAMILY(write_shards, "shard", "reachable")),
+    GAUGE("hamok_slots_owned", "Slots that this shard owns.", FIELD("cluster_slots_owned")),
+    GAUGE("hamok_slots_unavailable", "Slots whose owner is unreachable or unknown.",
+          FIELD("cluster_slots_unavailable")),
+    GAUGE("hamok_slots_unconfirmed_seconds", "Time since slots were given to a shard that has not confirmed them.",
+          FIELD("cluster_unconfirmed_ms"), .divisor = 1e3),
+    GAUGE("hamok_slot_migrations_open", "Running and waiting migrations from this shard.",
+          FIELD("cluster_migrations_open")),
+    GAUGE("hamok_slot_migration_pending_slots", "Slots that these migrations have yet to move.",
+          FIELD("cluster_migration_pending_slots")),
+    GAUGE("hamok_slot_migration_staged_bytes", "Data received for slots that this shard does not own yet.",
+          FIELD("cluster_staged_bytes")),
+    GAUGE("hamok_slot_migration_failure_timestamp_seconds", "Unix time at which a migration last failed.",
+          FIELD("cluster_migration_last_failure_time"), .omits_zero = true),
+    COUNTER("hamok_slot_migration_aborted_steps_total", "Steps of migrations that were aborted.",
+            FIELD("cluster_migration_aborted_steps")),
+    COUNTER("hamok_slots_exported_total", "Slots moved to other shards.", FIELD("cluster_slots_exported")),
+    COUNTER("hamok_slots_imported_total", "Slots moved to this shard.", FIELD("cluster_slots_imported")),
+    COUNTER("hamok_slot_keys_exported_total", "Keys moved to other shards.", FIELD("cluster_keys_exported")),
+    COUNTER("hamok_slot_keys_imported_total", "Keys moved to this shard.", FIELD("cluster_keys_imported")),
+    COUNTER("hamok_slot_exported_bytes_total", "Data moved to other shards.", FIELD("cluster_bytes_exported")),
+    COUNTER("hamok_slot_imported_bytes_total", "Data moved to this shard.", FIELD("cluster_bytes_imported")),
 };
 
 static const struct metric stall_metric =

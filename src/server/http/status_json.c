@@ -7,12 +7,17 @@
 #include "src/server/http/quoted.h"
 #include "src/server/monitor/elections.h"
 #include "src/server/psync/psync.h"
+#include "src/server/shards/migration_replies.h"
+#include "src/server/shards/shard_summary.h"
 #include "storages/structures/source_state.h"
 
 enum {
     LAGGING_SECONDS = 10,
     DISK_LOW_DIVISOR = 20, /* less than 5 % is free */
     CERTIFICATE_WARNING_SECONDS = 14 * 24 * 3600,
+    UNCONFIRMED_WARNING_MS = 5000,
+    FAILED_MIGRATION_WARNING_MS = 3600 * 1000,
+    FINISHED_MIGRATIONS_SHOWN = 5,
 };
 
 /* --- JSON ------------------------------------------------------------------------------------ */
@@ -83,6 +88,20 @@ static enum health_source source_health(const struct source_state *source) {
     return source_link_is_up(source) ? HEALTH_SOURCE_UP : HEALTH_SOURCE_DOWN;
 }
 
+static void add_shard_facts(const struct server *server, struct health_facts *facts) {
+    const struct shard_state *state = storages_shards(replica_storages(server->replica));
+    if (state == NULL) return;
+    struct shard_summary summary;
+    shard_summary_read(state, server->wall_ms, &summary);
+    facts->unreachable_shards = summary.unreachable_shards;
+    facts->unavailable_slots = summary.unavailable_slots;
+    facts->is_forgotten = summary.is_forgotten;
+    facts->has_unconfirmed_slots = summary.unconfirmed_ms >= UNCONFIRMED_WARNING_MS;
+    facts->has_failed_migration =
+        summary.has_last_job_failed &&
+        server->wall_ms < summary.last_failure_ms + FAILED_MIGRATION_WARNING_MS;
+}
+
 static void put_health(const struct observation *now, const struct charts *charts,
                        struct buffer *out) {
     const struct server *server = now->server;
@@ -103,6 +122,7 @@ static void put_health(const struct observation *now, const struct charts *chart
             expiry_s != 0 && expiry_s < server->wall_ms / 1000 + CERTIFICATE_WARNING_SECONDS,
     };
     add_member_facts(now, charts, &facts);
+    add_shard_facts(server, &facts);
     struct health health = health_assess(&facts);
     put_raw(out, "health", "{");
     put_text(out, "level", health.level);
@@ -206,11 +226,74 @@ static void put_election(const struct election *election, struct buffer *out) {
     buffer_append_byte(out, '}');
 }
 
+/* --- shards and migrations ------------------------------------------------------------------- */
+
+static void put_shard(const struct observation *now, const struct shard_state *state, uint8_t index,
+                      struct buffer *out) {
+    const struct shard_record *record = &state->records[index];
+    const char *condition = record->is_unreachable ? "unreachable" : "up";
+    struct shard_outline shard;
+    shard_outline_read(record, &shard);
+    separate(out);
+    buffer_append_byte(out, '{');
+    put_text(out, "id", shard.id);
+    put_text(out, "condition", shard_is_forgotten(record) ? "forgotten" : condition);
+    put_number(out, "nodes", index == SHARD_SELF ? now->members.count : shard.nodes);
+    put_number(out, "slots", shard_state_count_slots(state, index));
+    if (shard.port != 0) {
+        put_text(out, "host", shard.host);
+        put_number(out, "port", shard.port);
+    }
+    buffer_append_byte(out, '}');
+}
+
+/* Without the reason of a failure, which may quote a key. */
+static void put_migration(const struct shard_state *state, const struct shard_job *job,
+                          struct buffer *out) {
+    static const char *const states[] = {[JOB_WAITING] = "waiting",
+                                         [JOB_RUNNING] = "running",
+                                         [JOB_SUCCEEDED] = "success",
+                                         [JOB_FAILED] = "failed",
+                                         [JOB_CANCELLED] = "cancelled"};
+    char name[SHARD_ID_SIZE], target[SHARD_ID_SIZE];
+    struct shard_job_progress progress = shard_job_progress(job);
+    migration_format_name(state, job, name);
+    shard_format_id(job->target.bytes, target);
+    separate(out);
+    buffer_append_byte(out, '{');
+    put_text(out, "name", name);
+    put_text(out, "target", target);
+    put_text(out, "state", states[job->state]);
+    put_number(out, "slots", progress.slots);
+    put_number(out, "moved_slots", progress.moved_slots);
+    put_number(out, "moved_keys", job->moved_keys);
+    put_number(out, "time_ms", (uint64_t)job->updated_ms);
+    buffer_append_byte(out, '}');
+}
+
+static void put_shards(const struct observation *now, struct buffer *out) {
+    const struct shard_state *state = storages_shards(replica_storages(now->server->replica));
+    if (state == NULL) return;
+    put_raw(out, "shards", "[");
+    for (uint32_t index = SHARD_SELF; index < state->record_count; index++)
+        if (index == SHARD_SELF || shard_state_is_listed(state, (uint8_t)index))
+            put_shard(now, state, (uint8_t)index, out);
+    buffer_append_byte(out, ']');
+    put_raw(out, "migrations", "[");
+    for (uint32_t i = state->job_count, finished = 0; i > 0; i--) {
+        const struct shard_job *job = &state->jobs[i - 1];
+        if (shard_job_is_open(job) || finished++ < FINISHED_MIGRATIONS_SHOWN)
+            put_migration(state, job, out);
+    }
+    buffer_append_byte(out, ']');
+}
+
 void status_json_write(const struct observation *now, const struct charts *charts,
                        struct buffer *out) {
     put_health(now, charts, out);
     put_node(now, out);
     put_source(storages_source(replica_storages(now->server->replica)), out);
+    put_shards(now, out);
     put_raw(out, "members", "[");
     for (uint32_t i = 0; i < now->members.count; i++)
         put_member(&now->members.at[i], charts, out);

@@ -1008,9 +1008,81 @@ static void print_keyspace(const struct info_facts *facts, struct buffer *out) {
 }
 
 static const struct info_field keyspace_fields[] = {LINES(print_keyspace)};
+
+static void print_shard_id(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s", facts->shards.id);
+}
+
+static void print_shard_state(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s", facts->shards.is_forgotten ? "forgotten" : "member");
+}
+
+static void print_other_shards(const struct info_facts *facts, struct buffer *out) {
+    const struct shard_state *state = facts->shard_state;
+    for (uint32_t index = SHARD_SELF + 1, count = 0; index < state->record_count; index++) {
+        if (!shard_state_is_listed(state, (uint8_t)index)) continue;
+        struct shard_outline shard;
+        shard_outline_read(&state->records[index], &shard);
+        buffer_append_format(out, "shard%u:id=%s,ip=%s,port=%u,nodes=%u,slots=%u,reachable=%d\r\n",
+                             count++, shard.id, shard.host, shard.port, shard.nodes,
+                             facts->shards.slots[index], !state->records[index].is_unreachable);
+    }
+}
+
+DEFINE_NUMBER(cluster_shards, facts->shards.shards)
+DEFINE_NUMBER(cluster_shards_unreachable, facts->shards.unreachable_shards)
+DEFINE_NUMBER(cluster_slots_owned, facts->shards.slots[SHARD_SELF])
+DEFINE_NUMBER(cluster_slots_unavailable, facts->shards.unavailable_slots)
+DEFINE_NUMBER(cluster_slots_frozen, facts->shards.frozen_slots)
+DEFINE_NUMBER(cluster_slots_arriving, facts->shards.arriving_slots)
+DEFINE_NUMBER(cluster_slots_unconfirmed, facts->shards.unconfirmed_slots)
+DEFINE_NUMBER(cluster_unconfirmed_ms, facts->shards.unconfirmed_ms)
+DEFINE_NUMBER(cluster_staged_bytes, facts->shards.staged_bytes)
+DEFINE_NUMBER(cluster_migrations_open, facts->shards.open_jobs)
+DEFINE_NUMBER(cluster_migration_pending_slots, facts->shards.pending_slots)
+DEFINE_NUMBER(cluster_migration_last_failure_time, facts->shards.last_failure_ms / 1000)
+DEFINE_NUMBER(cluster_migration_aborted_steps, facts->shards.counters.steps_aborted)
+DEFINE_NUMBER(cluster_slots_exported, facts->shards.counters.slots_exported)
+DEFINE_NUMBER(cluster_keys_exported, facts->shards.counters.keys_exported)
+DEFINE_NUMBER(cluster_bytes_exported, facts->shards.counters.bytes_exported)
+DEFINE_NUMBER(cluster_slots_imported, facts->shards.counters.slots_imported)
+DEFINE_NUMBER(cluster_keys_imported, facts->shards.counters.keys_imported)
+DEFINE_NUMBER(cluster_bytes_imported, facts->shards.counters.bytes_imported)
+
+static const struct info_field shard_fields[] = {
+    TEXT("cluster_shard_id", print_shard_id),
+    TEXT("cluster_shard_state", print_shard_state),
+    NUMBER("cluster_shards", cluster_shards),
+    NUMBER("cluster_shards_unreachable", cluster_shards_unreachable),
+    NUMBER("cluster_slots_owned", cluster_slots_owned),
+    NUMBER("cluster_slots_unavailable", cluster_slots_unavailable),
+    NUMBER("cluster_slots_frozen", cluster_slots_frozen),
+    NUMBER("cluster_slots_arriving", cluster_slots_arriving),
+    NUMBER("cluster_slots_unconfirmed", cluster_slots_unconfirmed),
+    NUMBER("cluster_unconfirmed_ms", cluster_unconfirmed_ms),
+    NUMBER("cluster_staged_bytes", cluster_staged_bytes),
+    NUMBER("cluster_migrations_open", cluster_migrations_open),
+    NUMBER("cluster_migration_pending_slots", cluster_migration_pending_slots),
+    NUMBER("cluster_migration_last_failure_time", cluster_migration_last_failure_time),
+    NUMBER("cluster_migration_aborted_steps", cluster_migration_aborted_steps),
+    NUMBER("cluster_slots_exported", cluster_slots_exported),
+    NUMBER("cluster_keys_exported", cluster_keys_exported),
+    NUMBER("cluster_bytes_exported", cluster_bytes_exported),
+    NUMBER("cluster_slots_imported", cluster_slots_imported),
+    NUMBER("cluster_keys_imported", cluster_keys_imported),
+    NUMBER("cluster_bytes_imported", cluster_bytes_imported),
+    LINES(print_other_shards),
+};
+
+static struct info_fields choose_shard_fields(const struct info_facts *facts) {
+    if (facts->shard_state == NULL) return (struct info_fields){0};
+    return (struct info_fields)FIELDS(shard_fields);
+}
+
 DEFINE_NUMBER(cluster_enabled, status_is_cluster_mode(facts->server))
 static const struct info_field cluster_fields[] = {
     NUMBER("cluster_enabled", cluster_enabled),
+    CHOICE(choose_shard_fields),
 };
 
 static void print_error_counts(const struct info_facts *facts, struct buffer *out) {
@@ -1120,6 +1192,9 @@ void info_gather(struct server *server, struct info_facts *facts) {
     }
     if (!facts->leads && facts->raft != NULL)
         facts->leader = members_find(facts->members, raft_leader(facts->raft));
+    facts->shard_state = storages_shards(replica_storages(server->replica));
+    if (facts->shard_state != NULL)
+        shard_summary_read(facts->shard_state, server->wall_ms, &facts->shards);
     facts->now_us = clock_us();
     memory_usage_read(&facts->memory);
     getrusage(RUSAGE_SELF, &facts->usage);

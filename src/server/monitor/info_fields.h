@@ -8,6 +8,7 @@
 #include <sys/utsname.h>
 
 #include "src/server/os/memory_usage.h"
+#include "src/server/shards/shard_summary.h"
 #include "src/server/state/server_state.h"
 
 /* What is looked up once for all fields of one INFO. */
@@ -23,6 +24,8 @@ struct info_facts {
     struct memory_usage memory;
     struct rusage usage, thread_usage, children_usage;
     struct utsname system;
+    const struct shard_state *shard_state; /* NULL: the group has met no other */
+    struct shard_summary shards;           /* only with shard_state */
     uint64_t now_us;
     uint64_t pubsub_clients, blocked_clients, blocked_writers;
     bool leads;

@@ -1,5 +1,6 @@
 /* shard_map.h: the shards and their nodes, as one client of one node should see them. Plain values,
- * from which all CLUSTER replies about the topology are generated. A shard is a Raft group. */
+ * from which all CLUSTER replies about the topology are generated. A shard is a Raft group. Pure.
+ */
 #pragma once
 
 #include "base/sha1.h"
@@ -27,17 +28,35 @@ struct shard_node {
 
 struct shard {
     char id[SHARD_ID_SIZE];
-    uint64_t epoch; /* the Raft term */
-    const struct slot_range *ranges;
+    uint64_t epoch;                  /* the Raft term */
+    const struct slot_range *ranges; /* ascending */
     uint32_t range_count;
-    const struct shard_node *master; /* one of `nodes`; NULL: no leader is known and reachable */
+    /* One of `nodes`. NULL, only in this node's own shard: no leader is known and reachable. */
+    const struct shard_node *master;
     uint32_t node_count;
     struct shard_node nodes[RAFT_NODES_MAX];
 };
 
 struct shard_map {
-    const struct shard *shards; /* this node's own comes first */
+    struct shard *shards; /* this node's own comes first */
     uint32_t count;
+    struct buffer ranges;     /* those of all shards */
+    bool is_forgotten;        /* the others have removed this shard, so the map is not updated */
+    bool needs_full_coverage; /* cluster-require-full-coverage */
     enum shard_endpoint endpoint;
     bool is_tls; /* the client's connection */
 };
+
+/* Makes a map of a copy of `own`, and of the listed shards whose nodes are known. `state` gives all
+ * of them their slots and ids. If it is NULL, `own` keeps its id and has all slots. */
+void shard_map_init(struct shard_map *map, const struct shard *own,
+                    const struct shard_state *state);
+void shard_map_clear(struct shard_map *map);
+
+/* The id of a node from its UUID, or that of a shard from its struct shard_id. */
+void shard_format_id(const char uuid[static SHARD_UUID_SIZE], char id[static SHARD_ID_SIZE]);
+/* `id` is a node's, as a client has sent it. NULL if the shard has no such node. */
+const struct shard_node *shard_find_node(const struct shard *shard, struct bytes id);
+/* Searches the other shards, including forgotten ones. `state` may be NULL. */
+bool shard_find_uuid(const struct shard_state *state, struct bytes id,
+                     char uuid[static SHARD_UUID_SIZE]) MUST_USE;

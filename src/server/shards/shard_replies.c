@@ -1,17 +1,7 @@
 /* shard_replies.c: see shard_replies.h. */
 #include "src/server/shards/shard_replies.h"
 
-#include "storages/slots/key_slot.h"
-
-static void reply_text_field(struct reply *reply, const char *name, const char *value) {
-    reply_bulk_text(reply, name);
-    reply_bulk_text(reply, value);
-}
-
-static void reply_number_field(struct reply *reply, const char *name, uint64_t value) {
-    reply_bulk_text(reply, name);
-    reply_integer(reply, (int64_t)value);
-}
+#include "src/server/shards/reply_fields.h"
 
 static void reply_text(struct reply *reply, struct buffer *text) {
     reply_verbatim(reply, "txt", buffer_bytes(text));
@@ -36,16 +26,19 @@ static bool refuse_without_master(const struct shard_map *map, struct reply *rep
     return true;
 }
 
+void shards_reply_unknown_node(struct bytes id, struct reply *reply) {
+    reply_error_format(reply, "ERR Unknown node %.*s", (int)(id.size < 128 ? id.size : 128),
+                       id.data);
+}
+
 /* NULL after an error reply. */
 static const struct shard_node *find_node(const struct shard_map *map, struct bytes id,
                                           const struct shard **found, struct reply *reply) {
-    for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
-        *found = shard;
-        for (uint32_t i = 0; i < shard->node_count; i++)
-            if (bytes_equal(id, bytes_of_text(shard->nodes[i].id))) return &shard->nodes[i];
+    for (*found = map->shards; *found < map->shards + map->count; (*found)++) {
+        const struct shard_node *node = shard_find_node(*found, id);
+        if (node != NULL) return node;
     }
-    reply_error_format(reply, "ERR Unknown node %.*s", (int)(id.size < 128 ? id.size : 128),
-                       id.data);
+    shards_reply_unknown_node(id, reply);
     return NULL;
 }
 
@@ -63,11 +56,14 @@ void shards_reply_info(const struct shard_map *map, struct reply *reply) {
     uint64_t epoch = 0;
     for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
         assigned += count_slots(shard);
-        if (shard->master != NULL) served += count_slots(shard);
+        if (shard->master != NULL && shard->master->health != SHARD_NODE_FAILED)
+            served += count_slots(shard);
         nodes += shard->node_count;
         size += shard->range_count > 0;
         if (shard->epoch > epoch) epoch = shard->epoch;
     }
+    bool is_ok = map->shards[0].master != NULL && !map->is_forgotten &&
+                 (served == SLOT_COUNT || !map->needs_full_coverage);
     struct buffer text = {0};
     /* There is no cluster bus, so its counters are 0. */
     buffer_append_format(&text,
@@ -77,9 +73,8 @@ void shards_reply_info(const struct shard_map *map, struct reply *reply) {
                          "cluster_current_epoch:%llu\r\ncluster_my_epoch:%llu\r\n"
                          "cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\n"
                          "total_cluster_links_buffer_limit_exceeded:0\r\n",
-                         served == SLOT_COUNT ? "ok" : "fail", assigned, served, assigned - served,
-                         nodes, size, (unsigned long long)epoch,
-                         (unsigned long long)map->shards[0].epoch);
+                         is_ok ? "ok" : "fail", assigned, served, assigned - served, nodes, size,
+                         (unsigned long long)epoch, (unsigned long long)map->shards[0].epoch);
     reply_text(reply, &text);
 }
 
@@ -176,13 +171,28 @@ static void reply_range(const struct shard_map *map, const struct shard *shard,
         if (is_usable_replica(shard, &shard->nodes[i])) reply_address(map, &shard->nodes[i], reply);
 }
 
+/* The shard with the lowest range that has not been listed; map->count if there is none. */
+static uint32_t find_lowest(const struct shard_map *map, const uint32_t *listed) {
+    uint32_t found = map->count, lowest = SLOT_COUNT;
+    for (uint32_t i = 0; i < map->count; i++) {
+        const struct shard *shard = &map->shards[i];
+        if (listed[i] == shard->range_count || shard->ranges[listed[i]].first >= lowest) continue;
+        lowest = shard->ranges[listed[i]].first;
+        found = i;
+    }
+    return found;
+}
+
+/* In the order of the slots, as Redis does. */
 void shards_reply_slots(const struct shard_map *map, struct reply *reply) {
     if (refuse_without_master(map, reply)) return;
+    uint32_t listed[SHARD_RECORDS_MAX] = {0};
     uint64_t count = 0;
     size_t mark = reply_deferred_open(reply);
-    for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++)
-        for (uint32_t i = 0; shard->master != NULL && i < shard->range_count; i++, count++)
-            reply_range(map, shard, shard->ranges[i], reply);
+    for (uint32_t i = find_lowest(map, listed); i < map->count; i = find_lowest(map, listed)) {
+        reply_range(map, &map->shards[i], map->shards[i].ranges[listed[i]++], reply);
+        count++;
+    }
     reply_deferred_array(reply, mark, count);
 }
 
@@ -233,6 +243,7 @@ void shards_reply_shards(const struct shard_map *map, struct reply *reply) {
 
 /* --- LINKS ------------------------------------------------------------------------------------ */
 
+/* Only leaders connect to other shards, and to whichever node answers: those links are left out. */
 void shards_reply_links(const struct shard_map *map, struct reply *reply) {
     const struct shard *own = &map->shards[0];
     uint64_t count = 0;

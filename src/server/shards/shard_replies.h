@@ -15,3 +15,4 @@ void shards_reply_shards(const struct shard_map *map, struct reply *reply);
 void shards_reply_replicas(const struct shard_map *map, struct bytes id, struct reply *reply);
 void shards_reply_failure_reports(const struct shard_map *map, struct bytes id,
                                   struct reply *reply);
+void shards_reply_unknown_node(struct bytes id, struct reply *reply);

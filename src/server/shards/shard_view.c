@@ -9,12 +9,6 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
-#include "storages/slots/key_slot.h"
-
-void shard_format_id(const char uuid[static MEMBER_UUID_SIZE], char id[static SHARD_ID_SIZE]) {
-    sha1_text(bytes_of(uuid, MEMBER_UUID_SIZE), id);
-    id[SHA1_TEXT_SIZE] = '\0';
-}
 
 /* A remote client would take a loopback address for its own machine, so it gets the address at
  * which it has reached this node. */
@@ -90,31 +84,44 @@ static bool read_node(const struct client *client, const struct node_figures *fi
     return leads;
 }
 
-void shard_view_read(const struct client *client, struct shard_view *view) {
-    static const struct slot_range all_slots = {0, SLOT_COUNT - 1};
+void shard_view_read_own(const struct client *client, struct shard *own) {
     const struct server *server = client->server;
     const struct raft *raft = replica_raft(server->replica);
-    struct shard *own = &view->own;
-    *own = (struct shard){
-        .epoch = raft == NULL ? 0 : raft_term(raft), .ranges = &all_slots, .range_count = 1};
-    shard_format_id(server->identity.cluster, own->id);
+    *own = (struct shard){.epoch = raft == NULL ? 0 : raft_term(raft)};
+    shard_view_own_id(server, own->id);
     struct node_figures figures[RAFT_NODES_MAX];
     own->node_count = node_figures_list(server, figures);
     for (uint32_t i = 0; i < own->node_count; i++)
         if (read_node(client, &figures[i], &own->nodes[i])) own->master = &own->nodes[i];
-    view->map = (struct shard_map){
-        .shards = own,
-        .count = 1,
-        .endpoint =
-            (enum shard_endpoint)CONFIG_NUMBER(&server->config, CLUSTER_PREFERRED_ENDPOINT_TYPE),
-        .is_tls = client->uses_tls,
-    };
 }
 
-bool shard_view_awaits_leader(struct server *server, const struct shard_view *view,
-                              uint64_t waited_us) {
+/* Reports do not say whether a loopback address was announced on purpose, as for a container with
+ * mapped ports. It is assumed to be if this node announces an address too. */
+static void adapt_foreign_host(const struct client *client, char host[static PROFILE_HOST_SIZE]) {
+    const struct config *config = &client->server->config;
+    if (CONFIG_STRING(config, CLUSTER_ANNOUNCE_IP)[0] == '\0' &&
+        CONFIG_STRING(config, CLUSTER_ANNOUNCE_CLIENT_IPV4)[0] == '\0')
+        replace_loopback(client, host);
+}
+
+static enum shard_endpoint preferred_endpoint(const struct server *server) {
+    return (enum shard_endpoint)CONFIG_NUMBER(&server->config, CLUSTER_PREFERRED_ENDPOINT_TYPE);
+}
+
+void shard_view_read(const struct client *client, const struct shard *own, struct shard_map *map) {
+    const struct server *server = client->server;
+    shard_map_init(map, own, storages_shards(replica_storages(server->replica)));
+    map->needs_full_coverage = CONFIG_IS_ON(&server->config, CLUSTER_REQUIRE_FULL_COVERAGE);
+    map->endpoint = preferred_endpoint(server);
+    map->is_tls = client->uses_tls;
+    for (struct shard *shard = map->shards + 1; shard < map->shards + map->count; shard++)
+        for (uint32_t i = 0; i < shard->node_count; i++)
+            adapt_foreign_host(client, shard->nodes[i].host);
+}
+
+bool shard_view_awaits_leader(struct server *server, const struct shard *own, uint64_t waited_us) {
     struct leader_outage *outage = &server->leader_outage;
-    if (view->own.master != NULL && !view->own.master->is_stopping) {
+    if (own->master != NULL && !own->master->is_stopping) {
         outage->since_us = 0;
         return false;
     }
@@ -124,4 +131,16 @@ bool shard_view_awaits_leader(struct server *server, const struct shard_view *vi
         *outage = (struct leader_outage){.since_us = now_us, .applied_index = index};
     uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
     return now_us - outage->since_us < limit_us && waited_us < limit_us;
+}
+
+void shard_view_own_id(const struct server *server, char id[static SHARD_ID_SIZE]) {
+    const struct shard_state *state = storages_shards(replica_storages(server->replica));
+    shard_format_id(state == NULL ? server->identity.cluster : state->records[SHARD_SELF].id.bytes,
+                    id);
+}
+
+struct shard_addressing shard_view_addressing(const struct session *session) {
+    const struct client *client = session->owner;
+    return (struct shard_addressing){.endpoint = preferred_endpoint(session->server),
+                                     .is_tls = client != NULL && client->uses_tls};
 }

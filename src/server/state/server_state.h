@@ -45,6 +45,7 @@ struct psync;
 struct psync_links;
 struct saver;
 struct sentinel;
+struct shard_log;
 struct stop;
 struct tls_worker;
 struct verifier;
@@ -205,9 +206,10 @@ struct server {
     uint64_t loaded_us; /* the last turn in which the node had its data: replica_is_unloaded() */
 
     struct server_statistics statistics;
-    struct log_arguments *user_arguments; /* scratch of acl_commands.c and logins.c */
+    struct log_arguments *user_arguments; /* scratch for a command's substitute in the log */
     struct acl_log *acl_log;
     struct login_log *login_log;
+    struct shard_log *shard_log;
     struct elections *elections;
     struct http *http; /* NULL without http-port */
     struct rate command_rate, input_rate, output_rate;

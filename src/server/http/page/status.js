@@ -57,6 +57,7 @@ const CONDITIONS = {
   lagging: ["warning", "Lagging"],
   "not-serving": ["warning", "Not serving"],
   unreachable: ["critical", "Unreachable"],
+  forgotten: ["warning", "Forgotten"],
 };
 
 function renderHealth({ level, summary, advice, manual }, label = LEVELS[level]) {
@@ -170,6 +171,41 @@ function renderElections({ node, elections }) {
     html("span", { class: "muted" }, describeCause(election.cause || "first leader seen after start-up")),
     html("span", { class: "muted" }, election.leaderless_ms ? `took ${micros(1000 * election.leaderless_ms)}` : "")));
   patch(byId("elections"), rows.length ? rows : [html("li", {}, html("span", { class: "muted" }, "None yet."))]);
+}
+
+// --- shards and migrations ---
+
+const SLOTS = 16384;
+const MIGRATION_TONES = { waiting: "starting", running: "starting", success: "ok", failed: "critical" };
+const shardName = (id) => id.slice(0, 8);
+
+// The first shard is this node's.
+function shardRow(shard, index) {
+  const [tone, condition] = CONDITIONS[shard.condition];
+  return html("tr", {},
+    html("td", {}, html("b", { title: shard.id }, shardName(shard.id)),
+      shard.host ? html("code", {}, withPort(shard.host, shard.port)) : null,
+      index === 0 ? html("small", { class: "tag" }, "this shard") : null),
+    html("td", {}, html("span", { class: `pill ${tone}` }, condition)),
+    html("td", { class: "number", "data-label": "Nodes" }, integer(shard.nodes)),
+    html("td", { class: "number", "data-label": "Slots" },
+      `${integer(shard.slots)} · ${Math.round((100 * shard.slots) / SLOTS)} %`));
+}
+
+function migrationRow(job, node) {
+  return html("li", {},
+    html("span", {}, html("span", { class: `pill ${MIGRATION_TONES[job.state] ?? "warning"}` }, capitalized(job.state))),
+    html("span", { title: job.name }, `To shard ${shardName(job.target)}`),
+    html("span", { class: "muted" },
+      `${integer(job.moved_slots)} of ${integer(job.slots)} slots · ${count(job.moved_keys)} keys`),
+    html("time", { class: "muted" }, `${duration(node.time_ms - job.time_ms)} ago`));
+}
+
+function renderShards({ node, shards = [], migrations = [] }) {
+  byId("sharding").hidden = shards.length === 0;
+  byId("moving").hidden = migrations.length === 0;
+  patch(byId("shards"), shards.map(shardRow));
+  patch(byId("migrations"), migrations.map((job) => migrationRow(job, node)));
 }
 
 // --- charts ---
@@ -303,6 +339,7 @@ function render(status) {
   renderTopology(status);
   renderFigures(node);
   renderMembers(status);
+  renderShards(status);
   renderRedisLinks(status);
   renderCharts();
   renderElections(status);

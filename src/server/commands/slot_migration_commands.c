@@ -1,0 +1,102 @@
+/* slot_migration_commands.c: see slot_migration_commands.h.
+ *
+ * A subcommand that changes something first catches up, so that it knows every node that its client
+ * may have seen. Then RAFT SHARDS runs in its place, and the apply decides and replies. */
+#include "src/server/commands/slot_migration_commands.h"
+
+#include "src/replica/shards/shards.h"
+#include "src/server/commands/commands.h"
+#include "src/server/shards/catch_up.h"
+#include "src/server/shards/migration_replies.h"
+#include "src/server/shards/migration_request.h"
+#include "src/server/shards/shard_replies.h"
+#include "src/server/shards/shard_view.h"
+#include "storages/command/levels.h"
+#include "storages/shards/shard_commands.h"
+
+/* False if the call has to wait or has replied with an error. */
+static bool may_change_shards(struct command_call *call, const char *name) {
+    if (call->in_group) {
+        reply_error_format(call->reply, "ERR CLUSTER %s is not allowed in a transaction", name);
+        return false;
+    }
+    if (!catch_up_or_refuse(call, catch_up_may_lag(call))) return false;
+    if (storages_level(call->storages) >= LEVEL_OF_SHARDS) return true;
+    reply_error_format(call->reply,
+                       "ERR CLUSTER %s needs feature level %d: upgrade all nodes of this shard",
+                       name, LEVEL_OF_SHARDS);
+    return false;
+}
+
+static struct log_arguments *begin_substitute(const struct command_call *call, const char *action) {
+    struct log_arguments *arguments = call_server(call)->user_arguments;
+    log_arguments_clear(arguments);
+    log_arguments_add(arguments, BYTES("RAFT"));
+    log_arguments_add(arguments, BYTES("SHARDS"));
+    log_arguments_add(arguments, bytes_of_text(action));
+    return arguments;
+}
+
+static void substitute(struct command_call *call, struct log_arguments *arguments) {
+    log_arguments_end(arguments);
+    call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_SHARDS);
+    call->instead_args = arguments->args;
+    call->instead_count = arguments->count;
+}
+
+void cluster_run_migrateslots(struct command_call *call) {
+    if (!may_change_shards(call, "MIGRATESLOTS")) return;
+    struct shard own;
+    shard_view_read_own(call_client(call), &own);
+    struct migration_request request = {.args = call->args + 2,
+                                        .count = call->count - 2,
+                                        .own = &own,
+                                        .state = storages_shards(call->storages)};
+    struct log_arguments *arguments = begin_substitute(call, "MIGRATE");
+    if (migration_request_translate(&request, arguments, call->reply)) substitute(call, arguments);
+}
+
+void cluster_run_getslotmigrations(struct command_call *call) {
+    if (!catch_up_or_refuse(call, catch_up_may_lag(call))) return;
+    const struct server *server = call_server(call);
+    struct shard own;
+    char self[SHARD_ID_SIZE];
+    shard_view_read_own(call_client(call), &own);
+    shard_format_id(server->identity.node, self);
+    struct migration_listing listing = {.state = storages_shards(call->storages),
+                                        .source_node = own.master == NULL ? self : own.master->id,
+                                        .obstacle = replica_migration_obstacle(server->replica)};
+    migration_reply_jobs(&listing, call->reply);
+}
+
+void cluster_run_cancelslotmigrations(struct command_call *call) {
+    if (!may_change_shards(call, "CANCELSLOTMIGRATIONS")) return;
+    if (storages_shards(call->storages) == NULL)
+        reply_error(call->reply, "ERR No migrations ongoing");
+    else
+        substitute(call, begin_substitute(call, "CANCEL"));
+}
+
+void cluster_run_forget(struct command_call *call) {
+    bool is_forced = call->count == 4 && command_option(call, 3, "force");
+    if (call->count > 3 && !is_forced) {
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+        return;
+    }
+    if (!may_change_shards(call, "FORGET")) return;
+    struct bytes id = call->args[2];
+    struct shard own;
+    char uuid[SHARD_UUID_SIZE];
+    shard_view_read_own(call_client(call), &own);
+    if (shard_find_node(&own, id) != NULL) {
+        reply_error(call->reply, "ERR that node is a member of this shard: use RAFT REMOVE, or "
+                                 "send CLUSTER FORGET to another shard to remove this one");
+    } else if (!shard_find_uuid(storages_shards(call->storages), id, uuid)) {
+        shards_reply_unknown_node(id, call->reply);
+    } else {
+        struct log_arguments *arguments = begin_substitute(call, "FORGET");
+        log_arguments_add(arguments, bytes_of(uuid, sizeof(uuid)));
+        if (is_forced) log_arguments_add(arguments, BYTES("FORCE"));
+        substitute(call, arguments);
+    }
+}

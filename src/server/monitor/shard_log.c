@@ -1,0 +1,149 @@
+/* shard_log.c: see shard_log.h. */
+#include "src/server/monitor/shard_log.h"
+
+#include "base/memory.h"
+#include "src/server/shards/migration_replies.h"
+#include "src/server/shards/shard_summary.h"
+
+enum { RANGES_TEXT_MAX = 200 };
+
+enum condition { UNKNOWN, REACHABLE, UNREACHABLE, FORGOTTEN };
+
+struct shard_log {
+    uint8_t conditions[SHARD_RECORDS_MAX]; /* enum condition */
+    uint64_t last_job;
+    uint32_t open_count;
+    uint64_t open_jobs[SHARD_JOBS_MAX]; /* their numbers */
+};
+
+static enum condition condition_of(const struct shard_record *record) {
+    if (shard_is_forgotten(record)) return FORGOTTEN;
+    return record->is_unreachable ? UNREACHABLE : REACHABLE;
+}
+
+static void log_own_shard(struct server *server, const struct shard_state *state) {
+    struct shard_summary summary;
+    shard_summary_read(state, server->wall_ms, &summary);
+    if (summary.is_forgotten)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "This shard was removed from the cluster with CLUSTER FORGET: stop its nodes");
+    else
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "This group is shard %s of a sharded cluster, and owns %u slots", summary.id,
+                 summary.slots[SHARD_SELF]);
+}
+
+static void log_other_shard(struct server *server, const struct shard_state *state, uint8_t index,
+                            enum condition before) {
+    enum condition now = condition_of(&state->records[index]);
+    uint32_t slots = shard_state_count_slots(state, index);
+    struct shard_outline shard;
+    shard_outline_read(&state->records[index], &shard);
+    if (now == FORGOTTEN) {
+        if (before != UNKNOWN)
+            log_line(&server->log, LOG_LEVEL_NOTICE, "Shard %s was removed with CLUSTER FORGET",
+                     shard.id);
+    } else if (now == UNREACHABLE) {
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Shard %s is unreachable: it owns %u slots, and its last leader was %s:%u",
+                 shard.id, slots, shard.host, shard.port);
+    } else if (before == UNREACHABLE) {
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Shard %s is reachable again", shard.id);
+    } else {
+        log_line(&server->log, LOG_LEVEL_NOTICE, "Shard %s at %s:%u is part of the cluster",
+                 shard.id, shard.host, shard.port);
+    }
+}
+
+static void log_job_start(struct server *server, const struct shard_state *state,
+                          const struct shard_job *job) {
+    char name[SHARD_ID_SIZE], target[SHARD_ID_SIZE];
+    struct buffer ranges = {0};
+    migration_format_name(state, job, name);
+    shard_format_id(job->target.bytes, target);
+    migration_append_ranges(job, &ranges);
+    bool is_long = ranges.size > RANGES_TEXT_MAX;
+    log_line(&server->log, LOG_LEVEL_NOTICE,
+             "Slot migration %s started: %u slots to shard %s (%.*s%s)", name,
+             shard_job_progress(job).slots, target, is_long ? RANGES_TEXT_MAX : (int)ranges.size,
+             ranges.data, is_long ? "..." : "");
+    buffer_clear(&ranges);
+}
+
+static void log_job_end(struct server *server, const struct shard_state *state,
+                        const struct shard_job *job) {
+    char name[SHARD_ID_SIZE];
+    struct shard_job_progress progress = shard_job_progress(job);
+    migration_format_name(state, job, name);
+    if (job->state == JOB_SUCCEEDED)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Slot migration %s finished: %u slots and %llu keys in %lld ms", name,
+                 progress.slots, (unsigned long long)job->moved_keys,
+                 (long long)(job->updated_ms - job->created_ms));
+    else if (job->state == JOB_CANCELLED)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Slot migration %s was cancelled after %u of %u slots", name, progress.moved_slots,
+                 progress.slots);
+    else
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Slot migration %s failed after %u of %u slots: %s", name, progress.moved_slots,
+                 progress.slots, job->reason);
+}
+
+static bool was_open(const struct shard_log *seen, const struct shard_job *job) {
+    for (uint32_t i = 0; i < seen->open_count; i++)
+        if (seen->open_jobs[i] == job->number) return true;
+    return false;
+}
+
+static void log_jobs(struct server *server, const struct shard_state *state,
+                     const struct shard_log *seen) {
+    for (const struct shard_job *job = state->jobs; job < state->jobs + state->job_count; job++) {
+        bool is_new = job->number > seen->last_job;
+        if (is_new) log_job_start(server, state, job);
+        if (!shard_job_is_open(job) && (is_new || was_open(seen, job)))
+            log_job_end(server, state, job);
+    }
+}
+
+static void remember_jobs(const struct shard_state *state, struct shard_log *seen) {
+    seen->last_job = state->last_job;
+    seen->open_count = 0;
+    for (uint32_t i = 0; i < state->job_count; i++)
+        if (shard_job_is_open(&state->jobs[i]))
+            seen->open_jobs[seen->open_count++] = state->jobs[i].number;
+}
+
+static void log_shards(struct server *server, const struct shard_state *state,
+                       struct shard_log *seen) {
+    for (uint32_t index = SHARD_SELF; index < state->record_count; index++) {
+        enum condition before = (enum condition)seen->conditions[index];
+        seen->conditions[index] = (uint8_t)condition_of(&state->records[index]);
+        if (seen->conditions[index] == before) continue;
+        if (index == SHARD_SELF)
+            log_own_shard(server, state);
+        else
+            log_other_shard(server, state, (uint8_t)index, before);
+    }
+}
+
+void shard_log_cron(struct server *server) {
+    if (!server->has_served || replica_is_unloaded(server->replica)) return;
+    const struct shard_state *state = storages_shards(replica_storages(server->replica));
+    if (server->shard_log == NULL) {
+        server->shard_log = memory_allocate_zeroed(sizeof(*server->shard_log));
+        /* Jobs from before this process started have been logged already. */
+        if (state != NULL) remember_jobs(state, server->shard_log);
+    }
+    if (state == NULL) {
+        *server->shard_log = (struct shard_log){0};
+        return;
+    }
+    log_shards(server, state, server->shard_log);
+    log_jobs(server, state, server->shard_log);
+    remember_jobs(state, server->shard_log);
+}
+
+void shard_log_destroy(struct shard_log *seen) {
+    memory_release(seen);
+}

@@ -1,0 +1,117 @@
+/* shard_map.c: see shard_map.h. */
+#include "src/server/shards/shard_map.h"
+
+#include "base/memory.h"
+#include "src/server/peer/identity.h"
+
+_Static_assert((int)SHARD_MEMBERS_MAX <= RAFT_NODES_MAX, "another shard's nodes fit");
+_Static_assert((int)SHARD_HOST_SIZE == PROFILE_HOST_SIZE, "and so do their hosts");
+
+void shard_format_id(const char uuid[static SHARD_UUID_SIZE], char id[static SHARD_ID_SIZE]) {
+    sha1_text(bytes_of(uuid, SHARD_UUID_SIZE), id);
+    id[SHA1_TEXT_SIZE] = '\0';
+}
+
+const struct shard_node *shard_find_node(const struct shard *shard, struct bytes id) {
+    for (uint32_t i = 0; i < shard->node_count; i++)
+        if (bytes_equal(id, bytes_of_text(shard->nodes[i].id))) return &shard->nodes[i];
+    return NULL;
+}
+
+bool shard_find_uuid(const struct shard_state *state, struct bytes id,
+                     char uuid[static SHARD_UUID_SIZE]) {
+    for (uint32_t index = SHARD_SELF + 1; state != NULL && index < state->record_count; index++) {
+        struct shard_members members;
+        if (!shard_members_decode(buffer_bytes(&state->records[index].members), &members)) continue;
+        for (uint32_t i = 0; i < members.count; i++) {
+            char candidate[SHARD_ID_SIZE];
+            shard_format_id(members.at[i].uuid, candidate);
+            if (!bytes_equal(id, bytes_of_text(candidate))) continue;
+            memcpy(uuid, members.at[i].uuid, SHARD_UUID_SIZE);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void read_member(const struct shard_member *member, bool is_unreachable,
+                        struct shard_node *node) {
+    enum shard_health health =
+        is_unreachable ? SHARD_NODE_FAILED : (enum shard_health)member->health;
+    *node = (struct shard_node){
+        .port = member->port,
+        .tls_port = member->tls_port,
+        .peer_port = member->address.port + (uint32_t)PEER_PORT_OFFSET,
+        .health = health,
+        .is_voter = member->is_voter,
+        .is_connected = health != SHARD_NODE_FAILED,
+    };
+    shard_format_id(member->uuid, node->id);
+    memcpy(node->host, member->host, sizeof(node->host));
+    memcpy(node->hostname, member->hostname, sizeof(node->hostname));
+}
+
+/* The master is the first node, which MOVED names too. An unreachable shard keeps it, as in Redis:
+ * some clients reject a map with missing slots, and would lose the other shards as well. */
+static void read_nodes(const struct shard_record *record, struct shard *shard) {
+    struct shard_members members;
+    *shard = (struct shard){.epoch = record->term};
+    if (!shard_members_decode(buffer_bytes(&record->members), &members)) return;
+    shard->node_count = members.count;
+    for (uint32_t i = 0; i < members.count; i++)
+        read_member(&members.at[i], record->is_unreachable, &shard->nodes[i]);
+    if (members.count > 0) shard->master = &shard->nodes[0];
+}
+
+static uint32_t append_ranges(const struct shard_state *state, uint8_t owner,
+                              struct buffer *ranges) {
+    struct slot_range range;
+    uint32_t count = 0;
+    for (uint32_t from = 0; shard_state_next_range(state, owner, &from, &range); count++)
+        buffer_append(ranges, &range, sizeof(range));
+    return count;
+}
+
+static void add_shards(struct shard_map *map, const struct shard_state *state) {
+    for (uint32_t index = SHARD_SELF; index < state->record_count; index++) {
+        struct shard *shard = &map->shards[map->count];
+        if (index != SHARD_SELF) {
+            if (!shard_state_is_listed(state, (uint8_t)index)) continue;
+            read_nodes(&state->records[index], shard);
+            if (shard->node_count == 0) continue;
+        }
+        shard_format_id(state->records[index].id.bytes, shard->id);
+        shard->range_count = append_ranges(state, (uint8_t)index, &map->ranges);
+        map->count++;
+    }
+    /* The buffer has stopped moving. */
+    const struct slot_range *next = (const void *)map->ranges.data;
+    for (uint32_t i = 0; next != NULL && i < map->count; i++) {
+        map->shards[i].ranges = next;
+        next += map->shards[i].range_count;
+    }
+}
+
+void shard_map_init(struct shard_map *map, const struct shard *own,
+                    const struct shard_state *state) {
+    static const struct slot_range all_slots = {0, SLOT_COUNT - 1};
+    /* One more, because this shard is in the map even if it is not listed. */
+    uint32_t capacity = 1 + (state == NULL ? 0 : shard_state_count_listed(state));
+    *map = (struct shard_map){.shards = memory_allocate(capacity * sizeof(struct shard))};
+    struct shard *first = &map->shards[0];
+    *first = *own;
+    if (own->master != NULL) first->master = &first->nodes[own->master - own->nodes];
+    if (state == NULL) {
+        first->ranges = &all_slots;
+        first->range_count = map->count = 1;
+        return;
+    }
+    map->is_forgotten = shard_is_forgotten(&state->records[SHARD_SELF]);
+    add_shards(map, state);
+}
+
+void shard_map_clear(struct shard_map *map) {
+    memory_release(map->shards);
+    buffer_clear(&map->ranges);
+    *map = (struct shard_map){0};
+}

@@ -16,10 +16,12 @@
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/readiness.h"
+#include "src/server/cluster/shard_port.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/bootstrap.h"
 #include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
+#include "src/server/control/control.h"
 #include "src/server/control/more_databases.h"
 #include "src/server/control/stop.h"
 #include "src/server/event_loop.h"
@@ -99,6 +101,7 @@ static void hand_out_packets(struct server *server) {
         CHECK(server->peers != NULL); /* A cluster of one has nobody to send to. */
         peers_send(server->peers, packet);
     }
+    shard_port_send(server);
     if (server->peers != NULL) peers_flush(server->peers);
 }
 
@@ -439,6 +442,8 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     psync_cron(server);
     history_update(server->history);
     membership_cron(server);
+    shard_port_cron(server);
+    server_reserve_shard_descriptors(server);
     rate_sample(&server->command_rate, clients_commands_processed(server), now_us);
     rate_sample(&server->input_rate, server->statistics.input_bytes, now_us);
     rate_sample(&server->output_rate, server->statistics.output_bytes, now_us);

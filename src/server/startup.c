@@ -50,6 +50,7 @@
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
 #include "src/server/sentinel/sentinel.h"
+#include "src/server/shards/member_list.h"
 #include "src/server/shards/shard_view.h"
 #include "src/server/startup_identity.h"
 #include "src/server/state/output_limits.h"
@@ -132,6 +133,8 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.snapshot = server_snapshot_limits(config);
     wanted.query_buffer_limit = (size_t)CONFIG_NUMBER(config, CLIENT_QUERY_BUFFER_LIMIT);
     wanted.tracked_keys_max = (uint64_t)CONFIG_NUMBER(config, TRACKING_TABLE_MAX_KEYS);
+    wanted.shards.list_members = member_list_read;
+    wanted.shards.context = server;
     wanted.admit = commands_admit;
     wanted.look_at_memory = commands_look_at_memory;
     wanted.turn_is_long = commands_turn_is_long;

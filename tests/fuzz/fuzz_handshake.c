@@ -80,6 +80,8 @@ static void look_at_frames(struct bytes rest) {
         CHECK(bytes_equal(buffer_bytes(&again), bytes_slice(rest, 0, frame.size)));
         buffer_clear(&again);
         look_at(frame.head);
+        struct bytes message;
+        if (frame_take_message(&frame, &message)) CHECK(message.size < frame.body.size);
         rest = bytes_slice(rest, frame.size, SIZE_MAX);
     }
     if (status == FRAME_PARTIAL)
@@ -100,10 +102,25 @@ static void carry(struct bytes bytes) {
     buffer_clear(&wire);
 }
 
+/* The input as a message between shards, intact and then with one bit changed. */
+static void carry_message(struct bytes bytes) {
+    struct buffer wire = {0};
+    struct frame frame;
+    struct bytes message;
+    frame_put_message_head(bytes, &wire);
+    buffer_append_bytes(&wire, bytes);
+    CHECK(frame_read(buffer_bytes(&wire), wire.size, &frame) == FRAME_WHOLE);
+    CHECK(frame_take_message(&frame, &message) && bytes_equal(message, bytes));
+    wire.data[wire.size - 1] ^= 1;
+    CHECK(!frame_take_message(&frame, &message));
+    buffer_clear(&wire);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct bytes bytes = bytes_of((const char *)data, size);
     look_at(bytes); /* So that what is in a frame is reached without its checksum, too. */
     look_at_frames(bytes);
     carry(bytes);
+    carry_message(bytes);
     return 0;
 }

@@ -8,6 +8,7 @@
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/placement.h"
 #include "src/server/cluster/profiles.h"
+#include "src/server/cluster/shard_port.h"
 #include "src/server/net/sockets.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
@@ -228,6 +229,8 @@ static const struct peers_handlers *handlers_of(struct server *server,
         .is_in_touch = on_is_in_touch,
         .outside = on_outside,
         .refused = on_refused,
+        .shard_contact = shard_port_check_contact,
+        .shard_message = shard_port_receive,
         .log = on_log,
     };
     return handlers;
@@ -244,9 +247,10 @@ static void configure_links(struct server *server, struct peers_config *config) 
         watchdog_create((uint64_t)CONFIG_NUMBER(&server->config, RAFT_HEARTBEAT_INTERVAL) * 1000);
 }
 
-bool cluster_open_port(struct server *server, struct buffer *error) {
+bool cluster_open_port_for_shards(struct server *server, struct buffer *error) {
     if (server->peers != NULL) return true;
-    struct peers_config config = {.loop = server->loop, .identity = &server->identity};
+    struct peers_config config = {
+        .loop = server->loop, .identity = &server->identity, .is_for_shards_only = true};
     config.secret = bytes_of_text(CONFIG_STRING(&server->config, RAFT_SECRET));
     struct sockets sockets;
     if (!open_peer_port(server, &sockets, error)) return false;
@@ -257,6 +261,12 @@ bool cluster_open_port(struct server *server, struct buffer *error) {
     server->peers = peers_create(&config, handlers_of(server, &handlers));
     log_line(&server->log, LOG_LEVEL_NOTICE, "Listening for peers on port %lld",
              (long long)config_own_port(&server->config) + PEER_PORT_OFFSET);
+    return true;
+}
+
+bool cluster_open_port(struct server *server, struct buffer *error) {
+    if (!cluster_open_port_for_shards(server, error)) return false;
+    peers_allow_members(server->peers);
     return true;
 }
 

@@ -19,6 +19,8 @@ bool cluster_check(struct server *server, struct buffer *error) MUST_USE;
 bool cluster_open(struct server *server, struct buffer *error) MUST_USE;
 /* A lone node gets company: opens its peer port. True if it is open; else one line in `error`. */
 bool cluster_open_port(struct server *server, struct buffer *error) MUST_USE;
+/* The same for a single node in cluster mode: no node can join until cluster_open_port(). */
+bool cluster_open_port_for_shards(struct server *server, struct buffer *error) MUST_USE;
 /* The replica is there: links may come up. */
 void cluster_start(struct server *server);
 void cluster_close(struct server *server);

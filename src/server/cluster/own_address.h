@@ -10,7 +10,7 @@
 bool address_read_announced(const struct config *config, struct founding_address *announced,
                             bool *given, struct buffer *error) MUST_USE;
 /* Where others find this node, which is to join through that member: by --announce, else the
- * address from which it reaches the member. At start-up only. */
+ * address from which it reaches the member. After start-up only for an IP address. */
 bool address_towards(const struct server *server, struct host_table *hosts,
                      const struct founding_address *member, struct founding_address *own,
                      struct buffer *error) MUST_USE;

@@ -55,6 +55,9 @@ void commands_write_line(const struct session *session, int level, struct bytes 
 /* Makes `node` the leader, or any other voter if it is 0. The call waits until that is done. */
 void commands_transfer_leadership(struct command_call *call, uint32_t node);
 
+/* CLUSTER MEET, with at least two arguments. */
+void commands_cluster_meet(struct command_call *call);
+
 /* All users there are, in their order, each a line as redis.conf and ACL files have it. */
 void acl_print_users(const struct command_call *call, struct buffer *text);
 

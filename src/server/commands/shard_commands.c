@@ -195,6 +195,8 @@ static const struct subcommand {
     {"info", run_info, 2, "INFO", "    Return the state of the cluster."},
     {"keyslot", run_keyslot, 3, "KEYSLOT <key>", "    Return the hash slot of a key."},
     {"links", run_links, 2, "LINKS", "    Return this node's connections to the other nodes."},
+    {"meet", commands_cluster_meet, -4, "MEET <host> <port> [<bus-port>]",
+     "    Make this empty Raft group a shard of that node's cluster."},
     {"migrateslots", cluster_run_migrateslots, -4,
      "MIGRATESLOTS SLOTSRANGE <first> <last> [<first> <last> ...] NODE <node-id> [SLOTSRANGE ...]",
      "    Start to move slots from this shard to that node's shard."},
@@ -211,7 +213,6 @@ static const struct subcommand {
      "    Return each range of slots with its master and usable replicas."},
     {.name = "slaves", .run = run_replicas, .arity = 3},
     {.name = "help", .run = run_help, .arity = 2},
-    {.name = "meet", .text = "start the new node with --join, or use RAFT ADD"},
     {.name = "replicate", .text = "start the new node with --join, or use RAFT ADD"},
     {.name = "reset",
      .text = "remove the node with RAFT REMOVE, or its whole shard with CLUSTER FORGET, and start "

@@ -7,6 +7,7 @@
 #include "src/server/client/io_setup.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/evictor.h"
+#include "src/server/cluster/shard_port.h"
 #include "src/server/config/daemon.h"
 #include "src/server/http/http.h"
 #include "src/server/monitor/observer.h"
@@ -41,13 +42,15 @@ void server_reset_statistics(struct server *server) {
 static bool apply_listen(struct server *server, const struct config *wanted, struct buffer *error) {
     bool is_port = !config_is_equal(&server->config, wanted, CONFIG_PORT_ROW) ||
                    !config_is_equal(&server->config, wanted, CONFIG_TLS_PORT_ROW);
-    if (config_own_port(&server->config) != config_own_port(wanted) && server->peers != NULL) {
+    if (config_own_port(&server->config) != config_own_port(wanted) &&
+        shard_port_is_fixed(server)) {
         buffer_append_format(error, "the other nodes know this one by its port: it can't change "
                                     "while the node runs");
         return false;
     }
     struct buffer reason = {0};
     bool done = listeners_change(server, wanted, &reason);
+    server->shard_port.is_stale |= done;
     if (!done) {
         buffer_append_format(error, "%s",
                              is_port ? "Unable to listen on this port. Check server logs."
@@ -57,11 +60,23 @@ static bool apply_listen(struct server *server, const struct config *wanted, str
     return done;
 }
 
+static uint64_t extra_descriptors(const struct server *server, const struct config *config) {
+    return http_descriptors(config) + io_setup_descriptors(config) + server->shard_port.descriptors;
+}
+
+void server_reserve_shard_descriptors(struct server *server) {
+    uint32_t wanted = shard_port_descriptors(server);
+    if (wanted <= server->shard_port.descriptors) return;
+    server->shard_port.descriptors = wanted;
+    server->maxclients = daemon_raise_files(&server->log, server->maxclients,
+                                            extra_descriptors(server, &server->config));
+    CONFIG_NUMBER(&server->config, MAXCLIENTS) = (int64_t)server->maxclients;
+}
+
 static bool apply_maxclients(struct server *server, const struct config *wanted,
                              struct buffer *error) {
     uint64_t number = (uint64_t)CONFIG_NUMBER(wanted, MAXCLIENTS);
-    uint64_t fit = daemon_raise_files(&server->log, number,
-                                      http_descriptors(wanted) + io_setup_descriptors(wanted));
+    uint64_t fit = daemon_raise_files(&server->log, number, extra_descriptors(server, wanted));
     if (fit < number) {
         buffer_append_format(error,
                              "The operating system is not able to handle the specified number of "

@@ -15,3 +15,6 @@ void server_tell_unfit(struct server *server);
 struct replica_snapshot_limits server_snapshot_limits(const struct config *config);
 /* CONFIG RESETSTAT. */
 void server_reset_statistics(struct server *server);
+
+/* Raises the limit on open files as the number of shards grows, or else lowers maxclients. */
+void server_reserve_shard_descriptors(struct server *server);

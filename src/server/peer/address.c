@@ -86,6 +86,15 @@ bool address_is_near(int fd) {
            address_is_of_loopback((const struct sockaddr *)&address);
 }
 
+bool address_is_same_machine(int fd) {
+    struct own_end end;
+    struct sockaddr_storage other = {0};
+    socklen_t size = sizeof(other);
+    return address_is_near(fd) ||
+           (read_own_end(fd, &end) && getpeername(fd, (struct sockaddr *)&other, &size) == 0 &&
+            same_address(address_of(&end), (const struct sockaddr *)&other));
+}
+
 bool address_is_number(const char *host) {
     struct in_addr four;
     return strchr(host, ':') != NULL || inet_pton(AF_INET, host, &four) == 1;

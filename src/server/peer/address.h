@@ -26,6 +26,9 @@ bool address_is_of_loopback(const struct sockaddr *address);
 
 /* Whoever is at the other end of this connection is on this machine, too. */
 bool address_is_near(int fd);
+/* The same, but also if the connection uses another address of this machine than loopback. Not for
+ * authentication. */
+bool address_is_same_machine(int fd);
 
 /* Sets own->host to an address at which `member` can reach one of these listening sockets. */
 enum address_route { ADDRESS_ROUTE_FOUND, ADDRESS_ROUTE_NOT_LISTENING, ADDRESS_ROUTE_NONE };

@@ -32,3 +32,15 @@ enum frame_status frame_read(struct bytes bytes, uint64_t body_max, struct frame
     bool is_right = hash_bytes(frame->head, load_u64(bytes.data)) == load_u64(bytes.data + 8);
     return is_right ? FRAME_WHOLE : FRAME_MALFORMED;
 }
+
+void frame_put_message_head(struct bytes message, struct buffer *head) {
+    frame_begin(head);
+    buffer_append_u64(head, hash_bytes(message, 0));
+    frame_end(head, FRAME_MESSAGE, message.size);
+}
+
+bool frame_take_message(const struct frame *frame, struct bytes *message) {
+    if (frame->head.size != sizeof(uint64_t)) return false;
+    *message = bytes_slice(frame->body, frame->head.size, SIZE_MAX);
+    return hash_bytes(*message, 0) == load_u64(frame->head.data);
+}

@@ -29,6 +29,10 @@ enum frame_kind {
     FRAME_JOIN,    /* joining.h: the question */
     FRAME_JOINED,  /* the answer */
     FRAME_PLAN,    /* bootstrap_plan.h; from version 8 on. An empty one asks for it */
+    /* Between shards, from version 12 on (peer_shards.c). */
+    FRAME_INTRODUCTION, /* the format of FRAME_JOIN: the sender's address, and the one it dialled */
+    FRAME_DEFERRAL,     /* a text: like FRAME_REFUSAL, but the cause passes by itself */
+    FRAME_MESSAGE,      /* the head is the XXH3 of the message, which follows it */
 };
 
 /* Room for the header in an empty buffer; the head is appended next. */
@@ -48,3 +52,8 @@ struct frame {
 };
 /* The frame that `bytes`, from anybody, begin with; at most `body_max` bytes behind its header. */
 enum frame_status frame_read(struct bytes bytes, uint64_t body_max, struct frame *frame);
+
+/* Fills an empty buffer with all of a FRAME_MESSAGE that precedes the message. */
+void frame_put_message_head(struct bytes message, struct buffer *head);
+/* The message of a FRAME_MESSAGE, lent like the frame. False if its checksum is wrong. */
+bool frame_take_message(const struct frame *frame, struct bytes *message) MUST_USE;

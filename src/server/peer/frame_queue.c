@@ -15,6 +15,7 @@ struct outgoing {
     struct outgoing *next;
     struct replica_packet *packet; /* NULL: head only */
     struct buffer head;            /* frame header and the packet's head */
+    struct buffer message;         /* in place of a packet: follows the head */
 };
 
 static void add(struct frame_queue *queue, struct outgoing *out) {
@@ -25,13 +26,14 @@ static void add(struct frame_queue *queue, struct outgoing *out) {
         queue->last->next = out;
     }
     queue->last = out;
-    queue->bytes += out->head.size;
+    queue->bytes += out->head.size + out->message.size;
     if (out->packet != NULL) queue->bytes += out->packet->size;
 }
 
 static void outgoing_destroy(struct outgoing *out) {
     replica_packet_destroy(out->packet);
     buffer_clear(&out->head);
+    buffer_clear(&out->message);
     memory_release(out);
 }
 
@@ -42,7 +44,8 @@ static struct outgoing *outgoing_create(void) {
 }
 
 static size_t outgoing_size(const struct outgoing *out) {
-    return out->head.size + (out->packet == NULL ? 0 : out->packet->size - out->packet->head.size);
+    if (out->packet == NULL) return out->head.size + out->message.size;
+    return out->head.size + out->packet->size - out->packet->head.size;
 }
 
 void frame_queue_add(struct frame_queue *queue, enum frame_kind kind, struct bytes body) {
@@ -57,6 +60,13 @@ void frame_queue_add_packet(struct frame_queue *queue, struct replica_packet *pa
     buffer_append_bytes(&out->head, buffer_bytes(&packet->head));
     frame_end(&out->head, FRAME_PACKET, packet->size - packet->head.size);
     out->packet = packet;
+    add(queue, out);
+}
+
+void frame_queue_add_message(struct frame_queue *queue, struct buffer message) {
+    struct outgoing *out = memory_allocate_zeroed(sizeof(*out));
+    frame_put_message_head(buffer_bytes(&message), &out->head);
+    out->message = message;
     add(queue, out);
 }
 
@@ -80,14 +90,29 @@ void frame_queue_clear(struct frame_queue *queue) {
     queue->offset = queue->bytes = 0;
 }
 
+void frame_queue_move(struct frame_queue *queue, struct frame_queue *from) {
+    CHECK(from->offset == 0);
+    while (from->first != NULL) {
+        struct outgoing *out = from->first;
+        from->first = out->next;
+        add(queue, out);
+    }
+    *from = (struct frame_queue){0};
+}
+
+static struct bytes span_of(const struct outgoing *out, uint32_t index) {
+    if (index == 0) return buffer_bytes(&out->head);
+    return out->packet == NULL ? buffer_bytes(&out->message) : out->packet->spans[index - 1];
+}
+
 /* The spans of what is queued, from the first unsent byte. */
 static int gather(const struct frame_queue *queue, struct iovec *at, int max) {
     int count = 0;
     size_t skip = queue->offset;
     for (const struct outgoing *out = queue->first; out != NULL && count < max; out = out->next) {
-        uint32_t spans = out->packet == NULL ? 0 : out->packet->span_count;
+        uint32_t spans = out->packet == NULL ? 1 : out->packet->span_count;
         for (uint32_t i = 0; i <= spans && count < max; i++) {
-            struct bytes span = i == 0 ? buffer_bytes(&out->head) : out->packet->spans[i - 1];
+            struct bytes span = span_of(out, i);
             if (skip >= span.size) {
                 skip -= span.size;
                 continue;
@@ -104,7 +129,8 @@ static void take_sent(struct frame_queue *queue, size_t sent) {
     while (queue->first != NULL && queue->offset >= outgoing_size(queue->first)) {
         struct outgoing *out = queue->first;
         queue->offset -= outgoing_size(out);
-        queue->bytes -= out->head.size + (out->packet == NULL ? 0 : out->packet->size);
+        queue->bytes -=
+            out->head.size + (out->packet == NULL ? out->message.size : out->packet->size);
         queue->first = out->next;
         if (out->next == NULL) queue->last = NULL;
         outgoing_destroy(out);

@@ -16,9 +16,13 @@ struct frame_queue { /* zeroed: empty */
 void frame_queue_add(struct frame_queue *queue, enum frame_kind kind, struct bytes body);
 /* Takes the packet over. */
 void frame_queue_add_packet(struct frame_queue *queue, struct replica_packet *packet);
+/* A FRAME_MESSAGE. Takes the buffer over. */
+void frame_queue_add_message(struct frame_queue *queue, struct buffer message);
 /* What is left of a frame that somebody else has begun to write. Takes it over. */
 void frame_queue_add_first(struct frame_queue *queue, struct buffer head);
 void frame_queue_clear(struct frame_queue *queue);
+/* Appends the frames of `from`, of which nothing has been written, and leaves that queue empty. */
+void frame_queue_move(struct frame_queue *queue, struct frame_queue *from);
 
 enum flushed { FLUSHED_ALL, FLUSHED_SOME, FLUSH_FAILED };
 /* As much as the connection takes, and no more than others can wait for. Adds to *written. */

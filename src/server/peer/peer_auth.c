@@ -7,7 +7,7 @@
  *     acceptor WELCOME, or REFUSAL with a text
  *
  * A member then says on its control link where it is (ADDRESS): whoever does not know it yet can
- * answer. */
+ * answer. A link between shards has one more step before WELCOME: see peer_shards.c. */
 #include <stdio.h>
 
 #include "src/replica/state/mend.h"
@@ -36,7 +36,7 @@ static struct handshake_terms terms_of(const struct link *link) {
         .dialler_nonce = link->accepted ? link->other_nonce : link->nonce,
         .acceptor_nonce = link->accepted ? link->nonce : link->other_nonce,
         .purpose = link->purpose,
-        .cluster = is_guest(link) ? NULL : own(link->peers)->cluster,
+        .cluster = is_between_members(link) ? own(link->peers)->cluster : NULL,
     };
 }
 
@@ -96,6 +96,7 @@ const char *describe_other_host(const struct link *link, const char *host,
 
 static const char other_secret[] = "has a different raft-secret: set the same one on all nodes";
 static const char came_too_early[] = "came before this node has founded its cluster";
+static const char unknown_purpose[] = "requested an unknown type of connection";
 static const char no_member[] = "is not a member of this cluster";
 
 /* Why the member with this id cannot be talked to; NULL if it can. */
@@ -125,10 +126,20 @@ static const char *hello_problem(const struct link *link, const struct hello *he
         return "connects from another machine, and no raft-secret is set: set the same one on all "
                "nodes";
     }
+    if (is_unprotected && link->destination != NULL && !address_is_near(link->stream.fd))
+        return "is not a loopback address, and no raft-secret is set: set the same one on all "
+               "nodes";
     if (agree_on_protocol(link, hello) == 0) {
         return "supports no peer protocol version in common with this node: upgrade the older "
                "nodes, one release at a time";
     }
+    if (peers->config.secret_required && is_unprotected) {
+        return "is not a loopback cluster and no raft-secret is set: set the same one on all nodes";
+    }
+    /* Shards share no Raft log, so they need not compute the same results. */
+    if (hello->purpose == LINK_SHARD) return NULL;
+    if (peers->config.is_for_shards_only)
+        return "contacted a single node that accepts no members yet: run RAFT ADD on that node";
     if (hello->float_model != FLOAT_MODEL) {
         return "has a different floating-point format: all nodes of a cluster must have the same "
                "architecture";
@@ -137,25 +148,25 @@ static const char *hello_problem(const struct link *link, const struct hello *he
         handshake_scripts_differ(hello, peers->config.probes, peers->config.protocol)) {
         return "would compute different results in scripts: install the same build on all nodes";
     }
-    if (peers->config.secret_required && is_unprotected) {
-        return "is not a loopback cluster and no raft-secret is set: set the same one on all nodes";
-    }
     if (hello->purpose == LINK_FOUNDING || hello->purpose == LINK_JOIN) return NULL;
-    if (hello->purpose != LINK_CONTROL && hello->purpose != LINK_BULK)
-        return "requested an unknown type of connection";
+    if (hello->purpose != LINK_CONTROL && hello->purpose != LINK_BULK) return unknown_purpose;
     if (memcmp(hello->cluster, identity->cluster, IDENTITY_ID_SIZE) != 0) {
         return "belongs to another cluster: check addresses and data directories";
     }
     return member_problem(peers, hello, expected_id);
 }
 
-static void refuse(struct link *link, const char *problem) {
-    if (problem != came_too_early) complain_of_accepted(link, problem);
-    send_text_frame(link, FRAME_REFUSAL, bytes_of_text(problem));
+void send_and_close(struct link *link, enum frame_kind kind, const char *text) {
+    send_text_frame(link, kind, bytes_of_text(text));
     if (link->state != LINK_CLOSED && link->stream.fd >= 0) {
         link->closing = true;
         link_flush(link);
     }
+}
+
+static void refuse(struct link *link, const char *problem) {
+    if (problem != came_too_early) complain_of_accepted(link, problem);
+    send_and_close(link, FRAME_REFUSAL, problem);
 }
 
 /* --- frames ----------------------------------------------------------------------------------- */
@@ -184,7 +195,7 @@ bool dialler_takes_hello(struct link *link, struct bytes body) {
     link->protocol = agree_on_protocol(link, &hello);
     link->state = LINK_PROOF;
     send_text_frame(link, FRAME_PROOF, bytes_of(proof, sizeof(proof)));
-    return link->stream.fd >= 0;
+    return link->stream.fd >= 0 && (link->purpose != LINK_SHARD || shard_link_introduce(link));
 }
 
 bool acceptor_takes_hello(struct link *link, struct bytes body) {
@@ -197,7 +208,7 @@ bool acceptor_takes_hello(struct link *link, struct bytes body) {
     if (early && hello.purpose == LINK_CONTROL) guest_note_claim(link);
     const char *problem = early ? came_too_early : hello_problem(link, &hello, 0);
     bool is_member =
-        problem == NULL && hello.purpose != LINK_FOUNDING && hello.purpose != LINK_JOIN;
+        problem == NULL && (hello.purpose == LINK_CONTROL || hello.purpose == LINK_BULK);
     char text[FOUNDING_TEXT_SIZE];
     const char *host = is_member ? link->peers->peer[hello.id - 1].status.host : NULL;
     if (is_member && !is_at_host(link, host)) problem = describe_other_host(link, host, text);
@@ -212,7 +223,7 @@ bool acceptor_takes_hello(struct link *link, struct bytes body) {
         is_unknown && link->peers->handlers.is_in_touch(link->peers->handlers.context, hello.id);
     link->members_index = link->peers->members_index;
     link->purpose = (uint8_t)hello.purpose;
-    link->position = hello.id;
+    link->position = hello.purpose == LINK_SHARD ? 0 : hello.id;
     memcpy(link->other_uuid, hello.node, IDENTITY_ID_SIZE);
     link->protocol = agree_on_protocol(link, &hello);
     memcpy(link->other_nonce, hello.nonce, HANDSHAKE_NONCE_SIZE);
@@ -233,6 +244,10 @@ bool acceptor_takes_proof(struct link *link, struct bytes body) {
         refuse(link, text.data);
         buffer_clear(&text);
         return false;
+    }
+    if (link->purpose == LINK_SHARD) {
+        link->state = LINK_INTRODUCTION;
+        return true;
     }
     link_ready(link);
     send_text_frame(link, FRAME_WELCOME, (struct bytes){0});
@@ -269,7 +284,11 @@ static void look_at_removal(struct link *link, struct bytes body) {
 
 bool take_refusal(struct link *link, struct bytes body) {
     look_at_removal(link, body);
-    if (!bytes_equal(body, bytes_of_text(came_too_early))) {
+    if (bytes_equal(body, bytes_of_text(came_too_early))) {
+        if (link->purpose == LINK_SHARD) note_problem(link, "has not bootstrapped its cluster yet");
+    } else if (link->purpose == LINK_SHARD && bytes_equal(body, bytes_of_text(unknown_purpose))) {
+        complain_of(link, "runs a release without shards (0.11 or older): upgrade it");
+    } else {
         struct buffer text = {0};
         buffer_append_format(&text, "refuses this node: it ");
         handshake_put_refusal(body, &text); /* Whoever says so may have proved nothing yet. */

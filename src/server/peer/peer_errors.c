@@ -26,17 +26,22 @@ void complain(struct peers *peers, struct complaint *complaint, const char *text
 }
 
 void note_problem(struct link *link, const char *format, ...) {
-    struct peer *peer = &link->peers->peer[link->position];
+    struct peer *peer = peer_of(link);
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(peer->problem, sizeof(peer->problem), format, arguments);
     va_end(arguments);
+    if (link->destination != NULL) link->destination->is_refused = false;
 }
 
 void complain_of(struct link *link, const char *problem) {
-    struct peer *peer = &link->peers->peer[link->position];
+    struct peer *peer = peer_of(link);
     char text[FOUNDING_TEXT_SIZE];
     note_problem(link, "%s", problem);
+    if (link->destination != NULL) { /* shard_link_closed() logs it */
+        link->destination->is_refused = true;
+        return;
+    }
     snprintf(text, sizeof(text), "%s:%u %s", peer->status.host, peer->status.port, problem);
     peer->status.refusals++;
     complain(link->peers, &peer->complaint, text);
@@ -49,7 +54,7 @@ void complain_of_accepted(struct link *link, const char *problem) {
 }
 
 void complain_of_handshake(struct link *link, const char *failure) {
-    const char *host = link->accepted ? NULL : link->peers->peer[link->position].status.host;
+    const char *host = link->accepted ? NULL : peer_of(link)->status.host;
     struct buffer text = {0};
     if (!link->accepted && strcmp(host, link->address) != 0)
         buffer_append_format(&text, "at %s ", link->address);

@@ -16,6 +16,7 @@
 #include "src/server/config/config.h"
 #include "src/server/net/sockets.h"
 #include "src/server/net/tls_worker.h"
+#include "src/server/os/clock.h"
 #include "src/server/peer/peers_internal.h"
 #include "src/server/peer/resolver.h"
 #include "src/server/peer/watchdog.h"
@@ -30,6 +31,7 @@ enum {
 static const double handshake_seconds = 3;
 static const double backoff_first = 0.02, backoff_max = 1.0;
 static const uint64_t frame_size_max = 2ull << 30;
+static const uint64_t shard_ticket_bit = 1ull << 63; /* in the resolver's tickets */
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
@@ -58,7 +60,7 @@ void link_flush(struct link *link) {
     begin_write(link);
     enum flushed flushed = frame_queue_write(&link->out, &link->stream, &written);
     end_write(link);
-    if (!link->accepted) link->peers->peer[link->position].status.bytes_out += written;
+    if (!link->accepted) peer_of(link)->status.bytes_out += written;
     struct ev_loop *loop = link->peers->config.loop;
     if (flushed == FLUSHED_SOME) {
         ev_io_start(loop, &link->writer);
@@ -80,7 +82,7 @@ void link_ready(struct link *link) {
     link->state = LINK_READY;
     ev_timer_stop(peers->config.loop, &link->timer);
     if (!link->accepted) {
-        struct peer *peer = &peers->peer[link->position];
+        struct peer *peer = peer_of(link);
         link->backoff = backoff_first;
         link->attempts--; /* the address that was good is tried first again */
         peer->status.connects++;
@@ -142,6 +144,10 @@ void link_close(struct link *link) {
     bool was_ready = link->state == LINK_READY;
     link_reset(link);
     link->state = LINK_CLOSED;
+    if (link->purpose == LINK_SHARD) {
+        shard_link_closed(link, was_ready);
+        return;
+    }
     if (link->purpose == LINK_FOUNDING) guest_forget_answer(peers, link->position);
     if (was_ready) tell_up_or_down(peers, link->position);
     peers->generation[link->position * 2 + (link == &peers->peer[link->position].bulk)]++;
@@ -160,7 +166,8 @@ static void input_reserve(struct link *link, size_t size) {
         link->in->capacity > link->in->used) {
         return;
     }
-    size_t wanted = link->state == LINK_READY ? CHUNK_SIZE / 4 : UNPROVED_FRAME_MAX;
+    bool is_busy = link->state == LINK_READY && link->purpose != LINK_SHARD;
+    size_t wanted = is_busy ? CHUNK_SIZE / 4 : UNPROVED_FRAME_MAX;
     if (size > wanted) wanted = size;
     struct chunk *chunk = chunk_create(wanted + FRAME_HEADER_SIZE);
     if (rest > 0) memcpy(chunk->data, link->in->data + link->in_start, rest);
@@ -171,7 +178,7 @@ static void input_reserve(struct link *link, size_t size) {
 }
 
 static uint64_t frame_max(const struct link *link) {
-    if (link->state != LINK_READY) return UNPROVED_FRAME_MAX;
+    if (link->state != LINK_READY || link->destination != NULL) return UNPROVED_FRAME_MAX;
     if (!is_guest(link)) return frame_size_max;
     return link->purpose == LINK_JOIN && !link->accepted ? JOINED_FRAME_MAX : UNPROVED_FRAME_MAX;
 }
@@ -214,7 +221,7 @@ static struct link *link_of_greeting(struct peers *peers, uint64_t greeting) {
     }
     for (struct link *link = peers->accepted; link != NULL; link = link->next_accepted)
         if (link->state == LINK_GREETING && link->greeting == greeting) return link;
-    return NULL;
+    return shard_link_of_ticket(peers, greeting);
 }
 
 static void on_greeted(void *context, uint64_t greeting, struct stream stream,
@@ -296,7 +303,9 @@ static bool read_once(struct link *link) {
         return false;
     }
     link->in->used += (size_t)size;
-    if (link->accepted && link->state == LINK_READY && !is_guest(link)) {
+    if (link->purpose == LINK_SHARD) {
+        link->used_us = clock_us();
+    } else if (link->accepted && link->state == LINK_READY && !is_guest(link)) {
         link->peers->peer[link->position - 1].status.bytes_in += (uint64_t)size;
     }
     return take_frames(link) && has_more;
@@ -350,7 +359,7 @@ static void on_connected(struct link *link) {
     int error = 0;
     socklen_t size = sizeof(error);
     if (getsockopt(link->stream.fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0 || error != 0) {
-        link->peers->peer[link->position].status.connect_errors++;
+        peer_of(link)->status.connect_errors++;
         note_problem(link, "can't connect: %s", strerror(error));
         link_close(link);
         return;
@@ -360,7 +369,7 @@ static void on_connected(struct link *link) {
     note_address(link);
     const struct tls_context *context = contexts_of(link->peers)->dialling;
     if (context != NULL) {
-        const char *host = link->peers->peer[link->position].status.host;
+        const char *host = peer_of(link)->status.host;
         greet(link, tls_dial(context, link->stream.fd, host));
         return;
     }
@@ -398,7 +407,7 @@ static void link_connect(struct link *link, const struct sockaddr_storage *addre
     link_open(link, (struct stream){.fd = fd});
     link->state = LINK_CONNECTING;
     if (connect(fd, (const struct sockaddr *)address, size) < 0 && errno != EINPROGRESS) {
-        link->peers->peer[link->position].status.connect_errors++;
+        peer_of(link)->status.connect_errors++;
         note_problem(link, "can't connect: %s", strerror(errno));
         link_close(link);
         return;
@@ -412,32 +421,39 @@ static void link_connect(struct link *link, const struct sockaddr_storage *addre
 /* An answer is for the attempt that has asked: by the link's key and generation. */
 static uint64_t ticket_of(const struct link *link) {
     const struct peers *peers = link->peers;
+    if (link->purpose == LINK_SHARD) return shard_ticket_bit | link->greeting;
     uint32_t is_bulk = link == &peers->peer[link->position].bulk;
     uint64_t key = link->position * 2 + is_bulk;
     return peers->generation[key] << 8 | key;
 }
 
+static struct link *link_of_ticket(struct peers *peers, uint64_t ticket) {
+    if ((ticket & shard_ticket_bit) != 0)
+        return shard_link_of_ticket(peers, ticket & ~shard_ticket_bit);
+    struct peer *peer = &peers->peer[(ticket & 255) / 2];
+    return ticket % 2 == 1 ? &peer->bulk : &peer->control;
+}
+
 static void on_resolved(void *context, uint64_t ticket, const struct sockaddr_storage *address,
                         socklen_t size) {
-    struct peers *peers = context;
-    struct peer *peer = &peers->peer[(ticket & 255) / 2];
-    struct link *link = ticket % 2 == 1 ? &peer->bulk : &peer->control;
-    if (link->state != LINK_RESOLVING || ticket_of(link) != ticket) return;
+    struct link *link = link_of_ticket(context, ticket);
+    if (link == NULL || link->state != LINK_RESOLVING || ticket_of(link) != ticket) return;
     if (address != NULL) {
         link_connect(link, address, size);
         return;
     }
-    peer->status.connect_errors++;
+    peer_of(link)->status.connect_errors++;
     note_problem(link, "its name does not resolve");
     link_close(link);
 }
 
 void link_dial(struct link *link) {
     struct peers *peers = link->peers;
-    const struct peer_status *status = &peers->peer[link->position].status;
+    const struct peer_status *status = &peer_of(link)->status;
     struct founding_address address = {.port = status->port};
     memcpy(address.host, status->host, sizeof(address.host));
     link->state = LINK_RESOLVING;
+    if (link->purpose == LINK_SHARD) link->greeting = ++peers->greetings;
     if (!resolver_ask(peers->resolver, ticket_of(link), &address, link->attempts++))
         link_close(link);
 }
@@ -446,7 +462,7 @@ static void on_timer(struct ev_loop *loop, ev_timer *watcher, int events) {
     (void)loop, (void)events;
     struct link *link = watcher->data;
     if (!link->accepted && link->state == LINK_CLOSED) {
-        link_dial(link);
+        if (link->destination == NULL || link->destination->waiting.first != NULL) link_dial(link);
     } else if (link->state == LINK_READY && is_guest(link) && !link->accepted) {
         ask_as_guest(link);
     } else {

@@ -76,7 +76,7 @@ static void set_member(struct peers *peers, const struct member *member) {
 }
 
 static bool is_stranger(const struct peers *peers, const struct link *link) {
-    if (link->state != LINK_READY || is_guest(link)) return false;
+    if (link->state != LINK_READY || !is_between_members(link)) return false;
     const struct peer *peer = &peers->peer[link->position - 1];
     bool is_known = peer->used && !peer->is_tentative;
     if (is_known) return memcmp(peer->uuid, link->other_uuid, IDENTITY_ID_SIZE) != 0;
@@ -136,7 +136,10 @@ bool take_frame(struct link *link, const struct frame *frame) {
     struct bytes head = frame->head;
     uint32_t kind = frame->kind;
     bool ready = link->state == LINK_READY;
-    if (kind == FRAME_PACKET && ready && link->accepted && !is_guest(link)) {
+    if (link->purpose == LINK_SHARD &&
+        link->state >= (link->accepted ? LINK_INTRODUCTION : LINK_PROOF))
+        return shard_link_take_frame(link, frame);
+    if (kind == FRAME_PACKET && ready && link->accepted && is_between_members(link)) {
         struct peers *peers = link->peers;
         if (UNLIKELY(!link->is_trusted) && !is_trusted(link)) return true;
         peers->handlers.packet(peers->handlers.context, link->position, frame->body, link->in);
@@ -186,6 +189,7 @@ static void on_look(struct ev_loop *loop, ev_timer *watcher, int events) {
     struct peers *peers = watcher->data;
     if (peers->founded) forget_strangers(peers);
     guest_look(peers);
+    shard_links_expire(peers);
 }
 
 static void note_own_address(struct peers *peers, const char *host, uint16_t port) {
@@ -245,6 +249,7 @@ void peers_set_members(struct peers *peers, const struct members *members, uint3
                        uint64_t index) {
     CHECK(peers->founded);
     peers->members_index = index;
+    if (members->count > 1) peers_allow_members(peers);
     for (uint32_t i = 0; i < RAFT_NODES_MAX; i++) {
         const struct member *member = members_find(members, i + 1);
         bool stays = member != NULL || (leaving >> (i + 1) & 1) == 1;
@@ -265,6 +270,7 @@ void peers_destroy(struct peers *peers) {
         link_reset(&peers->peer[i].control);
         link_reset(&peers->peer[i].bulk);
     }
+    shard_links_destroy(peers);
     while (peers->accepted != NULL)
         link_close(peers->accepted);
     release_gone(peers);
@@ -304,6 +310,7 @@ void peers_flush(struct peers *peers) {
         if (peer->control.out.first != NULL) link_flush(&peer->control);
         if (peer->bulk.out.first != NULL) link_flush(&peer->bulk);
     }
+    shard_links_flush(peers);
 }
 
 void peers_set_patience(struct peers *peers, uint32_t patience_ms) {

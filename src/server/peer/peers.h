@@ -13,6 +13,8 @@
  * one knows, may be one of a newer configuration: it is heard as long as this node is in touch with
  * no leader, and told that it is no member any more else.
  *
+ * Nodes of other shards use the same port and handshake for one-way messages (peer_shards.c).
+ *
  * An accepted connection that has not yet proved who it is, or only asks for founding or to join,
  * is bounded in bytes, time and number.
  * Only the loop's thread calls in; the callbacks run on it. */
@@ -30,6 +32,21 @@ struct watchdog;
 struct bootstrap_plan;
 struct config;
 struct credentials;
+
+struct shard_address;
+
+/* An authenticated connection with a node of another shard, before its first message. */
+struct shard_contact {
+    bool is_remote;                         /* the other end is on another machine */
+    const char *other_ip;                   /* numeric */
+    const struct founding_address *dialled; /* the other node's name for this one; NULL: outgoing */
+};
+
+enum shard_verdict {
+    SHARD_ADMITTED,
+    SHARD_DEFERRED, /* the cause may pass without an operator */
+    SHARD_REFUSED,
+};
 
 struct peers_handlers {
     void *context;
@@ -57,6 +74,12 @@ struct peers_handlers {
     void (*outside)(void *context, uint64_t members_index);
     /* This node cannot be part of the cluster; `text` says why and the mend. */
     void (*refused)(void *context, const char *text);
+    /* Whether the connection may be used. If so, sets *own to the address of this node. Otherwise
+     * appends the reason, as a phrase whose subject is this node. */
+    enum shard_verdict (*shard_contact)(void *context, const struct shard_contact *contact,
+                                        struct founding_address *own, struct buffer *reason);
+    /* The bytes are lent for the call. An error is logged. */
+    enum error (*shard_message)(void *context, struct bytes message);
     /* One line for the log. */
     void (*log)(void *context, bool warning, const char *text);
 };
@@ -74,6 +97,7 @@ struct peers_config {
     const int *listeners; /* listening sockets of the peer port; owned by peers from now on */
     uint32_t listener_count;
     bool secret_required;      /* some address is not loopback: without a secret nobody is heard */
+    bool is_for_shards_only;   /* a single node that no other may join: peers_allow_members() */
     struct watchdog *watchdog; /* outlives peers; is told of control connections. NULL: none */
     const struct credentials
         *credentials;                  /* outlive peers; what is in force at each connect counts */
@@ -112,3 +136,27 @@ struct peer_status {
     uint16_t port;
 };
 bool peers_status(const struct peers *peers, uint32_t peer, struct peer_status *status);
+
+/* --- other shards ----------------------------------------------------------------------------- */
+
+enum { SHARD_CONNECTIONS_MAX = 256 }; /* in each direction */
+
+bool peers_are_for_shards_only(const struct peers *peers);
+void peers_allow_members(struct peers *peers);
+
+/* Takes the buffer over, and connects if necessary. The message is dropped if that fails or too
+ * much is queued. peers_flush() writes it. */
+void peers_send_to_shard(struct peers *peers, const struct shard_address *to,
+                         struct buffer message);
+
+struct shard_link_status {
+    bool is_connected;
+    bool is_refused;     /* the last attempt failed in a way that needs an operator */
+    const char *problem; /* lent; follows the address in a sentence. Empty if connected */
+};
+struct shard_link_status peers_shard_status(const struct peers *peers,
+                                            const struct shard_address *to);
+/* Forgets earlier failures to connect to this address, and their back-off. */
+void peers_retry_shard(struct peers *peers, const struct shard_address *to);
+/* Open ones, in both directions. */
+uint32_t peers_shard_connections(const struct peers *peers);

@@ -8,7 +8,7 @@
 #include "src/server/peer/frame_queue.h"
 #include "src/server/peer/peers.h"
 
-enum link_purpose { LINK_CONTROL = 1, LINK_BULK, LINK_FOUNDING, LINK_JOIN };
+enum link_purpose { LINK_CONTROL = 1, LINK_BULK, LINK_FOUNDING, LINK_JOIN, LINK_SHARD };
 enum link_state {
     LINK_CLOSED,
     LINK_RESOLVING,
@@ -16,6 +16,7 @@ enum link_state {
     LINK_GREETING,
     LINK_HELLO,
     LINK_PROOF,
+    LINK_INTRODUCTION, /* an accepted LINK_SHARD only */
     LINK_READY
 };
 
@@ -27,7 +28,9 @@ struct link {
     uint32_t protocol;    /* the version agreed upon */
     uint32_t position;    /* dialler: of the other node in the list; acceptor: id of the member */
     struct stream stream; /* fd -1: none, or the TLS worker has it */
-    uint64_t greeting;    /* its ticket */
+    uint64_t greeting;    /* its ticket; for a LINK_SHARD also the resolver's */
+    struct destination *destination; /* a dialled LINK_SHARD has this in place of a position */
+    uint64_t used_us;                /* LINK_SHARD: when data last arrived or was queued */
     /* The other end's IP address, kept because a socket that was reset no longer reports it. */
     char address[INET6_ADDRSTRLEN];
     ev_io reader, writer;
@@ -64,6 +67,14 @@ struct peer {
     struct complaint complaint;
 };
 
+/* A node of another shard. Its connection is peer.control. */
+struct destination {
+    struct peer peer;
+    struct frame_queue waiting; /* until the connection is ready */
+    bool is_refused;            /* peer.problem needs an operator */
+    bool is_logged;             /* a failure is in the server log, and no recovery yet */
+};
+
 struct peers {
     struct peers_config config;
     struct peers_handlers handlers;
@@ -85,6 +96,8 @@ struct peers {
     uint64_t greetings;
     struct resolver *resolver;
     uint64_t generation[RAFT_NODES_MAX * 2];
+    struct destination *destinations[SHARD_CONNECTIONS_MAX];
+    uint32_t destination_count;
 };
 
 static inline const struct identity *own(const struct peers *peers) {
@@ -98,6 +111,16 @@ static inline const struct credentials_contexts *contexts_of(const struct peers 
 /* Of a node that belongs to no cluster yet. */
 static inline bool is_guest(const struct link *link) {
     return link->purpose == LINK_FOUNDING || link->purpose == LINK_JOIN;
+}
+
+static inline bool is_between_members(const struct link *link) {
+    return link->purpose == LINK_CONTROL || link->purpose == LINK_BULK;
+}
+
+/* The other end of a dialled link. */
+static inline struct peer *peer_of(const struct link *link) {
+    return link->destination != NULL ? &link->destination->peer
+                                     : &link->peers->peer[link->position];
 }
 
 /* --- peer_errors.c: what keeps nodes apart, in the log ------------------------------------ */
@@ -145,6 +168,8 @@ bool acceptor_takes_hello(struct link *link, struct bytes body);
 bool acceptor_takes_proof(struct link *link, struct bytes body);
 bool dialler_takes_welcome(struct link *link);
 bool take_refusal(struct link *link, struct bytes body);
+/* Sends a last frame with a text, and closes the link when that is written. */
+void send_and_close(struct link *link, enum frame_kind kind, const char *text);
 /* An accepted link's other end is at that host, as its secret or its certificate proves. */
 bool is_at_host(const struct link *link, const char *host);
 /* The complaint if it is not. Returns `text`. */
@@ -171,6 +196,21 @@ void await_question(struct link *link);
 bool take_answer(struct link *link, struct bytes body);
 bool take_join(struct link *link, struct bytes body);
 bool take_joined(struct link *link, struct bytes body);
+
+/* --- peer_shards.c: links between shards ---------------------------------------------------- */
+
+/* The dialler has sent its proof. False when the link is gone. */
+bool shard_link_introduce(struct link *link);
+/* Any frame that follows the acceptor's HELLO or the dialler's PROOF. Likewise. */
+bool shard_link_take_frame(struct link *link, const struct frame *frame);
+/* For a dialled link that link_close() has reset. */
+void shard_link_closed(struct link *link, bool was_ready);
+/* The dialled link that waits for the resolver or the TLS worker, or NULL. */
+struct link *shard_link_of_ticket(const struct peers *peers, uint64_t ticket);
+void shard_links_flush(struct peers *peers);
+/* Once a second. */
+void shard_links_expire(struct peers *peers);
+void shard_links_destroy(struct peers *peers);
 
 /* --- peers.c ---------------------------------------------------------------------------------- */
 

@@ -15,7 +15,7 @@
 static void replace_loopback(const struct client *client, char host[static PROFILE_HOST_SIZE]) {
     struct sockaddr_storage address;
     socklen_t size = sizeof(address);
-    if (client->is_local || !address_is_loopback(host)) return;
+    if (client == NULL || client->is_local || !address_is_loopback(host)) return;
     if (getsockname(client->stream.fd, (struct sockaddr *)&address, &size) == 0)
         (void)getnameinfo((struct sockaddr *)&address, size, host, PROFILE_HOST_SIZE, NULL, 0,
                           NI_NUMERICHOST);
@@ -57,10 +57,8 @@ static bool read_link(const struct server *server, uint32_t id, struct shard_nod
            silent_us < SENTINEL_DOWN_ELECTIONS * replica_timing(server->replica).election_us;
 }
 
-/* Returns whether the node can be reported as the master. */
-static bool read_node(const struct client *client, const struct node_figures *figures,
-                      struct shard_node *node) {
-    const struct server *server = client->server;
+bool shard_view_read_node(const struct server *server, const struct client *client,
+                          const struct node_figures *figures, struct shard_node *node) {
     const struct member *member = &figures->member;
     struct profile profile;
     bool has_profile = profiles_find(server, member, &profile);
@@ -92,7 +90,8 @@ void shard_view_read_own(const struct client *client, struct shard *own) {
     struct node_figures figures[RAFT_NODES_MAX];
     own->node_count = node_figures_list(server, figures);
     for (uint32_t i = 0; i < own->node_count; i++)
-        if (read_node(client, &figures[i], &own->nodes[i])) own->master = &own->nodes[i];
+        if (shard_view_read_node(server, client, &figures[i], &own->nodes[i]))
+            own->master = &own->nodes[i];
 }
 
 /* Reports do not say whether a loopback address was announced on purpose, as for a container with

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "src/server/client/client.h"
+#include "src/server/cluster/node_figures.h"
 #include "src/server/shards/shard_map.h"
 
 /* The addresses in both are those at which this client can reach the nodes. */
@@ -10,6 +11,11 @@
 void shard_view_read_own(const struct client *client, struct shard *own);
 /* The caller clears the map. */
 void shard_view_read(const struct client *client, const struct shard *own, struct shard_map *map);
+
+/* One node of this shard, for a client or (NULL) for another shard. Returns whether the node can be
+ * reported as the master. */
+bool shard_view_read_node(const struct server *server, const struct client *client,
+                          const struct node_figures *figures, struct shard_node *node);
 
 /* Whether a query about the topology should wait, because the leader is gone or is stopping and
  * there may soon be another. False once that has lasted for raft-unsealed-timeout. */

@@ -111,6 +111,14 @@ struct leader_outage {
     uint64_t applied_index;
 };
 
+struct shard_port {
+    bool is_stale;        /* port or bind has changed since the peer port was opened */
+    uint32_t descriptors; /* reserved for connections with other shards */
+    uint64_t retry_us;    /* the earliest time of the next attempt to open it */
+    bool is_failure_logged;
+    uint64_t move; /* the ticket for the change of this node's address; 0: none */
+};
+
 struct initial_source {
     bool is_pending;
     struct session *session; /* of the proposal in flight, or NULL */
@@ -143,6 +151,7 @@ struct server {
     struct more_databases more_databases;
     struct expected_cluster_mode cluster_mode; /* control/cluster_mode.h */
     struct leader_outage leader_outage;        /* shards/shard_view.h */
+    struct shard_port shard_port;              /* cluster/shard_port.h */
     struct peers *peers;                       /* NULL in a cluster of one */
     struct watchdog *watchdog;                 /* so is this */
     struct founding_wait *founding_wait;       /* while the cluster is being founded */

@@ -130,8 +130,12 @@ static bool run_record(struct apply *apply, const struct command_record *record,
     if (replica_is_in_cluster_mode(replica) &&
         ((record->flags & RECORD_OWED) != 0
              ? replica_slots_drop_owed(replica, &request)
-             : replica_slots_refuse(replica, session, &request, reply)))
-        return note_refusal(apply, command, session);
+             : replica_slots_refuse(replica, session, &request, reply))) {
+        /* A silent SSUBSCRIBE was confirmed while the log was read. */
+        bool goes_on = session != NULL && (record->flags & RECORD_SILENT) == 0 &&
+                       session_unplan_refused(replica, session, &request);
+        return note_refusal(apply, command, goes_on ? NULL : session);
+    }
     struct command_call call = replica_call(replica, record->client, &request, reply);
     call.key_hash = apply->key_hash;
     call.user = record->user;

@@ -55,6 +55,7 @@ replica_sources = files(
   'shards/leading.c',
   'shards/meeting.c',
   'shards/messages.c',
+  'shards/relay.c',
   'shards/reports.c',
   'shards/settling.c',
   'snapshot/compaction.c',

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/shards/relay.h"
 #include "storages/scripts/scripts.h"
 
 void replica_config_defaults(struct replica_config *config) {
@@ -73,6 +74,7 @@ static const struct replica_callbacks callbacks = {
     .snapshot_wanted = replica_receiver_want,
     .elected = on_elected,
     .members_changed = replica_note_members,
+    .published = relay_published,
 };
 
 struct replica *replica_create(const struct replica_config *config, struct replica_moment moment) {

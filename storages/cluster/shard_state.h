@@ -58,7 +58,7 @@ struct shard_record {
     struct buffer members; /* shard_members.h; empty for SHARD_SELF */
     uint64_t closed_step;  /* its steps up to this one were taken or dropped here */
     struct shard_import import;
-    uint64_t relay_index, relay_ordinal; /* the last of its PUBLISH messages that was delivered */
+    uint64_t relay_term, relay_serial; /* the last of its PUBLISH messages that was delivered */
 };
 
 enum shard_step_phase { STEP_NONE, STEP_FROZEN, STEP_GIVEN };

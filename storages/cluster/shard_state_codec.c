@@ -73,8 +73,8 @@ static void put_record(const struct shard_record *record, struct buffer *out) {
     buffer_append_u64(out, record->term);
     buffer_append_u64(out, record->serial);
     wire_put_sized(out, buffer_bytes(&record->members));
-    buffer_append_u64(out, record->relay_index);
-    buffer_append_u64(out, record->relay_ordinal);
+    buffer_append_u64(out, record->relay_term);
+    buffer_append_u64(out, record->relay_serial);
     buffer_append_u64(out, record->closed_step);
     buffer_append_u64(out, record->import.step);
     slot_range_put(record->import.range, out);
@@ -92,8 +92,8 @@ static void take_record(struct wire *wire, struct shard_record *record) {
     buffer_append_bytes(&record->members, wire_sized(wire));
     struct shard_members members;
     wire_require(wire, shard_members_decode(buffer_bytes(&record->members), &members));
-    record->relay_index = wire_u64(wire);
-    record->relay_ordinal = wire_u64(wire);
+    record->relay_term = wire_u64(wire);
+    record->relay_serial = wire_u64(wire);
     record->closed_step = wire_u64(wire);
     struct shard_import *import = &record->import;
     import->step = wire_u64(wire);

@@ -39,6 +39,7 @@ struct topic *topic_open(struct emitter *emitter, enum topic_kind kind, struct b
                             .size = (uint32_t)name.size};
     if (name.size > 0) memcpy(topic->name, name.data, name.size);
     (void)table_add(emitter->topics[kind], topic);
+    if (kind == TOPIC_SHARDED) channel_slots_add(emitter, topic);
     return topic;
 }
 
@@ -131,6 +132,7 @@ static void topic_leave(struct emitter *emitter, enum topic_kind kind, struct to
     take_out(subscriber->topics[kind], topic_key(topic));
     if (table_size(topic->subscribers) > 0) return;
     take_out(emitter->topics[kind], topic_key(topic));
+    if (kind == TOPIC_SHARDED) channel_slots_remove(topic);
     topic_release(topic);
 }
 
@@ -158,6 +160,18 @@ static void subscriber_leave_all(struct emitter *emitter, struct subscriber *sub
 
 bool emitter_has_subscriber(const struct emitter *emitter, uint64_t origin, uint64_t client) {
     return subscriber_find(emitter, (struct subscriber_id){origin, client}) != NULL;
+}
+
+bool emitter_has_subscription(const struct emitter *emitter, uint64_t origin, uint64_t client,
+                              enum topic_kind kind, struct bytes name) {
+    const struct subscriber *subscriber =
+        subscriber_find(emitter, (struct subscriber_id){origin, client});
+    return subscriber != NULL && table_get(subscriber->topics[kind], name) != NULL;
+}
+
+bool emitter_may_deliver(const struct emitter *emitter, struct bytes channel) {
+    return table_size(emitter->topics[TOPIC_PATTERN]) > 0 ||
+           table_get(emitter->topics[TOPIC_CHANNEL], channel) != NULL;
 }
 
 void emitter_remove_client(struct emitter *emitter, uint64_t origin, uint64_t client) {
@@ -197,6 +211,7 @@ void emitter_destroy(struct emitter *emitter) {
             topic_release(table_at(emitter->topics[kind], i));
         table_destroy(emitter->topics[kind]);
     }
+    memory_release(emitter->slots);
     memory_release(emitter);
 }
 
@@ -264,6 +279,7 @@ void emitter_check(const struct emitter *emitter) {
         for (uint32_t i = 0; i < table_size(emitter->topics[kind]); i++) {
             const struct topic *topic = table_at(emitter->topics[kind], i);
             CHECK(table_size(topic->subscribers) > 0);
+            CHECK(kind != TOPIC_SHARDED || *topic->link_in_slot == topic);
             CHECK(table_size(topic->subscribers) <= subscriptions[kind]);
             subscriptions[kind] -= table_size(topic->subscribers);
         }
@@ -282,4 +298,8 @@ void emitter_lend_origins(struct emitter *emitter, struct origin_lookup lookup) 
 uint32_t emitter_node_of(const struct emitter *emitter, uint64_t origin) {
     const struct origin_lookup *lookup = &emitter->origin_lookup;
     return lookup->node_of == NULL ? 0 : lookup->node_of(lookup->origins, origin);
+}
+
+void emitter_lend_relay(struct emitter *emitter, struct publish_relay relay) {
+    emitter->relay = relay;
 }

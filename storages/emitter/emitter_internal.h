@@ -1,6 +1,6 @@
 /* emitter_internal.h: the emitter's life, for the storages as a whole; then its inside, shared by
- * the files that make it up: emitter.c (who listens to what), metadata.c, emitter_saved.c (the same
- * as bytes) and emitter_commands.c. */
+ * the files that make it up: emitter.c (who listens to what), metadata.c, channel_slots.c,
+ * emitter_saved.c (the same as bytes) and emitter_commands.c. */
 #pragma once
 
 #include "base/table.h"
@@ -63,6 +63,8 @@ bool emitter_load_end(const struct emitter *emitter) MUST_USE;
 
 struct topic {
     struct table *subscribers; /* by id */
+    /* A sharded channel is in its slot's list: the next one, and the pointer that points here. */
+    struct topic *next_in_slot, **link_in_slot;
     /* Both are zero outside of emitter_remove_origin(). */
     uint32_t departures : 31, omits_departures : 1;
     uint32_t size;
@@ -80,8 +82,10 @@ struct emitter {
     uint64_t hash_seed;
     struct emitter_observer observer;
     struct origin_lookup origin_lookup;
+    struct publish_relay relay;
     struct table *topics[TOPIC_KINDS]; /* by name */
     struct table *subscribers;
+    struct topic **slots; /* each slot's list; node-local; NULL until there is a sharded channel */
 };
 
 /* Keys of the tables. */
@@ -102,6 +106,11 @@ void emitter_subscribe(struct emitter *emitter, struct subscriber_id id, enum to
 /* The subscriber listens to the topic; either may be gone afterwards. */
 void emitter_unsubscribe(struct emitter *emitter, struct subscriber *subscriber,
                          enum topic_kind kind, struct topic *topic);
+
+/* --- channel_slots.c -------------------------------------------------------------------------- */
+
+void channel_slots_add(struct emitter *emitter, struct topic *channel);
+void channel_slots_remove(struct topic *channel);
 
 /* --- metadata.c ------------------------------------------------------------------------------- */
 

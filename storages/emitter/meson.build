@@ -1,4 +1,5 @@
 storages_sources += files(
+  'channel_slots.c',
   'emitter.c',
   'emitter_saved.c',
   'metadata.c',

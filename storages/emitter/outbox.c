@@ -140,11 +140,15 @@ bool outbox_take(struct outbox *outbox, struct letter *letter) {
 void letter_reply(struct reply *reply, const struct letter *letter) {
     static const char *const words[] = {[LETTER_MESSAGE] = "message",
                                         [LETTER_PATTERN_MESSAGE] = "pmessage",
-                                        [LETTER_SHARDED_MESSAGE] = "smessage"};
+                                        [LETTER_SHARDED_MESSAGE] = "smessage",
+                                        [LETTER_SHARDED_END] = "sunsubscribe"};
     bool by_pattern = letter->kind == LETTER_PATTERN_MESSAGE;
     reply_push(reply, by_pattern ? 4 : 3);
     reply_bulk_text(reply, words[letter->kind]);
     if (by_pattern) reply_bulk(reply, letter->pattern);
     reply_bulk(reply, letter->channel);
-    reply_bulk(reply, letter->text);
+    if (letter->kind == LETTER_SHARDED_END)
+        reply_integer(reply, load_u32(letter->text.data));
+    else
+        reply_bulk(reply, letter->text);
 }

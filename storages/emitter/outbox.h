@@ -17,6 +17,8 @@ enum letter_kind {
     LETTER_MESSAGE,         /* of a channel */
     LETTER_PATTERN_MESSAGE, /* the same, for who listens to a pattern */
     LETTER_SHARDED_MESSAGE, /* of a sharded channel */
+    LETTER_SHARDED_END,     /* the slot of `channel` has moved; `text` is a uint32_t: the number of
+                               sharded channels that the client has left */
     LETTER_ANSWER,          /* `text` is the reply of the command that the client waits for */
     LETTER_UNDO,            /* nobody hears that reply: `text` gives back what was taken
                                            (undo_take), in the database whose number `channel` is */

@@ -3,6 +3,7 @@
 #include "storages/emitter/emitter_internal.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/publish.h"
+#include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 
@@ -85,6 +86,9 @@ static void run_unsubscribe(struct command_call *call) {
 }
 
 static void run_publish(struct command_call *call) {
+    const struct publish_relay *relay = &call->storages->emitter->relay;
+    if (UNLIKELY(call->storages->shards != NULL) && relay->published != NULL)
+        relay->published(relay->context, call->args[1], call->args[2]);
     reply_integer(call->reply,
                   (int64_t)emitter_publish(call->storages, call->args[1], call->args[2]));
 }

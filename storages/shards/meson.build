@@ -1,4 +1,5 @@
 storages_sources += files(
+  'relay_entry.c',
   'shard_changes.c',
   'shard_commands.c',
   'shard_entries.c',

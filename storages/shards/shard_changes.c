@@ -1,6 +1,7 @@
 /* shard_changes.c: see shard_changes.h. */
 #include "storages/shards/shard_changes.h"
 
+#include "storages/emitter/emitter.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
@@ -13,9 +14,24 @@ void shards_assign(struct shard_state *state, struct slot_range range, uint8_t o
     }
 }
 
+static void end_sharded_channels(struct storages *storages) {
+    struct emitter *emitter = storages_emitter(storages);
+    const uint8_t *owners = storages->shards->owners;
+    if (emitter_topics(emitter, TOPIC_SHARDED) == 0) return;
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+        if (owners[slot] == SHARD_SELF) continue;
+        struct slot_range range = {.first = (uint16_t)slot};
+        while (slot + 1 < SLOT_COUNT && owners[slot + 1] != SHARD_SELF)
+            slot++;
+        range.last = (uint16_t)slot;
+        emitter_remove_slots(emitter, range, &storages->outbox);
+    }
+}
+
 void release_slots(const struct shard_apply *apply) {
     shard_state_update_statuses(storages_shards(apply->storages));
     waiters_judge(apply->storages, apply->registry);
+    end_sharded_channels(apply->storages);
 }
 
 void release_any_slots(const struct shard_apply *apply) {

@@ -18,7 +18,7 @@ struct shard_apply {
 void shards_assign(struct shard_state *state, struct slot_range range, uint8_t owner,
                    uint32_t epoch);
 /* Call after this shard has stopped owning slots, and before their keys are deleted. It updates
- * the statuses, and redirects the clients that wait there. */
+ * the statuses, redirects the clients that wait there, and ends their sharded channels. */
 void release_slots(const struct shard_apply *apply);
 /* The same if no keys are deleted afterwards. It aborts all watchers and invalidates all caches. */
 void release_any_slots(const struct shard_apply *apply);

@@ -123,7 +123,7 @@ bool shard_entry_apply(const struct shard_apply *apply, struct bytes body) {
     struct shard_state *state = storages->shards;
     if (state == NULL) return true;
     storages_unit_end(storages);
-    if (kind != SHARD_ENTRY_RELAY) shard_state_update_statuses(state);
+    shard_state_update_statuses(state);
     storages_mix_digest(storages, hash_chain(kind, state->step.phase));
     return true;
 }

@@ -24,7 +24,7 @@ enum shard_entry_kind {
     SHARD_ENTRY_PIECE,      /* the source's id, struct shard_piece */
     SHARD_ENTRY_TAKE,       /* the source's id, struct shard_take */
     SHARD_ENTRY_DROP,       /* the source's id; only for SHARD_PLANTED_TARGET_TIMES_OUT */
-    SHARD_ENTRY_RELAY = 16, /* messages that were published in another shard */
+    SHARD_ENTRY_RELAY = 16, /* relay_entry.h; not for shard_entry_apply() */
 };
 
 /* False if the body is malformed or of an unknown kind; nothing has changed then. */

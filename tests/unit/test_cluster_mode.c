@@ -189,7 +189,8 @@ static const struct {
     {0, false, "MULTI\r\nSET a 1\r\nEXEC NX b\r\n", OK QUEUED CROSSSLOT},
     {1, false, "SET a 1\r\n", OTHER_DATABASE},
     {1, false, "MULTI\r\nSET a 1\r\nEXEC\r\n", OK QUEUED OTHER_DATABASE},
-    {0, true, "SSUBSCRIBE a b\r\n", CROSSSLOT},
+    {0, false, "SSUBSCRIBE a b\r\nSUNSUBSCRIBE a b\r\nSSUBSCRIBE a b\r\n",
+     CROSSSLOT CROSSSLOT CROSSSLOT},
     {0, true, "MULTI\r\nSUBSCRIBE c\r\nDEL a b\r\nEXEC\r\n", OK QUEUED QUEUED CROSSSLOT},
 };
 
@@ -210,6 +211,7 @@ Test(cluster_mode, refuses_commands_that_were_parsed_before_the_switch) {
         send_behind(ON, client, late_cases[i].requests);
         cr_expect(box_client_expect(&box, client, late_cases[i].replies), "case %zu", i);
         cr_expect_eq(client->session->ending != SESSION_STAYS, late_cases[i].disconnects);
+        cr_expect(late_cases[i].disconnects || client->session->subscriptions == 0, "case %zu", i);
         cr_expect_not(storages_has_keys_from(storages_of(leader), 0), "case %zu", i);
         box_client_close(&box, client);
         exchange(admin, OFF, OK);

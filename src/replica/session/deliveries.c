@@ -25,6 +25,7 @@ static void deliver(struct replica *replica, const struct letter *letter) {
     letter_reply(&reply, letter);
     session_end_reply(replica, session, &reply);
     session_mark_dirty(replica, session);
+    if (letter->kind == LETTER_SHARDED_END) session_unplan_sharded(session, letter->channel);
 }
 
 /* Of a client that has gone nobody knows any more whose script it was. */

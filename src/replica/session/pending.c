@@ -165,6 +165,7 @@ static void session_pop(struct replica *replica, struct session *session, size_t
     }
     session->pending_first = (session->pending_first + 1) & (session->pending_capacity - 1);
     session->pending_count--;
+    session->pending_popped++;
     if (session->waiting_consumed == session->waiting.size) {
         session->waiting.size = 0;
         session->waiting_consumed = 0;

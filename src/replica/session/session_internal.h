@@ -296,6 +296,12 @@ static inline void session_plan(struct replica *replica, struct session *session
         session_plan_topics(replica, session, request);
 }
 
+/* The apply has found or left the client without a subscription to this sharded channel. */
+void session_unplan_sharded(struct session *session, struct bytes channel);
+/* The apply has refused this command because of its slot. False if the client's planned
+ * subscriptions cannot be corrected, so that its connection has to end. */
+bool session_unplan_refused(struct replica *replica, struct session *session,
+                            const struct request *request);
 void session_forget_plans(struct session *session);
 /* All that the client listens to, or will soon. */
 struct user;

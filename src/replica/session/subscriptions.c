@@ -12,9 +12,15 @@
 /* Whether a RESP2 client may still send ordinary commands is decided when they are parsed, before
  * the subscriptions in front of them are applied: so the session plans ahead which ones it has. */
 
+struct plan {
+    uint64_t applied_at; /* session.pending_popped when the last command that asked for it runs */
+    uint32_t size;
+    char name[];
+};
+
 static struct bytes planned_key(const void *entry) {
-    uint32_t size = load_u32(entry);
-    return bytes_of((const char *)entry + 4, size);
+    const struct plan *plan = entry;
+    return bytes_of(plan->name, plan->size);
 }
 
 static void plans_clear(struct table **plans) {
@@ -31,13 +37,15 @@ void session_forget_plans(struct session *session) {
     session->subscriptions = 0;
 }
 
-static void plan_add(struct replica *replica, struct table **plans, struct bytes name) {
+static struct plan *plan_open(struct replica *replica, struct table **plans, struct bytes name) {
     if (*plans == NULL) *plans = table_create(planned_key, replica->config.hash_seed);
-    if (table_find(*plans, name) != TABLE_NONE) return;
-    char *entry = memory_allocate(4 + name.size);
-    store_u32(entry, (uint32_t)name.size);
-    if (name.size > 0) memcpy(entry + 4, name.data, name.size);
-    (void)table_add(*plans, entry);
+    struct plan *plan = table_get(*plans, name);
+    if (plan != NULL) return plan;
+    plan = memory_allocate(sizeof(*plan) + name.size);
+    plan->size = (uint32_t)name.size;
+    if (name.size > 0) memcpy(plan->name, name.data, name.size);
+    (void)table_add(*plans, plan);
+    return plan;
 }
 
 static void plan_remove(struct table *plans, struct bytes name) {
@@ -71,12 +79,36 @@ void session_plan_topics(struct replica *replica, struct session *session,
         if (subscribing.ends)
             plan_remove(*plans, request->args[i]);
         else
-            plan_add(replica, plans, request->args[i]);
+            plan_open(replica, plans, request->args[i])->applied_at =
+                session->pending_popped + session->pending_count + 1;
     }
     if (!subscribing.ends) session->subscribed_ever = true;
     session->subscriptions = 0;
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
         session->subscriptions += session_subscriptions(session, kind);
+}
+
+void session_unplan_sharded(struct session *session, struct bytes channel) {
+    struct table *plans = session->topics_planned[TOPIC_SHARDED];
+    const struct plan *plan = plans == NULL ? NULL : table_get(plans, channel);
+    /* A later SSUBSCRIBE is in flight, and the slot may be back by then. Its apply decides. */
+    if (plan == NULL || plan->applied_at > session->pending_popped) return;
+    plan_remove(plans, channel);
+    session->subscriptions--;
+}
+
+bool session_unplan_refused(struct replica *replica, struct session *session,
+                            const struct request *request) {
+    if ((request->command->flags & COMMAND_SUBSCRIBES) == 0) return true;
+    if (request->in_group) return false;
+    /* Of these commands, only SSUBSCRIBE and SUNSUBSCRIBE have a slot. */
+    for (uint32_t i = 1; i < request->count; i++) {
+        if (emitter_has_subscription(storages_emitter(replica->storages), replica->origin,
+                                     session->id, TOPIC_SHARDED, request->args[i]))
+            return false;
+        session_unplan_sharded(session, request->args[i]);
+    }
+    return true;
 }
 
 /* --- while the log is read ----------------------------------------------------------------------

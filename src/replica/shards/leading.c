@@ -1,6 +1,7 @@
 /* leading.c: connects the parts of the protocol between shards to the replica: when they run, and
  * how their entries enter the log and are applied. */
 #include "base/memory.h"
+#include "src/replica/shards/relay.h"
 #include "src/replica/shards/shards_internal.h"
 
 struct shard_links *shards_links(struct replica *replica) {
@@ -20,6 +21,7 @@ struct shard_link *shards_link(struct replica *replica, uint8_t shard) {
 }
 
 void shards_clear(struct replica *replica) {
+    relay_destroy(replica);
     struct shard_links *links = replica->shard_links;
     if (links == NULL) return;
     for (struct shard_message *message; (message = replica_next_shard_message(replica)) != NULL;)
@@ -52,6 +54,11 @@ uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry) {
 
 void shards_apply_entry(struct replica *replica, const struct entry_header *header,
                         struct bytes body) {
+    if (body.size > 0 && body.data[0] == SHARD_ENTRY_RELAY) {
+        storages_mix_digest(replica->storages, header->body_hash);
+        relay_apply(replica, body);
+        return;
+    }
     struct shard_apply apply = {replica->storages, replica->config.registry, header->index};
     if (storages_level(replica->storages) < LEVEL_OF_SHARDS || !shard_entry_apply(&apply, body)) {
         replica_fail(replica, "entry %llu of the log contains a malformed command",
@@ -63,7 +70,7 @@ void shards_apply_entry(struct replica *replica, const struct entry_header *head
     if (kind == SHARD_ENTRY_GIVE || kind == SHARD_ENTRY_TAKE)
         replica->statistics.commands_changing++; /* for the save points */
     /* Idle followers would otherwise hold their clients until the next heartbeat. */
-    if (replica->leading && kind != SHARD_ENTRY_RELAY) replica->notify_nodes = UINT32_MAX;
+    if (replica->leading) replica->notify_nodes = UINT32_MAX;
 }
 
 /* --- the turn --------------------------------------------------------------------------------- */
@@ -94,6 +101,7 @@ static const struct shard_state *state_to_tend(const struct replica *replica) {
 
 void shards_tend(struct replica *replica) {
     const struct shard_state *state = state_to_tend(replica);
+    if (UNLIKELY(replica->shard_relay != NULL)) relay_tend(replica);
     if (LIKELY(state == NULL)) return;
     struct shard_links *links = shards_links(replica);
     shards_note_term(replica);
@@ -114,7 +122,9 @@ uint64_t shards_deadline_us(const struct replica *replica) {
     const struct shard_links *links = replica->shard_links;
     if (links == NULL || state->revision != links->revision) return 0;
     if (links->settling.is_open && settling_is_complete(replica)) return 0;
-    return replica->leading || shard_state_open_job(state) != NULL ? links->due_us : UINT64_MAX;
+    if (!replica->leading) return shard_state_open_job(state) != NULL ? links->due_us : UINT64_MAX;
+    uint64_t relay_us = relay_deadline_us(replica);
+    return relay_us < links->due_us ? relay_us : links->due_us;
 }
 
 const char *replica_migration_obstacle(const struct replica *replica) {

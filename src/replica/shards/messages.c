@@ -10,6 +10,7 @@
  *
  * A message of an unknown kind is ignored, so later versions can add kinds. */
 #include "base/memory.h"
+#include "src/replica/shards/relay.h"
 #include "src/replica/shards/shards_internal.h"
 
 enum { MESSAGE_FORMAT = 1 };
@@ -172,6 +173,9 @@ static bool receive_as_leader(struct replica *replica, const struct shard_envelo
         return import_receive_take(replica, envelope);
     case MESSAGE_PROGRESS:
         return export_receive_progress(replica, envelope);
+    case MESSAGE_RELAY:
+    case MESSAGE_RELAYED:
+        return relay_receive(replica, envelope);
     default:
         return true;
     }

@@ -614,6 +614,8 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(batches_revoked)                                                                             \
     X(batches_deferred)                                                                            \
     X(given_back)                                                                                  \
+    X(publish_relayed)                                                                             \
+    X(publish_relay_dropped)                                                                       \
     X(commands_applied)                                                                            \
     X(commands_skipped)                                                                            \
     X(commands_changing)                                                                           \

@@ -424,13 +424,15 @@ struct admin_requests {
 };
 
 /* Calls into later folders, where the recursion is real: the core's output starts work there, and
- * that work steps the core again. replica_create() sets them. None is called per command. */
+ * that work steps the core again. replica_create() sets them. Only `published` is called per
+ * command, and only with several shards. */
 struct replica_callbacks {
     void (*snapshot_installed)(struct replica *replica);
     /* For the core, or for a halted node. */
     void (*snapshot_wanted)(struct replica *replica, const struct raft_wanted *wanted);
     void (*elected)(struct replica *replica);
     void (*members_changed)(struct replica *replica);
+    void (*published)(void *replica, struct bytes channel, struct bytes text);
 };
 
 struct replica {

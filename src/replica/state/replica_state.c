@@ -136,6 +136,8 @@ void replica_set_storages(struct replica *replica, struct storages *storages) {
     storages_plant_shard_bugs(storages, replica->config.shards.planted);
     emitter_lend_origins(storages_emitter(storages),
                          (struct origin_lookup){node_of_origin, &replica->origins});
+    emitter_lend_relay(storages_emitter(storages),
+                       (struct publish_relay){replica->callbacks->published, replica});
 }
 
 uint64_t replica_halt_key(const struct replica *replica) {

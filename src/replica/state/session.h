@@ -113,7 +113,8 @@ struct session {
     /* The pending FIFO (replica): a ring. */
     struct pending *pending;
     uint32_t pending_first, pending_count, pending_capacity;
-    struct buffer waiting; /* encoded reads and ready replies that wait in the FIFO */
+    uint64_t pending_popped; /* how many have ever left it */
+    struct buffer waiting;   /* encoded reads and ready replies that wait in the FIFO */
     size_t waiting_consumed;
     uint32_t unsealed_writes;           /* writes in the batch that is still open */
     uint32_t queued_reads, read_window; /* output.h */

@@ -1,0 +1,76 @@
+/* relay_entry.c: see relay_entry.h. */
+#include "storages/shards/relay_entry.h"
+
+#include "storages/keyspace/storages.h"
+
+void relay_message_put(struct relay_message message, struct buffer *out) {
+    wire_put_sized(out, message.channel);
+    wire_put_sized(out, message.text);
+}
+
+void relay_position_put(struct relay_position position, struct buffer *out) {
+    buffer_append_u64(out, position.term);
+    buffer_append_u64(out, position.serial);
+}
+
+static struct relay_message take_message(struct wire *wire) {
+    struct bytes channel = wire_sized(wire);
+    return (struct relay_message){.channel = channel, .text = wire_sized(wire)};
+}
+
+bool relay_batch_read(struct bytes bytes, struct relay_batch *batch) {
+    struct wire wire = {.rest = bytes};
+    *batch = (struct relay_batch){0};
+    batch->first.term = wire_u64(&wire);
+    batch->first.serial = wire_u64(&wire);
+    wire_require(&wire, batch->first.serial > 0 && batch->first.serial <= INT64_MAX);
+    batch->messages = wire.rest;
+    while (!wire.is_malformed && wire.rest.size > 0) {
+        (void)take_message(&wire);
+        wire_require(&wire, ++batch->count <= RELAY_MESSAGES_MAX);
+    }
+    return wire_is_complete(&wire);
+}
+
+struct relay_message relay_batch_take(struct relay_batch *batch) {
+    CHECK(batch->count > 0);
+    struct wire wire = {.rest = batch->messages};
+    struct relay_message message = take_message(&wire);
+    batch->messages = wire.rest;
+    batch->first.serial++;
+    batch->count--;
+    return message;
+}
+
+void relay_batch_skip(struct relay_batch *batch, struct relay_position last) {
+    while (batch->count > 0 && !relay_is_after(batch->first, last))
+        (void)relay_batch_take(batch);
+}
+
+void relay_entry_put(const struct shard_id *sender, const struct relay_batch *batch,
+                     struct buffer *out) {
+    wire_put_u8(out, SHARD_ENTRY_RELAY);
+    buffer_append(out, sender, sizeof(*sender));
+    relay_position_put(batch->first, out);
+    buffer_append_bytes(out, batch->messages);
+}
+
+struct relay_batch relay_entry_accept(struct storages *storages, struct bytes entry) {
+    const struct relay_batch none = {0};
+    struct shard_state *state = storages_shards(storages);
+    struct wire wire = {.rest = entry};
+    struct shard_id id;
+    struct relay_batch batch;
+    wire_require(&wire, wire_u8(&wire) == SHARD_ENTRY_RELAY);
+    wire_copy(&wire, &id, sizeof(id));
+    if (state == NULL || wire.is_malformed || !relay_batch_read(wire.rest, &batch)) return none;
+    uint8_t index = shard_state_find(state, &id);
+    if (index == SHARD_NOBODY || index == SHARD_SELF) return none;
+    struct shard_record *sender = &state->records[index];
+    relay_batch_skip(&batch, relay_delivered(sender));
+    if (batch.count == 0 || shard_is_forgotten(sender)) return none;
+    sender->relay_term = batch.first.term;
+    sender->relay_serial = batch.first.serial + batch.count - 1;
+    storages_mix_digest(storages, sender->relay_serial);
+    return batch;
+}

@@ -23,8 +23,8 @@
         "that refuse to write to a replica. Every node accepts writes regardless.")                \
     DIRECTIVE(RAFT_SECRET,                                                                         \
         "The shared secret with which nodes authenticate each other. Use the same long, random "   \
-        "string on every node. A cluster with any non-loopback address requires it or "            \
-        "tls-cluster.")                                                                            \
+        "string on every node, in all shards. A cluster with any non-loopback address requires "   \
+        "it or tls-cluster.")                                                                      \
     DIRECTIVE(RAFT_SECRET_FILE,                                                                    \
         "A file that contains raft-secret. It is read at start-up, without one trailing newline.") \
     DIRECTIVE(RAFT_PRIORITY,                                                                       \

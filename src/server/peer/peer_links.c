@@ -26,7 +26,8 @@ enum {
     UNPROVED_MAX = 64,   /* accepted connections that have not proved who they are */
     GREETINGS_MAX = 128, /* TLS handshakes under way, also of links that were closed meanwhile */
     UNPROVED_FRAME_MAX = 8192, /* bytes */
-    JOINED_FRAME_MAX = 65536,  /* an identity of all members there can be */
+    SHARD_INPUT_BYTES = 32 << 10,
+    JOINED_FRAME_MAX = 65536, /* an identity of all members there can be */
 };
 static const double handshake_seconds = 3;
 static const double backoff_first = 0.02, backoff_max = 1.0;
@@ -166,8 +167,9 @@ static void input_reserve(struct link *link, size_t size) {
         link->in->capacity > link->in->used) {
         return;
     }
-    bool is_busy = link->state == LINK_READY && link->purpose != LINK_SHARD;
-    size_t wanted = is_busy ? CHUNK_SIZE / 4 : UNPROVED_FRAME_MAX;
+    size_t wanted = link->state != LINK_READY     ? UNPROVED_FRAME_MAX
+                    : link->purpose == LINK_SHARD ? SHARD_INPUT_BYTES
+                                                  : CHUNK_SIZE / 4;
     if (size > wanted) wanted = size;
     struct chunk *chunk = chunk_create(wanted + FRAME_HEADER_SIZE);
     if (rest > 0) memcpy(chunk->data, link->in->data + link->in_start, rest);
@@ -183,6 +185,15 @@ static uint64_t frame_max(const struct link *link) {
     return link->purpose == LINK_JOIN && !link->accepted ? JOINED_FRAME_MAX : UNPROVED_FRAME_MAX;
 }
 
+/* There may be hundreds of links between shards, so a header alone reserves little memory. */
+static size_t input_wanted(const struct link *link, size_t received, size_t frame_size) {
+    if (link->purpose != LINK_SHARD) return frame_size;
+    size_t wanted = 2 << 20;
+    while (wanted <= received)
+        wanted *= 4;
+    return wanted < frame_size ? wanted : frame_size;
+}
+
 /* Takes in all whole frames; false when the link is gone. */
 static bool take_frames(struct link *link) {
     for (;;) {
@@ -194,7 +205,7 @@ static bool take_frames(struct link *link) {
             link_close(link);
             return false;
         case FRAME_PARTIAL:
-            input_reserve(link, frame.size);
+            input_reserve(link, input_wanted(link, rest.size, frame.size));
             return true;
         case FRAME_WHOLE:
             break;

@@ -370,12 +370,3 @@ void peers_retry_shard(struct peers *peers, const struct shard_address *to) {
     struct link *link = link_of(destination);
     if (link->state == LINK_CLOSED) ev_timer_stop(peers->config.loop, &link->timer);
 }
-
-uint32_t peers_shard_connections(const struct peers *peers) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < peers->destination_count; i++)
-        count += link_of(peers->destinations[i])->state >= LINK_CONNECTING;
-    for (const struct link *link = peers->accepted; link != NULL; link = link->next_accepted)
-        count += is_accepted_and_ready(link);
-    return count;
-}

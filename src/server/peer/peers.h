@@ -158,5 +158,3 @@ struct shard_link_status peers_shard_status(const struct peers *peers,
                                             const struct shard_address *to);
 /* Forgets earlier failures to connect to this address, and their back-off. */
 void peers_retry_shard(struct peers *peers, const struct shard_address *to);
-/* Open ones, in both directions. */
-uint32_t peers_shard_connections(const struct peers *peers);

@@ -34,16 +34,19 @@ static void judge(struct replica *replica, const struct compare *compare, uint64
     }
 }
 
+static void send_digest(struct replica *replica, struct replica_packet *packet, uint64_t index,
+                        uint64_t digest) {
+    buffer_append_u64(&packet->head, index);
+    buffer_append_u64(&packet->head, digest);
+    replica_send(replica, packet, 0);
+}
+
 static void tell_digest(struct replica *replica, enum packet_kind kind, uint64_t index,
                         uint64_t digest) {
     const struct members *members = raft_members(replica->raft);
-    for (uint32_t i = 0; i < members->count; i++) {
-        if (members->at[i].id == replica->config.raft.id) continue;
-        struct replica_packet *packet = packet_create(members->at[i].id, true, kind);
-        buffer_append_u64(&packet->head, index);
-        buffer_append_u64(&packet->head, digest);
-        replica_send(replica, packet, 0);
-    }
+    for (uint32_t i = 0; i < members->count; i++)
+        if (members->at[i].id != replica->config.raft.id)
+            send_digest(replica, packet_create(members->at[i].id, true, kind), index, digest);
 }
 
 void replica_compare(struct replica *replica) {
@@ -95,6 +98,12 @@ void replica_verify_done(struct replica *replica, enum error error, uint64_t dig
                  digest);
     tell_digest(replica, PACKET_VERIFIED, replica->digests.verify_index, digest);
     judge(replica, &replica->digests.verified, replica->digests.verify_index);
+}
+
+void replica_resend_verified(struct replica *replica, uint32_t peer) {
+    uint64_t index = replica->digests.verify_index, digest;
+    if (replica_verified(replica, replica->config.raft.id, index, &digest))
+        send_digest(replica, packet_create(peer, true, PACKET_VERIFIED), index, digest);
 }
 
 enum error replica_receive_verified(struct replica *replica, uint32_t from, struct bytes body) {

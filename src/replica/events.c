@@ -135,6 +135,7 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
     replica_receiver_linked(replica, peer);
     replica_tell_clock(replica, peer);
     replica_tell_unsynced(replica, peer);
+    replica_resend_verified(replica, peer);
     /* What was on its way over an older connection may be lost. */
     struct raft_event event = {.type = RAFT_EVENT_CONNECTED, .node = peer};
     replica_raft_step(replica, &event);

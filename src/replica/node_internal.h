@@ -41,6 +41,8 @@ void replica_continue_recovery(struct replica *replica);
 void replica_compare(struct replica *replica);
 /* An entry asks for the full digest. */
 void replica_note_verify(struct replica *replica);
+/* The link to this peer has come up, so the last full digest may have been lost. */
+void replica_resend_verified(struct replica *replica, uint32_t peer);
 enum error replica_receive_digest(struct replica *replica, uint32_t from,
                                   struct bytes body) MUST_USE;
 enum error replica_receive_verified(struct replica *replica, uint32_t from,

@@ -182,6 +182,19 @@ Test(operations, what_an_older_member_would_stop_at_does_not_come_into_the_log, 
     cr_expect_gt(verify(other), 0);
 }
 
+Test(operations, a_digest_that_a_broken_link_has_lost_is_sent_again, .fini = end) {
+    begin_with(3);
+    uint32_t leader = replica_box_leader(&box), node = follower();
+    box.cut[node] = true;
+    uint64_t index = verify(leader), digest;
+    replica_peer_link(box.replicas[leader], node, false, replica_box_moment(&box, leader));
+    box.cut[node] = false;
+    cr_assert_not(replica_verified(box.replicas[node], leader, index, &digest));
+    replica_peer_link(box.replicas[leader], node, true, replica_box_moment(&box, leader));
+    replica_box_run(&box, 300 * 1000);
+    cr_expect(replica_verified(box.replicas[node], leader, index, &digest));
+}
+
 Test(operations, every_node_tells_the_digest_of_its_whole_state_at_one_entry, .fini = end) {
     begin_with(3);
     uint32_t node = follower();

@@ -27,6 +27,7 @@ enum letter_kind {
     LETTER_CHANGED, /* the key `channel` was changed by `client` of `origin`; by 0: it expired */
     LETTER_FLUSHED, /* all keys of a database, or of all, are gone; by whom likewise */
     LETTER_READ,    /* its own client was shown the key `channel` */
+    LETTER_SLOTS,   /* the slots of the struct slot_range in `channel` have moved */
     LETTER_USERS,   /* always told: the user `channel` was made, changed or deleted */
 };
 
@@ -56,9 +57,9 @@ void outbox_write(struct outbox *outbox, enum letter_kind kind, struct bytes cha
                   struct bytes text);
 void outbox_write_again(struct outbox *outbox, struct bytes pattern);
 void outbox_address(struct outbox *outbox, uint64_t origin, uint64_t client);
-/* CHANGED, FLUSHED, READ or USERS. The first three exist only on nodes whose clients cache keys, so
- * their memory cannot stop a script. Instead, they are dropped once they take too much (the result
- * is false), and one FLUSHED follows all other letters. */
+/* CHANGED, FLUSHED, READ, SLOTS or USERS. The first four exist only on nodes whose clients cache
+ * keys, so their memory cannot stop a script. Instead, they are dropped once they take too much
+ * (the result is false), and one FLUSHED follows all other letters. */
 bool outbox_note(struct outbox *outbox, enum letter_kind kind, struct bytes key, uint64_t origin,
                  uint64_t client);
 /* The last letter comes before all that were put in since there were `before`. */

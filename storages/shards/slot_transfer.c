@@ -11,6 +11,7 @@
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/map/map.h"
 #include "storages/shards/slot_format.h"
 #include "storages/shards/slot_times.h"
 #include "storages/slots/slot_index.h"
@@ -132,9 +133,11 @@ bool slot_transfer_validate(struct storages *storages, struct slot_range range, 
 
 /* --- deleting and inserting ------------------------------------------------------------------- */
 
-/* One touch stands for all keys of the slots, absent ones included. */
+/* One touch and one letter stand for all keys of the slots, absent ones included. */
 static void end_move(struct storages *storages, struct slot_range range, int64_t growth) {
     watch_ring_note_slots(&storages->touches, range);
+    if (storages->tells_changes)
+        (void)outbox_note(&storages->outbox, LETTER_SLOTS, bytes_of(&range, sizeof(range)), 0, 0);
     storages->meter.growth += growth;
     storages_mix_digest(storages,
                         hash_chain((uint64_t)range.first << 16 | range.last, (uint64_t)growth));
@@ -151,7 +154,24 @@ static void replicate_deletion(struct storages *storages, struct bytes key) {
     changes_commit(storages);
 }
 
-static void replicate_insertion(struct storages *storages, struct bytes key) {
+/* A hash with expiring fields is replicated by one command for each field, which repeats the key.
+ */
+static uint64_t repeated_bytes_of(const struct item *item) {
+    if (item_type_of(item) != ITEM_MAP || !map_has_deadlines(item_value(item))) return 0;
+    return item_key_span(item).size * (uint64_t)map_size(item_value(item));
+}
+
+/* *repeated_bytes is the sum for the step. Beyond the limit, replicas get a full sync instead. */
+static void replicate_insertion(struct storages *storages, const struct item *item,
+                                uint64_t *repeated_bytes) {
+    const uint64_t repeated_bytes_max = 256 << 20;
+    if (*repeated_bytes > repeated_bytes_max) return;
+    *repeated_bytes += repeated_bytes_of(item);
+    if (*repeated_bytes > repeated_bytes_max) {
+        effects_change_id(&storages->effects, storages_rolling_digest(storages));
+        return;
+    }
+    struct bytes key = item_key_span(item);
     struct bytes args[] = {BYTES("RESTORE"), key, BYTES("0"), BYTES(""), BYTES("REPLACE")};
     restore_effect(
         &(struct command_call){.storages = storages, .args = args, .count = COUNT_OF(args)});
@@ -184,12 +204,12 @@ static void announce_insertion(struct storages *storages, const struct item *ite
     storages_mix_digest(storages, keyspace_key_digest(item));
     invalidate_key(storages, key);
     if (storages->is_waited_for) waiters_note_key(storages, 0, key);
-    if (effects_are_on(storages)) replicate_insertion(storages, key);
 }
 
 struct slot_load slot_transfer_insert(struct storages *storages, struct slot_range range,
                                       struct bytes keys, struct slot_moment given) {
     struct slot_load load = {0};
+    uint64_t repeated_bytes = 0;
     struct slot_clocks clocks = clocks_of(storages, given);
     struct slot_reader reader;
     slot_reader_begin(&reader, storages, keys);
@@ -205,6 +225,7 @@ struct slot_load slot_transfer_insert(struct storages *storages, struct slot_ran
         }
         add_to_load(&load, storages, key.item);
         announce_insertion(storages, key.item);
+        if (effects_are_on(storages)) replicate_insertion(storages, key.item, &repeated_bytes);
     }
     (void)slot_reader_end(&reader);
     end_move(storages, range, (int64_t)load.bytes);

@@ -37,8 +37,8 @@ bool slot_transfer_validate(struct storages *storages, struct slot_range range, 
 
 /* --- in the apply, on every node -------------------------------------------------------------- */
 
-/* Both notify WATCH, client-side caches and Redis replicas, but cause no keyspace events. They end
- * the atomic unit. */
+/* Both notify WATCH, client-side caches and Redis replicas, but cause no keyspace events. WATCH and
+ * the caches are notified for the whole range, even if it has no keys. Both end the atomic unit. */
 
 struct slot_load slot_transfer_delete(struct storages *storages, struct slot_range range);
 

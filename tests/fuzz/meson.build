@@ -43,6 +43,7 @@ fuzz_targets = {
   'users': [storages, ['storages/acl/command_rights.c', 'storages/acl/command_rules.c', 'storages/acl/user.c',
     'storages/acl/acl_check.c', 'storages/acl/database_rules.c']],
   'skips': [replica, ['src/replica/state/skips.c']],
+  'slot_transfer': [storages, ['storages/shards/slot_format.c', 'storages/shards/slot_times.c']],
   'source': [replica, ['src/replica/source/source_replies.c', 'src/replica/source/source_stream.c']],
   'snapshot_packets': [replica, ['src/replica/snapshot/snapshot_receive.c', 'src/replica/snapshot/snapshot_resume.c',
     'src/replica/snapshot/snapshot_send.c']],

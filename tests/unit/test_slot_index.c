@@ -140,6 +140,25 @@ static bool lists_like_a_scan(const struct indexed_table *self, uint16_t slot) {
            slot_index_count(self->index, slot) == count;
 }
 
+static bool walks_like_a_scan(const struct indexed_table *self, struct slot_range range) {
+    uint32_t from = 0, count = 0;
+    for (uint32_t position = 0; position < table_span(self->table); position++) {
+        const struct name *name = table_at(self->table, position);
+        if (name == NULL || name->slot < range.first || name->slot > range.last) continue;
+        if (slot_index_next_in_range(self->index, range, from) != position) return false;
+        from = position + 1;
+        count++;
+    }
+    return slot_index_next_in_range(self->index, range, from) == TABLE_NONE &&
+           slot_index_count_range(self->index, range) == count;
+}
+
+static struct slot_range random_range(struct random *random) {
+    uint64_t width = random_below(random, 1u << random_below(random, 15));
+    uint64_t first = random_below(random, SLOT_COUNT - width);
+    return (struct slot_range){(uint16_t)first, (uint16_t)(first + width)};
+}
+
 /* Returns whether the index was complete, so that queries could be compared. */
 static bool compare_with_scan(struct indexed_table *self, uint64_t seed) {
     slot_index_check(self->index);
@@ -148,6 +167,7 @@ static bool compare_with_scan(struct indexed_table *self, uint64_t seed) {
         uint16_t slot = self->names[random_below(&self->random, NAMES)].slot;
         cr_assert(lists_like_a_scan(self, slot), "seed %d, slot %d", (int)seed, slot);
     }
+    cr_assert(walks_like_a_scan(self, random_range(&self->random)), "seed %d", (int)seed);
     return true;
 }
 

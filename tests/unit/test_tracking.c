@@ -136,6 +136,39 @@ Test(tracking, keys_expire, .init = begin, .fini = end) {
     expect_silence(reader, 500 * 1000);
 }
 
+static void move_slots(struct slot_range range) {
+    struct letter letter = {.kind = LETTER_SLOTS, .channel = bytes_of(&range, sizeof(range))};
+    replica_take_news(box.replicas[reader->node], &letter);
+}
+
+Test(tracking, absent_keys_are_invalid_when_their_slot_moves, .init = begin, .fini = end) {
+    uint16_t slot = key_slot(BYTES("k"));
+    exchange(reader, "MGET k a b\r\n", "*3\r\n_\r\n_\r\n_\r\n");
+    for (int round = 0; round < 2; round++) { /* The second time, the keys are indexed already. */
+        move_slots((struct slot_range){slot + 1, slot + 100});
+        expect_silence(reader, 100 * 1000);
+        move_slots((struct slot_range){slot - 100, slot});
+        exchange(reader, "", K_IS_INVALID);
+        cr_expect_eq(replica_tracking_figures(box.replicas[reader->node]).keys, 2);
+        exchange(reader, "GET k\r\n", "_\r\n");
+    }
+    exchange(writer, "SET k 1\r\n", "+OK\r\n");
+    exchange(reader, "", K_IS_INVALID);
+}
+
+Test(tracking, too_many_moved_keys_invalidate_everything, .init = begin, .fini = end) {
+    struct tracked_keys *keys = &box.replicas[reader->node]->tracking.keys;
+    for (uint32_t i = 0; i < 70000; i++)
+        tracked_keys_add(keys, bytes_of(&i, sizeof(i)), UINT32_MAX); /* for a client that is gone */
+    move_slots((struct slot_range){0, 99});
+    expect_silence(reader, 100 * 1000);
+    cr_expect_eq(tracked_keys_count_slots(keys, (struct slot_range){0, 99}), 0);
+    cr_expect_gt(tracked_keys_count(keys), 69000);
+    move_slots((struct slot_range){0, SLOT_COUNT - 1});
+    exchange(reader, "", ALL_IS_INVALID);
+    cr_expect_eq(tracked_keys_count(keys), 0);
+}
+
 /* Who finds out that a key has expired hears that first. */
 Test(tracking, a_read_that_waits_for_expiry_is_answered_first, .init = begin, .fini = end) {
     struct box_client *client = replica_box_client(&box, leader);

@@ -6,11 +6,14 @@
 #include "base/table.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
+#include "storages/cluster/shard_state.h"
 
 enum {
     FORGOTTEN_BY_TURN = 1000, /* of keys beyond the limit */
     FREED_BY_TURN = 4096,
     INTERVALS_BY_ELECTION = 4,
+    INDEXED_BY_TURN = 16384,  /* keys */
+    MOVED_KEYS_MAX = 1 << 16, /* that one step invalidates by name */
 };
 
 static struct session *find_session(const struct replica *replica, uint64_t id) {
@@ -208,6 +211,27 @@ static void take_change(struct replica *replica, struct bytes name, uint64_t cha
     memory_release(key);
 }
 
+/* Keys that existed have come as changes. The keys that are left were absent when they were read,
+ * and this node would not learn that another shard creates them. */
+static void take_moved_slots(struct replica *replica, struct bytes slots) {
+    struct tracking *tracking = &replica->tracking;
+    const struct shard_state *shards = storages_shards(replica->storages);
+    struct slot_range range;
+    CHECK(slots.size == sizeof(range));
+    memcpy(&range, slots.data, sizeof(range));
+    if (shards != NULL && !shard_state_owns(shards, range.first)) tracking->has_lost_slots = true;
+    uint32_t count = tracked_keys_count_slots(&tracking->keys, range);
+    if (count > MOVED_KEYS_MAX) {
+        invalidate_all(replica);
+        return;
+    }
+    for (uint32_t cursor = 0; count > 0; count--) {
+        struct tracked_key *key = tracked_keys_take_in_slots(&tracking->keys, range, &cursor);
+        tell_clients(replica, key, BY_ANYBODY);
+        memory_release(key);
+    }
+}
+
 static uint64_t changer_of(const struct replica *replica, const struct letter *letter) {
     if (letter->origin == 0) return BY_TIME;
     return letter->origin == replica->origin ? letter->client : BY_ANYBODY;
@@ -219,6 +243,8 @@ void replica_take_news(struct replica *replica, const struct letter *letter) {
         invalidate_all(replica);
     } else if (letter->kind == LETTER_CHANGED) {
         take_change(replica, letter->channel, changer_of(replica, letter));
+    } else if (letter->kind == LETTER_SLOTS) {
+        take_moved_slots(replica, letter->channel);
     } else {
         struct session *session = find_session(replica, letter->client);
         if (session != NULL && session->tracking != 0)
@@ -303,11 +329,33 @@ static bool forget_some(struct replica *replica) {
     return tracked_keys_count(&tracking->keys) > max;
 }
 
+/* The node does not know which absent keys a broadcast client has cached, so the client has to drop
+ * its whole cache. It does so when the migration is over, and not after each step. */
+static void invalidate_broadcasts(struct replica *replica) {
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
+        struct session *session = table_at(replica->sessions, i);
+        if (session->tracking & TRACKING_BROADCAST) invalidate(replica, session, (struct bytes){0});
+    }
+}
+
+/* True if there is more to do. */
+static bool follow_migrations(struct replica *replica) {
+    struct tracking *tracking = &replica->tracking;
+    const struct shard_state *shards = storages_shards(replica->storages);
+    if (LIKELY(shards == NULL)) return false;
+    if (tracking->has_lost_slots && shard_state_open_job(shards) == NULL) {
+        tracking->has_lost_slots = false;
+        invalidate_broadcasts(replica);
+    }
+    return tracked_keys_index(&tracking->keys, INDEXED_BY_TURN);
+}
+
 bool replica_tend_tracking(struct replica *replica) {
     struct tracking *tracking = &replica->tracking;
     bool more = tracked_keys_free_some(&tracking->keys, FREED_BY_TURN);
     if (tracking->clients == 0) return more;
     broadcast(replica);
+    more |= follow_migrations(replica);
     bool was_cut_off = tracking->is_cut_off;
     tracking->is_cut_off = is_cut_off(replica);
     if (tracking->is_cut_off && !was_cut_off &&
@@ -328,6 +376,7 @@ void session_untrack(struct replica *replica, struct session *session) {
     session->tracking_target = 0;
     if (--tracking->clients > 0) return;
     storages_tell_changes(replica->storages, false);
+    tracking->has_lost_slots = false;
     tracked_keys_drop(&tracking->keys);
     broadcasts_clear(&tracking->broadcasts);
     buffer_clear(&tracking->text);

@@ -329,6 +329,7 @@ struct tracking {
     uint64_t barrier, asked_us; /* passed: what was shown until it was begun is current */
     uint32_t unanswered;        /* intervals that it has been waited for */
     bool is_cut_off;            /* and the clients were told to forget everything */
+    bool has_lost_slots;        /* and the broadcast clients have not been notified yet */
     struct buffer text;         /* scratch */
 };
 

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/table.h"
+#include "storages/slots/slot_index.h"
 
 struct bytes tracked_key_name(const void *key) {
     const struct tracked_key *tracked = key;
@@ -49,7 +50,10 @@ void tracked_keys_add(struct tracked_keys *keys, struct bytes name, uint64_t cli
     if (keys->table == NULL) keys->table = table_create(tracked_key_name, keys->hash_seed);
     uint64_t hash = table_hash(keys->table, name);
     uint32_t position = table_find_hashed(keys->table, name, hash);
-    if (position == TABLE_NONE) position = table_add_hashed(keys->table, create(name, 1), hash);
+    if (position == TABLE_NONE) {
+        position = table_add_hashed(keys->table, create(name, 1), hash);
+        if (keys->by_slot != NULL) slot_index_add(keys->by_slot, position, name);
+    }
     struct tracked_key *key = table_at(keys->table, position);
     uint32_t place = place_of(key, client);
     if (place < key->count && key->clients[place] == client) return;
@@ -61,8 +65,16 @@ void tracked_keys_add(struct tracked_keys *keys, struct bytes name, uint64_t cli
     keys->items++;
 }
 
+static struct tracked_key *remove_indexed(struct tracked_keys *keys, uint32_t position) {
+    struct tracked_key *key = table_remove_leaving_hole(keys->table, position);
+    slot_index_remove(keys->by_slot, position);
+    slot_index_fill_holes(keys->by_slot);
+    return key;
+}
+
 static struct tracked_key *take(struct tracked_keys *keys, uint32_t position) {
-    struct tracked_key *key = table_remove(keys->table, position);
+    struct tracked_key *key = keys->by_slot == NULL ? table_remove(keys->table, position)
+                                                    : remove_indexed(keys, position);
     keys->items -= key->count;
     return key;
 }
@@ -77,8 +89,30 @@ struct tracked_key *tracked_keys_take_any(struct tracked_keys *keys, struct rand
     return take(keys, (uint32_t)random_below(random, tracked_keys_count(keys)));
 }
 
+bool tracked_keys_index(struct tracked_keys *keys, uint32_t budget) {
+    if (keys->table == NULL) return false;
+    if (keys->by_slot == NULL) keys->by_slot = slot_index_create(keys->table, tracked_key_name);
+    slot_index_build(keys->by_slot, budget);
+    return slot_index_backlog(keys->by_slot) > 0;
+}
+
+uint32_t tracked_keys_count_slots(struct tracked_keys *keys, struct slot_range range) {
+    (void)tracked_keys_index(keys, UINT32_MAX);
+    return keys->table == NULL ? 0 : slot_index_count_range(keys->by_slot, range);
+}
+
+/* The cursor stays at the position, because the table's last key moves there. */
+struct tracked_key *tracked_keys_take_in_slots(struct tracked_keys *keys, struct slot_range range,
+                                               uint32_t *cursor) {
+    *cursor = slot_index_next_in_range(keys->by_slot, range, *cursor);
+    CHECK(*cursor != TABLE_NONE);
+    return take(keys, *cursor);
+}
+
 void tracked_keys_drop(struct tracked_keys *keys) {
     if (keys->table == NULL) return;
+    slot_index_destroy(keys->by_slot);
+    keys->by_slot = NULL;
     buffer_append(&keys->dropped, &keys->table, sizeof(keys->table));
     keys->table = NULL;
     keys->items = 0;

@@ -85,6 +85,7 @@ server_sources = files(
   'cluster/placement.c',
   'cluster/readiness.c',
   'cluster/profiles.c',
+  'cluster/shard_contact.c',
   'cluster/shard_port.c',
   'cluster/status.c',
   'commands/acl_commands.c',

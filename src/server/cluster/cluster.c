@@ -8,7 +8,7 @@
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/placement.h"
 #include "src/server/cluster/profiles.h"
-#include "src/server/cluster/shard_port.h"
+#include "src/server/cluster/shard_contact.h"
 #include "src/server/net/sockets.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
@@ -229,8 +229,8 @@ static const struct peers_handlers *handlers_of(struct server *server,
         .is_in_touch = on_is_in_touch,
         .outside = on_outside,
         .refused = on_refused,
-        .shard_contact = shard_port_check_contact,
-        .shard_message = shard_port_receive,
+        .shard_contact = shard_contact_check,
+        .shard_message = shard_contact_receive,
         .log = on_log,
     };
     return handlers;

@@ -1,9 +1,6 @@
-/* shard_port.h: connects the protocol between shards (src/replica/shards/shards.h) to the peer
- * port, and makes sure that other shards can reach this node.
+/* shard_port.h: the peer port as other shards use it, and the messages that the replica sends them.
  *
- * A single node has no peer port by default. In cluster mode it opens one for other shards only.
- * Its member address is a loopback address until a shard on another machine is in contact with it;
- * then it stores a usable one in the Raft log, as it does when a node joins. */
+ * A single node has no peer port by default. In cluster mode it opens one for other shards only. */
 #pragma once
 
 #include "src/server/peer/peers.h"
@@ -20,12 +17,3 @@ bool shard_port_is_fixed(const struct server *server);
 
 /* How many file descriptors to reserve for connections with the known shards. */
 uint32_t shard_port_descriptors(const struct server *server);
-
-/* Where other shards reach a member of this group. */
-struct founding_address shard_port_address_of(const struct server *server,
-                                              const struct member *member);
-
-/* For struct peers_handlers. The context is the server. */
-enum shard_verdict shard_port_check_contact(void *context, const struct shard_contact *contact,
-                                            struct founding_address *own, struct buffer *reason);
-enum error shard_port_receive(void *context, struct bytes message);

@@ -13,11 +13,6 @@ bool status_is_master(const struct server *server) {
     return status_is_leader(server) || CONFIG_IS_ON(&server->config, ANNOUNCE_AS_MASTER);
 }
 
-bool status_is_cluster_mode(const struct server *server) {
-    return server->cluster_mode.is_expected ||
-           storages_settings(replica_storages(server->replica))->cluster_enabled != 0;
-}
-
 const char *status_state_name(const struct server *server) {
     static const char *const names[] = {[REPLICA_FOUNDING] = "founding",
                                         [REPLICA_RECOVERING] = "loading",

@@ -7,8 +7,6 @@
 bool status_is_leader(const struct server *server);
 /* Whether clients see the role "master": on the leader, or with announce-as-master. */
 bool status_is_master(const struct server *server);
-/* Whether clients see cluster mode: it is on, or the node expects it (control/cluster_mode.h). */
-bool status_is_cluster_mode(const struct server *server);
 
 const char *status_state_name(const struct server *server);
 const char *status_role_name(const struct server *server);

@@ -50,7 +50,7 @@ static const char *admit_in_cluster_mode(const struct session *session,
     bool is_loading =
         replica_state(server->replica) < REPLICA_RUNNING || replica_is_unloaded(server->replica);
     /* Cluster clients try the next node after CLUSTERDOWN, but some give up after LOADING. */
-    if (command->id == COMMANDS_ID_CLUSTER && is_loading && status_is_cluster_mode(server))
+    if (command->id == COMMANDS_ID_CLUSTER && is_loading && server_is_cluster_mode(server))
         return commands_cluster_loading;
     return NULL;
 }

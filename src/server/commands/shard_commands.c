@@ -258,7 +258,7 @@ static void run_cluster(struct command_call *call) {
     struct bytes typed = bytes_slice(call->args[1], 0, 128);
     /* A call that holds a barrier or a transfer has to release it, whatever the mode is now. */
     bool has_begun = call_session(call)->wait_number != 0;
-    if (!has_begun && !status_is_cluster_mode(call_server(call)))
+    if (!has_begun && !server_is_cluster_mode(call_server(call)))
         reply_error(call->reply, disabled);
     else if (subcommand == NULL)
         reply_error_format(call->reply, "ERR unknown subcommand '%.*s'. Try CLUSTER HELP.",
@@ -276,7 +276,7 @@ static void run_cluster(struct command_call *call) {
 /* Every node serves reads and writes of its shard, and none replies ASK, so a connection needs no
  * state for these. */
 static void run_routing_hint(struct command_call *call) {
-    if (status_is_cluster_mode(call_server(call)))
+    if (server_is_cluster_mode(call_server(call)))
         reply_ok(call->reply);
     else
         reply_error(call->reply, disabled);

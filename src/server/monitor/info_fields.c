@@ -88,7 +88,7 @@ static void print_redis_version(const struct info_facts *facts, struct buffer *o
 }
 static void print_mode(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s",
-                         status_is_cluster_mode(facts->server) ? "cluster" : "standalone");
+                         server_is_cluster_mode(facts->server) ? "cluster" : "standalone");
 }
 static void print_commit(const struct info_facts *facts, struct buffer *out) {
     (void)facts;
@@ -1079,7 +1079,7 @@ static struct info_fields choose_shard_fields(const struct info_facts *facts) {
     return (struct info_fields)FIELDS(shard_fields);
 }
 
-DEFINE_NUMBER(cluster_enabled, status_is_cluster_mode(facts->server))
+DEFINE_NUMBER(cluster_enabled, server_is_cluster_mode(facts->server))
 static const struct info_field cluster_fields[] = {
     NUMBER("cluster_enabled", cluster_enabled),
     CHOICE(choose_shard_fields),

@@ -2,7 +2,7 @@
  * it has only fields that are constant while no node fails or restarts. */
 #include "src/server/shards/member_list.h"
 
-#include "src/server/cluster/shard_port.h"
+#include "src/server/cluster/shard_contact.h"
 #include "src/server/shards/shard_view.h"
 
 _Static_assert((int)RAFT_NODES_MAX <= (int)SHARD_MEMBERS_MAX, "every member is listed");
@@ -12,7 +12,7 @@ static void read_member(const struct server *server, const struct node_figures *
                         struct shard_member *member) {
     struct shard_node node;
     (void)shard_view_read_node(server, NULL, figures, &node);
-    struct founding_address address = shard_port_address_of(server, &figures->member);
+    struct founding_address address = shard_contact_address_of(server, &figures->member);
     *member = (struct shard_member){
         .is_voter = node.is_voter,
         .is_leader = figures->is_leader,

@@ -21,6 +21,11 @@ struct replica_moment server_moment(const struct server *server) {
 /* --- statistics ---------------------------------------------------------------------------------
  */
 
+bool server_is_cluster_mode(const struct server *server) {
+    return server->cluster_mode.is_expected ||
+           storages_settings(replica_storages(server->replica))->cluster_enabled != 0;
+}
+
 uint64_t rate_of(const struct rate *rate) {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < HISTORY_SIZE; i++)

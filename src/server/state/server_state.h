@@ -237,6 +237,9 @@ struct server {
 /* Now. The clock that counts suspend is read at each call, the wall clock once a turn. */
 struct replica_moment server_moment(const struct server *server);
 
+/* Whether clients see cluster mode: it is on, or the node expects it (control/cluster_mode.h). */
+bool server_is_cluster_mode(const struct server *server);
+
 uint64_t rate_of(const struct rate *rate); /* per second */
 void rate_sample(struct rate *rate, uint64_t count, uint64_t now_us);
 /* Sessions of the server's own, through which it asks as a client would. Who has one hears the

@@ -5,8 +5,7 @@
  * command or a new leader came in between. It is then ignored. */
 #pragma once
 
-#include "storages/shards/shard_changes.h"
-#include "storages/shards/slot_transfer.h"
+#include "storages/shards/shard_steps.h"
 
 /* The first byte of an entry's body, and what follows it. The numbers are stored. */
 enum shard_entry_kind {
@@ -32,24 +31,3 @@ bool shard_entry_apply(const struct shard_apply *apply, struct bytes body) MUST_
 
 /* Why this group cannot become a shard, or NULL. The text completes "this group …". */
 const char *shards_obstacle(const struct storages *storages);
-
-/* --- the two entries whose fields are also sent as messages ----------------------------------- */
-
-struct shard_piece {
-    uint64_t step;
-    struct slot_range range;
-    uint64_t size, offset; /* of all of the step's bytes, and of this piece among them */
-    uint64_t memory;       /* an estimate of what the keys will need */
-    struct bytes keys;     /* the rest of the body */
-};
-void shard_piece_write(const struct shard_piece *piece, struct buffer *out);
-bool shard_piece_read(struct wire *wire, struct shard_piece *piece) MUST_USE;
-
-struct shard_take {
-    uint64_t step;
-    struct slot_range range;
-    uint32_t epoch;
-    struct slot_moment given;
-};
-void shard_take_write(const struct shard_take *take, struct buffer *out);
-bool shard_take_read(struct wire *wire, struct shard_take *take) MUST_USE;

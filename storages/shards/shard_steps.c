@@ -13,6 +13,46 @@ static uint32_t slots_in(struct slot_range range) {
     return range.last + 1u - range.first;
 }
 
+/* --- formats ---------------------------------------------------------------------------------- */
+
+void shard_piece_write(const struct shard_piece *piece, struct buffer *out) {
+    buffer_append_u64(out, piece->step);
+    slot_range_put(piece->range, out);
+    buffer_append_u64(out, piece->size);
+    buffer_append_u64(out, piece->offset);
+    buffer_append_u64(out, piece->memory);
+    buffer_append_bytes(out, piece->keys);
+}
+
+bool shard_piece_read(struct wire *wire, struct shard_piece *piece) {
+    piece->step = wire_u64(wire);
+    piece->range = slot_range_take(wire);
+    piece->size = wire_u64(wire);
+    piece->offset = wire_u64(wire);
+    piece->memory = wire_u64(wire);
+    piece->keys = wire_take(wire, wire->rest.size);
+    wire_require(wire, piece->size <= SHARD_STEP_BYTES_MAX && piece->offset <= piece->size &&
+                           piece->keys.size <= piece->size - piece->offset);
+    return wire_is_complete(wire);
+}
+
+void shard_take_write(const struct shard_take *take, struct buffer *out) {
+    buffer_append_u64(out, take->step);
+    slot_range_put(take->range, out);
+    buffer_append_u32(out, take->epoch);
+    buffer_append_u64(out, (uint64_t)take->given.log_ms);
+    buffer_append_u64(out, (uint64_t)take->given.wall_ms);
+}
+
+bool shard_take_read(struct wire *wire, struct shard_take *take) {
+    take->step = wire_u64(wire);
+    take->range = slot_range_take(wire);
+    take->epoch = wire_u32(wire);
+    take->given.log_ms = (int64_t)wire_u64(wire);
+    take->given.wall_ms = (int64_t)wire_u64(wire);
+    return wire_is_complete(wire);
+}
+
 /* --- the source ------------------------------------------------------------------------------- */
 
 static bool owns_all(const struct shard_state *state, struct slot_range range) {

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/keyspace/waiters.h"
+#include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/world.h"
 
 /* An entry as first seen committed anywhere; hash 0: not seen in memory yet. */
@@ -184,6 +185,8 @@ static void check_leader(struct world *world, struct node *node) {
     }
     *leader = node->id;
     checks->elections++;
+    if (world->coordinator != NULL)
+        world->result->figures.leaders_during_steps += ownership_has_open_step(world);
     if (world->is_calm && checks->elections > 1)
         world_violation(world, "n%u is elected although there is no reason for it", node->id);
     faults_when_power_changes(world);
@@ -482,6 +485,7 @@ void checks_node(struct world *world, struct node *node) {
     if (!node->members_are_known) note_members(world, node);
     check_committed(world, node);
     check_digest(world, node);
+    if (world->coordinator != NULL) ownership_check(world, node);
     note_members(world, node);
     publishing_note_releases(world, node);
     note_settled(node);

@@ -9,6 +9,7 @@
 #include "resp/parse_reply.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/flavours.h"
+#include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/world.h"
 
 enum {
@@ -38,6 +39,9 @@ enum waiting_for {
     WAITING_PROBE,    /* operation: the value that it writes, or 0 */
     WAITING_PAUSE,
     WAITING_NOISE,
+    WAITING_OPERATOR,
+    WAITING_EVICTION, /* operation: a record, in which it is a DEL */
+    WAITING_DATE,     /* operation: dates.c's number */
 };
 
 struct waiting {
@@ -55,6 +59,7 @@ struct record {
 };
 
 struct client {
+    struct world *world;           /* the group where it is, or goes next */
     uint32_t node;                 /* where it is, or goes next */
     struct connection *connection; /* NULL: none */
     struct buffer replies;
@@ -68,6 +73,7 @@ struct client {
     bool works;           /* only waits for what others push */
     bool caches;          /* only reads what it does not know, and is told when that changes */
     bool is_guest;        /* only does what a user of granting.c may */
+    bool operates;        /* stays in its group, and only sends what shards/operator.c wants */
     uint64_t patience_us; /* then it goes to another node; 0: it never does */
     uint64_t asked_us;    /* when it last heard something, or began to wait */
     bool act_planned;
@@ -132,12 +138,37 @@ static void choose_large_values(struct world *world) {
     /* Of the smallest parts a snapshot would have thousands. */
     enum { SEGMENT_SIZE = 64 << 10, PART_SIZE = 1024 };
     struct replica_config *config = &world->replica_config;
-    if (!world_chance(world, 150)) return;
+    if (world->coordinator != NULL || !world_chance(world, 150)) return;
     world->clients->large_per_mille = (uint32_t)world_between(world, 5, 60);
     if (config->journal_segment_size < SEGMENT_SIZE) config->journal_segment_size = SEGMENT_SIZE;
     if (config->journal_segment_size_max < SEGMENT_SIZE)
         config->journal_segment_size_max = SEGMENT_SIZE;
     if (config->snapshot_part_size < PART_SIZE) config->snapshot_part_size = PART_SIZE;
+}
+
+/* An operator for each group, two clients that do everything, and some with one role. */
+static void create_shard_clients(struct world *world) {
+    struct clients *clients = world->clients;
+    struct coordinator *coordinator = world->coordinator;
+    uint32_t groups = coordinator->group_count;
+    bool has_work = jobs_have_workers(world) || streams_have_workers(world);
+    clients->count = groups + (uint32_t)world_between(world, 4, 7);
+    if (world_chance(world, 600)) clients->script_per_mille = 0; /* Starting Lua is expensive. */
+    for (uint32_t i = 0; i < clients->count; i++) {
+        struct client *client = &clients->at[i];
+        bool has_role = i >= groups + 2;
+        client->operates = i < groups;
+        client->world = &coordinator->groups[client->operates ? i : 0];
+        client->node = 1;
+        client->think_us = client->operates ? 4000 : 8000u << world_below(world, 3);
+        client->works = has_role && has_work && world_chance(world, 600);
+        client->caches =
+            has_role && !client->works && caching_has_clients(world) && world_chance(world, 400);
+        client->watches = has_role && !client->works && !client->caches && world_chance(world, 300);
+        if (client->operates || world_chance(world, 800))
+            client->patience_us = world_paced_us(world, client->works ? 100 : 1000, 4);
+        plan(world, i, world_between(world, 0, 50000));
+    }
 }
 
 struct clients *clients_create(struct world *world) {
@@ -164,9 +195,14 @@ struct clients *clients_create(struct world *world) {
     streams_create(world);
     publishing_create(world);
     presence_create(world);
+    if (world->coordinator != NULL) {
+        create_shard_clients(world);
+        return clients;
+    }
     uint64_t busiest = world_below(world, world_chance(world, 300) ? 10 : 4); /* some are quiet */
     for (uint32_t i = 0; i < clients->count; i++) {
         struct client *client = &clients->at[i];
+        client->world = world;
         client->node = i % world->node_count + 1;
         client->think_us = 1000u << world_between(world, busiest, 9);
         /* Each node has somebody who writes in the end, those that join too. */
@@ -254,7 +290,7 @@ struct connection *clients_readable(struct world *world, uint32_t node) {
     for (size_t i = 0; i < count; i++) {
         struct connection *connection = clients->open[at];
         if (++at == count) at = 0;
-        if (connection->node != node) continue;
+        if (connection->node != node || connection->world != world) continue;
         if (connection->closed_by_client && connection->arrived.size == 0) return connection;
         if (connection->arrived.size == 0) continue;
         const struct session *session = connection->session;
@@ -281,7 +317,7 @@ void clients_node_stopped(struct world *world, uint32_t node) {
     jobs_node_forgets(world, node);
     for (size_t i = 0; i < clients->open_count;) {
         struct connection *connection = clients->open[i];
-        if (connection->node != node) {
+        if (connection->node != node || connection->world != world) {
             i++;
             continue;
         }
@@ -313,6 +349,22 @@ static void expect(struct client *client, enum waiting_for what, size_t operatio
         (struct waiting){.what = what, .operation = operation};
 }
 
+static uint16_t slot_of_object(uint32_t object) {
+    char tag[16];
+    return key_slot(bytes_of(tag, (size_t)snprintf(tag, sizeof(tag), "%u", object)));
+}
+
+uint16_t clients_busy_slot(struct world *world) {
+    const struct clients *clients = world->clients;
+    return slot_of_object(clients->current[world_below(world, clients->current_count)]);
+}
+
+/* The time by which the object's keys expire. */
+static struct slot_time time_of_object(const struct world *world, uint32_t object) {
+    if (world->coordinator == NULL) return (struct slot_time){world->log_ms, world->log_ms};
+    return ownership_slot_time(world, slot_of_object(object));
+}
+
 static void settle(struct world *world, size_t index, enum outcome outcome) {
     struct clients *clients = world->clients;
     struct record *record = &clients->records[index];
@@ -320,7 +372,7 @@ static void settle(struct world *world, size_t index, enum outcome outcome) {
     struct figures *figures = &world->result->figures;
     record->outcome = outcome;
     record->operation.returned = outcome == OUTCOME_DONE ? ++clients->moment : HISTORY_UNKNOWN;
-    record->operation.log_ms_high = world->log_ms;
+    record->operation.log_ms_high = time_of_object(world, record->operation.object).high_ms;
     figures->acknowledged += outcome == OUTCOME_DONE;
     figures->unknown += outcome == OUTCOME_UNKNOWN;
     figures->not_executed += outcome == OUTCOME_NEVER;
@@ -342,7 +394,8 @@ static void lose_connection(struct world *world, uint32_t index, bool by_client)
     struct client *client = &world->clients->at[index];
     for (uint32_t i = 0; i < client->waiting_count; i++) {
         const struct waiting *waiting = waiting_at(client, i);
-        if (waiting->what == WAITING_SINGLE || waiting->what == WAITING_EXEC) {
+        if (waiting->what == WAITING_SINGLE || waiting->what == WAITING_EXEC ||
+            waiting->what == WAITING_EVICTION) {
             settle(world, waiting->operation, OUTCOME_UNKNOWN);
         } else if (waiting->what == WAITING_JOB) {
             jobs_lost(world, waiting->operation, by_client);
@@ -386,11 +439,24 @@ static void disconnect(struct world *world, uint32_t index) {
     leave_jobs(world, client);
     lose_connection(world, index, connection->open); /* or the node was gone before */
     client->node = world_any_node(world);
-    plan(world, index, world_between(world, 500, 50000));
+    plan(world, index, world_between(world, 500, world->coordinator == NULL ? 50000 : 2000));
 }
 
 void clients_disconnect_one(struct world *world) {
-    disconnect(world, (uint32_t)world_below(world, world->clients->count));
+    uint32_t index = (uint32_t)world_below(world, world->clients->count);
+    if (world->clients->at[index].world == world) disconnect(world, index);
+}
+
+void clients_disconnect_waiter(struct world *world) {
+    struct clients *clients = world->clients;
+    uint32_t first = (uint32_t)world_below(world, clients->count);
+    for (uint32_t i = 0; i < clients->count; i++) {
+        uint32_t index = (first + i) % clients->count;
+        const struct client *client = &clients->at[index];
+        if (!client->works || client->world != world || client->waiting_count == 0) continue;
+        disconnect(world, index);
+        return;
+    }
 }
 
 /* --- asking --------------------------------------------------------------------------------- */
@@ -428,7 +494,7 @@ static size_t begin_operation(struct world *world, struct client *client, uint32
                                       .object = object,
                                       .invoked = ++clients->moment,
                                       .returned = HISTORY_UNKNOWN,
-                                      .log_ms_low = world->log_ms},
+                                      .log_ms_low = time_of_object(world, object).low_ms},
                         .node = client->node,
                         .healings = world->healings};
     clients->objects[object].operations++;
@@ -443,12 +509,15 @@ static bool only_reads(const struct world *world, const struct history_command *
 }
 
 static void write_command(struct world *world, struct buffer *out, uint32_t object,
-                          const struct history_command *command) {
+                          const struct history_command *command, bool is_queued) {
     if (cluster_mode_is_used(world)) object |= DIALOGUE_HASH_TAG;
-    if (world_chance(world, world->clients->script_per_mille))
-        dialogue_write_script(out, object, command, only_reads(world, command));
-    else
+    /* A script without keys fails in the wrong shard, but the rest of its transaction would run. */
+    if (!world_chance(world, world->clients->script_per_mille))
         dialogue_write_command(out, object, command);
+    else if (world->coordinator != NULL && (is_queued || world->healed || world_chance(world, 500)))
+        dialogue_write_routed_script(out, object, command, only_reads(world, command));
+    else
+        dialogue_write_script(out, object, command, only_reads(world, command));
 }
 
 static void ask(struct world *world, struct client *client, struct buffer *out, uint32_t object,
@@ -458,14 +527,14 @@ static void ask(struct world *world, struct client *client, struct buffer *out, 
     memcpy(operation->commands, commands, count * sizeof(*commands));
     operation->count = count;
     if (count == 1) {
-        write_command(world, out, object, commands);
+        write_command(world, out, object, commands, false);
         expect(client, WAITING_SINGLE, index);
         return;
     }
     dialogue_write(out, "MULTI");
     expect(client, WAITING_MULTI, index);
     for (uint32_t i = 0; i < count; i++) {
-        write_command(world, out, object, &commands[i]);
+        write_command(world, out, object, &commands[i], true);
         expect(client, WAITING_QUEUED, index);
     }
     dialogue_write(out, "EXEC");
@@ -581,9 +650,10 @@ static void expect_transaction(struct client *client, uint64_t number, uint32_t 
 }
 
 /* A command of the object's, or several at one moment. A deadline is told beside what has it. */
-static void ask_object(struct world *world, struct client *client, struct buffer *out) {
+static void ask_object(struct world *world, struct client *client, struct buffer *out,
+                       uint32_t object) {
     struct clients *clients = world->clients;
-    uint32_t object = choose_object(world), count = 1;
+    uint32_t count = 1;
     bool group = !client->watches && world_chance(world, clients->group_per_mille);
     if (group) count = (uint32_t)world_between(world, 2, HISTORY_GROUP_MAX);
     struct history_command commands[HISTORY_GROUP_MAX];
@@ -702,11 +772,68 @@ static void ask_something(struct world *world, struct client *client, struct buf
     } else if (!client->watches && granting_is_wanted(world)) {
         expect(client, WAITING_RIGHT, granting_ask(world, index, out));
     } else {
-        ask_object(world, client, out);
+        ask_object(world, client, out, choose_object(world));
+    }
+}
+
+/* An eviction that reports success counts as a DEL, so an evicted key must not come back. */
+static void evict_object(struct world *world, struct client *client, struct buffer *out,
+                         uint32_t object) {
+    char key[16];
+    snprintf(key, sizeof(key), "r{%u}", object);
+    size_t index = begin_operation(world, client, object);
+    struct history_operation *operation = &world->clients->records[index].operation;
+    operation->commands[operation->count++] = (struct history_command){.call = HISTORY_DEL};
+    evicting_ask(world, bytes_of_text(key), out);
+    expect(client, WAITING_EVICTION, index);
+}
+
+/* Prefers an object that the client believes to be in its shard. */
+static void ask_shard_for_object(struct world *world, struct client *client, struct buffer *out) {
+    enum { ATTEMPTS = 4, STRINGS = 1 << FLAVOUR_record | 1 << FLAVOUR_pair | 1 << FLAVOUR_compare };
+    uint32_t index = (uint32_t)(client - world->clients->at), object = choose_object(world);
+    for (uint32_t i = 0; i < ATTEMPTS && !routing_prefers(world, index, slot_of_object(object));
+         i++)
+        object = choose_object(world);
+    bool may_evict =
+        world->coordinator->evicts && (world->clients->objects[object].flavours & STRINGS) != 0;
+    if (may_evict && !client->watches && world_chance(world, 250))
+        evict_object(world, client, out, object);
+    else
+        ask_object(world, client, out, object);
+}
+
+/* ask_something() with several shards. */
+static void ask_shard(struct world *world, struct client *client, struct buffer *out) {
+    uint32_t index = (uint32_t)(client - world->clients->at);
+    if (client->works) {
+        wait_for_work(world, client, out);
+    } else if (client->watches) {
+        ask_shard_for_object(world, client, out);
+    } else if (wants_pause(world)) {
+        pause_or_probe(world, client, out);
+    } else if (counting_is_wanted(world, index)) {
+        count_on(world, client, out);
+    } else if (counting_is_open(world, index) ||
+               world_chance(world, world->clients->noise_per_mille)) {
+        make_noise(world, client, out);
+    } else if (jobs_are_wanted(world) &&
+               routing_prefers(world, index, key_slot(BYTES(JOBS_HASH_TAG)))) {
+        work(world, client, out, world_chance(world, 200));
+    } else if (streams_are_wanted(world) &&
+               routing_prefers(world, index, key_slot(BYTES("stream")))) {
+        expect(client, WAITING_STREAM, streams_ask(world, index, false, out));
+    } else if (caching_is_wanted(world)) {
+        expect(client, WAITING_RAISED, caching_raise(world, out));
+    } else if (dates_are_wanted(world, index)) {
+        expect(client, WAITING_DATE, dates_ask(world, out));
+    } else {
+        ask_shard_for_object(world, client, out);
     }
 }
 
 static uint32_t count_of_all(const struct world *world) {
+    if (world->coordinator != NULL) return world->clients->object_count;
     return world->clients->object_count + appending_generations(world);
 }
 
@@ -714,7 +841,9 @@ static uint32_t count_of_all(const struct world *world) {
 static void ask_for_all(struct world *world, struct client *client, struct buffer *out) {
     const struct clients *clients = world->clients;
     uint32_t end = client->ask_from + 16;
-    if (client->ask_from == 0 && cluster_mode_is_used(world)) { /* The lists are in many slots. */
+    bool has_shards = world->coordinator != NULL;
+    if (client->ask_from == 0 && cluster_mode_is_used(world) &&
+        !has_shards) { /* The lists are in many slots. */
         cluster_mode_write_switch(out, false);
         expect(client, WAITING_NOISE, 0);
     }
@@ -726,6 +855,8 @@ static void ask_for_all(struct world *world, struct client *client, struct buffe
             expect_transaction(client, number, count);
             continue;
         }
+        const struct history_command write = {.call = HISTORY_INCRBY, .argument = 1};
+        if (has_shards) ask(world, client, out, client->ask_from, &write, 1);
         enum history_call calls[FLAVOURS_SHOWING_MAX];
         uint32_t count = flavours_showing(clients->objects[client->ask_from].flavours, calls);
         for (uint32_t i = 0; i < count; i++) {
@@ -769,13 +900,15 @@ static void pipeline(struct world *world, uint32_t index) {
         counting_give_up(world, index);
         if (counting_is_open(world, index)) count_on(world, client, &out);
         ask_for_all(world, client, &out);
+    } else if (client->operates) {
+        if (operator_ask(world, client->node, &out)) expect(client, WAITING_OPERATOR, 0);
     } else if (clients->stopped) {
         help_out(world, client, &out);
     } else {
         uint32_t most = client->watches ? 2 : clients->pipeline_max;
         uint32_t count = (uint32_t)world_between(world, 1, most);
         while (count-- > 0)
-            ask_something(world, client, &out);
+            (world->coordinator == NULL ? ask_something : ask_shard)(world, client, &out);
     }
     if (out.size == 0) return;
     if (client->waiting_count > 0) {
@@ -791,7 +924,7 @@ static void pipeline(struct world *world, uint32_t index) {
 static bool helps_out(const struct world *world, const struct client *client) {
     bool is_awaited = jobs_are_awaited(world) || streams_are_awaited(world);
     return world->clients->stopped && is_awaited && !client->works && !client->watches &&
-           !client->listens && !client->caches && !client->is_guest;
+           !client->listens && !client->caches && !client->is_guest && !client->operates;
 }
 
 static bool wants_to_ask(const struct world *world, const struct client *client) {
@@ -800,6 +933,7 @@ static bool wants_to_ask(const struct world *world, const struct client *client)
         return client->pipelines_open == 0 && client->ask_from < count_of_all(world);
     }
     if (helps_out(world, client)) return client->pipelines_open == 0;
+    if (client->operates) return !clients->stopped && client->pipelines_open == 0;
     uint32_t open_max = client->watches ? WATCHER_OPEN_MAX : PIPELINES_OPEN_MAX;
     return !clients->stopped && client->pipelines_open < open_max;
 }
@@ -812,9 +946,25 @@ static bool has_work(const struct world *world, const struct client *client) {
     return !clients->stopped || client->waiting_count > 0 || helps_out(world, client);
 }
 
+/* Follows a MOVED once all replies have arrived, and chooses the group for a new connection.
+ * Returns false if the client has to wait. */
+static bool find_shard(struct client *client, uint32_t index) {
+    if (client->connection != NULL) {
+        if (!routing_is_redirected(client->world, index)) return true;
+        if (client->waiting_count > 0) return false;
+        disconnect(client->world, index);
+    }
+    const struct node *node = routing_choose_node(client->world, index);
+    if (node == NULL) return false;
+    client->world = node->world;
+    client->node = node->id;
+    return true;
+}
+
 void clients_act(struct world *world, uint32_t index) {
     struct clients *clients = world->clients;
     struct client *client = &clients->at[index];
+    world = client->world;
     client->act_planned = false;
     if (client->caches) caching_look(world, index);
     if (!has_work(world, client)) return;
@@ -822,6 +972,13 @@ void clients_act(struct world *world, uint32_t index) {
         world->now_us - client->asked_us > client->patience_us && !clients->asking_all) {
         disconnect(world, index);
         return;
+    }
+    if (world->coordinator != NULL && !client->operates) {
+        if (!find_shard(client, index)) {
+            plan(world, index, client->think_us);
+            return;
+        }
+        world = client->world;
     }
     bool is_needed = !clients->stopped || clients->asking_all || helps_out(world, client);
     if (client->connection == NULL && is_needed) {
@@ -897,6 +1054,15 @@ static bool is_refused_for_level(const struct reply_value *value) {
     return false;
 }
 
+static bool take_eviction(struct world *world, size_t index, const struct reply_value *value) {
+    bool is_evicted = value->type == REPLY_INTEGER && value->integer == 1;
+    world->clients->records[index].operation.commands[0].result.value = 1;
+    world->result->figures.object_evictions += is_evicted;
+    settle(world, index, is_evicted ? OUTCOME_DONE : OUTCOME_NEVER);
+    return is_evicted || dialogue_certainly_not(value) ||
+           (value->type == REPLY_INTEGER && value->integer == 0);
+}
+
 static void take_reply(struct world *world, uint32_t index, const struct reply_value *value) {
     struct clients *clients = world->clients;
     struct client *client = &clients->at[index];
@@ -929,7 +1095,24 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
             world_violation(world, "c%u gets CROSSSLOT for a request that is allowed", index);
         world->result->figures.slot_refusals++;
     }
+    if (world->coordinator != NULL && clients->asking_all) {
+        uint32_t object = clients->records[waiting.operation].operation.object;
+        routing_check_final_reply(world, slot_of_object(object), value);
+    } else if (world->coordinator != NULL) {
+        routing_take_reply(world, index, value, client->works || clients->stopped);
+    } else if (dialogue_is_redirection(value)) {
+        world_violation(world, "c%u is redirected although there is only one shard", index);
+    }
     switch (waiting.what) {
+    case WAITING_OPERATOR:
+        fine = operator_take(world, value);
+        break;
+    case WAITING_EVICTION:
+        fine = take_eviction(world, waiting.operation, value);
+        break;
+    case WAITING_DATE:
+        fine = dates_take(world, waiting.operation, value);
+        break;
     case WAITING_MULTI:
         fine = dialogue_is_status(value, "OK");
         break;
@@ -1040,6 +1223,7 @@ void clients_bytes_at_client(struct world *world, struct event *event) {
 void clients_spread(struct world *world) {
     struct clients *clients = world->clients;
     for (uint32_t i = 0; i < clients->count; i++) {
+        if (clients->at[i].world != world) continue;
         uint32_t node = world_nth_node(world, i);
         if (world->nodes[node].is_dead) node = world_nth_node(world, i + 1);
         if (clients->at[i].connection != NULL && clients->at[i].node != node) {
@@ -1069,7 +1253,11 @@ void clients_ask_all(struct world *world) {
     struct clients *clients = world->clients;
     clients->asking_all = true;
     for (uint32_t i = 0; i < clients->count; i++) {
-        clients->at[i].ask_from = i < world_count_nodes(world) ? 0 : UINT32_MAX;
+        const struct client *client = &clients->at[i];
+        bool asks = world->coordinator == NULL
+                        ? i < world_count_nodes(world)
+                        : client->operates && ownership_is_listed(client->world);
+        clients->at[i].ask_from = asks ? 0 : UINT32_MAX;
         plan(world, i, world_between(world, 100, 10000));
     }
 }

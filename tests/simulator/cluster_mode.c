@@ -14,7 +14,7 @@ static uint64_t dice_of(const struct world *world) {
 }
 
 bool cluster_mode_is_used(const struct world *world) {
-    return dice_of(world) % 4 == 0;
+    return world->coordinator != NULL || dice_of(world) % 4 == 0;
 }
 
 bool cluster_mode_wants_switch(struct world *world) {
@@ -27,13 +27,14 @@ void cluster_mode_write_switch(struct buffer *out, bool is_on) {
 }
 
 void cluster_mode_check(struct world *world, const struct node *node) {
-    enum { TURNS_PER_INDEX_CHECK = 32 };
+    /* The check visits every slot, and runs with shards have to be cheap. */
+    uint64_t turns_per_index_check = world->coordinator == NULL ? 32 : 1024;
     if (!cluster_mode_is_used(world)) return;
     const struct storages *storages = replica_storages(node->replica);
     bool has_index = storages->slot_index != NULL;
     if (has_index != (storages->settings.cluster_enabled != 0))
         world_violation(world, "the slot index of n%u does not follow cluster-enabled", node->id);
-    if (!has_index || world_below(world, TURNS_PER_INDEX_CHECK) != 0) return;
+    if (!has_index || world_below(world, turns_per_index_check) != 0) return;
     slot_index_check(storages->slot_index);
     world->result->figures.slot_indexes_checked++;
 }

@@ -31,7 +31,8 @@ struct counting {
         enum stage stage;
         uint32_t counter;
         uint64_t value;
-        bool is_lost; /* WATCH was refused: nothing may be done */
+        bool is_lost;       /* WATCH was refused: nothing may be done */
+        bool is_redirected; /* WATCH got MOVED or TRYAGAIN: the client begins again */
     } at[CLIENTS_MAX];
 };
 
@@ -103,7 +104,7 @@ uint32_t counting_ask(struct world *world, uint32_t client, struct buffer *out) 
     counter = (uint32_t)world_below(world, COUNTERS);
     counting->at[client].counter = counter;
     counting->at[client].stage = STAGE_READS;
-    counting->at[client].is_lost = false;
+    counting->at[client].is_lost = counting->at[client].is_redirected = false;
     snprintf(first, sizeof(first), "WATCH w%u", counter);
     snprintf(second, sizeof(second), "GET w%u", counter);
     if (uses_conditions(world, client)) return write_all(out, (const char *const[]){second}, 1);
@@ -135,9 +136,11 @@ bool counting_take(struct world *world, uint32_t client, uint32_t left,
     case STAGE_READS:
         if (left == 1) {
             counting->at[client].is_lost = is_refused;
+            counting->at[client].is_redirected = dialogue_is_redirection(value);
             return is_refused || dialogue_is_status(value, "OK");
         }
-        counting->at[client].stage = is_refused ? STAGE_IGNORES : STAGE_KNOWS;
+        counting->at[client].stage =
+            is_refused || counting->at[client].is_redirected ? STAGE_IGNORES : STAGE_KNOWS;
         counting->at[client].value =
             value->type == REPLY_BULK ? strtoull(value->text.data, NULL, 10) : 0;
         return is_refused || value->type == REPLY_BULK || dialogue_is_null(value);

@@ -92,6 +92,16 @@ void dialogue_write_script(struct buffer *out, uint32_t object,
     write_words(out, object, command, before, COUNT_OF(before));
 }
 
+void dialogue_write_routed_script(struct buffer *out, uint32_t object,
+                                  const struct history_command *command, bool only_reads) {
+    char key[16];
+    snprintf(key, sizeof(key), "r{%u}", object % DIALOGUE_HASH_TAG);
+    const struct bytes before[] = {only_reads ? BYTES("EVAL_RO") : BYTES("EVAL"),
+                                   BYTES("return redis.call(unpack(ARGV))"), BYTES("1"),
+                                   bytes_of_text(key)};
+    write_words(out, object, command, before, COUNT_OF(before));
+}
+
 /* --- being told ----------------------------------------------------------------------------- */
 
 static bool begins_with(struct bytes text, const char *start) {
@@ -114,10 +124,16 @@ static bool is_above_level(const struct reply_value *value) {
            memmem(value->text.data, value->text.size, words.data, words.size) != NULL;
 }
 
+bool dialogue_is_redirection(const struct reply_value *value) {
+    return dialogue_is_error(value, "MOVED ") || dialogue_is_error(value, "TRYAGAIN ") ||
+           dialogue_is_error(value, "ERR Script attempted to ");
+}
+
 bool dialogue_certainly_not(const struct reply_value *value) {
-    return dialogue_is_error(value, "CLUSTERDOWN") || dialogue_is_error(value, "LOADING") ||
-           is_above_level(value) || dialogue_is_error(value, "MISCONF") ||
-           dialogue_is_error(value, "EXECABORT") || dialogue_is_error(value, "CROSSSLOT");
+    return dialogue_is_redirection(value) || dialogue_is_error(value, "CLUSTERDOWN") ||
+           dialogue_is_error(value, "LOADING") || is_above_level(value) ||
+           dialogue_is_error(value, "MISCONF") || dialogue_is_error(value, "EXECABORT") ||
+           dialogue_is_error(value, "CROSSSLOT");
 }
 
 bool dialogue_is_null(const struct reply_value *value) {

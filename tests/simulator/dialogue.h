@@ -18,6 +18,9 @@ void dialogue_write_command(struct buffer *out, uint32_t object,
  * and runs on the client's node. */
 void dialogue_write_script(struct buffer *out, uint32_t object,
                            const struct history_command *command, bool only_reads);
+/* Like dialogue_write_script(), but the script declares a key with the object's hash tag. */
+void dialogue_write_routed_script(struct buffer *out, uint32_t object,
+                                  const struct history_command *command, bool only_reads);
 
 /* Fills in command->result. False: no such command answers like that. */
 bool dialogue_read_result(const struct reply_value *value, struct history_command *command);
@@ -25,5 +28,7 @@ bool dialogue_read_result(const struct reply_value *value, struct history_comman
 bool dialogue_is_error(const struct reply_value *value, const char *start);
 bool dialogue_is_status(const struct reply_value *value, const char *text);
 bool dialogue_is_null(const struct reply_value *value);
+/* MOVED or TRYAGAIN, or the error of a script that uses a slot without declaring it. */
+bool dialogue_is_redirection(const struct reply_value *value);
 /* An error that says: what was asked was certainly not executed. */
 bool dialogue_certainly_not(const struct reply_value *value);

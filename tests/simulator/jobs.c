@@ -32,8 +32,9 @@ enum fate {
 };
 
 struct job {
-    uint32_t node;
+    uint32_t node; /* place_of() */
     uint8_t fate;
+    bool was_unheard;      /* its node, when the slot moved */
     bool takes, passes;    /* passes: what is pushed is gone when the unit ends */
     uint32_t first, count; /* of the tokens that are pushed; of a taker: how many at most */
     int64_t timeout_ms;    /* 0: none */
@@ -53,6 +54,13 @@ struct farewell {
     uint32_t due_count, due_taken;
 };
 
+/* Numbers the nodes of all groups. */
+enum { PLACES = GROUPS_MAX * (NODES_MAX + 1) };
+
+static uint32_t place_of(const struct world *world, uint32_t node) {
+    return world->group * (NODES_MAX + 1) + node;
+}
+
 struct jobs {
     uint32_t per_mille;
     struct job *at;
@@ -60,9 +68,9 @@ struct jobs {
     struct token *tokens;
     uint32_t token_count, token_capacity;
     struct farewell *farewells;
-    uint32_t waiting;                /* takers that have not left */
-    uint32_t leaving[NODES_MAX + 1]; /* jobs whose clients have left, and which are not settled */
-    uint64_t origins[NODES_MAX + 1];
+    uint32_t waiting;         /* takers that have not left */
+    uint32_t leaving[PLACES]; /* jobs whose clients have left, and which are not settled */
+    uint64_t origins[PLACES];
 };
 
 static const char *const lists[] = {"jobs0", "jobs1"};
@@ -101,14 +109,33 @@ bool jobs_are_awaited(const struct world *world) {
 
 /* --- asking --------------------------------------------------------------------------------- */
 
+/* With several shards, adds a hash tag to each key. */
+static const char *tag_keys(const struct world *world, const char *words,
+                            char tagged[2 * WORDS_SIZE]) {
+    if (world->coordinator == NULL) return words;
+    char *to = tagged;
+    for (const char *at = words; *at != 0; at++) {
+        *to++ = *at;
+        if (strncmp(at, " jobs", 5) == 0 || strncmp(at, " " RANKED, 7) == 0)
+            to = stpcpy(to, JOBS_HASH_TAG);
+    }
+    *to = 0;
+    return tagged;
+}
+
+static void write_request(const struct world *world, struct buffer *out, const char *words) {
+    char tagged[2 * WORDS_SIZE];
+    dialogue_write(out, tag_keys(world, words, tagged));
+}
+
 static struct job *open_job(struct world *world, uint32_t client) {
     struct jobs *jobs = world->jobs;
     if (jobs->count == jobs->capacity) {
         jobs->capacity = jobs->capacity * 2 + 64;
         jobs->at = memory_resize(jobs->at, jobs->capacity * sizeof(*jobs->at));
     }
-    jobs->at[jobs->count] =
-        (struct job){.node = clients_node_of(world, client), .log_ms = world->log_ms};
+    jobs->at[jobs->count] = (struct job){.node = place_of(world, clients_node_of(world, client)),
+                                         .log_ms = world->log_ms};
     world->result->figures.operations++;
     return &jobs->at[jobs->count++];
 }
@@ -133,7 +160,7 @@ static uint32_t push_and_remove(struct world *world, struct job *job, struct buf
     snprintf(remove, sizeof(remove), "LREM %s 1 %.*s", list, (int)token.size, token.data);
     const char *const lines[] = {"MULTI", push, remove, "EXEC"};
     for (size_t i = 0; i < COUNT_OF(lines); i++)
-        dialogue_write(out, lines[i]);
+        write_request(world, out, lines[i]);
     return COUNT_OF(lines);
 }
 
@@ -153,7 +180,7 @@ static uint32_t push(struct world *world, struct job *job, struct buffer *out) {
         size += (size_t)snprintf(words + size, sizeof(words) - size, "%s %.*s", score,
                                  (int)token.size, token.data);
     }
-    dialogue_write(out, words);
+    write_request(world, out, words);
     return 1;
 }
 
@@ -199,7 +226,7 @@ uint64_t jobs_ask_take(struct world *world, uint32_t client, bool is_worker, str
     const char *place = strstr(ways[way].words, "%s");
     snprintf(words, sizeof(words), "%.*s%s%s", (int)(place - ways[way].words), ways[way].words,
              timeout, place + 2);
-    dialogue_write(out, words);
+    write_request(world, out, words);
     return (world->jobs->count - 1) * REPLIES_MAX;
 }
 
@@ -258,6 +285,7 @@ bool jobs_take(struct world *world, uint64_t due, const struct reply_value *valu
     struct job *job = &world->jobs->at[job_of(due)];
     end_job(world, job, FATE_ANSWERED);
     if (!job->takes) return take_pushed(world, job, value);
+    world->result->figures.moved_waiters += dialogue_is_error(value, "MOVED");
     /* The level may not be reached yet, and who is unblocked has taken nothing. */
     bool is_refused = dialogue_certainly_not(value) || dialogue_is_error(value, "ERR 'b") ||
                       dialogue_is_error(value, "UNBLOCKED");
@@ -322,8 +350,9 @@ void jobs_leave_is_noticed(struct world *world, const struct connection *connect
 static void settle_those_who_left(struct world *world, uint32_t node, enum fate from,
                                   enum fate to) {
     struct jobs *jobs = world->jobs;
-    for (uint64_t i = jobs->count; i-- > 0 && jobs->leaving[node] > 0;)
-        if (jobs->at[i].node == node && jobs->at[i].fate == from) end_job(world, &jobs->at[i], to);
+    uint32_t place = place_of(world, node);
+    for (uint64_t i = jobs->count; i-- > 0 && jobs->leaving[place] > 0;)
+        if (jobs->at[i].node == place && jobs->at[i].fate == from) end_job(world, &jobs->at[i], to);
 }
 
 void jobs_node_forgets(struct world *world, uint32_t node) {
@@ -331,13 +360,23 @@ void jobs_node_forgets(struct world *world, uint32_t node) {
     settle_those_who_left(world, node, FATE_NOTICED, FATE_UNKNOWN);
 }
 
+void jobs_node_was_unheard(struct world *world, uint32_t node) {
+    for (uint64_t i = 0; i < world->jobs->count; i++) {
+        struct job *job = &world->jobs->at[i];
+        bool is_open =
+            job->fate == FATE_OPEN || job->fate == FATE_LEFT || job->fate == FATE_NOTICED;
+        job->was_unheard |= is_open && job->node == place_of(world, node);
+    }
+}
+
 /* When all that a node had on its way is applied there, so is the farewell of each client that it
  * knows to be gone, and what was given back for it. */
 void jobs_tend(struct world *world, const struct node *node) {
     struct jobs *jobs = world->jobs;
-    uint64_t origin = replica_origin(node->replica), former = jobs->origins[node->id];
-    jobs->origins[node->id] = origin;
-    if (jobs->leaving[node->id] == 0) return;
+    uint32_t place = place_of(world, node->id);
+    uint64_t origin = replica_origin(node->replica), former = jobs->origins[place];
+    jobs->origins[place] = origin;
+    if (jobs->leaving[place] == 0) return;
     if (origin != former && former != 0) jobs_node_forgets(world, node->id);
     bool rests = origin != 0 && replica_inflight_batches(node->replica) == 0 &&
                  replica_inflight_bytes(node->replica) == 0;
@@ -348,7 +387,8 @@ void jobs_tend(struct world *world, const struct node *node) {
 
 static void find_tokens(struct world *world, const char *words) {
     struct buffer text = {0};
-    struct reply_value *value = world_look(world, words, &text);
+    char tagged[2 * WORDS_SIZE];
+    struct reply_value *value = world_look(world, tag_keys(world, words, tagged), &text);
     (void)note_tokens(world, value, true);
     reply_value_destroy(value);
     buffer_clear(&text);
@@ -360,8 +400,12 @@ void jobs_judge(struct world *world) {
     find_tokens(world, "lrange jobs1 0 -1");
     find_tokens(world, "zrange ranked 0 -1");
     uint32_t missing = 0, excused = 0;
-    for (uint64_t i = 0; i < jobs->count; i++)
-        if (jobs->at[i].takes && jobs->at[i].fate == FATE_UNKNOWN) excused += jobs->at[i].count;
+    for (uint64_t i = 0; i < jobs->count; i++) {
+        const struct job *job = &jobs->at[i];
+        bool may_lose =
+            job->fate == FATE_UNKNOWN || (job->was_unheard && job->fate != FATE_ANSWERED);
+        if (job->takes && may_lose) excused += job->count;
+    }
     for (uint32_t i = 0; i < jobs->token_count; i++) {
         const struct token *token = &jobs->tokens[i];
         uint32_t most = token->is_refused || token->passes ? 0 : 1;

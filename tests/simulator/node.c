@@ -3,6 +3,7 @@
  * may be held up or die. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/world.h"
 
 /* Of disk requests: the replica's own are in front of it. */
@@ -23,7 +24,8 @@ static uint64_t world_time_of(const struct node *node, uint64_t us) {
 }
 
 struct replica_moment node_moment(const struct world *world, const struct node *node) {
-    int64_t wall_ms = 1700000000000 + (int64_t)(world->now_us / 1000) + node->wall_offset_ms;
+    int64_t wall_ms = 1700000000000 + (int64_t)(world->now_us / 1000) + node->wall_offset_ms +
+                      world->wall_skew_ms;
     return (struct replica_moment){clock_of(node, world->now_us), (uint64_t)wall_ms};
 }
 
@@ -47,6 +49,7 @@ void node_start(struct world *world, struct node *node) {
     config.raft.joined_term = node->joined.term;
     if (node->boots == 0) apply_marker_reset(&node->marker, true);
     config.apply_marker = &node->marker;
+    config.shards.context = node;
     node->boots++;
     node->phase = PHASE_IDLE;
     node->ready_us = world->now_us;
@@ -200,6 +203,14 @@ static bool is_strangers(const struct node *node, const struct inbox_item *item)
 static void take_inbox(struct world *world, struct node *node) {
     struct inbox_item item = node->inbox[node->inbox_first++];
     node->inbox_count--;
+    if (item.link == INBOX_SHARD_MESSAGE) {
+        links_deliver(world, node, &item);
+        return;
+    }
+    if (item.link == INBOX_MEET) {
+        operator_meet(world, node);
+        return;
+    }
     if (item.link >= 0) {
         if (item.link == 1) replica_peer_speaks(node->replica, item.from, world->peer_protocol);
         replica_peer_link(node->replica, item.from, item.link == 1, node_moment(world, node));
@@ -357,7 +368,7 @@ static bool submit(struct world *world, struct node *node) {
 
 static bool send_packet(struct world *world, struct node *node) {
     struct replica_packet *packet = replica_next_packet(node->replica);
-    if (packet == NULL) return false;
+    if (packet == NULL) return world->coordinator != NULL && links_send(world, node);
     network_send(world, node->id, packet);
     return true;
 }
@@ -473,6 +484,10 @@ static void report_memory(struct world *world, struct node *node) {
     struct replica_memory memory = {.room_bytes = world_chance(world, 100) ? -(1 << 20) : 0,
                                     .overshoot_bytes = 1 << 30,
                                     .evicts = true};
+    /* A shard without any room would refuse every migration. */
+    bool has_room = world->coordinator != NULL && memory.room_bytes == 0 &&
+                    (world->healed || world_chance(world, 700));
+    if (has_room) memory.room_bytes = 1 << 20;
     replica_report_memory(node->replica, &memory);
 }
 

@@ -1,9 +1,12 @@
 /* planted.c: see planted.h. */
 #include "tests/simulator/planted.h"
 
+#include "storages/cluster/shard_planted.h"
+
 #define IN_RAFT(BIT) .raft = RAFT_PLANTED_##BIT
 #define IN_REPLICA(BIT) .replica = REPLICA_PLANTED_##BIT
 #define IN_JOURNAL(BIT) .replica = JOURNAL_PLANTED_##BIT
+#define IN_SHARDS(BIT) .shards = SHARD_PLANTED_##BIT
 
 const struct planted_bug planted_bugs[] = {
     {"vote-not-persisted", "Raft 5.2", IN_RAFT(VOTE_NOT_PERSISTED), .seeds_max = 400},
@@ -56,5 +59,16 @@ const struct planted_bug planted_bugs[] = {
     {"skip-by-majority", "rule 31", IN_REPLICA(SKIP_BY_MAJORITY), .seeds_max = 800},
     {"keep-diverged", "rule 31", IN_REPLICA(KEEP_DIVERGED), .seeds_max = 400},
     {"drop-news", "etcd 17529", IN_REPLICA(DROP_NEWS), .seeds_max = 90},
+    {"write-while-frozen", "handover", IN_SHARDS(WRITE_WHILE_FROZEN), .seeds_max = 400},
+    {"abort-after-give", "handover", IN_SHARDS(ABORT_AFTER_GIVE), .seeds_max = 400},
+    {"give-after-abort", "handover", IN_SHARDS(GIVE_AFTER_ABORT), .seeds_max = 400},
+    {"any-ready", "handover", IN_SHARDS(ANY_READY), .seeds_max = 400},
+    {"target-times-out", "handover", IN_SHARDS(TARGET_TIMES_OUT), .seeds_max = 400},
+    {"forget-closed", "handover", IN_SHARDS(FORGET_CLOSED), .seeds_max = 400},
+    {"take-without-time", "handover", IN_SHARDS(TAKE_WITHOUT_TIME), .seeds_max = 400},
+    {"done-early", "handover", IN_SHARDS(DONE_EARLY), .seeds_max = 400},
+    {"check-at-parse", "handover", IN_SHARDS(CHECK_AT_PARSE), .seeds_max = 400},
+    {"evict-frozen", "handover", IN_SHARDS(EVICT_FROZEN), .seeds_max = 400},
+    {"give-unsettled", "handover", IN_SHARDS(GIVE_UNSETTLED), .seeds_max = 400},
 };
 const size_t planted_bug_count = COUNT_OF(planted_bugs);

@@ -12,6 +12,7 @@ struct planted_bug {
     /* How many seeds may pass until one fails, from any start: about four times the measured
      * median. Those below PLANTED_CHEAP are looked for in every build. */
     uint32_t seeds_max;
+    uint32_t shards; /* bits of enum shard_planted; these bugs are sought with several shards */
 };
 enum { PLANTED_CHEAP = 100 };
 

@@ -34,11 +34,13 @@ struct options {
 };
 
 static void usage(void) {
-    fprintf(stderr, "usage: simulate --seeds N [--first S] [--jobs J] [--regressions FILE]\n"
-                    "       simulate --seed N [--trace]\n"
-                    "       simulate --find-planted [--planted NAME | --cheap] [--max-seeds M]\n"
-                    "options: --nodes 1|3|5   instead of what the seed says\n"
-                    "         --planted NAME  switches a mistake on; NAME is one of:\n");
+    fprintf(stderr,
+            "usage: simulate --seeds N [--first S] [--jobs J] [--regressions FILE]\n"
+            "       simulate --seed N [--trace]\n"
+            "       simulate --find-planted [--planted NAME | --cheap] [--max-seeds M]\n"
+            "options: --nodes 1|3|5   instead of what the seed says\n"
+            "         --shards        two or three Raft groups that move slots between them\n"
+            "         --planted NAME  switches a mistake on; NAME is one of:\n");
     for (size_t i = 0; i < planted_bug_count; i++)
         fprintf(stderr, "           %s (%s)\n", planted_bugs[i].name, planted_bugs[i].rule);
     exit(2);
@@ -127,8 +129,25 @@ static void add(struct totals *totals, uint64_t seed, const struct world_result 
     totals->wrote += result->figures.acknowledged_writes > 0;
 }
 
+/* Runs with shards leave some workloads out, and only they count the shards' figures. */
+static bool is_counted(const struct options *options, const char *name) {
+#define FIGURE_NAME(name) #name,
+    static const char *const only_with_shards[] = {SHARD_FIGURES(FIGURE_NAME)};
+#undef FIGURE_NAME
+    static const char *const only_without[] = {
+        "slot_refusals",    "rights_changed",     "rights_used",        "rights_missed",
+        "transactions",     "messages_published", "messages_heard",     "subscription_events",
+        "rosters_compared", "leader_events",      "member_events",      "apply_crashes",
+        "skips_automatic",  "skips_forced",       "halts_behind_a_peer"};
+    bool has_shards = options->world.has_shards;
+    size_t count = has_shards ? COUNT_OF(only_without) : COUNT_OF(only_with_shards);
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(name, (has_shards ? only_without : only_with_shards)[i]) == 0) return false;
+    return true;
+}
+
 /* What has to have happened at all for a report over many seeds to mean anything. */
-static uint64_t report(const struct totals *totals) {
+static uint64_t report(const struct options *options, const struct totals *totals) {
     const struct figures *figures = &totals->figures;
     uint64_t missing = 0;
     printf("seeds                 %llu\n", (unsigned long long)totals->seeds);
@@ -138,7 +157,7 @@ static uint64_t report(const struct totals *totals) {
         bool needed;
     } rows[] = {
 #define FIGURE_ROW(name) {#name, figures->name, true},
-        FIGURES(FIGURE_ROW)
+        FIGURES(FIGURE_ROW) SHARD_FIGURES(FIGURE_ROW)
 #undef FIGURE_ROW
 #define FAULT_ROW(name) {"faults: " #name, figures->faults[FAULT_##name], true},
             FAULTS(FAULT_ROW)
@@ -148,6 +167,7 @@ static uint64_t report(const struct totals *totals) {
 #undef AILMENT_ROW
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        if (!is_counted(options, rows[i].name)) continue;
         bool is_seldom = strncmp(rows[i].name, "ails: ", 6) == 0 ||
                          strcmp(rows[i].name, "snapshot_parts_resumed") == 0 ||
                          strcmp(rows[i].name, "member_events") == 0 ||
@@ -175,6 +195,7 @@ static void complain(const struct options *options, uint64_t seed,
     printf("seed %llu: %s\n    again: scripts/simulate --seed %llu --trace",
            (unsigned long long)seed, result->violation, (unsigned long long)seed);
     if (options->world.nodes != 0) printf(" --nodes %u", options->world.nodes);
+    if (options->world.has_shards) printf(" --shards");
     if (options->only != NULL) printf(" --planted %s", options->only);
     printf("\n");
 }
@@ -265,7 +286,7 @@ static int run_many(const struct options *options) {
     (void)sigaction(SIGTERM, &action, NULL);
     if (options->regressions != NULL) run_regressions(options, &totals);
     uint64_t next = run_range(options, options->first, options->seeds, &totals);
-    uint64_t missing = report(&totals);
+    uint64_t missing = report(options, &totals);
     for (uint64_t i = 0; i < totals.failed && i < FAILURES_SHOWN; i++)
         printf("seed %llu: %s\n", (unsigned long long)totals.failures[i].seed,
                totals.failures[i].violation);
@@ -303,6 +324,7 @@ static uint64_t seek_bug(const struct options *options, const struct planted_bug
     struct world_options world = options->world;
     world.planted_raft = bug->raft;
     world.planted_replica = bug->replica;
+    world.planted_shards = bug->shards;
     uint64_t max = seeds_max_of(options, bug);
     for (uint64_t done = 0; done < max; done += options->jobs) {
         run_side_by_side(&world, first + done, options->jobs, true);
@@ -363,7 +385,10 @@ static int find_planted(const struct options *options) {
         const struct planted_bug *bug = &planted_bugs[i];
         if (options->only != NULL && strcmp(options->only, bug->name) != 0) continue;
         if (options->only_cheap && bug->seeds_max > PLANTED_CHEAP) continue;
-        if (judge_bug(options, bug)) {
+        if (options->world.has_shards && bug->shards == 0) continue;
+        struct options for_bug = *options;
+        for_bug.world.has_shards = bug->shards != 0;
+        if (judge_bug(&for_bug, bug)) {
             passed++;
         } else {
             failed++;
@@ -418,6 +443,10 @@ static struct options options_of(int count, char **arguments) {
             options.only = value_of(&i, count, arguments);
             options.world.planted_raft = planted_of(options.only)->raft;
             options.world.planted_replica = planted_of(options.only)->replica;
+            options.world.planted_shards = planted_of(options.only)->shards;
+            options.world.has_shards |= options.world.planted_shards != 0;
+        } else if (strcmp(name, "--shards") == 0) {
+            options.world.has_shards = true;
         } else if (strcmp(name, "--trace") == 0) {
             options.world.trace = true;
         } else if (strcmp(name, "--cheap") == 0) {
@@ -429,7 +458,9 @@ static struct options options_of(int count, char **arguments) {
         }
     }
     if (options.jobs < 1 || options.jobs > JOBS_MAX || options.world.nodes > NODES_MAX) usage();
-    if (options.find_planted) options.world.planted_raft = options.world.planted_replica = 0;
+    if (options.find_planted)
+        options.world.planted_raft = options.world.planted_replica = options.world.planted_shards =
+            0;
     return options;
 }
 

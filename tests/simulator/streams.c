@@ -14,6 +14,7 @@
 
 #include "base/memory.h"
 #include "tests/simulator/dialogue.h"
+#include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/world.h"
 
 enum { CONSUMERS = 4, WORDS_SIZE = 160, RECENT = 16 };
@@ -204,19 +205,24 @@ static void write_words(struct world *world, struct work *work, bool is_worker, 
     }
 }
 
+static uint64_t stream_ms(const struct world *world) {
+    if (world->coordinator == NULL) return world->log_ms;
+    return ownership_slot_time(world, key_slot(BYTES("stream"))).high_ms;
+}
+
 /* A new token, or a recent idempotent one again, whatever became of the first attempt. */
 static uint32_t token_to_add(struct world *world) {
     struct streams *streams = world->streams;
     if (streams->token_count > 0 && world_chance(world, 300)) {
         struct token *last = &streams->tokens[streams->token_count - 1];
-        if (last->is_idempotent && world->log_ms - last->first_sent_ms < RESEND_WITHIN_MS) {
+        if (last->is_idempotent && stream_ms(world) - last->first_sent_ms < RESEND_WITHIN_MS) {
             last->is_resent = true;
             return streams->token_count - 1;
         }
     }
     struct token *token = new_token(streams);
     token->is_idempotent = world_chance(world, 300);
-    token->first_sent_ms = world->log_ms;
+    token->first_sent_ms = stream_ms(world);
     return streams->token_count - 1;
 }
 

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/lua/script_commands.h"
+#include "tests/simulator/shards/coordinator.h"
 
 enum {
     STEPS_MAX = 6000000,
@@ -47,6 +48,7 @@ void world_trace(struct world *world, uint64_t number, const char *format, ...) 
     *hash = hash_chain(hash_chain(*hash, world->now_us), number);
     if (!world->options->trace) return;
     printf("%10.6f  ", (double)world->now_us / 1e6);
+    if (world->coordinator != NULL) printf("g%u ", world->group);
     va_list arguments;
     va_start(arguments, format);
     vprintf(format, arguments);
@@ -60,6 +62,9 @@ void world_violation(struct world *world, const char *format, ...) {
     result->violated = true;
     int size = snprintf(result->violation, sizeof(result->violation),
                         "at %.6f s: ", (double)world->now_us / 1e6);
+    if (world->coordinator != NULL)
+        size += snprintf(result->violation + size, sizeof(result->violation) - (size_t)size,
+                         "g%u: ", world->group);
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(result->violation + size, sizeof(result->violation) - (size_t)size, format,
@@ -143,6 +148,12 @@ static void happen(struct world *world, struct event *event) {
         break;
     case EVENT_OPERATOR:
         members_tend(world);
+        break;
+    case EVENT_SHARD_MESSAGE:
+        links_message_arrives(world, event);
+        break;
+    case EVENT_SHARD_FAULT:
+        links_next_fault(world);
         break;
     }
 }
@@ -234,7 +245,6 @@ struct replica *world_newest(const struct world *world) {
 }
 
 struct reply_value *world_look(const struct world *world, const char *words, struct buffer *text) {
-    struct storages *storages = replica_storages(world_newest(world));
     struct reply reply = {.out = text, .protocol = 2};
     struct bytes args[8];
     size_t consumed, before = text->size;
@@ -245,7 +255,11 @@ struct reply_value *world_look(const struct world *world, const char *words, str
         args[count] = bytes_of(at, size);
         at += size + (at[size] == ' ');
     }
-    struct command_call call = {.command = command_lookup(world->registry, args, count),
+    const struct command *command = command_lookup(world->registry, args, count);
+    if (world->coordinator != NULL)
+        world = ownership_owner(world, key_slot(args[command->keys.first]));
+    struct storages *storages = replica_storages(world_newest(world));
+    struct command_call call = {.command = command,
                                 .storages = storages,
                                 .args = args,
                                 .count = count,
@@ -273,7 +287,8 @@ void world_make_node(struct world *world, uint32_t id, uint64_t uuid, struct raf
     CHECK(!node->exists && node->replica == NULL);
     simulated_disk_destroy(node->disk);
     buffer_clear(&node->snapshot);
-    *node = (struct node){.id = id,
+    *node = (struct node){.world = world,
+                          .id = id,
                           .exists = true,
                           .uuid = uuid,
                           .joined = joined,
@@ -312,78 +327,110 @@ static void choose_founders(struct world *world) {
     }
 }
 
-static void set_up(struct world *world) {
-    random_init(&world->random, random_mix(world->options->seed));
-    world->node_count = choose_node_count(world);
+static void create_registry(struct world *world) {
     world->registry = command_registry_create();
     storages_register(world->registry);
     command_registry_add(world->registry, replica_family());
     command_registry_add(world->registry, &script_family);
     command_registry_add(world->registry, &function_family);
     command_registry_add(world->registry, &pausing_family);
+}
+
+static void share_clients(struct world *world, const struct world *first) {
+    world->clients = first->clients;
+    world->appending = first->appending;
+    world->counting = first->counting;
+    world->caching = first->caching;
+    world->granting = first->granting;
+    world->jobs = first->jobs;
+    world->streams = first->streams;
+    world->publishing = first->publishing;
+    world->presence = first->presence;
+}
+
+void world_set_up(struct world *world, const struct world *first) {
+    random_init(&world->random, random_mix(world->options->seed));
+    world->node_count = choose_node_count(world);
+    if (world == first) create_registry(world);
+    world->registry = first->registry;
     /* Decided beside the world's own chance. */
     world->peer_protocol = random_mix(world->options->seed ^ 0xce11) % 4 == 0 ? 4 : LEVEL_NEWEST;
     world->checks = checks_create();
+    uint64_t uuid_before = world->member_plan.next_uuid;
     choose_founders(world);
     choose_config(world);
+    if (world->coordinator != NULL) coordinator_configure(world);
     faults_choose(world);
-    crashing_create(world);
+    if (world->coordinator == NULL) crashing_create(world);
     replicating_create(world);
     network_calm(world);
-    (void)clients_create(world);
+    if (world == first) (void)clients_create(world);
+    share_clients(world, first);
     for (uint32_t id = 1; id <= world->node_count; id++) {
-        world_make_node(world, id, id, (struct raft_position){0});
+        world_make_node(world, id, uuid_before + id, (struct raft_position){0});
         world_at(world, world_between(world, 0, 20000),
                  (struct event){.kind = EVENT_START, .to = id});
     }
-    world_at(world, world_between(world, 0, 1000 * 1000), (struct event){.kind = EVENT_FAULT});
+    if (world->coordinator == NULL)
+        world_at(world, world_between(world, 0, 1000 * 1000), (struct event){.kind = EVENT_FAULT});
     if (world->fault_on[FAULT_members]) world_at(world, 0, (struct event){.kind = EVENT_OPERATOR});
 }
 
-static void tear_down(struct world *world) {
+void world_tear_down(struct world *world) {
     for (uint32_t id = 1; id <= world->node_count; id++)
         node_clear(world, &world->nodes[id]);
     for (size_t i = 0; i < world->event_count; i++)
         chunk_release(world->events[i].chunk);
     memory_release(world->events);
     network_clear(world);
+    crashing_destroy(world);
+    replicating_destroy(world);
+    checks_destroy(world->checks);
+    if (world->group > 0) return; /* The rest belongs to the first group. */
     clients_destroy(world->clients);
     appending_destroy(world);
     counting_destroy(world);
-    crashing_destroy(world);
-    replicating_destroy(world);
     caching_destroy(world);
     granting_destroy(world);
     jobs_destroy(world);
     streams_destroy(world);
     publishing_destroy(world);
     presence_destroy(world);
-    checks_destroy(world->checks);
     command_registry_destroy(world->registry);
 }
 
 /* --- running -------------------------------------------------------------------------------- */
 
-/* One event, or one node's turn. */
-static void go_on(struct world *world) {
-    uint64_t due_us = world->event_count > 0 ? world->events[0].at_us : UINT64_MAX;
+struct node *world_next_node(struct world *world, uint64_t *due_us) {
     struct node *chosen = NULL;
+    *due_us = UINT64_MAX;
     for (uint32_t id = 1; id <= world->node_count; id++) {
         uint64_t node_us = node_due_us(world, &world->nodes[id]);
-        if (node_us >= due_us) continue;
-        due_us = node_us;
+        if (node_us >= *due_us) continue;
+        *due_us = node_us;
         chosen = &world->nodes[id];
     }
-    CHECK(due_us != UINT64_MAX);
-    if (due_us > world->now_us) world->now_us = due_us;
-    if (chosen != NULL) {
-        node_run(world, chosen);
-        return;
-    }
+    return chosen;
+}
+
+void world_run_event(struct world *world) {
     struct event event = take_first(world);
     happen(world, &event);
     for (uint32_t id = 1; id <= world->node_count; id++)
         if (world->nodes[id].has_crashed) crashing_kill(world, &world->nodes[id]);
+}
+
+/* One event, or one node's turn. */
+static void go_on(struct world *world) {
+    uint64_t node_us, event_us = world->event_count > 0 ? world->events[0].at_us : UINT64_MAX;
+    struct node *node = world_next_node(world, &node_us);
+    uint64_t due_us = node_us < event_us ? node_us : event_us;
+    CHECK(due_us != UINT64_MAX);
+    if (due_us > world->now_us) world->now_us = due_us;
+    if (node_us < event_us)
+        node_run(world, node);
+    else
+        world_run_event(world);
 }
 
 static bool run_until(struct world *world, uint64_t end_us, bool (*done)(struct world *world)) {
@@ -434,6 +481,10 @@ static uint64_t feeding_us(const struct world *world) {
     return FEEDING_US + last * FEEDING_US_PER_ENTRY;
 }
 
+uint64_t world_patience_us(const struct world *world) {
+    return patience_us(world) + feeding_us(world);
+}
+
 /* While a member can't be heard, a cluster that has just begun does not know what all understand:
  * who asks for what is newer than the first release waits for that like any write. */
 static bool awaits_level(const struct world *world) {
@@ -449,7 +500,7 @@ static bool awaits_level(const struct world *world) {
 /* All that are well serve before long. */
 static bool comes_back(struct world *world) {
     clients_spread(world);
-    uint64_t began_us = world->now_us, bound_us = patience_us(world) + feeding_us(world);
+    uint64_t began_us = world->now_us, bound_us = world_patience_us(world);
     bool came = run_until(world, began_us + bound_us, all_serve);
     if (!came && world->ailing != 0 && awaits_level(world)) {
         bound_us += world->replica_config.unsealed_wait_us;
@@ -560,13 +611,17 @@ static void live(struct world *world) {
 
 void world_run(const struct world_options *options, struct world_result *result) {
     *result = (struct world_result){0};
+    if (options->has_shards) {
+        coordinator_run(options, result);
+        return;
+    }
     struct world *world = memory_allocate_zeroed(sizeof(*world));
     world->options = options;
     world->result = result;
-    set_up(world);
+    world_set_up(world, world);
     live(world);
     result->figures.virtual_us = world->now_us;
-    tear_down(world);
+    world_tear_down(world);
     memory_release(world);
     result->finished = true;
 }

@@ -17,6 +17,7 @@
  *   cluster_mode.c  turns cluster-enabled on and off
  *   pausing.c  sends CLIENT PAUSE and CLIENT UNPAUSE
  *   checks.c   what must hold after each step
+ *   shards/    runs several worlds as the shards of one cluster (coordinator.h)
  *
  * Nothing here knows which bug is planted. */
 #pragma once
@@ -28,6 +29,7 @@
 #include "tests/simulator/history.h"
 
 enum { NODES_MAX = RAFT_NODES_MAX, MEMBERS_MIN = 1, MEMBERS_MAX = 6, CLIENTS_MAX = 12 };
+enum { GROUPS_MAX = 3 };
 
 /* The kinds of faults; a seed has a random subset of them. */
 #define FAULTS(X)                                                                                  \
@@ -151,9 +153,38 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(votes_lost_together)                                                                         \
     X(packets_refused)                                                                             \
     X(packets_harmless)
+/* The same for runs with several shards. */
+#define SHARD_FIGURES(X)                                                                           \
+    X(shards_joined)                                                                               \
+    X(mutual_meetings)                                                                             \
+    X(shards_forgotten)                                                                            \
+    X(forgets_refuted)                                                                             \
+    X(migrations_succeeded)                                                                        \
+    X(migrations_failed)                                                                           \
+    X(migrations_cancelled)                                                                        \
+    X(steps_frozen)                                                                                \
+    X(steps_given)                                                                                 \
+    X(steps_aborted)                                                                               \
+    X(steps_side_by_side)                                                                          \
+    X(keys_moved)                                                                                  \
+    X(loads_during_steps)                                                                          \
+    X(leaders_during_steps)                                                                        \
+    X(object_evictions)                                                                            \
+    X(dates_expired)                                                                               \
+    X(moved_replies)                                                                               \
+    X(moved_waiters)                                                                               \
+    X(tryagain_replies)                                                                            \
+    X(shard_messages)                                                                              \
+    X(shard_messages_lost)                                                                         \
+    X(shard_messages_repeated)                                                                     \
+    X(shard_messages_late)                                                                         \
+    X(shard_messages_replayed)                                                                     \
+    X(shard_messages_astray)                                                                       \
+    X(shard_link_cuts)
 struct figures {
 #define FIGURE(name) uint64_t name;
     FIGURES(FIGURE)
+    SHARD_FIGURES(FIGURE)
 #undef FIGURE
     uint64_t faults[FAULT_COUNT];
     uint64_t ailments[AILMENT_COUNT];
@@ -163,6 +194,8 @@ struct world_options {
     uint64_t seed;
     uint32_t nodes;                         /* 0: the seed decides */
     uint32_t planted_raft, planted_replica; /* for the replicas only */
+    uint32_t planted_shards;                /* enum shard_planted */
+    bool has_shards;                        /* several Raft groups */
     bool trace;                             /* a line an event on standard output */
 };
 
@@ -194,6 +227,8 @@ enum event_kind {
     EVENT_SIEGE,         /* the next act of one; value: which; to: the leader; from: its rival */
     EVENT_WATCHDOG,      /* to: whose looks at its loop; value: the boot it belongs to */
     EVENT_OPERATOR,      /* looks after members */
+    EVENT_SHARD_MESSAGE, /* to: a node; from: a group; chunk */
+    EVENT_SHARD_FAULT,   /* the next fault of the links between groups */
 };
 
 struct event {
@@ -218,9 +253,10 @@ struct connection {
     uint64_t probe_value;              /* pausing.c: the last acknowledged one; 0: none */
 };
 
+enum { INBOX_SHARD_MESSAGE = -2, INBOX_MEET = -3 };
 struct inbox_item {
     uint32_t from;
-    int link;            /* 1 up, 0 down, -1: a packet */
+    int link;            /* 1 up, 0 down, -1: a packet; or INBOX_… */
     uint64_t uuid;       /* of the sender, as its connection has proved it; 0: not told */
     struct chunk *chunk; /* of a packet */
     bool is_hostile;
@@ -239,6 +275,7 @@ enum doom {
 enum doom_place { DOOM_ANYWHERE, DOOM_AT_DISK, DOOM_AT_EVENT, DOOM_PLACES };
 
 struct node {
+    struct world *world;
     uint32_t id;
     bool exists;                 /* false: not yet, or not any more */
     uint64_t uuid;               /* of its directory */
@@ -341,6 +378,9 @@ struct member_plan {
 struct world {
     const struct world_options *options;
     struct world_result *result;
+    struct coordinator *coordinator; /* NULL: this is the only group */
+    uint32_t group;                  /* from 0 */
+    int64_t wall_skew_ms;            /* of all its nodes */
     struct random random;
     uint64_t now_us, order;
     struct event *events; /* a binary heap */
@@ -400,6 +440,14 @@ PRINTF_LIKE(2, 3) void world_violation(struct world *world, const char *format, 
 /* Enters an event into the trace: its numbers into the hash, its line if lines are wanted. */
 PRINTF_LIKE(3, 4)
 void world_trace(struct world *world, uint64_t number, const char *format, ...);
+
+/* For a caller that runs several worlds. Those after the first share its registry and clients. */
+void world_set_up(struct world *world, const struct world *first);
+void world_tear_down(struct world *world);
+/* The node that is due first, and when; NULL and UINT64_MAX if all wait. */
+struct node *world_next_node(struct world *world, uint64_t *due_us);
+void world_run_event(struct world *world);             /* the first one */
+uint64_t world_patience_us(const struct world *world); /* for a stage after the healing */
 
 /* A node with an empty disk. */
 void world_make_node(struct world *world, uint32_t id, uint64_t uuid, struct raft_position joined);
@@ -511,6 +559,10 @@ bool clients_are_done(const struct world *world);
 /* Asks every node for every object; then clients_are_done() again. */
 void clients_ask_all(struct world *world);
 void clients_judge(struct world *world); /* The verdict on the history. */
+/* The slot of an object that is in use. */
+uint16_t clients_busy_slot(struct world *world);
+/* Disconnects a client of this group that is blocked, if there is one. */
+void clients_disconnect_waiter(struct world *world);
 /* The history's time, which goes on with each call. */
 uint64_t clients_moment(struct world *world);
 
@@ -567,6 +619,9 @@ void jobs_hear_late(struct world *world, const struct connection *connection, st
 void jobs_leave_is_noticed(struct world *world, const struct connection *connection);
 /* Its process is gone, or its place in the log. */
 void jobs_node_forgets(struct world *world, uint32_t node);
+/* The jobs' slot has moved without this node, so it cannot give back what its clients leave. */
+void jobs_node_was_unheard(struct world *world, uint32_t node);
+#define JOBS_HASH_TAG "{jobs}" /* of all their keys, with several shards */
 void jobs_tend(struct world *world, const struct node *node); /* at a turn's end */
 void jobs_judge(struct world *world);
 

@@ -1,0 +1,271 @@
+/* coordinator.c: one run with several shards, from the seed to the verdict. */
+#include "tests/simulator/shards/coordinator.h"
+
+#include "base/memory.h"
+
+enum { STEPS_MAX = 6000000, LOOK_US = 5000 };
+
+/* --- setting up ----------------------------------------------------------------------------- */
+
+/* Steps and pieces are tiny, so that a few keys need many of both. */
+static void configure_shards(struct world *world, struct shard_config *config) {
+    config->list_members = links_list_members;
+    config->planted = world->options->planted_shards;
+    config->step_keys = 1u << world_below(world, 6);
+    config->step_bytes = 256u << world_below(world, 8);
+    config->piece_bytes = 64u << world_below(world, 7);
+    config->report_us = world_paced_us(world, 1500, 2);
+    config->retry_us = world_paced_us(world, 150, 2);
+    config->step_timeout_us = world_paced_us(world, 1000, 3);
+    config->job_timeout_us = config->step_timeout_us * world_between(world, 2, 12);
+    config->hold_us = world_paced_us(world, 100, 6);
+}
+
+void coordinator_configure(struct world *world) {
+    struct replica_config *config = &world->replica_config;
+    world->peer_protocol = LEVEL_NEWEST;
+    memset(config->cluster, 'a' + (int)world->group, sizeof(config->cluster));
+    config->raft.election_us = world->coordinator->election_us * world_between(world, 10, 15) / 10;
+    config->raft.heartbeat_us = config->raft.election_us / 8;
+    config->raft.lease_margin_us = config->raft.election_us / 10;
+    config->raft.busy_max_us = config->raft.election_us * 25 / 2;
+    config->silence_us = world_paced_us(world, 6000, 3);
+    if (world_chance(world, 500)) config->give_up_wait_us = world_paced_us(world, 1000, 4);
+    configure_shards(world, &config->shards);
+    /* Log time starts at the wall clock, so the groups' log times differ as well. */
+    int64_t skew_ms = (int64_t)world_below(world, 16u << world_below(world, 20));
+    world->wall_skew_ms = world_chance(world, 500) ? skew_ms : -skew_ms;
+}
+
+/* A group of one node is the cheapest to run. */
+static uint32_t choose_node_count(struct random *random) {
+    uint64_t chosen = random_below(random, 100);
+    if (chosen < 3) return 5;
+    return chosen < 40 ? 1 : 3;
+}
+
+static void set_up(struct coordinator *coordinator, const struct world_options *options,
+                   struct world_result *result) {
+    enum { UUIDS_PER_GROUP = 1000 };
+    struct random random;
+    random_init(&random, random_mix(options->seed ^ 0x5368617264));
+    coordinator->group_count = random_below(&random, 100) < 60 ? 2 : 3;
+    coordinator->election_us = 25000 + random_below(&random, 25000);
+    coordinator->meets_mutually = random_below(&random, 100) < 15;
+    coordinator->evicts = random_below(&random, 100) < 40;
+    coordinator->trouble_per_mille = 15u << random_below(&random, 5);
+    struct world *first = &coordinator->groups[0];
+    for (uint32_t group = 0; group < coordinator->group_count; group++) {
+        struct world *world = &coordinator->groups[group];
+        struct world_options *own = &coordinator->options[group];
+        *own = *options;
+        own->seed = random_next(&random);
+        if (own->nodes == 0) own->nodes = choose_node_count(&random);
+        world->options = own;
+        world->result = result;
+        world->coordinator = coordinator;
+        world->group = group;
+        world->member_plan.next_uuid = (uint64_t)group * UUIDS_PER_GROUP;
+        world_set_up(world, first);
+        /* A step needs two groups at once, and a run is short. */
+        world->fault_gap_us *= coordinator->group_count;
+        world->damaged_max = (world->node_count - 1) / 2;
+    }
+    coordinator->links = links_create(first);
+    coordinator->operators = operators_create(first);
+    coordinator->ownership = ownership_create(coordinator);
+    coordinator->routing = routing_create();
+    coordinator->dates = dates_create(first);
+}
+
+static void tear_down(struct coordinator *coordinator) {
+    for (uint32_t group = coordinator->group_count; group-- > 0;)
+        world_tear_down(&coordinator->groups[group]);
+    links_destroy(coordinator->links);
+    operators_destroy(coordinator->operators);
+    ownership_destroy(coordinator->ownership);
+    memory_release(coordinator->routing);
+    dates_destroy(coordinator->dates);
+}
+
+/* --- faults --------------------------------------------------------------------------------- */
+
+static void start_faults(struct coordinator *coordinator) {
+    for (uint32_t group = 0; group < coordinator->group_count; group++) {
+        struct world *world = &coordinator->groups[group];
+        world_at(world, world->now_us + world_below(world, 2 * world->fault_gap_us),
+                 (struct event){.kind = EVENT_FAULT});
+    }
+    world_at(&coordinator->groups[0], 0, (struct event){.kind = EVENT_SHARD_FAULT});
+}
+
+void coordinator_disturb(struct world *source, struct world *target) {
+    if (source->healed || !world_chance(source, source->coordinator->trouble_per_mille)) return;
+    uint64_t at_us = source->now_us + (10u << world_below(source, 10));
+    struct event fault = {.kind = EVENT_FAULT, .value = 1};
+    switch (world_below(source, 5)) {
+    case 0:
+    case 1:
+        world_at(source, at_us, fault);
+        break;
+    case 2:
+        world_at(target, at_us, fault);
+        break;
+    case 3:
+        links_strike(source, target);
+        break;
+    default:
+        clients_disconnect_waiter(source);
+        break;
+    }
+}
+
+/* --- running -------------------------------------------------------------------------------- */
+
+/* The node of a group that is due first. Only the group's own events and turns change that. */
+struct next_turn {
+    struct node *node;
+    uint64_t at_us;
+};
+
+/* One event or one turn, in the group that is due first. */
+static void go_on(struct coordinator *coordinator, struct next_turn turns[GROUPS_MAX]) {
+    uint32_t chosen = NO_GROUP;
+    uint64_t due_us = UINT64_MAX;
+    bool is_turn = false;
+    for (uint32_t group = 0; group < coordinator->group_count; group++) {
+        const struct world *world = &coordinator->groups[group];
+        uint64_t event_us = world->event_count > 0 ? world->events[0].at_us : UINT64_MAX;
+        if (event_us >= due_us && turns[group].at_us >= due_us) continue;
+        chosen = group;
+        is_turn = turns[group].at_us < event_us;
+        due_us = is_turn ? turns[group].at_us : event_us;
+    }
+    CHECK(chosen != NO_GROUP);
+    struct world *world = &coordinator->groups[chosen];
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        if (coordinator->groups[group].now_us < due_us) coordinator->groups[group].now_us = due_us;
+    if (is_turn)
+        node_run(world, turns[chosen].node);
+    else
+        world_run_event(world);
+    turns[chosen].node = world_next_node(world, &turns[chosen].at_us);
+}
+
+/* Returns whether `is_done` came true in time. It is called every LOOK_US. */
+static bool run_for(struct coordinator *coordinator, uint64_t span_us,
+                    bool (*is_done)(struct coordinator *coordinator)) {
+    struct world *first = &coordinator->groups[0];
+    struct next_turn turns[GROUPS_MAX] = {0};
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        turns[group].node = world_next_node(&coordinator->groups[group], &turns[group].at_us);
+    uint64_t end_us = first->now_us + span_us, look_us = 0;
+    while (first->now_us < end_us && !first->result->violated) {
+        go_on(coordinator, turns);
+        if (first->result->figures.steps >= STEPS_MAX)
+            world_violation(first, "the nodes never come to rest");
+        if (is_done == NULL || first->now_us < look_us) continue;
+        if (is_done(coordinator)) return !first->result->violated;
+        look_us = first->now_us + LOOK_US;
+    }
+    return false;
+}
+
+static bool has_two_shards(struct coordinator *coordinator) {
+    return coordinator->groups[0].result->figures.shards_joined > 0;
+}
+
+static bool clients_have_replies(struct coordinator *coordinator) {
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        if (!clients_are_done(&coordinator->groups[group])) return false;
+    return true;
+}
+
+/* NULL if the group is at rest. */
+static const char *unfinished(struct world *world) {
+    if (!checks_converged(world)) return "its nodes do not all serve, or do not agree";
+    return ownership_unfinished(world);
+}
+
+static bool is_at_rest(struct coordinator *coordinator) {
+    if (!clients_have_replies(coordinator)) return false;
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        if (ownership_unfinished(&coordinator->groups[group]) != NULL) return false;
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        if (!checks_converged(&coordinator->groups[group])) return false;
+    return true;
+}
+
+/* A liveness check. Returns false if the run ends here. */
+static bool await(struct coordinator *coordinator, bool (*is_done)(struct coordinator *coordinator),
+                  const char *complaint) {
+    uint64_t patience_us = 0;
+    bool is_hopeless = false;
+    for (uint32_t group = 0; group < coordinator->group_count; group++) {
+        patience_us += world_patience_us(&coordinator->groups[group]);
+        is_hopeless |= coordinator->groups[group].is_hopeless;
+    }
+    if (run_for(coordinator, patience_us, is_done)) return true;
+    if (is_hopeless) return false; /* A majority of a group has lost data. */
+    for (uint32_t group = 0; group < coordinator->group_count; group++) {
+        const char *reason = unfinished(&coordinator->groups[group]);
+        if (reason != NULL)
+            world_violation(&coordinator->groups[group], "%s: %s", complaint, reason);
+    }
+    world_violation(&coordinator->groups[0], "%s", complaint);
+    return false;
+}
+
+static void heal(struct coordinator *coordinator, bool leaves_ailments) {
+    for (uint32_t group = 0; group < coordinator->group_count; group++) {
+        struct world *world = &coordinator->groups[group];
+        bool may_ail = world->node_count > 1 && !world->fault_on[FAULT_members] &&
+                       !damage_is_open(world) && !(world->is_calm && world->scapegoat == 0);
+        faults_heal(world, leaves_ailments && may_ail);
+        if (!leaves_ailments) clients_spread(world);
+    }
+}
+
+static void judge(struct coordinator *coordinator) {
+    struct world *first = &coordinator->groups[0];
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        ownership_judge(&coordinator->groups[group]);
+    static void (*const judges[])(struct world *) = {clients_judge, counting_judge, caching_judge,
+                                                     jobs_judge, streams_judge};
+    for (size_t i = 0; i < COUNT_OF(judges) && !first->result->violated; i++)
+        judges[i](first);
+}
+
+static void live(struct coordinator *coordinator) {
+    struct world *first = &coordinator->groups[0];
+    uint64_t election_us = coordinator->election_us;
+    bool meets_under_faults = world_chance(first, 250);
+    if (meets_under_faults) start_faults(coordinator);
+    (void)run_for(coordinator, 20 * election_us, has_two_shards);
+    if (!meets_under_faults) start_faults(coordinator);
+    (void)run_for(coordinator, world_between(first, 12, 28) * election_us, NULL);
+    if (world_chance(first, 200)) {
+        heal(coordinator, true);
+        (void)run_for(coordinator, 8 * election_us, NULL);
+    }
+    if (first->result->violated) return;
+    heal(coordinator, false);
+    operators_finish(coordinator);
+    if (!await(coordinator, operators_are_done, "a MEET or the last migration does not succeed"))
+        return;
+    clients_stop(first);
+    if (!await(coordinator, is_at_rest, "the cluster does not come to rest")) return;
+    clients_ask_all(first);
+    if (!await(coordinator, is_at_rest, "the last commands are not answered")) return;
+    judge(coordinator);
+}
+
+void coordinator_run(const struct world_options *options, struct world_result *result) {
+    struct coordinator *coordinator = memory_allocate_zeroed(sizeof(*coordinator));
+    set_up(coordinator, options, result);
+    live(coordinator);
+    result->figures.virtual_us = coordinator->groups[0].now_us;
+    tear_down(coordinator);
+    memory_release(coordinator);
+    result->finished = true;
+}

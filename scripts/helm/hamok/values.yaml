@@ -1,7 +1,11 @@
 # The manual's pages are docs/start/kubernetes.md and docs/operate/kubernetes.md.
 
-# The number of nodes: 1, 3 or 5. Before you lower it, remove the members with RAFT REMOVE.
+# The number of nodes in each shard: 1, 3 or 5. Before you lower it, remove the members with RAFT REMOVE.
 replicas: 3
+
+# The number of shards, each a StatefulSet. More than one turns cluster mode on, and needs Redis Cluster clients.
+# Run "/etc/hamok/shards N" in a pod after you raise it, and before you lower it. That command moves the slots.
+shards: 1
 
 image:
   # Required. No Hamok image is published: build one and push it to your registry.
@@ -66,10 +70,10 @@ sentinel:
   masterName: mymaster
 
 podDisruptionBudget:
-  # Lets a drain evict one node at a time. There is no budget for a single node.
+  # Lets a drain evict one node of each shard at a time. There is no budget for a single node.
   enabled: true
 
-# "required" gives each node a host of its own. "preferred" also schedules on a cluster with too few hosts.
+# "required" puts the nodes of a shard on different hosts. "preferred" also schedules with too few hosts.
 podAntiAffinity: required
 
 monitoring:
@@ -93,11 +97,11 @@ networkPolicy:
     - podSelector: {}
 
 backup:
-  # A CronJob that fetches an RDB file from one node and stores it on a volume of its own. That volume's claim
+  # A CronJob that fetches an RDB file from each shard and stores it on a volume of its own. That volume's claim
   # may stay pending until the first backup, and "helm --wait" waits for it.
   enabled: false
   schedule: "0 3 * * *"
-  # The number of backups to keep.
+  # The number of backups to keep of each shard.
   keep: 7
   # A backup that takes longer fails, so that it cannot block the following ones.
   timeoutSeconds: 3600

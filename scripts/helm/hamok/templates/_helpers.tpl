@@ -12,9 +12,22 @@
 {{ include "hamok.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end -}}
 
+{{/*
+Templates for one shard take the root context with the shard's number added: (merge (dict "shard" 1) $).
+Shard 0 has the names and labels of a release without shards, because a StatefulSet cannot change them.
+*/}}
+{{- define "hamok.shardName" -}}
+{{ include "hamok.name" . }}{{ with .shard }}-s{{ . }}{{ end }}
+{{- end -}}
+
+{{/* "true" with more than one shard, and otherwise empty. */}}
+{{- define "hamok.isSharded" -}}
+{{ if gt (int .Values.shards) 1 }}true{{ end }}
+{{- end -}}
+
 {{- define "hamok.members" -}}
 {{- range $i := until (int .Values.replicas) -}}
-{{ if $i }},{{ end }}{{ include "hamok.name" $ }}-{{ $i }}.{{ include "hamok.domain" $ }}:6379
+{{ if $i }},{{ end }}{{ include "hamok.shardName" $ }}-{{ $i }}.{{ include "hamok.domain" $ }}:6379
 {{- end -}}
 {{- end -}}
 
@@ -29,9 +42,35 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
+{{/* The servers of one shard. Those of the later shards have another name, so that shard 0 does not select them. */}}
 {{- define "hamok.serverSelector" -}}
+{{- if .shard -}}
+app.kubernetes.io/name: hamok-shard
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+hamok/shard: {{ .shard | quote }}
+{{- else -}}
 {{ include "hamok.release" . }}
+{{- end }}
 app.kubernetes.io/component: server
+{{- end -}}
+
+{{/* The labels that the servers of all shards have. */}}
+{{- define "hamok.allServers" -}}
+{{- if include "hamok.isSharded" . -}}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/component: server
+{{- else -}}
+{{ include "hamok.serverSelector" . }}
+{{- end -}}
+{{- end -}}
+
+{{/* A label selector for them. Unlike a Service's, it can exclude the pods of other charts in the same release. */}}
+{{- define "hamok.allServersSelector" -}}
+matchLabels: {{- include "hamok.allServers" . | nindent 2 }}
+{{- if include "hamok.isSharded" . }}
+matchExpressions:
+  - {key: app.kubernetes.io/name, operator: In, values: [hamok, hamok-shard]}
+{{- end }}
 {{- end -}}
 
 {{- define "hamok.backupSelector" -}}
@@ -75,7 +114,7 @@ securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
 
 {{/*
 /etc/hamok: the ConfigMap, the certificates and the named keys of the Secret. It is a single volume without subPath, so
-the kubelet updates its files in place. Takes a list: the root context, and whether to include raft-secret.
+the kubelet updates its files in place. Takes a list: the context, and whether to include raft-secret.
 */}}
 {{- define "hamok.configVolume" -}}
 {{- $isServer := index . 1 -}}
@@ -89,7 +128,11 @@ projected:
         items:
           {{- if $isServer }}
           - {key: hamok.conf, path: hamok.conf}
-          - {key: members.conf, path: members.conf}
+          - {key: members{{ with .shard }}-s{{ . }}{{ end }}.conf, path: members.conf}
+          {{- if include "hamok.isSharded" . }}
+          - {key: shards, path: shards, mode: 360}
+          - {key: rebalance, path: rebalance, mode: 360}
+          {{- end }}
           {{- else }}
           - {key: backup, path: backup, mode: 360} # 0550
           {{- end }}
@@ -124,6 +167,9 @@ protected-mode no
 http-port 9121
 maxmemory {{ kindIs "string" .Values.maxmemory | ternary .Values.maxmemory (int64 .Values.maxmemory) }}
 raft-secret-file /etc/hamok/raft-secret
+{{- if include "hamok.isSharded" . }}
+cluster-enabled yes
+{{- end }}
 {{- if .Values.auth.enabled }}
 requirepass-file /etc/hamok/password
 {{- end }}
@@ -137,6 +183,9 @@ tls-auth-clients {{ ternary "yes" "no" .Values.tls.authClients }}
 tls-cluster {{ ternary "yes" "no" .Values.tls.peers }}
 {{- end }}
 {{- if .Values.sentinel.enabled }}
+{{- if include "hamok.isSharded" . }}
+{{- fail "sentinel.enabled cannot be combined with several shards, because Sentinel clients see only one" }}
+{{- end }}
 {{ ternary "sentinel-tls-port" "sentinel-port" .Values.tls.enabled }} 26379
 sentinel-master-name {{ .Values.sentinel.masterName }}
 {{- end }}

@@ -44,7 +44,8 @@ spec:
           containers:
             - name: backup
               {{- include "hamok.container" . | nindent 14 }}
-              args: ["/etc/hamok/backup", {{ $name | quote }}, "{{ int64 .Values.backup.keep }}"]
+              args: ["/etc/hamok/backup", {{ $name | quote }}, "{{ int64 .Values.backup.keep }}"
+                {{- range untilStep 1 (int .Values.shards) 1 }}, {{ include "hamok.shardName" (merge (dict "shard" .) $) | quote }}{{ end }}]
               resources: {{- toYaml .Values.backup.resources | nindent 16 }}
               terminationMessagePolicy: FallbackToLogsOnError
               volumeMounts:

@@ -16,7 +16,12 @@ spec:
       interval: {{ .Values.monitoring.serviceMonitor.interval }}
       relabelings:
         # One job for each cluster, also if several namespaces have a release of the same name.
+        {{- if include "hamok.isSharded" . }}
+        # The alerts and the dashboard take a job for one Raft group, so each shard's job is named after its StatefulSet.
+        - {action: replace, targetLabel: job, sourceLabels: [__meta_kubernetes_pod_controller_name], replacement: "{{ .Release.Namespace }}/$1"}
+        {{- else }}
         - {action: replace, targetLabel: job, replacement: "{{ .Release.Namespace }}/{{ include "hamok.name" . }}"}
+        {{- end }}
         # A pod keeps its name over a restart, but not its address.
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 {{- end }}

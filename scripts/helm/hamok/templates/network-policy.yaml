@@ -6,13 +6,11 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "hamok.labels" . | nindent 4 }}
 spec:
-  podSelector:
-    matchLabels: {{- include "hamok.serverSelector" . | nindent 6 }}
+  podSelector: {{- include "hamok.allServersSelector" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
     - from:
-        - podSelector:
-            matchLabels: {{- include "hamok.serverSelector" . | nindent 14 }}
+        - podSelector: {{- include "hamok.allServersSelector" . | nindent 12 }}
       ports: [{port: 6379}, {port: 16379}]
     - from:
         - podSelector:

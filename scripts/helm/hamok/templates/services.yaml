@@ -1,4 +1,5 @@
 # For clients: all nodes that are ready.
+{{- /* Only those of shard 0, because a new shard claims all slots until it has joined. */}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -28,7 +29,7 @@ metadata:
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {{- include "hamok.serverSelector" . | nindent 4 }}
+  selector: {{- include "hamok.allServers" . | nindent 4 }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: peer, port: 16379, targetPort: peer}
@@ -36,3 +37,19 @@ spec:
     {{- if .Values.sentinel.enabled }}
     - {name: sentinel, port: 26379, targetPort: sentinel}
     {{- end }}
+{{- range $shard := untilStep 1 (int .Values.shards) 1 }}
+{{- with merge (dict "shard" $shard) $ }}
+---
+# The ready nodes of one more shard, for backups and for commands that apply to a single shard.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "hamok.shardName" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "hamok.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "hamok.serverSelector" . | nindent 4 }}
+  ports:
+    - {name: redis, port: 6379, targetPort: redis}
+{{- end }}
+{{- end }}

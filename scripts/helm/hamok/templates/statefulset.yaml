@@ -1,9 +1,31 @@
+{{- /* Helm would delete the StatefulSet of a shard that is no longer rendered, although it may still have slots. */}}
+{{- $surplus := list }}
+{{- if .Release.IsUpgrade }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- $labels := .spec.selector.matchLabels | default dict }}
+{{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (ge (int (get $labels "hamok/shard")) (int $.Values.shards)) }}
+{{- $surplus = append $surplus .metadata.name }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- with $surplus }}
+{{- $kubectl := printf "kubectl -n %s" $.Release.Namespace }}
+{{- fail (printf "shards=%d would delete shards that may have slots. First run: %s exec %s-0 -- /etc/hamok/shards %d && %s delete statefulset %s" (int $.Values.shards) $kubectl (include "hamok.name" $) (int $.Values.shards) $kubectl (join " " .)) }}
+{{- end }}
+{{- range $shard := until (int .Values.shards) }}
+{{- with merge (dict "shard" $shard) $ }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "hamok.name" . }}
+  name: {{ include "hamok.shardName" . }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "hamok.labels" . | nindent 4 }}
+  {{- if .shard }}
+  annotations:
+    {{- /* Argo CD renders without "lookup", so the check above does not protect its users. */}}
+    argocd.argoproj.io/sync-options: Prune=false
+  {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "hamok.name" . }}-headless
@@ -103,3 +125,5 @@ spec:
         resources:
           requests:
             storage: {{ .Values.persistence.size | quote }}
+{{- end }}
+{{- end }}

@@ -34,6 +34,7 @@ import replicated
 import scraping
 import scripting
 import servers
+import sharding
 import streaming
 import string_memory
 import waiting
@@ -257,6 +258,8 @@ PARTS = {
     "users": limited.measure_users,
     "cluster-mode": cluster_mode.measure_cluster_mode,
     "slot-index": cluster_mode.measure_slot_index,
+    "shards": sharding.measure_shards,
+    "migration": sharding.measure_migration,
     "http": scraping.measure_http,
     "replica": replicated.measure_replica,
     "tls": encrypted.measure_tls,
@@ -384,13 +387,13 @@ def parse_options(arguments):
     parser.add_argument("--run-seconds", type=positive(float), default=1.0,
                         help="peers, etcd, io-threads: the length of one run")
     parser.add_argument("--keys", type=positive(int), default=KEYS,
-                        help="peers, etcd, latency, io-threads: the number of keys")
+                        help="peers, etcd, latency, io-threads, shards, migration: the number of keys")
     parser.add_argument("--delay-us", type=positive(int), default=1000,
                         help="etcd, latency: the delay between nodes, in each direction")
     parser.add_argument("--latency-seconds", type=positive(float), default=20,
                         help="latency: how long each server is measured")
     parser.add_argument("--rate", type=positive(int), default=1000,
-                        help="latency: reads per second, and as many writes")
+                        help="latency, migration: reads per second, and as many writes")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
                         help="newer: only the cases whose names match, e.g. '^X'")
     parser.add_argument("--failovers", type=int, default=operations.FAILOVERS,

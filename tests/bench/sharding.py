@@ -1,0 +1,232 @@
+"""Several shards: the CPU time per command, and what a slot migration costs the clients."""
+import collections
+import concurrent.futures
+import contextlib
+import itertools
+import random
+import selectors
+import statistics
+import time
+
+import contenders
+import servers
+from figures import Summary, Void, expect
+
+import shards
+
+MODE = ["--cluster-enabled", "yes", "--raft-secret", shards.SECRET]
+GOAL_CPU, GOAL_P99, GOAL_WAIT_MS = 1.0, 2.0, 200
+VALUE = b"v" * contenders.VALUE_SIZE
+REPLIES = {"SET": b"+OK\r\n", "GET": b"$%d\r\n%s\r\n" % (len(VALUE), VALUE)}
+# The load on each shard, as if each had its own machines and clients. Other layouts get the same number of commands.
+CONNECTIONS, PIPELINE = 16, 16
+MOVING_RANGE = (0, 8191)
+IN_FLIGHT_MAX = 400  # select() takes descriptors below 1024
+QUIET_SECONDS = 3
+
+
+class Group(shards.Group):
+    """A cluster of the benchmark, for the functions of shards.py."""
+
+    def __init__(self, cluster):
+        super().__init__(cluster.nodes)
+        self.cluster = cluster
+        for node in self:
+            node.address = "127.0.0.1", node.port
+
+    def leader(self):
+        return self.cluster.leader()
+
+
+@contextlib.contextmanager
+def started(options, count, size, directives):
+    """Yields groups that have met. The first has all slots."""
+    with contextlib.ExitStack() as stack:
+        groups = []
+        for _ in range(count):
+            cluster = servers.start_hamok(options.server, size, options.directive + directives)
+            stack.callback(cluster.stop)
+            groups.append(Group(cluster))
+        for group in groups[1:]:
+            shards.meet(group, groups[0])
+        if count > 1:
+            shards.await_agreement(groups)
+        yield groups
+
+
+def key(number):
+    return f"key:{number:012d}"
+
+
+def write_pipelines(options):
+    """For each third of the slots, pipelines with a SET for all its keys, in random order."""
+    thirds = [[] for _ in range(3)]
+    ends = [last for _, last in shards.even_ranges(3)]
+    for number in random.Random(1).sample(range(options.keys), options.keys):
+        slot = shards.key_slot(key(number))
+        thirds[sum(slot > end for end in ends)].append(servers.encode(["SET", key(number), VALUE]))
+    return [[b"".join(commands[start:start + PIPELINE]) for start in range(0, len(commands) - PIPELINE + 1, PIPELINE)]
+            for commands in thirds]
+
+
+def send_pipelines(node, batches, reply):
+    """One pipeline on each connection at a time."""
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(node.connect()) for _ in range(CONNECTIONS)]
+        for start in range(0, len(batches), CONNECTIONS):
+            sent = list(zip(connections, batches[start:start + CONNECTIONS]))
+            for connection, batch in sent:
+                connection.socket.sendall(batch)
+            for connection, _ in sent:
+                if connection.file.read(PIPELINE * len(reply)) != reply * PIPELINE:
+                    raise Void("a reply is wrong")
+
+
+def cpu_per_command(groups, thirds, reply):
+    """In µs, of all processes. The shards are loaded in turn, so that they do not compete for this machine's cores."""
+    before_s = sum(group.cluster.cpu_s() for group in groups)
+    for group, batches in zip(itertools.cycle(groups), thirds):
+        send_pipelines(group.leader(), batches, reply)
+    for group in groups:
+        contenders.await_idle(group.cluster)
+    return (sum(group.cluster.cpu_s() for group in groups) - before_s) * 1e6 / (sum(map(len, thirds)) * PIPELINE)
+
+
+def compare_layouts(options, size, loads):
+    """Returns for each command the CPU times of its rounds: with the mode off, one shard, and three shards."""
+    with (started(options, 1, size, []) as off, started(options, 1, size, MODE) as one,
+          started(options, 3, size, MODE) as three):
+        shards.spread_slots(three)
+        layouts = [off, one, three]
+        runs = contenders.alternate(options, range(3), lambda layout: {
+            command: cpu_per_command(layouts[layout], thirds, REPLIES[command]) for command, thirds in loads.items()})
+        for groups in layouts:
+            expect("the number of keys", sum(group.do("DBSIZE") for group in groups),
+                   sum(map(len, loads["SET"])) * PIPELINE)
+    return {command: [[run[command] for run in runs[layout]] for layout in range(3)] for command in loads}
+
+
+def measure_shards(options, report):
+    writes = write_pipelines(options)
+    reads = [[batch.replace(b"*3\r\n$3\r\nSET", b"*2\r\n$3\r\nGET").replace(REPLIES["GET"], b"") for batch in batches]
+             for batches in writes]
+    rows = []
+    for size in options.nodes:
+        for command, (off, one, three) in compare_layouts(options, size, {"SET": writes, "GET": reads}).items():
+            to_one, to_off = (Summary([a / b for a, b in zip(three, other)]) for other in (one, off))
+            rows.append([str(size), command, *(f"{statistics.median(runs):.2f}" for runs in (off, one, three)),
+                         to_one.text(), to_off.text()])
+            print("shards: " + "  ".join(rows[-1]), flush=True)
+            report.judge(f"{command}, three shards of {size} against one: CPU", "no rise, within the quartiles",
+                         to_one.text(), to_one.low <= GOAL_CPU)
+    report.table("Shards: µs of CPU time per command, all processes",
+                 ["nodes per shard", "command", "mode off", "one shard", "three shards", "ratio to one shard",
+                  "ratio to mode off"], rows)
+
+
+class SteadyLoad:
+    """Sends commands at random times, at the same average rate whatever the servers do, and follows MOVED. Latency
+    counts from the time at which a command was due. Each has its own connection, so none waits behind another."""
+
+    def __init__(self, options, group, kinds):
+        """`kinds` maps a name to a command and its keys. Each kind is sent `--rate` times per second."""
+        self.kinds, self.rate = kinds, options.rate * len(kinds)
+        self.first_port = group.leader().port
+        self.ports = {}  # of the slots that were redirected
+        self.idle = collections.defaultdict(list)
+        self.selector = selectors.SelectSelector()  # unlike epoll, it waits for less than a millisecond
+        self.random = random.Random(1)
+
+    def send(self, kind, name, due):
+        port = self.ports.get(shards.key_slot(name), self.first_port)
+        connection = self.idle[port].pop() if self.idle[port] else servers.Connection(port)
+        command = self.kinds[kind][0]
+        connection.send([[command, name, *([VALUE] if command == "SET" else [])]])
+        self.selector.register(connection.socket, selectors.EVENT_READ, (connection, port, kind, name, due))
+
+    def receive(self, latencies_ms, connection, port, kind, name, due):
+        reply = connection.receive()
+        self.selector.unregister(connection.socket)
+        self.idle[port].append(connection)
+        if isinstance(reply, servers.ReplyError) and str(reply).startswith("MOVED "):
+            self.ports[shards.key_slot(name)] = int(str(reply).rpartition(":")[2])
+            self.send(kind, name, due)
+        elif reply in ("OK", VALUE):
+            latencies_ms[kind].append((time.monotonic() - due) * 1000)
+        else:
+            raise Void(f"{kind}: {reply!r}")
+
+    def run(self, is_over):
+        """Returns the latencies of each kind."""
+        latencies_ms, names, due = {kind: [] for kind in self.kinds}, list(self.kinds), time.monotonic()
+        while (is_sending := not is_over()) or self.selector.get_map():
+            while is_sending and due <= time.monotonic() and len(self.selector.get_map()) < IN_FLIGHT_MAX:
+                kind = self.random.choice(names)
+                self.send(kind, self.random.choice(self.kinds[kind][1]), due)
+                due += self.random.expovariate(self.rate)
+            for ready, _ in self.selector.select(max(0, due - time.monotonic()) if is_sending else 1):
+                self.receive(latencies_ms, *ready.data)
+        return latencies_ms
+
+    def close(self):
+        for connection in itertools.chain(*self.idle.values()):
+            connection.close()
+
+
+def p99(latencies):
+    return sorted(latencies)[len(latencies) * 99 // 100]
+
+
+def move_slots(source, target):
+    """Returns the seconds that it took. It polls rarely, to leave the interpreter to the load."""
+    began_s = time.monotonic()
+    expect("CLUSTER MIGRATESLOTS", shards.start_migration(source, target, MOVING_RANGE), "+OK")
+    while any(job["state"] not in shards.FINAL_STATES for job in source.jobs()):
+        time.sleep(0.1)
+    expect("the states of the migrations", {job["state"] for job in source.jobs()}, {"success"})
+    return time.monotonic() - began_s
+
+
+def migrate_under_load(options, size, kinds):
+    """Returns the latencies without and during a migration, and its duration."""
+    with started(options, 2, size, MODE) as (source, target), concurrent.futures.ThreadPoolExecutor(1) as pool:
+        with source.leader().connect() as connection:
+            connection.load(("SET", key(number), VALUE) for number in range(options.keys))
+        contenders.await_idle(source.cluster)
+        with contextlib.closing(SteadyLoad(options, source, kinds)) as load:
+            end_s = time.monotonic() + QUIET_SECONDS
+            quiet = load.run(lambda: time.monotonic() > end_s)
+            migration = pool.submit(move_slots, source, target)
+            busy = load.run(migration.done)
+        seconds = migration.result()
+        moved = len(kinds["moving"][1])
+        expect("the keys of both shards", [source.do("DBSIZE"), target.do("DBSIZE")], [options.keys - moved, moved])
+    return quiet, busy, seconds
+
+
+def measure_migration(options, report):
+    moving, staying = [], []
+    for name in map(key, range(options.keys)):
+        (moving if MOVING_RANGE[0] <= shards.key_slot(name) <= MOVING_RANGE[1] else staying).append(name)
+    kinds = {"GET": ("GET", staying), "SET": ("SET", staying), "moving": ("SET", moving)}
+    latency_rows, speed_rows = [], []
+    for size in options.nodes:
+        runs = [migrate_under_load(options, size, kinds) for _ in range(options.pairs)]
+        for command in ("GET", "SET"):
+            quiet, busy = ([p99(run[phase][command]) for run in runs] for phase in (0, 1))
+            ratio = Summary([b / a for a, b in zip(quiet, busy)])
+            latency_rows.append([str(size), command, Summary(quiet).text(), Summary(busy).text(), ratio.text()])
+            print("migration: " + "  ".join(latency_rows[-1]), flush=True)
+            report.judge(f"{command} on other slots during a migration, shards of {size}: p99", f"at most {GOAL_P99}",
+                         f"{ratio.median:.2f}", ratio.median <= GOAL_P99)
+        longest_ms = max(max(busy["moving"]) for _, busy, _ in runs)
+        rate = len(moving) / statistics.median(seconds for _, _, seconds in runs)
+        speed_rows.append([str(size), f"{len(moving):,}", f"{longest_ms:.0f}", f"{rate:,.0f}",
+                           f"{rate * (len(key(0)) + len(VALUE)) / 1e6:.1f}"])
+        print("migration: " + "  ".join(speed_rows[-1]), flush=True)
+        report.judge(f"a write to a moving slot, shards of {size}: longest wait", f"at most {GOAL_WAIT_MS} ms",
+                     f"{longest_ms:.0f} ms", longest_ms <= GOAL_WAIT_MS)
+    report.table("Commands on other slots: p99 latency in ms",
+                 ["nodes per shard", "command", "without a migration", "during a migration", "ratio"], latency_rows)
+    report.table("Moving half of the slots",
+                 ["nodes per shard", "keys moved", "longest write to a moving slot, ms", "keys/s", "MB/s"], speed_rows)

@@ -145,6 +145,11 @@ foreach name, variable : {'': [], '_redis_8': ['HAMOK_REDIS_8'], '_valkey': ['HA
   test('cluster_migration' + name, find_program('test-cluster-migration'), timeout: 200,
     suite: ['cluster', 'once', 'long'], args: [hamok_server] + variable)
 endforeach
+foreach name, options : {'': [], '_thorough': ['--thorough'], '_valkey': ['--thorough', '--valkey']}
+  test('rebalance' + name, find_program('test-rebalance'), timeout: 600,
+    suite: ['cluster', 'libraries', 'once', name == '' ? 'full' : 'long'],
+    args: [hamok_server, meson.project_build_root() / 'npm'] + options)
+endforeach
 
 # Following a Redis with REPLICAOF.
 test('source_link', find_program('test-source'), suite: 'cluster', timeout: 300, args: [hamok_server])
@@ -190,6 +195,8 @@ test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], t
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('examples', find_program('test-examples'), suite: ['cluster', 'heavy'], timeout: 200, args: [hamok_server])
+test('examples_shards', find_program('test-examples'), suite: ['cluster', 'once', 'full'], timeout: 300,
+  args: [hamok_server, '--shards'])
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 test('io_threads_server', find_program('test-io-threads'), suite: ['cluster', 'threaded'], timeout: 200,
   args: [hamok_server])

@@ -25,7 +25,9 @@ async function ioredisActivities() {
     single: (n) => client.rpush(key("single", "a"), n),
     script: (n) => client.eval(PUSH, 1, key("script", "b"), n),
     multi: (n) => execute(client.multi().rpush(key("multi", "c"), n).llen(key("multi", "c"))),
-    pipeline: (n) => execute(client.pipeline(TAGS.map((tag) => ["rpush", key("pipeline", tag), n]))),
+    // ioredis refuses a pipeline that spans shards.
+    pipeline: (n) => Promise.all(TAGS.map((tag) =>
+      execute(client.pipeline().rpush(key("pipeline", tag), n).llen(key("pipeline", tag))))),
     replica: async () => checkFresh(await client.incr(library), await replicas.get(library)),
     publish: (n) => Promise.all([client.publish(library, n), client.spublish(library, n)]),
   };
@@ -73,7 +75,7 @@ async function repeat(activity, run) {
       await run(String(number));
       report(activity)(number);
     } catch (error) {
-      console.log(`error ${activity} ${number} ${JSON.stringify(String(error))}`);
+      console.log(`error ${activity} ${number} ${JSON.stringify([error, ...error.previousErrors ?? []].join("; "))}`);
     }
     await new Promise((resolve) => setTimeout(resolve, 50));
   }

@@ -14,9 +14,9 @@ static const int64_t STREAM_TIME_MAX_MS = (int64_t)1 << 62;
 static int64_t shift(const struct slot_clocks *clocks, int64_t source_ms, int64_t min_ms,
                      int64_t max_ms) {
     int64_t distance_ms, shifted_ms;
-    if (__builtin_sub_overflow(source_ms, clocks->given.log_ms, &distance_ms) ||
+    if (__builtin_sub_overflow(source_ms, clocks->given_log_ms, &distance_ms) ||
         __builtin_add_overflow(clocks->now_ms, distance_ms, &shifted_ms))
-        return source_ms > clocks->given.log_ms ? max_ms : min_ms;
+        return source_ms > clocks->given_log_ms ? max_ms : min_ms;
     if (shifted_ms < min_ms) return min_ms;
     return shifted_ms > max_ms ? max_ms : shifted_ms;
 }
@@ -24,8 +24,8 @@ static int64_t shift(const struct slot_clocks *clocks, int64_t source_ms, int64_
 /* False if it was due. */
 static bool convert_deadline(const struct slot_clocks *clocks, struct deadline *deadline,
                              int64_t max_ms) {
-    if (deadline->is_date) return deadline->at_ms > clocks->given.wall_ms;
-    if (deadline->at_ms <= clocks->given.log_ms) return false;
+    if (deadline->is_date) return deadline->at_ms > clocks->given_wall_ms;
+    if (deadline->at_ms <= clocks->given_log_ms) return false;
     deadline->at_ms = shift(clocks, deadline->at_ms, 1, max_ms);
     return true;
 }

@@ -3,11 +3,10 @@
 #pragma once
 
 #include "storages/keyspace/item.h"
-#include "storages/shards/slot_transfer.h"
 
 struct slot_clocks {
-    struct slot_moment given; /* the source's */
-    int64_t now_ms;           /* the target's log time */
+    int64_t given_log_ms, given_wall_ms; /* the source's, when it gave the key away */
+    int64_t now_ms;                      /* the target's log time */
 };
 
 /* For an item that is not in the keyspace. Deletes the hash fields that were due. False if the key

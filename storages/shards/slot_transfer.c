@@ -2,8 +2,6 @@
  */
 #include "storages/shards/slot_transfer.h"
 
-#include <stdlib.h>
-
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/cluster/shard_planted.h"
@@ -103,16 +101,17 @@ struct slot_load slot_transfer_encode(struct storages *storages, struct slot_ran
 
 /* --- validating ------------------------------------------------------------------------------- */
 
-static int compare_names(const void *one, const void *other) {
-    return bytes_compare(*(const struct bytes *)one, *(const struct bytes *)other);
+static struct bytes name_at(const void *entry) {
+    return *(const struct bytes *)entry;
 }
 
-/* Sorts the names. */
-static bool has_duplicate(struct bytes *names, size_t count) {
-    if (count > 1) qsort(names, count, sizeof(*names), compare_names);
-    for (size_t i = 1; i < count; i++)
-        if (bytes_equal(names[i - 1], names[i])) return true;
-    return false;
+static bool has_duplicate(struct bytes *names, size_t count, uint64_t hash_seed) {
+    struct table *seen = table_create(name_at, hash_seed);
+    size_t distinct = 0;
+    for (; distinct < count && table_find(seen, names[distinct]) == TABLE_NONE; distinct++)
+        (void)table_add(seen, &names[distinct]);
+    table_destroy(seen);
+    return distinct < count;
 }
 
 bool slot_transfer_validate(struct storages *storages, struct slot_range range, struct bytes keys) {
@@ -125,8 +124,9 @@ bool slot_transfer_validate(struct storages *storages, struct slot_range range, 
         is_in_range = slot_range_has(range, key_slot(key.name));
         buffer_append(&names, &key.name, sizeof(key.name));
     }
-    bool is_valid = slot_reader_end(&reader) && is_in_range &&
-                    !has_duplicate((void *)names.data, names.size / sizeof(struct bytes));
+    bool is_valid =
+        slot_reader_end(&reader) && is_in_range &&
+        !has_duplicate((void *)names.data, names.size / sizeof(struct bytes), storages->hash_seed);
     buffer_clear(&names);
     return is_valid;
 }
@@ -196,7 +196,7 @@ static struct slot_clocks clocks_of(const struct storages *storages, struct slot
     struct deadline now = {storages->now_ms, false};
     if (storages->planted_shards & SHARD_PLANTED_TAKE_WITHOUT_TIME)
         given = (struct slot_moment){now.at_ms, storages_wall_ms(storages, now)};
-    return (struct slot_clocks){given, now.at_ms};
+    return (struct slot_clocks){given.log_ms, given.wall_ms, now.at_ms};
 }
 
 static void announce_insertion(struct storages *storages, const struct item *item) {

@@ -22,10 +22,12 @@ static bool refuse(const struct parser *parser, const char *text) {
     return false;
 }
 
+/* valkey-cli 9.1 sends SLOTSRANGE with its terminating zero byte, which Valkey ignores. */
 static bool take_word(struct parser *parser, const char *word) {
-    bool is_there =
-        parser->at < parser->request->count &&
-        bytes_equal_ignoring_case(parser->request->args[parser->at], bytes_of_text(word));
+    if (parser->at == parser->request->count) return false;
+    struct bytes typed = parser->request->args[parser->at];
+    if (typed.size > 0 && typed.data[typed.size - 1] == '\0') typed.size--;
+    bool is_there = bytes_equal_ignoring_case(typed, bytes_of_text(word));
     parser->at += is_there;
     return is_there;
 }

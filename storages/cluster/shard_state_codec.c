@@ -28,17 +28,35 @@ static void put_run(const struct slot_run *run, struct buffer *out) {
     buffer_append_u32(out, run->epoch);
 }
 
+/* The last slot, up to `limit`, of the run that begins at `slot`. Most runs are long. */
+static uint32_t end_of_run(const struct shard_state *state, uint32_t slot, uint32_t limit) {
+    enum { BLOCK = 128 };
+    const uint8_t *owners = state->owners;
+    const uint32_t *epochs = state->epochs;
+    while (slot + BLOCK <= limit && memcmp(&owners[slot], &owners[slot + 1], BLOCK) == 0 &&
+           memcmp(&epochs[slot], &epochs[slot + 1], BLOCK * sizeof(*epochs)) == 0)
+        slot += BLOCK;
+    while (slot < limit && owners[slot] == owners[slot + 1] && epochs[slot] == epochs[slot + 1])
+        slot++;
+    return slot;
+}
+
 void slot_runs_put(const struct shard_state *state, const struct slot_range *hidden,
                    struct buffer *out) {
-    struct slot_run run = {0};
-    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-        bool is_hidden = hidden != NULL && slot >= hidden->first && slot <= hidden->last;
-        uint8_t owner = is_hidden ? SHARD_NOBODY : state->owners[slot];
-        uint32_t epoch = is_hidden ? 0 : state->epochs[slot];
-        if (slot > 0 && (owner != run.owner || epoch != run.epoch)) put_run(&run, out);
-        run = (struct slot_run){.range.last = (uint16_t)slot, .owner = owner, .epoch = epoch};
+    for (uint32_t slot = 0; slot < SLOT_COUNT;) {
+        struct slot_run run = {.owner = SHARD_NOBODY};
+        if (hidden != NULL && slot == hidden->first) {
+            run.range.last = hidden->last;
+        } else {
+            bool is_before = hidden != NULL && slot < hidden->first;
+            run.range.last =
+                (uint16_t)end_of_run(state, slot, is_before ? hidden->first - 1u : SLOT_COUNT - 1);
+            run.owner = state->owners[slot];
+            run.epoch = state->epochs[slot];
+        }
+        put_run(&run, out);
+        slot = run.range.last + 1u;
     }
-    put_run(&run, out);
 }
 
 bool slot_run_take(struct wire *wire, uint32_t record_count, uint32_t *from, struct slot_run *run) {

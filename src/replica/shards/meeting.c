@@ -102,7 +102,9 @@ static bool receive_welcome(struct replica *replica, struct bytes body) {
     bool is_member = state != NULL && shard_id_equal(&state->cluster, &report.cluster) &&
                      !shard_is_forgotten(&state->records[SHARD_SELF]) &&
                      shard_report_standing(&report, &own) % 2 == 0;
-    meeting->progress = is_member ? MEET_JOINED : MEET_ANSWERED;
+    /* JOIN also merges the report. That reconnects shards that have lost each other's addresses. */
+    bool is_done = is_member && !shard_report_is_news(replica->storages, &report);
+    meeting->progress = is_done ? MEET_JOINED : MEET_ANSWERED;
     meeting->answer.size = 0;
     buffer_append(&meeting->answer, &own, sizeof(own));
     buffer_append_bytes(&meeting->answer, body);

@@ -40,6 +40,8 @@ enum waiting_for {
     WAITING_PAUSE,
     WAITING_NOISE,
     WAITING_OPERATOR,
+    WAITING_SUBSCRIPTION,
+    WAITING_RELAY,    /* operation: relay.c's number */
     WAITING_EVICTION, /* operation: a record, in which it is a DEL */
     WAITING_DATE,     /* operation: dates.c's number */
 };
@@ -74,6 +76,8 @@ struct client {
     bool caches;          /* only reads what it does not know, and is told when that changes */
     bool is_guest;        /* only does what a user of granting.c may */
     bool operates;        /* stays in its group, and only sends what shards/operator.c wants */
+    bool subscribes;      /* only listens to the channel of shards/relay.c */
+    bool is_subscribed;   /* or has asked for it, on this connection */
     uint64_t patience_us; /* then it goes to another node; 0: it never does */
     uint64_t asked_us;    /* when it last heard something, or began to wait */
     bool act_planned;
@@ -156,12 +160,14 @@ static void create_shard_clients(struct world *world) {
     if (world_chance(world, 600)) clients->script_per_mille = 0; /* Starting Lua is expensive. */
     for (uint32_t i = 0; i < clients->count; i++) {
         struct client *client = &clients->at[i];
-        bool has_role = i >= groups + 2;
+        client->subscribes = coordinator->publishes && i + 2 >= clients->count;
+        bool has_role = i >= groups + 2 && !client->subscribes;
         client->operates = i < groups;
         client->world = &coordinator->groups[client->operates ? i : 0];
         client->node = 1;
         client->think_us = client->operates ? 4000 : 8000u << world_below(world, 3);
-        client->works = has_role && has_work && world_chance(world, 600);
+        client->works =
+            has_role && has_work && (coordinator->favors_jobs || world_chance(world, 600));
         client->caches =
             has_role && !client->works && caching_has_clients(world) && world_chance(world, 400);
         client->watches = has_role && !client->works && !client->caches && world_chance(world, 300);
@@ -407,6 +413,7 @@ static void lose_connection(struct world *world, uint32_t index, bool by_client)
     }
     client->waiting_count = client->pipelines_open = 0;
     client->replies.size = 0;
+    client->is_subscribed = false;
     client->connection = NULL;
     counting_client_lost(world, index);
     if (client->listens) publishing_client_lost(world, index);
@@ -447,16 +454,26 @@ void clients_disconnect_one(struct world *world) {
     if (world->clients->at[index].world == world) disconnect(world, index);
 }
 
-void clients_disconnect_waiter(struct world *world) {
-    struct clients *clients = world->clients;
+/* Returns CLIENTS_MAX if none is connected to this group. */
+static uint32_t any_worker(struct world *world) {
+    const struct clients *clients = world->clients;
     uint32_t first = (uint32_t)world_below(world, clients->count);
     for (uint32_t i = 0; i < clients->count; i++) {
         uint32_t index = (first + i) % clients->count;
         const struct client *client = &clients->at[index];
-        if (!client->works || client->world != world || client->waiting_count == 0) continue;
-        disconnect(world, index);
-        return;
+        if (client->works && client->world == world && client->connection != NULL) return index;
     }
+    return CLIENTS_MAX;
+}
+
+void clients_disconnect_worker(struct world *world) {
+    uint32_t index = any_worker(world);
+    if (index != CLIENTS_MAX) disconnect(world, index);
+}
+
+uint32_t clients_node_of_worker(struct world *world) {
+    uint32_t index = any_worker(world);
+    return index == CLIENTS_MAX ? 0 : clients_node_of(world, index);
 }
 
 /* --- asking --------------------------------------------------------------------------------- */
@@ -693,6 +710,7 @@ static void work(struct world *world, struct client *client, struct buffer *out,
 static void wait_for_work(struct world *world, struct client *client, struct buffer *out) {
     uint32_t index = (uint32_t)(client - world->clients->at);
     bool has_jobs = jobs_have_workers(world), has_streams = streams_have_workers(world);
+    if (world->coordinator != NULL && world->coordinator->favors_jobs) has_streams = false;
     if (has_streams && (!has_jobs || world_chance(world, 500)))
         expect(client, WAITING_STREAM, streams_ask(world, index, true, out));
     else
@@ -810,8 +828,13 @@ static void ask_shard(struct world *world, struct client *client, struct buffer 
         wait_for_work(world, client, out);
     } else if (client->watches) {
         ask_shard_for_object(world, client, out);
+    } else if (world->coordinator->favors_jobs && !counting_is_open(world, index) &&
+               world_chance(world, 150)) {
+        work(world, client, out, false);
     } else if (wants_pause(world)) {
         pause_or_probe(world, client, out);
+    } else if (relay_is_wanted(world)) {
+        expect(client, WAITING_RELAY, relay_publish(world, client->connection, out));
     } else if (counting_is_wanted(world, index)) {
         count_on(world, client, out);
     } else if (counting_is_open(world, index) ||
@@ -900,12 +923,17 @@ static void pipeline(struct world *world, uint32_t index) {
         counting_give_up(world, index);
         if (counting_is_open(world, index)) count_on(world, client, &out);
         ask_for_all(world, client, &out);
+    } else if (client->subscribes) {
+        dialogue_write(&out, "SUBSCRIBE " RELAY_CHANNEL);
+        expect(client, WAITING_SUBSCRIPTION, 0);
+        client->is_subscribed = true;
     } else if (client->operates) {
         if (operator_ask(world, client->node, &out)) expect(client, WAITING_OPERATOR, 0);
     } else if (clients->stopped) {
         help_out(world, client, &out);
     } else {
         uint32_t most = client->watches ? 2 : clients->pipeline_max;
+        if (client->works && world->coordinator != NULL && most > 2) most = 2;
         uint32_t count = (uint32_t)world_between(world, 1, most);
         while (count-- > 0)
             (world->coordinator == NULL ? ask_something : ask_shard)(world, client, &out);
@@ -924,7 +952,8 @@ static void pipeline(struct world *world, uint32_t index) {
 static bool helps_out(const struct world *world, const struct client *client) {
     bool is_awaited = jobs_are_awaited(world) || streams_are_awaited(world);
     return world->clients->stopped && is_awaited && !client->works && !client->watches &&
-           !client->listens && !client->caches && !client->is_guest && !client->operates;
+           !client->listens && !client->caches && !client->is_guest && !client->operates &&
+           !client->subscribes;
 }
 
 static bool wants_to_ask(const struct world *world, const struct client *client) {
@@ -934,6 +963,7 @@ static bool wants_to_ask(const struct world *world, const struct client *client)
     }
     if (helps_out(world, client)) return client->pipelines_open == 0;
     if (client->operates) return !clients->stopped && client->pipelines_open == 0;
+    if (client->subscribes) return !clients->stopped && !client->is_subscribed;
     uint32_t open_max = client->watches ? WATCHER_OPEN_MAX : PIPELINES_OPEN_MAX;
     return !clients->stopped && client->pipelines_open < open_max;
 }
@@ -954,7 +984,7 @@ static bool find_shard(struct client *client, uint32_t index) {
         if (client->waiting_count > 0) return false;
         disconnect(client->world, index);
     }
-    const struct node *node = routing_choose_node(client->world, index);
+    const struct node *node = routing_choose_node(client->world, index, client->subscribes);
     if (node == NULL) return false;
     client->world = node->world;
     client->node = node->id;
@@ -1073,6 +1103,10 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         take_news(world, index, value);
         return;
     }
+    if (client->subscribes && client->waiting_count == 0) {
+        relay_hear(world, index, value);
+        return;
+    }
     if (client->caches && value->type == REPLY_PUSH) {
         if (!caching_hear(world, index, value))
             world_violation(world, "c%u is pushed something that it does not know", index);
@@ -1106,6 +1140,13 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
     switch (waiting.what) {
     case WAITING_OPERATOR:
         fine = operator_take(world, value);
+        break;
+    case WAITING_SUBSCRIPTION:
+        client->is_subscribed = value->type == REPLY_ARRAY;
+        fine = client->is_subscribed || dialogue_certainly_not(value);
+        break;
+    case WAITING_RELAY:
+        fine = relay_take(world, waiting.operation, value);
         break;
     case WAITING_EVICTION:
         fine = take_eviction(world, waiting.operation, value);

@@ -346,8 +346,8 @@ static void check_appendable(const struct file *file, const struct disk_request 
         memcpy(cell, file->kernel.data + from - skipped, skipped + size);
         if (has_cells)
             size = sector_stamps_read(cell, CELL_SIZE, from - skipped, call->sequence) - skipped;
-        for (size_t i = 0; i < size; i++)
-            CHECK(cell[skipped + i] == 0);
+        static const char zeros[CELL_SIZE];
+        CHECK(memcmp(cell + skipped, zeros, size) == 0);
         from += CELL_SIZE - skipped;
     }
 }

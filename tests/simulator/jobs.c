@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "storages/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
+#include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/world.h"
 
 enum { TAKEN_AT_ONCE_MAX = 3, WORDS_SIZE = 128 };
@@ -78,7 +79,8 @@ static const char *const lists[] = {"jobs0", "jobs1"};
 
 void jobs_create(struct world *world) {
     world->jobs = memory_allocate_zeroed(sizeof(*world->jobs));
-    if (world_chance(world, 600)) world->jobs->per_mille = (uint32_t)world_between(world, 30, 300);
+    if (world_chance(world, 600) || (world->coordinator != NULL && world->coordinator->favors_jobs))
+        world->jobs->per_mille = (uint32_t)world_between(world, 30, 300);
 }
 
 void jobs_destroy(struct world *world) {

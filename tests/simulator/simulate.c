@@ -150,7 +150,7 @@ static bool is_counted(const struct options *options, const char *name) {
 static uint64_t report(const struct options *options, const struct totals *totals) {
     const struct figures *figures = &totals->figures;
     uint64_t missing = 0;
-    printf("seeds                 %llu\n", (unsigned long long)totals->seeds);
+    printf("seeds                    %llu\n", (unsigned long long)totals->seeds);
     const struct {
         const char *name;
         uint64_t value;
@@ -176,13 +176,13 @@ static uint64_t report(const struct options *options, const struct totals *total
         bool may_be_none = is_rare || strcmp(rows[i].name, "undecided") == 0 ||
                            strcmp(rows[i].name, "ails: none") == 0;
         bool fails = rows[i].value == 0 && !may_be_none;
-        printf("%-21s %llu%s\n", rows[i].name, (unsigned long long)rows[i].value,
+        printf("%-24s %llu%s\n", rows[i].name, (unsigned long long)rows[i].value,
                fails ? "  <- never happened" : "");
         missing += fails;
     }
-    printf("longest way back      %.2f s, %.1f election time-outs\n",
+    printf("longest way back         %.2f s, %.1f election time-outs\n",
            (double)totals->recovery_us / 1e6, (double)totals->recovery_percent / 100);
-    printf("seeds that wrote      %llu\n", (unsigned long long)totals->wrote);
+    printf("seeds that wrote         %llu\n", (unsigned long long)totals->wrote);
     if (totals->wrote * 10 < totals->seeds * 8) {
         printf("  <- fewer than 80 %%\n");
         missing++;

@@ -171,6 +171,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(leaders_during_steps)                                                                        \
     X(object_evictions)                                                                            \
     X(dates_expired)                                                                               \
+    X(messages_relayed)                                                                            \
     X(moved_replies)                                                                               \
     X(moved_waiters)                                                                               \
     X(tryagain_replies)                                                                            \
@@ -180,7 +181,8 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(shard_messages_late)                                                                         \
     X(shard_messages_replayed)                                                                     \
     X(shard_messages_astray)                                                                       \
-    X(shard_link_cuts)
+    X(shard_link_cuts)                                                                             \
+    X(followers_stalled)
 struct figures {
 #define FIGURE(name) uint64_t name;
     FIGURES(FIGURE)
@@ -561,8 +563,9 @@ void clients_ask_all(struct world *world);
 void clients_judge(struct world *world); /* The verdict on the history. */
 /* The slot of an object that is in use. */
 uint16_t clients_busy_slot(struct world *world);
-/* Disconnects a client of this group that is blocked, if there is one. */
-void clients_disconnect_waiter(struct world *world);
+/* Both choose one of the clients that send blocking commands to this group, if there is one. */
+void clients_disconnect_worker(struct world *world);
+uint32_t clients_node_of_worker(struct world *world); /* 0: none */
 /* The history's time, which goes on with each call. */
 uint64_t clients_moment(struct world *world);
 

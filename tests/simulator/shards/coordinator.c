@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 
-enum { STEPS_MAX = 6000000, LOOK_US = 5000 };
+enum { STEPS_MAX = 6000000, LOOK_US = 5000, SNAPSHOT_LOG_MIN = 3000 };
 
 /* --- setting up ----------------------------------------------------------------------------- */
 
@@ -26,11 +26,12 @@ void coordinator_configure(struct world *world) {
     world->peer_protocol = LEVEL_NEWEST;
     memset(config->cluster, 'a' + (int)world->group, sizeof(config->cluster));
     config->raft.election_us = world->coordinator->election_us * world_between(world, 10, 15) / 10;
-    config->raft.heartbeat_us = config->raft.election_us / 8;
+    config->raft.heartbeat_us = config->raft.election_us / 4; /* Heartbeats are most of the cost. */
     config->raft.lease_margin_us = config->raft.election_us / 10;
     config->raft.busy_max_us = config->raft.election_us * 25 / 2;
     config->silence_us = world_paced_us(world, 6000, 3);
     if (world_chance(world, 500)) config->give_up_wait_us = world_paced_us(world, 1000, 4);
+    if (config->snapshot.log_min < SNAPSHOT_LOG_MIN) config->snapshot.log_min = SNAPSHOT_LOG_MIN;
     configure_shards(world, &config->shards);
     /* Log time starts at the wall clock, so the groups' log times differ as well. */
     int64_t skew_ms = (int64_t)world_below(world, 16u << world_below(world, 20));
@@ -41,7 +42,19 @@ void coordinator_configure(struct world *world) {
 static uint32_t choose_node_count(struct random *random) {
     uint64_t chosen = random_below(random, 100);
     if (chosen < 3) return 5;
-    return chosen < 40 ? 1 : 3;
+    return chosen < 45 ? 1 : 3;
+}
+
+/* A node that fails excuses missing jobs, which would hide those that a handover loses. */
+static void keep_nodes_alive(struct world *world) {
+    static const enum fault harmless[] = {
+        FAULT_delays,      FAULT_duplicates,   FAULT_reorderings,   FAULT_slow_disks,
+        FAULT_clock_jumps, FAULT_clock_drifts, FAULT_disconnections};
+    bool was_on[FAULT_COUNT];
+    memcpy(was_on, world->fault_on, sizeof(was_on));
+    memset(world->fault_on, 0, sizeof(world->fault_on));
+    for (size_t i = 0; i < COUNT_OF(harmless); i++)
+        world->fault_on[harmless[i]] = was_on[harmless[i]];
 }
 
 static void set_up(struct coordinator *coordinator, const struct world_options *options,
@@ -49,18 +62,22 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
     enum { UUIDS_PER_GROUP = 1000 };
     struct random random;
     random_init(&random, random_mix(options->seed ^ 0x5368617264));
-    coordinator->group_count = random_below(&random, 100) < 60 ? 2 : 3;
+    coordinator->group_count = random_below(&random, 100) < 65 ? 2 : 3;
     coordinator->election_us = 25000 + random_below(&random, 25000);
     coordinator->meets_mutually = random_below(&random, 100) < 15;
     coordinator->evicts = random_below(&random, 100) < 40;
-    coordinator->trouble_per_mille = 15u << random_below(&random, 5);
+    coordinator->publishes = random_below(&random, 100) < 20;
+    coordinator->trouble_per_mille = 30u << random_below(&random, 5);
+    coordinator->favors_jobs = random_below(&random, 100) < 20;
+    bool spares_nodes = random_below(&random, 100) < 70;
     struct world *first = &coordinator->groups[0];
     for (uint32_t group = 0; group < coordinator->group_count; group++) {
         struct world *world = &coordinator->groups[group];
         struct world_options *own = &coordinator->options[group];
         *own = *options;
         own->seed = random_next(&random);
-        if (own->nodes == 0) own->nodes = choose_node_count(&random);
+        if (own->nodes == 0)
+            own->nodes = coordinator->favors_jobs && group == 0 ? 3 : choose_node_count(&random);
         world->options = own;
         world->result = result;
         world->coordinator = coordinator;
@@ -70,12 +87,15 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
         /* A step needs two groups at once, and a run is short. */
         world->fault_gap_us *= coordinator->group_count;
         world->damaged_max = (world->node_count - 1) / 2;
+        if (coordinator->favors_jobs && spares_nodes) keep_nodes_alive(world);
     }
+
     coordinator->links = links_create(first);
     coordinator->operators = operators_create(first);
     coordinator->ownership = ownership_create(coordinator);
     coordinator->routing = routing_create();
     coordinator->dates = dates_create(first);
+    coordinator->relay = relay_create(first);
 }
 
 static void tear_down(struct coordinator *coordinator) {
@@ -86,6 +106,7 @@ static void tear_down(struct coordinator *coordinator) {
     ownership_destroy(coordinator->ownership);
     memory_release(coordinator->routing);
     dates_destroy(coordinator->dates);
+    memory_release(coordinator->relay);
 }
 
 /* --- faults --------------------------------------------------------------------------------- */
@@ -99,11 +120,23 @@ static void start_faults(struct coordinator *coordinator) {
     world_at(&coordinator->groups[0], 0, (struct event){.kind = EVENT_SHARD_FAULT});
 }
 
+void coordinator_stall_follower(struct world *world) {
+    uint32_t leader = world_leader(world), follower = clients_node_of_worker(world);
+    if (world->healed || world->is_calm || leader == 0 || follower == 0 || follower == leader)
+        return;
+    bool is_inbound = world_chance(world, 700);
+    struct link *link =
+        is_inbound ? &world->links[leader][follower] : &world->links[follower][leader];
+    link->bulk_lost_until_us = world->now_us + world_paced_us(world, 700, 2);
+    world_trace(world, follower, "the bulk connection of n%u stalls", follower);
+    world->result->figures.followers_stalled++;
+}
+
 void coordinator_disturb(struct world *source, struct world *target) {
     if (source->healed || !world_chance(source, source->coordinator->trouble_per_mille)) return;
     uint64_t at_us = source->now_us + (10u << world_below(source, 10));
     struct event fault = {.kind = EVENT_FAULT, .value = 1};
-    switch (world_below(source, 5)) {
+    switch (world_below(source, 6)) {
     case 0:
     case 1:
         world_at(source, at_us, fault);
@@ -114,8 +147,11 @@ void coordinator_disturb(struct world *source, struct world *target) {
     case 3:
         links_strike(source, target);
         break;
+    case 4:
+        coordinator_stall_follower(source);
+        break;
     default:
-        clients_disconnect_waiter(source);
+        clients_disconnect_worker(source);
         break;
     }
 }
@@ -183,16 +219,20 @@ static bool clients_have_replies(struct coordinator *coordinator) {
 
 /* NULL if the group is at rest. */
 static const char *unfinished(struct world *world) {
-    if (!checks_converged(world)) return "its nodes do not all serve, or do not agree";
-    return ownership_unfinished(world);
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        const struct replica *replica = world->nodes[id].replica;
+        if (replica != NULL && replica_write_refusal(replica) != NULL) return "it refuses writes";
+    }
+    const char *reason = ownership_unfinished(world);
+    if (reason != NULL || checks_converged(world)) return reason;
+    return "its nodes do not all serve, or do not agree";
 }
 
 static bool is_at_rest(struct coordinator *coordinator) {
     if (!clients_have_replies(coordinator)) return false;
+
     for (uint32_t group = 0; group < coordinator->group_count; group++)
-        if (ownership_unfinished(&coordinator->groups[group]) != NULL) return false;
-    for (uint32_t group = 0; group < coordinator->group_count; group++)
-        if (!checks_converged(&coordinator->groups[group])) return false;
+        if (unfinished(&coordinator->groups[group]) != NULL) return false;
     return true;
 }
 
@@ -243,7 +283,7 @@ static void live(struct coordinator *coordinator) {
     if (meets_under_faults) start_faults(coordinator);
     (void)run_for(coordinator, 20 * election_us, has_two_shards);
     if (!meets_under_faults) start_faults(coordinator);
-    (void)run_for(coordinator, world_between(first, 12, 28) * election_us, NULL);
+    (void)run_for(coordinator, world_between(first, 8, 20) * election_us, NULL);
     if (world_chance(first, 200)) {
         heal(coordinator, true);
         (void)run_for(coordinator, 8 * election_us, NULL);

@@ -9,6 +9,7 @@
  *   ownership.c    follows the committed state of each group, and checks who owns each slot
  *   routing.c      where clients connect, and how they follow MOVED
  *   dates.c        a workload of keys with an absolute expiry
+ *   relay.c        a workload of PUBLISH across shards
  *
  * Functions take the world of the group in which something happens. */
 #pragma once
@@ -26,6 +27,8 @@ struct coordinator {
     bool
         meets_mutually; /* groups 0 and 1 send MEET to each other; otherwise 0 is the first shard */
     bool evicts;        /* clients evict the keys of objects */
+    bool favors_jobs;   /* the blocking commands get most of the load, migrations and trouble */
+    bool publishes;     /* clients publish and subscribe */
     uint32_t trouble_per_mille; /* of a fault at each stage of a handover */
 
     struct links *links;
@@ -33,6 +36,7 @@ struct coordinator {
     struct ownership *ownership;
     struct routing *routing;
     struct dates *dates;
+    struct relay *relay;
 };
 
 /* coordinator.c */
@@ -41,6 +45,10 @@ void coordinator_run(const struct world_options *options, struct world_result *r
 void coordinator_configure(struct world *world);
 /* A handover has reached its next stage: injects a fault at random. */
 void coordinator_disturb(struct world *source, struct world *target);
+
+/* A follower with a blocked client keeps exchanging heartbeats, but its entries or its batches are
+ * lost for a while. */
+void coordinator_stall_follower(struct world *world);
 
 /* links.c */
 struct links *links_create(struct world *world);
@@ -100,7 +108,8 @@ bool routing_prefers(struct world *world, uint32_t client, uint16_t slot);
 void routing_take_reply(struct world *world, uint32_t client, const struct reply_value *value,
                         bool must_follow);
 bool routing_is_redirected(const struct world *world, uint32_t client);
-const struct node *routing_choose_node(struct world *world, uint32_t client); /* NULL: none yet */
+/* For a new connection; NULL if there is none yet. `is_free`: any shard will do. */
+const struct node *routing_choose_node(struct world *world, uint32_t client, bool is_free);
 /* In a cluster at rest, the owner serves the slot and each other shard names the owner. */
 void routing_check_final_reply(struct world *world, uint16_t slot, const struct reply_value *value);
 
@@ -111,3 +120,12 @@ void dates_destroy(struct dates *dates);
 bool dates_are_wanted(struct world *world, uint32_t client); /* now, at random */
 uint64_t dates_ask(struct world *world, struct buffer *out);
 bool dates_take(struct world *world, uint64_t number, const struct reply_value *value);
+
+/* relay.c */
+#define RELAY_CHANNEL "news"
+struct relay *relay_create(struct world *world);
+bool relay_is_wanted(struct world *world); /* now, at random */
+uint64_t relay_publish(struct world *world, const struct connection *connection,
+                       struct buffer *out);
+bool relay_take(struct world *world, uint64_t number, const struct reply_value *value);
+void relay_hear(struct world *world, uint32_t client, const struct reply_value *value);

@@ -85,9 +85,34 @@ static bool write_setting(const struct world *world, const struct node *node, st
     return true;
 }
 
+static bool knows_a_node_of(const struct world *world, const struct world *other) {
+    const struct shard_state *state = ownership_state(world);
+    for (uint32_t id = 1; state != NULL && id <= other->node_count; id++) {
+        char uuid[SHARD_UUID_SIZE] = {0};
+        store_u64(uuid, other->nodes[id].uuid);
+        if (other->nodes[id].exists && shard_state_find_node(state, uuid) != SHARD_NOBODY)
+            return true;
+    }
+    return false;
+}
+
+/* Two shards that have both replaced all nodes that the other one knows need another MEET. */
+static struct world *find_stranger(const struct world *world) {
+    struct coordinator *coordinator = world->coordinator;
+    for (uint32_t group = 0; group < coordinator->group_count && ownership_is_listed(world);
+         group++) {
+        struct world *other = &coordinator->groups[group];
+        if (other != world && ownership_is_listed(other) && !knows_a_node_of(world, other) &&
+            !knows_a_node_of(other, world))
+            return other;
+    }
+    return NULL;
+}
+
 /* NULL: none for now. */
 static struct world *choose_host(struct world *world) {
     struct coordinator *coordinator = world->coordinator;
+    if (ownership_is_member(world)) return find_stranger(world);
     if (coordinator->meets_mutually && world->group < 2)
         return &coordinator->groups[1 - world->group];
     struct world *host = other_group(world);
@@ -131,7 +156,7 @@ static bool meet(struct world *world, struct node *node, struct buffer *out) {
         struct world *host = choose_host(world);
         if (host == NULL) return false;
         /* Mutual meetings begin at about the same time. */
-        if (coordinator->meets_mutually && world->group < 2) {
+        if (coordinator->meets_mutually && world->group < 2 && !ownership_is_member(world)) {
             state->is_ready = true;
             if (!operator_of(host)->is_ready) return false;
         }
@@ -160,6 +185,8 @@ static uint16_t choose_slot(struct world *world) {
     static const char *const keys[] = {JOBS_HASH_TAG, JOBS_HASH_TAG, JOBS_HASH_TAG, JOBS_HASH_TAG,
                                        "stream",      "stream",      "churn",       DATES_HASH_TAG,
                                        "w0",          "w1",          "raised0",     "raised1"};
+    if (world->coordinator->favors_jobs && world_chance(world, 600))
+        return key_slot(BYTES(JOBS_HASH_TAG));
     if (world_chance(world, 550)) return clients_busy_slot(world);
     return key_slot(bytes_of_text(keys[world_below(world, COUNT_OF(keys))]));
 }
@@ -226,6 +253,10 @@ static bool operate(struct world *world, const struct shard_state *state, struct
         return true;
     }
     if (is_leaving(other) && world_chance(world, 500)) return false;
+    if (world->coordinator->favors_jobs && world_chance(world, 400)) {
+        coordinator_stall_follower(world);
+        return false;
+    }
     struct buffer ranges = {0};
     if (is_leaving(world))
         list_all_ranges(state, &ranges);
@@ -274,8 +305,10 @@ bool operators_are_done(struct coordinator *coordinator) {
     uint32_t listed = 0;
     bool has_moved = false;
     for (uint32_t group = 0; group < coordinator->group_count; group++) {
-        listed += ownership_is_listed(&coordinator->groups[group]);
-        has_moved |= has_finished_new_job(&coordinator->groups[group]);
+        const struct world *world = &coordinator->groups[group];
+        if (!members_are_settled(world) || find_stranger(world) != NULL) return false;
+        listed += ownership_is_listed(world);
+        has_moved |= has_finished_new_job(world);
     }
     return operators_have_met(coordinator) && (has_moved || listed < 2);
 }
@@ -295,7 +328,8 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out) {
     if (!ownership_is_member(world)) return meet(world, asked, out);
     const struct shard_state *state = ownership_state(world);
     if (state == NULL) return false;
-    if (world->coordinator->operators->is_finishing) return finish(world, state, out);
+    if (world->coordinator->operators->is_finishing)
+        return find_stranger(world) != NULL ? meet(world, asked, out) : finish(world, state, out);
     own->next_us = world->now_us + world_paced_us(world, 100, 3);
     return operate(world, state, out);
 }

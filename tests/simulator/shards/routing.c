@@ -71,7 +71,7 @@ bool routing_is_redirected(const struct world *world, uint32_t client) {
     return world->coordinator->routing->at[client].redirect != NULL;
 }
 
-const struct node *routing_choose_node(struct world *world, uint32_t client) {
+const struct node *routing_choose_node(struct world *world, uint32_t client, bool is_free) {
     struct coordinator *coordinator = world->coordinator;
     const struct node *named = coordinator->routing->at[client].redirect;
     coordinator->routing->at[client].redirect = NULL;
@@ -79,7 +79,7 @@ const struct node *routing_choose_node(struct world *world, uint32_t client) {
     /* Every node of a shard serves its slots. */
     if (named != NULL)
         world = named->world;
-    else if (!ownership_is_listed(world) || world_chance(world, 100))
+    else if (is_free || !ownership_is_listed(world) || world_chance(world, 100))
         world = &coordinator->groups[world_below(world, coordinator->group_count)];
     return ownership_is_member(world) ? &world->nodes[world_any_node(world)] : NULL;
 }

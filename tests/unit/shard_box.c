@@ -52,6 +52,7 @@ void shard_box_begin(struct shard_box *box, uint32_t groups, uint32_t nodes) {
         struct replica_box *own = &box->groups[group];
         replica_box_init(own, nodes);
         own->configure = configure;
+        own->segment_size = 64 << 10;
         own->boots = 100 * (uint64_t)group;
         own->founders = (struct members){0};
         for (uint32_t node = 1; node <= nodes; node++) {

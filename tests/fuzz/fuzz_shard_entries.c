@@ -1,0 +1,83 @@
+/* fuzz_shard_entries.c: shard entries and RAFT SHARDS through the apply. Whatever they do, the
+ * state must stay one that a snapshot can hold.
+ *
+ * The input is a sequence of actions: a type, a size (2 bytes) and a body. The body of a command is
+ * its arguments, each with such a size. */
+#include "storages/keyspace/storages.h"
+#include "storages/shards/relay_entry.h"
+#include "storages/shards/shard_report.h"
+
+enum { ACTION_ENTRY, ACTION_SHARDS_COMMAND, ACTION_SET, ACTIONS };
+enum { ARGS_MAX = 16, ACTIONS_MAX = 64 };
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void run_command(const struct shard_apply *apply, const struct bytes *args, uint32_t count) {
+    struct reply reply = {.protocol = 2};
+    struct command_call call = {.command = command_resolve(apply->registry, args, count, &reply),
+                                .storages = apply->storages,
+                                .args = args,
+                                .count = count,
+                                .reply = &reply,
+                                .registry = apply->registry};
+    if (call.command != NULL) storages_run(&call);
+}
+
+static void run_shards_command(const struct shard_apply *apply, struct bytes body) {
+    struct bytes args[ARGS_MAX] = {BYTES("raft"), BYTES("shards")};
+    uint32_t count = 2;
+    for (struct wire wire = {.rest = body}; wire.rest.size > 0 && count < ARGS_MAX;)
+        args[count++] = wire_take(&wire, wire_u16(&wire));
+    run_command(apply, args, count);
+}
+
+/* A digest takes much longer than an entry, so only the last entry is checked with one. */
+static void run_entry(struct shard_apply *apply, struct bytes body, bool is_last) {
+    struct relay_batch batch = relay_entry_accept(apply->storages, body);
+    while (batch.count > 0)
+        (void)relay_batch_take(&batch);
+    const struct shard_state *state = storages_shards(apply->storages);
+    apply->index = state == NULL ? 1 : state->step.number + 1;
+    uint64_t digest = is_last ? storages_digest(apply->storages) : 0;
+    if (!shard_entry_apply(apply, body) && is_last)
+        CHECK(storages_digest(apply->storages) == digest);
+}
+
+static void check_state(const struct shard_state *state) {
+    if (state == NULL) return;
+    struct buffer saved = {0}, sent = {0};
+    shard_state_save(state, &saved);
+    struct shard_state *loaded = shard_state_load(buffer_bytes(&saved));
+    CHECK(loaded != NULL && memcmp(loaded->statuses, state->statuses, SLOT_COUNT) == 0);
+    struct shard_report report;
+    shard_report_write(state, &(struct shard_self){.members = BYTES("")}, &sent);
+    CHECK(shard_report_read(buffer_bytes(&sent), &report));
+    shard_state_destroy(loaded);
+    buffer_clear(&saved);
+    buffer_clear(&sent);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static struct command_registry *registry;
+    if (registry == NULL) {
+        registry = command_registry_create();
+        storages_register(registry);
+    }
+    struct shard_apply apply = {.storages = storages_create(1), .registry = registry};
+    storages_raise_level(apply.storages, LEVEL_OF_SHARDS);
+    const struct bytes on[] = {BYTES("raft"), BYTES("set"), BYTES("cluster-enabled"), BYTES("1")};
+    run_command(&apply, on, COUNT_OF(on));
+    struct wire wire = {.rest = bytes_of(data, size)};
+    for (uint32_t i = 0; i < ACTIONS_MAX && wire.rest.size > 0 && !wire.is_malformed; i++) {
+        uint8_t action = wire_u8(&wire) % ACTIONS;
+        struct bytes body = wire_take(&wire, wire_u16(&wire));
+        const struct bytes set[] = {BYTES("set"), body, body};
+        if (action == ACTION_ENTRY) run_entry(&apply, body, wire.rest.size == 0);
+        if (action == ACTION_SHARDS_COMMAND) run_shards_command(&apply, body);
+        if (action == ACTION_SET) run_command(&apply, set, COUNT_OF(set));
+    }
+    check_state(storages_shards(apply.storages));
+    storages_check(apply.storages);
+    storages_destroy(apply.storages);
+    return 0;
+}

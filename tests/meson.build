@@ -109,6 +109,7 @@ if get_option('tests') and not get_option('fuzzing')
     'shard_entries': [storages],
     'shard_pubsub': [replica],
     'shard_replies': [server],
+    'shard_state': [storages],
     'shard_views': [server],
     'snapshot': [replica],
     'sizes': [storages],

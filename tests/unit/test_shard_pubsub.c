@@ -251,6 +251,27 @@ Test(relay, passes_a_large_message_and_counts_an_oversized_one) {
     end();
 }
 
+Test(relay, waits_for_a_shard_whose_disk_is_full) {
+    begin(2, 1);
+    struct client *reader = subscribe(B, 1), *writer = connect_to(A, 1);
+    struct simulated_disk_config disk = {.capacity_bytes = 1, .delay_min_us = 100};
+    disk.delay_max_us = disk.delay_min_us;
+    simulated_disk_configure(box.groups[B].disks[1], &disk);
+    uint32_t count = 0;
+    while (!replica_disk_is_full(shard_box_replica(&box, B))) {
+        cr_assert_lt(count, 10000);
+        publish_numbers(writer, ++count, 1, MS);
+    }
+    publish_numbers(writer, count + 1, 100, 10 * MS);
+    uint32_t early = take_numbers(reader).count;
+    cr_expect_leq(early, count);
+    disk.capacity_bytes = 0;
+    simulated_disk_configure(box.groups[B].disks[1], &disk);
+    shard_box_run(&box, 3 * SECOND);
+    cr_expect_eq(early + take_numbers(reader).count, count + 100);
+    end();
+}
+
 static const struct command pause_rows[] = {
     {.id = 990, .name = "client", .arity = -2, .place = COMMAND_SESSION},
     {.id = 991,
@@ -380,5 +401,23 @@ Test(sharded_channels, keep_the_connection_and_its_context_with_commands_in_flig
         if (!in_flight_cases[i].returns) shard_box_migrate(&box, B, A, slot_of_a);
         shard_box_run(&box, 200 * MS);
     }
+    end();
+}
+
+Test(sharded_channels, are_disconnected_by_a_node_that_learns_of_the_move_from_a_snapshot) {
+    begin(2, 3);
+    uint32_t node = follower_of(A), leader = shard_box_leader(&box, A);
+    struct client *client = connect_to(A, node);
+    EXPECT(ask(client, "SSUBSCRIBE {a}1\r\n"), SUBSCRIBED("{a}1", "1"));
+    box.groups[A].cut[node] = true;
+    shard_box_migrate(&box, A, B, slot_of_a);
+    for (int i = 0; i < 4; i++)
+        publish_bytes(48 << 10);
+    cr_assert(replica_box_snapshot(&box.groups[A], leader));
+    shard_box_run(&box, SECOND);
+    box.groups[A].cut[node] = false;
+    shard_box_run(&box, 2 * SECOND);
+    cr_assert_eq(replica_statistics(box.groups[A].replicas[node])->snapshots_installed, 1);
+    cr_expect_neq(client->box->session->ending, SESSION_STAYS);
     end();
 }

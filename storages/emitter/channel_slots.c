@@ -3,9 +3,8 @@
  *
  * The order of a list depends on when the node loaded a snapshot. Channels are therefore removed in
  * the order of the emitter's table, which is replicated. */
-#include <stdlib.h>
-
 #include "base/memory.h"
+#include "base/sort.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/emitter/outbox.h"
 
@@ -50,7 +49,8 @@ void emitter_remove_slots(struct emitter *emitter, struct slot_range range, stru
     }
     if (positions.size == 0) return;
     /* A removal moves the table's last entry, which by then is not among the remaining ones. */
-    qsort(positions.data, positions.size / sizeof(uint32_t), sizeof(uint32_t), compare_descending);
+    size_t count = positions.size / sizeof(uint32_t);
+    sort_least(positions.data, count, sizeof(uint32_t), count, compare_descending);
     for (size_t at = 0; at < positions.size; at += sizeof(uint32_t))
         remove_channel(emitter, table_at(channels, load_u32(positions.data + at)), outbox);
     buffer_clear(&positions);

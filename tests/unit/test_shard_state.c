@@ -170,8 +170,8 @@ static bool start_job(uint16_t slot) {
 Test(shard_state, a_new_job_replaces_the_oldest_finished_one_without_an_open_step) {
     struct shard_state *state = begin();
     (void)add_record(state, 2);
-    for (uint16_t slot = 0; slot < SHARD_JOBS_MAX; slot++)
-        cr_assert(start_job(slot));
+    for (uint32_t slot = 0; slot < SHARD_JOBS_MAX; slot++)
+        cr_assert(start_job((uint16_t)slot));
     cr_expect_not(start_job(1000));
     state->jobs[0].state = state->jobs[5].state = JOB_CANCELLED;
     state->step = (struct shard_step){.phase = STEP_GIVEN, .number = 1, .job = 1, .target = 1};

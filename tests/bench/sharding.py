@@ -84,16 +84,27 @@ def send_pipelines(node, batches, reply):
 
 def cpu_per_command(groups, thirds, reply):
     """In µs, of all processes. The shards are loaded in turn, so that they do not compete for this machine's cores."""
-    before_s = sum(group.cluster.cpu_s() for group in groups)
-    for group, batches in zip(itertools.cycle(groups), thirds):
-        send_pipelines(group.leader(), batches, reply)
+    def cpu_s():
+        return sum(group.cluster.cpu_s() for group in groups)
+
+    leaders = [group.leader() for group in groups]
+    before_s = cpu_s()
+    for leader, batches in zip(itertools.cycle(leaders), thirds):
+        send_pipelines(leader, batches, reply)
+    # Followers and snapshots may still be at work. Asking the servers would add CPU time of its own.
+    after_s, deadline_s = 0, time.monotonic() + contenders.IDLE_TIMEOUT_S
+    while cpu_s() - after_s > contenders.IDLE_CPU_SHARE * contenders.IDLE_CHECK_S and time.monotonic() < deadline_s:
+        after_s = cpu_s()
+        time.sleep(contenders.IDLE_CHECK_S)
+    after_s = cpu_s()
     for group in groups:
-        contenders.await_idle(group.cluster)
-    return (sum(group.cluster.cpu_s() for group in groups) - before_s) * 1e6 / (sum(map(len, thirds)) * PIPELINE)
+        group.cluster.await_equal()
+    return (after_s - before_s) * 1e6 / (sum(map(len, thirds)) * PIPELINE)
 
 
 def compare_layouts(options, size, loads):
-    """Returns for each command the CPU times of its rounds: with the mode off, one shard, and three shards."""
+    """Returns each command's CPU time with the mode off, one shard, and three shards. It is the mean of the rounds,
+    because the layouts write their snapshots in different rounds, which a median would include or omit."""
     with (started(options, 1, size, []) as off, started(options, 1, size, MODE) as one,
           started(options, 3, size, MODE) as three):
         shards.spread_slots(three)
@@ -103,7 +114,8 @@ def compare_layouts(options, size, loads):
         for groups in layouts:
             expect("the number of keys", sum(group.do("DBSIZE") for group in groups),
                    sum(map(len, loads["SET"])) * PIPELINE)
-    return {command: [[run[command] for run in runs[layout]] for layout in range(3)] for command in loads}
+    return {command: [statistics.mean(run[command] for run in runs[layout]) for layout in range(3)]
+            for command in loads}
 
 
 def measure_shards(options, report):
@@ -113,12 +125,11 @@ def measure_shards(options, report):
     rows = []
     for size in options.nodes:
         for command, (off, one, three) in compare_layouts(options, size, {"SET": writes, "GET": reads}).items():
-            to_one, to_off = (Summary([a / b for a, b in zip(three, other)]) for other in (one, off))
-            rows.append([str(size), command, *(f"{statistics.median(runs):.2f}" for runs in (off, one, three)),
-                         to_one.text(), to_off.text()])
+            figures = off, one, three, three / one, three / off
+            rows.append([str(size), command, *(f"{figure:.2f}" for figure in figures)])
             print("shards: " + "  ".join(rows[-1]), flush=True)
-            report.judge(f"{command}, three shards of {size} against one: CPU", "no rise, within the quartiles",
-                         to_one.text(), to_one.low <= GOAL_CPU)
+            report.judge(f"{command}, three shards of {size} against one: CPU", f"at most {GOAL_CPU}",
+                         f"{three / one:.2f}", three / one <= GOAL_CPU)
     report.table("Shards: µs of CPU time per command, all processes",
                  ["nodes per shard", "command", "mode off", "one shard", "three shards", "ratio to one shard",
                   "ratio to mode off"], rows)
@@ -177,12 +188,18 @@ def p99(latencies):
     return sorted(latencies)[len(latencies) * 99 // 100]
 
 
+def poll_jobs(source, seconds=0):
+    """Until no job is open, and at least for that time. It disturbs the load a little, so the baseline has it too."""
+    end_s = time.monotonic() + seconds
+    while any(job["state"] not in shards.FINAL_STATES for job in source.jobs()) or time.monotonic() < end_s:
+        time.sleep(0.1)
+
+
 def move_slots(source, target):
-    """Returns the seconds that it took. It polls rarely, to leave the interpreter to the load."""
+    """Returns the seconds that it took."""
     began_s = time.monotonic()
     expect("CLUSTER MIGRATESLOTS", shards.start_migration(source, target, MOVING_RANGE), "+OK")
-    while any(job["state"] not in shards.FINAL_STATES for job in source.jobs()):
-        time.sleep(0.1)
+    poll_jobs(source)
     expect("the states of the migrations", {job["state"] for job in source.jobs()}, {"success"})
     return time.monotonic() - began_s
 
@@ -194,8 +211,7 @@ def migrate_under_load(options, size, kinds):
             connection.load(("SET", key(number), VALUE) for number in range(options.keys))
         contenders.await_idle(source.cluster)
         with contextlib.closing(SteadyLoad(options, source, kinds)) as load:
-            end_s = time.monotonic() + QUIET_SECONDS
-            quiet = load.run(lambda: time.monotonic() > end_s)
+            quiet = load.run(pool.submit(poll_jobs, source, QUIET_SECONDS).done)
             migration = pool.submit(move_slots, source, target)
             busy = load.run(migration.done)
         seconds = migration.result()

@@ -114,10 +114,11 @@ const char *slot_redirection(const struct shard_state *shards, uint16_t slot,
     if (owner == SHARD_NOBODY || shards->records[owner].standing == STANDING_LOST ||
         !shard_members_first(buffer_bytes(&shards->records[owner].members), &node))
         return not_served;
-    const char *host = addressing.endpoint == SHARD_ENDPOINT_IP        ? node.host
-                       : addressing.endpoint == SHARD_ENDPOINT_UNKNOWN ? ""
-                       : node.hostname[0] != '\0'                      ? node.hostname
-                                                                       : "?";
+    if (addressing.adapt_host != NULL) addressing.adapt_host(addressing.client, node.host);
+    /* As in CLUSTER SLOTS, a node without a hostname is named by its host and not by "?". */
+    bool by_name = addressing.endpoint == SHARD_ENDPOINT_HOSTNAME && node.hostname[0] != '\0';
+    const char *host = by_name ? node.hostname : node.host;
+    if (addressing.endpoint == SHARD_ENDPOINT_UNKNOWN) host = "";
     bool uses_tls = (addressing.is_tls && node.tls_port != 0) || node.port == 0;
     (void)snprintf(room, SLOT_REDIRECTION_SIZE, "MOVED %u %s:%u", slot, host,
                    uses_tls ? node.tls_port : node.port);

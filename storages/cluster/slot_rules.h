@@ -47,6 +47,9 @@ enum shard_endpoint { SHARD_ENDPOINT_IP, SHARD_ENDPOINT_HOSTNAME, SHARD_ENDPOINT
 struct shard_addressing {
     enum shard_endpoint endpoint;
     bool is_tls;
+    /* May replace a host that this client cannot use. NULL: none is replaced. */
+    void (*adapt_host)(const void *client, char host[static SHARD_HOST_SIZE]);
+    const void *client;
 };
 
 /* The error for a slot that this shard does not own: MOVED, or CLUSTERDOWN if no owner is known.

@@ -96,7 +96,8 @@ void shard_view_read_own(const struct client *client, struct shard *own) {
 
 /* Reports do not say whether a loopback address was announced on purpose, as for a container with
  * mapped ports. It is assumed to be if this node announces an address too. */
-static void adapt_foreign_host(const struct client *client, char host[static PROFILE_HOST_SIZE]) {
+static void adapt_foreign_host(const void *context, char host[static SHARD_HOST_SIZE]) {
+    const struct client *client = context;
     const struct config *config = &client->server->config;
     if (CONFIG_STRING(config, CLUSTER_ANNOUNCE_IP)[0] == '\0' &&
         CONFIG_STRING(config, CLUSTER_ANNOUNCE_CLIENT_IPV4)[0] == '\0')
@@ -140,6 +141,9 @@ void shard_view_own_id(const struct server *server, char id[static SHARD_ID_SIZE
 
 struct shard_addressing shard_view_addressing(const struct session *session) {
     const struct client *client = session->owner;
-    return (struct shard_addressing){.endpoint = preferred_endpoint(session->server),
-                                     .is_tls = client != NULL && client->uses_tls};
+    if (client == NULL) return (struct shard_addressing){0};
+    return (struct shard_addressing){.endpoint = preferred_endpoint(client->server),
+                                     .is_tls = client->uses_tls,
+                                     .adapt_host = adapt_foreign_host,
+                                     .client = client};
 }

@@ -193,8 +193,9 @@ function shardRow(shard, index) {
 }
 
 function migrationRow(job, node) {
+  const tone = MIGRATION_TONES[job.state] ?? "warning";
   return html("li", {},
-    html("span", {}, html("span", { class: `pill ${MIGRATION_TONES[job.state] ?? "warning"}` }, capitalized(job.state))),
+    html("span", {}, html("span", { class: `pill ${tone}` }, capitalized(job.state))),
     html("span", { title: job.name }, `To shard ${shardName(job.target)}`),
     html("span", { class: "muted" },
       `${integer(job.moved_slots)} of ${integer(job.slots)} slots · ${count(job.moved_keys)} keys`),

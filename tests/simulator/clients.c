@@ -109,6 +109,7 @@ struct clients {
     uint32_t script_per_mille; /* of all commands: those that a script calls */
     uint32_t large_per_mille;  /* of what is noise: values so large that batches do not wait */
     bool stopped, asking_all;
+    bool only_operators; /* go on although the clients have stopped */
 };
 
 /* --- life ----------------------------------------------------------------------------------- */
@@ -962,7 +963,8 @@ static bool wants_to_ask(const struct world *world, const struct client *client)
         return client->pipelines_open == 0 && client->ask_from < count_of_all(world);
     }
     if (helps_out(world, client)) return client->pipelines_open == 0;
-    if (client->operates) return !clients->stopped && client->pipelines_open == 0;
+    if (client->operates)
+        return (!clients->stopped || clients->only_operators) && client->pipelines_open == 0;
     if (client->subscribes) return !clients->stopped && !client->is_subscribed;
     uint32_t open_max = client->watches ? WATCHER_OPEN_MAX : PIPELINES_OPEN_MAX;
     return !clients->stopped && client->pipelines_open < open_max;
@@ -973,6 +975,7 @@ static bool has_work(const struct world *world, const struct client *client) {
     if (clients->asking_all) {
         return client->pipelines_open > 0 || client->ask_from < count_of_all(world);
     }
+    if (clients->only_operators) return client->operates;
     return !clients->stopped || client->waiting_count > 0 || helps_out(world, client);
 }
 
@@ -1010,7 +1013,8 @@ void clients_act(struct world *world, uint32_t index) {
         }
         world = client->world;
     }
-    bool is_needed = !clients->stopped || clients->asking_all || helps_out(world, client);
+    bool is_needed = !clients->stopped || clients->asking_all || clients->only_operators ||
+                     helps_out(world, client);
     if (client->connection == NULL && is_needed) {
         if (world->nodes[client->node].replica != NULL) {
             connect_client(world, index);
@@ -1301,6 +1305,14 @@ void clients_ask_all(struct world *world) {
         clients->at[i].ask_from = asks ? 0 : UINT32_MAX;
         plan(world, i, world_between(world, 100, 10000));
     }
+}
+
+void clients_resume_operators(struct world *world) {
+    struct clients *clients = world->clients;
+    clients->asking_all = false;
+    clients->only_operators = true;
+    for (uint32_t i = 0; i < clients->count; i++)
+        if (clients->at[i].operates) plan(clients->at[i].world, i, 0);
 }
 
 static int by_invocation(const void *left, const void *right) {

@@ -159,6 +159,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(mutual_meetings)                                                                             \
     X(shards_forgotten)                                                                            \
     X(forgets_refuted)                                                                             \
+    X(shards_lost)                                                                                 \
     X(migrations_succeeded)                                                                        \
     X(migrations_failed)                                                                           \
     X(migrations_cancelled)                                                                        \
@@ -560,7 +561,8 @@ void clients_stop(struct world *world); /* They finish what they have begun. */
 bool clients_are_done(const struct world *world);
 /* Asks every node for every object; then clients_are_done() again. */
 void clients_ask_all(struct world *world);
-void clients_judge(struct world *world); /* The verdict on the history. */
+void clients_resume_operators(struct world *world); /* with several shards, after the verdict */
+void clients_judge(struct world *world);            /* The verdict on the history. */
 /* The slot of an object that is in use. */
 uint16_t clients_busy_slot(struct world *world);
 /* Both choose one of the clients that send blocking commands to this group, if there is one. */

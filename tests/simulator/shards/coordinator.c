@@ -15,7 +15,7 @@ static void configure_shards(struct world *world, struct shard_config *config) {
     config->step_bytes = 256u << world_below(world, 8);
     config->piece_bytes = 64u << world_below(world, 7);
     config->report_us = world_paced_us(world, 1500, 2);
-    config->retry_us = world_paced_us(world, 150, 2);
+    config->retry_us = world_paced_us(world, 200, 2);
     config->step_timeout_us = world_paced_us(world, 1000, 3);
     config->job_timeout_us = config->step_timeout_us * world_between(world, 2, 12);
     config->hold_us = world_paced_us(world, 100, 6);
@@ -63,6 +63,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
     struct random random;
     random_init(&random, random_mix(options->seed ^ 0x5368617264));
     coordinator->group_count = random_below(&random, 100) < 65 ? 2 : 3;
+    coordinator->lost = NO_GROUP;
     coordinator->election_us = 25000 + random_below(&random, 25000);
     coordinator->meets_mutually = random_below(&random, 100) < 15;
     coordinator->evicts = random_below(&random, 100) < 40;
@@ -172,7 +173,8 @@ static void go_on(struct coordinator *coordinator, struct next_turn turns[GROUPS
     for (uint32_t group = 0; group < coordinator->group_count; group++) {
         const struct world *world = &coordinator->groups[group];
         uint64_t event_us = world->event_count > 0 ? world->events[0].at_us : UINT64_MAX;
-        if (event_us >= due_us && turns[group].at_us >= due_us) continue;
+        if (group == coordinator->lost || (event_us >= due_us && turns[group].at_us >= due_us))
+            continue;
         chosen = group;
         is_turn = turns[group].at_us < event_us;
         due_us = is_turn ? turns[group].at_us : event_us;
@@ -211,6 +213,10 @@ static bool has_two_shards(struct coordinator *coordinator) {
     return coordinator->groups[0].result->figures.shards_joined > 0;
 }
 
+static bool is_handing_over(struct coordinator *coordinator) {
+    return ownership_has_open_step(&coordinator->groups[0]);
+}
+
 static bool clients_have_replies(struct coordinator *coordinator) {
     for (uint32_t group = 0; group < coordinator->group_count; group++)
         if (!clients_are_done(&coordinator->groups[group])) return false;
@@ -219,6 +225,7 @@ static bool clients_have_replies(struct coordinator *coordinator) {
 
 /* NULL if the group is at rest. */
 static const char *unfinished(struct world *world) {
+    if (world->group == world->coordinator->lost) return NULL;
     for (uint32_t id = 1; id <= world->node_count; id++) {
         const struct replica *replica = world->nodes[id].replica;
         if (replica != NULL && replica_write_refusal(replica) != NULL) return "it refuses writes";
@@ -228,12 +235,15 @@ static const char *unfinished(struct world *world) {
     return "its nodes do not all serve, or do not agree";
 }
 
-static bool is_at_rest(struct coordinator *coordinator) {
-    if (!clients_have_replies(coordinator)) return false;
+static bool have_finished(struct coordinator *coordinator) {
 
     for (uint32_t group = 0; group < coordinator->group_count; group++)
         if (unfinished(&coordinator->groups[group]) != NULL) return false;
     return true;
+}
+
+static bool is_at_rest(struct coordinator *coordinator) {
+    return clients_have_replies(coordinator) && have_finished(coordinator);
 }
 
 /* A liveness check. Returns false if the run ends here. */
@@ -276,6 +286,34 @@ static void judge(struct coordinator *coordinator) {
         judges[i](first);
 }
 
+/* After the verdict on the clients, because keys are lost here. While slots move, one group stops
+ * for good. The others forget it with FORCE, and must end with one owner for each slot. */
+static void lose_a_shard(struct coordinator *coordinator) {
+    struct world *first = &coordinator->groups[0];
+    for (uint32_t group = 0; group < coordinator->group_count; group++) {
+        if (!ownership_is_listed(&coordinator->groups[group])) return;
+    }
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        coordinator->groups[group].healed = false;
+    start_faults(coordinator);
+    operators_resume(coordinator);
+    clients_resume_operators(first);
+    (void)run_for(coordinator, world_paced_us(first, 500, 2), NULL);
+    (void)run_for(coordinator, 2 * coordinator->election_us, is_handing_over);
+    struct world *lost = &coordinator->groups[world_below(first, coordinator->group_count)];
+    world_trace(lost, 0, "is lost");
+    coordinator->lost = lost->group;
+    ownership_note_loss(lost);
+    first->result->figures.shards_lost++;
+    (void)run_for(coordinator, world_between(first, 1, 20) * coordinator->election_us, NULL);
+    heal(coordinator, false);
+    operators_finish(coordinator);
+    if (!await(coordinator, have_finished, "the cluster does not recover from a lost shard"))
+        return;
+    for (uint32_t group = 0; group < coordinator->group_count; group++)
+        if (group != lost->group) ownership_judge(&coordinator->groups[group]);
+}
+
 static void live(struct coordinator *coordinator) {
     struct world *first = &coordinator->groups[0];
     uint64_t election_us = coordinator->election_us;
@@ -283,7 +321,7 @@ static void live(struct coordinator *coordinator) {
     if (meets_under_faults) start_faults(coordinator);
     (void)run_for(coordinator, 20 * election_us, has_two_shards);
     if (!meets_under_faults) start_faults(coordinator);
-    (void)run_for(coordinator, world_between(first, 8, 20) * election_us, NULL);
+    (void)run_for(coordinator, world_between(first, 6, 16) * election_us, NULL);
     if (world_chance(first, 200)) {
         heal(coordinator, true);
         (void)run_for(coordinator, 8 * election_us, NULL);
@@ -298,6 +336,8 @@ static void live(struct coordinator *coordinator) {
     clients_ask_all(first);
     if (!await(coordinator, is_at_rest, "the last commands are not answered")) return;
     judge(coordinator);
+    uint32_t loss_per_mille = coordinator->group_count > 2 ? 120 : 20;
+    if (!first->result->violated && world_chance(first, loss_per_mille)) lose_a_shard(coordinator);
 }
 
 void coordinator_run(const struct world_options *options, struct world_result *result) {

@@ -23,6 +23,7 @@ struct coordinator {
     uint32_t group_count;
     struct world groups[GROUPS_MAX];
     struct world_options options[GROUPS_MAX]; /* each group has a seed of its own */
+    uint32_t lost;                            /* a group that has stopped for good, or NO_GROUP */
     uint64_t election_us;                     /* the groups' timeouts are near this one */
     bool
         meets_mutually; /* groups 0 and 1 send MEET to each other; otherwise 0 is the first shard */
@@ -72,6 +73,8 @@ bool operator_take(struct world *world,
 void operator_meet(struct world *world, struct node *node); /* within the node's turn */
 /* From now on the operators only join the remaining groups and run one last migration. */
 void operators_finish(struct coordinator *coordinator);
+/* They migrate again, and forget a lost group with FORCE. */
+void operators_resume(struct coordinator *coordinator);
 bool operators_have_met(const struct coordinator *coordinator); /* All groups are members. */
 bool operators_are_done(struct coordinator *coordinator);
 void operators_destroy(struct operators *operators);
@@ -81,11 +84,13 @@ struct ownership *ownership_create(const struct coordinator *coordinator);
 void ownership_destroy(struct ownership *ownership);
 /* Call when a node may have applied entries, before anybody can see their effects. */
 void ownership_check(struct world *world, const struct node *node);
+/* Its slots have no owner until another shard takes them over. */
+void ownership_note_loss(struct world *world);
 /* Whether the group belongs to the cluster, which the first shard does from the start. */
 bool ownership_is_member(const struct world *world);
 /* It has answered a MEET, but no group has joined it. */
 bool ownership_is_alone(const struct world *world);
-/* A member that owns slots, or that no shard has forgotten. */
+/* A member that is not lost, and owns slots or has not been forgotten by any shard. */
 bool ownership_is_listed(const struct world *world);
 bool ownership_has_open_step(const struct world *world); /* as its source or its target */
 struct world *ownership_owner(const struct world *world, uint16_t slot); /* NULL: none */

@@ -38,7 +38,7 @@ struct operators *operators_create(struct world *world) {
     operators->cancel_per_mille = world_chance(world, 400) ? 0 : 20u << world_below(world, 4);
     bool forgets = world_chance(world, coordinator->group_count > 2 ? 300 : 50);
     operators->leaver = forgets ? (uint32_t)world_below(world, coordinator->group_count) : NO_GROUP;
-    operators->leave_us = coordinator->election_us * world_between(world, 4, 20);
+    operators->leave_us = coordinator->election_us * world_between(world, 2, 12);
     return operators;
 }
 
@@ -265,6 +265,25 @@ static bool operate(struct world *world, const struct shard_state *state, struct
     return write_migration(world, other, &ranges, out);
 }
 
+/* Both remaining shards may do this at the same time. */
+static bool forget_by_force(struct world *world, const struct shard_state *state,
+                            struct buffer *out) {
+    const struct coordinator *coordinator = world->coordinator;
+    struct shard_id id;
+    struct shard_member member;
+    memcpy(&id, coordinator->groups[coordinator->lost].replica_config.cluster, sizeof(id));
+    uint8_t index = shard_state_find(state, &id);
+    if (index == SHARD_NOBODY) return false;
+    const struct shard_record *record = &state->records[index];
+    if (!record->is_unreachable || record->standing == STANDING_LOST ||
+        !shard_members_first(buffer_bytes(&record->members), &member))
+        return false;
+    const struct bytes arguments[] = {BYTES("FORGET"), bytes_of(member.uuid, sizeof(member.uuid)),
+                                      BYTES("FORCE")};
+    write_request(world, out, arguments, COUNT_OF(arguments));
+    return true;
+}
+
 /* --- the end -------------------------------------------------------------------------------- */
 
 static bool has_finished_new_job(const struct world *world) {
@@ -293,6 +312,11 @@ static bool finish(struct world *world, const struct shard_state *state, struct 
 
 void operators_finish(struct coordinator *coordinator) {
     coordinator->operators->is_finishing = true;
+}
+
+void operators_resume(struct coordinator *coordinator) {
+    coordinator->operators->is_finishing = false;
+    coordinator->operators->leaver = NO_GROUP;
 }
 
 bool operators_have_met(const struct coordinator *coordinator) {
@@ -328,8 +352,12 @@ bool operator_ask(struct world *world, uint32_t node, struct buffer *out) {
     if (!ownership_is_member(world)) return meet(world, asked, out);
     const struct shard_state *state = ownership_state(world);
     if (state == NULL) return false;
-    if (world->coordinator->operators->is_finishing)
-        return find_stranger(world) != NULL ? meet(world, asked, out) : finish(world, state, out);
+    bool has_loss = world->coordinator->lost != NO_GROUP;
+    if (has_loss && forget_by_force(world, state, out)) return true;
+    if (world->coordinator->operators->is_finishing) {
+        if (find_stranger(world) != NULL) return meet(world, asked, out);
+        return !has_loss && finish(world, state, out);
+    }
     own->next_us = world->now_us + world_paced_us(world, 100, 3);
     return operate(world, state, out);
 }

@@ -209,6 +209,7 @@ static void note_slots(struct world *world, const struct shard_state *state, str
 static void check_unowned(struct world *world) {
     const struct ownership *ownership = world->coordinator->ownership;
     uint32_t on_their_way = 0;
+    if (world->coordinator->lost != NO_GROUP) return;
     for (uint32_t group = 0; group < GROUPS_MAX && ownership->unowned > 0; group++) {
         const struct view *view = &ownership->views[group];
         const struct staged *staged = &ownership->views[view->target].staged[group];
@@ -247,6 +248,11 @@ void ownership_check(struct world *world, const struct node *node) {
     check_unowned(world);
 }
 
+void ownership_note_loss(struct world *world) {
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+        if (ownership_owner(world, (uint16_t)slot) == world) note_given(world, slot);
+}
+
 /* --- queries -------------------------------------------------------------------------------- */
 
 bool ownership_is_member(const struct world *world) {
@@ -263,7 +269,8 @@ bool ownership_is_listed(const struct world *world) {
     for (uint32_t group = 0; group < GROUPS_MAX; group++)
         forgotten |= views[group].forgotten;
     const struct view *view = view_of(world);
-    return view->is_member && (view->slot_count > 0 || (forgotten >> world->group & 1) == 0);
+    return view->is_member && world->group != world->coordinator->lost &&
+           (view->slot_count > 0 || (forgotten >> world->group & 1) == 0);
 }
 
 bool ownership_has_open_step(const struct world *world) {
@@ -330,6 +337,7 @@ const char *ownership_unfinished(const struct world *world) {
     if (shard_state_open_job(state) != NULL) return "a migration is open";
     if (!ownership_is_listed(world)) return NULL; /* Nobody sends it reports any more. */
     if (ownership_has_open_step(world)) return "keys are staged";
+    if (world->coordinator->ownership->unowned > 0) return "slots have no owner";
     if (!lists_true_shards(world, state)) return "its list of shards is wrong";
     return has_true_map(world, state) ? NULL : "its slot map is wrong";
 }
@@ -345,7 +353,8 @@ static void count_jobs(struct figures *figures, const struct shard_state *state)
 void ownership_judge(struct world *world) {
     const struct storages *storages = replica_storages(world_newest(world));
     const struct table *table = storages->databases[0].table;
-    count_jobs(&world->result->figures, storages_shards(storages));
+    if (world->coordinator->lost == NO_GROUP)
+        count_jobs(&world->result->figures, storages_shards(storages));
     for (uint32_t i = 0; table != NULL && i < table_size(table); i++) {
         struct bytes key = item_key_span(table_at(table, i));
         if (ownership_owner(world, key_slot(key)) != world)

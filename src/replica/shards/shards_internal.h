@@ -87,8 +87,11 @@ struct shard_export {
 struct shard_settling {
     bool is_open;                   /* this node waits for its batches */
     uint64_t index, origin, number; /* applied when it began; its last batch of that time */
+    uint64_t changes;               /* the step's, at that index */
     uint64_t told_us;
-    uint64_t nodes[RAFT_NODES_MAX + 1]; /* leader: the index that each has reported */
+    struct shard_settled {
+        uint64_t index, changes;
+    } nodes[RAFT_NODES_MAX + 1]; /* leader: what each has reported */
 };
 
 /* meeting.c */

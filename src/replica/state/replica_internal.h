@@ -634,7 +634,7 @@ enum packet_kind {
     PACKET_THROTTLE = 60, /* the write rate that the sender's disk can take (disk_space.c) */
     PACKET_UNSYNCED = 70, /* the sender acknowledges entries without a sync (durability.c) */
     PACKET_PROFILE = 80,  /* the sender's client addresses; the driver writes and reads it */
-    PACKET_SETTLED = 90,  /* index: the sender has no write in flight from before it (settling.c) */
+    PACKET_SETTLED = 90,  /* index, changes: no write from before them is in flight (settling.c) */
 };
 
 enum { PACKET_FORWARD_HEAD = 8 };

@@ -44,6 +44,11 @@ simulate = executable('simulate',
 test('simulate', simulate, suite: 'simulator', timeout: 300,
   args: ['--seeds', '80', '--regressions', files('regressions.txt')])
 
+# Sanitizers get only a few seeds.
+test('simulate-shards', simulate, suite: 'simulator', timeout: 300,
+  args: ['--shards', '--seeds', get_option('b_sanitize') == 'none' ? '250' : '20',
+    '--regressions', files('shards/regressions.txt')])
+
 # The planted mistakes that few seeds find; the others: docs/internals/simulator.md.
 test('simulate-planted', simulate, suite: ['simulator', 'planted', 'full'], timeout: 600,
   args: ['--find-planted', '--cheap'])

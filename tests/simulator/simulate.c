@@ -21,7 +21,8 @@ enum {
     REGRESSIONS_MAX = 1000,
     FAILURES_SHOWN = 50,
     PROGRESS_SECONDS = 60,
-    FEW_SEEDS = 500, /* not each ailment comes in so few */
+    FEW_SEEDS = 500,       /* not each ailment comes in so few */
+    FEW_SHARD_SEEDS = 200, /* these runs are short, so fewer miss many events */
 };
 
 struct options {
@@ -173,16 +174,19 @@ static uint64_t report(const struct options *options, const struct totals *total
                          strcmp(rows[i].name, "member_events") == 0 ||
                          strcmp(rows[i].name, "forgets_refuted") == 0 ||
                          strcmp(rows[i].name, "votes_lost_together") == 0;
-        bool is_rare = is_seldom && totals->seeds < FEW_SEEDS;
+        bool is_rare = (is_seldom && totals->seeds < FEW_SEEDS) ||
+                       (options->world.has_shards && totals->seeds < FEW_SHARD_SEEDS);
         bool may_be_none = is_rare || strcmp(rows[i].name, "undecided") == 0 ||
+                           strcmp(rows[i].name, "shards_reconnected") == 0 ||
                            strcmp(rows[i].name, "ails: none") == 0;
         bool fails = rows[i].value == 0 && !may_be_none;
         printf("%-24s %llu%s\n", rows[i].name, (unsigned long long)rows[i].value,
                fails ? "  <- never happened" : "");
         missing += fails;
     }
-    printf("longest way back         %.2f s, %.1f election time-outs\n",
-           (double)totals->recovery_us / 1e6, (double)totals->recovery_percent / 100);
+    if (!options->world.has_shards)
+        printf("longest way back         %.2f s, %.1f election time-outs\n",
+               (double)totals->recovery_us / 1e6, (double)totals->recovery_percent / 100);
     printf("seeds that wrote         %llu\n", (unsigned long long)totals->wrote);
     if (totals->wrote * 10 < totals->seeds * 8) {
         printf("  <- fewer than 80 %%\n");

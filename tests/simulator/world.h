@@ -157,6 +157,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
 #define SHARD_FIGURES(X)                                                                           \
     X(shards_joined)                                                                               \
     X(mutual_meetings)                                                                             \
+    X(shards_reconnected)                                                                          \
     X(shards_forgotten)                                                                            \
     X(forgets_refuted)                                                                             \
     X(shards_lost)                                                                                 \

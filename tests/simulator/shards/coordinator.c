@@ -228,7 +228,10 @@ static const char *unfinished(struct world *world) {
     if (world->group == world->coordinator->lost) return NULL;
     for (uint32_t id = 1; id <= world->node_count; id++) {
         const struct replica *replica = world->nodes[id].replica;
-        if (replica != NULL && replica_write_refusal(replica) != NULL) return "it refuses writes";
+        if (replica == NULL) continue;
+        if (replica_write_refusal(replica) != NULL) return "it refuses writes";
+        if (replica_inflight_batches(replica) > 0 || replica_inflight_bytes(replica) > 0)
+            return "a node has writes in flight";
     }
     const char *reason = ownership_unfinished(world);
     if (reason != NULL || checks_converged(world)) return reason;

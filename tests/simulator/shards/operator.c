@@ -149,6 +149,7 @@ static bool meet(struct world *world, struct node *node, struct buffer *out) {
         const struct bytes arguments[] = {BYTES("JOIN"), buffer_bytes(&meeting->answer)};
         write_request(world, out, arguments, COUNT_OF(arguments));
         meeting->answer.size = meeting->node = 0;
+        world->result->figures.shards_reconnected += ownership_is_member(world);
         return true;
     }
     if (meeting->node != node->id || meeting->boot != node->boots ||

@@ -11,7 +11,8 @@ from redis.cluster import ClusterNode, RedisCluster
 
 LIBRARY = "redis-py"
 PUSH = "return redis.call('RPUSH', KEYS[1], ARGV[1])"
-ERRORS = (redis.RedisError, redis.exceptions.RedisClusterException)
+# redis-py 4.3 raises IndexError if -MOVED has shortened the list of nodes among which it spreads its reads.
+ERRORS = (redis.RedisError, redis.exceptions.RedisClusterException, IndexError)
 
 
 def report(*words):

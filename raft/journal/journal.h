@@ -217,6 +217,9 @@ void journal_use_cells(struct journal *journal);
 
 /* How persisting is to be understood from now on (appendfsync set at run time). */
 void journal_set_sync(struct journal *journal, enum journal_sync sync);
+/* Writes that have not started yet are synced in any mode, until this entry is persisted. So that
+ * entry is durable when it counts as persisted, and so are all entries before it. */
+void journal_sync_through(struct journal *journal, uint64_t index);
 /* All that was written while it was not synced always has been synced since. */
 bool journal_is_synced(const struct journal *journal);
 /* The number of the last record that was written, and of the last one that was synced. */

@@ -438,6 +438,10 @@ void journal_set_sync(struct journal *journal, enum journal_sync sync) {
     journal->config.sync = sync;
 }
 
+void journal_sync_through(struct journal *journal, uint64_t index) {
+    journal->writer.sync_index = index;
+}
+
 uint64_t journal_written_number(const struct journal *journal) {
     return journal->writer.written_number;
 }
@@ -467,6 +471,7 @@ static bool may_start(const struct journal *journal, const struct journal_write 
 static bool wants_sync(struct journal *journal, const struct journal_write *write) {
     struct journal_writer *writer = &journal->writer;
     if (write->sync || journal->config.sync == JOURNAL_SYNC_ALWAYS) return true;
+    if (writer->sync_index != 0 && write->mark.last_index <= writer->sync_index) return true;
     if (journal->config.sync == JOURNAL_SYNC_NEVER) return false;
     if (journal->now_us - writer->synced_us < JOURNAL_SYNC_US) return false;
     writer->synced_us = journal->now_us;

@@ -233,7 +233,8 @@ static void merge_report(struct merge *merge, const struct shard_report *report)
             shards_close_import(record);
     }
     merge_records(merge, report);
-    merge_slots(merge, report);
+    /* A sender that knows that it is lost has abandoned its step, which its map may still show. */
+    if (shard_report_standing(report, &report->sender) != STANDING_LOST) merge_slots(merge, report);
 }
 
 bool shard_report_is_news(struct storages *storages, const struct shard_report *report) {

@@ -247,3 +247,10 @@ Test(shard_commands, force_ends_a_handover_with_the_lost_shard) {
     RUN(staged, {"B health A 1", ""}, {"B FORGET A FORCE", "A:idle"},
         {"B take A 1 3000-3999 3", "unchanged"}, {"B inherit A", "0-16383:B@2 keys=0"});
 }
+
+/* A is alive after all. B will never take the slots, so nobody may learn that A gave them away. */
+Test(shard_reports, a_lost_shard_does_not_spread_a_handover_that_it_has_abandoned) {
+    RUN(given, {"B health A 1", ""}, {"B FORGET A FORCE", ""}, {"A report B", "A:lost>B"},
+        {"C report A", "A:lost>B 0-16383:A@1"}, {"B inherit A", "0-16383:B@2"},
+        {"C report B", "0-16383:B@2"});
+}

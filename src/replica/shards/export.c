@@ -273,10 +273,12 @@ void export_tend(struct replica *replica) {
     } else {
         if (export->step != 0) end_step(replica);
         const struct shard_job *job = shard_state_open_job(state);
-        if (job != NULL)
+        if (job != NULL) {
             tend_job(replica, job);
-        else
+        } else {
+            export->job = 0; /* In another cluster of shards, the numbers begin again. */
             export->obstacle[0] = '\0';
+        }
     }
 }
 

@@ -49,6 +49,8 @@ static struct finding examine_offer(const struct replica *replica,
         return (struct finding){IMPORT_REFUSED, "the target shard has been forgotten"};
     if (storages_pause(replica->storages)->mode != PAUSE_NONE)
         return (struct finding){IMPORT_LATER, "the target's clients are paused"};
+    if (journal_is_full(replica->journal))
+        return (struct finding){IMPORT_LATER, "the target's disk is full"};
     int64_t room = memory->ceiling - storages_meter(replica->storages)->growth;
     bool fits = room >= 0 && piece->memory <= (uint64_t)room &&
                 piece->size <= (uint64_t)room - piece->memory;

@@ -34,20 +34,26 @@ void shards_clear(struct replica *replica) {
 
 /* --- entries ---------------------------------------------------------------------------------- */
 
-bool shards_may_propose(const struct replica *replica) {
+bool shards_are_led(const struct replica *replica) {
     return replica->leading && replica->applied_term == raft_term(replica->raft) &&
            replica->state == REPLICA_RUNNING && !replica->stopping && !replica->is_unloaded &&
-           !replica_is_halted(replica) && !replica_is_handing_over(replica) &&
-           !journal_is_full(replica->journal);
+           !replica_is_halted(replica) && !replica_is_handing_over(replica);
 }
 
-uint64_t shards_propose(struct replica *replica, struct bytes entry) {
-    return replica_propose(replica, REPLICA_ENTRY_SHARD, entry);
+/* Other shards act on these entries, so even a single node with a lazy `appendfsync` must not lose
+ * them. Otherwise a power failure would take whole slots, and not just the last writes. */
+static bool needs_sync(const struct replica *replica, struct bytes entry) {
+    return entry.data[0] != SHARD_ENTRY_RELAY && replica->config.sync_shared == JOURNAL_SYNC_ALWAYS;
 }
 
 uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry) {
+    uint64_t index = 0;
     /* An earlier proposal of the same call may have made this node step down. */
-    uint64_t index = replica->leading ? shards_propose(replica, buffer_bytes(entry)) : 0;
+    if (replica->leading && !journal_is_full(replica->journal)) {
+        if (needs_sync(replica, buffer_bytes(entry)))
+            journal_sync_through(replica->journal, raft_last_index(replica->raft) + 1);
+        index = replica_propose(replica, REPLICA_ENTRY_SHARD, buffer_bytes(entry));
+    }
     buffer_clear(entry);
     return index;
 }
@@ -109,7 +115,7 @@ void shards_tend(struct replica *replica) {
     if (state->revision == links->revision && replica->now.now_us < links->due_us) return;
     links->revision = state->revision;
     links->due_us = replica->now.now_us + replica->config.shards.retry_us / 2;
-    if (!shards_may_propose(replica)) return;
+    if (!shards_are_led(replica)) return;
     import_tend(replica);
     export_tend(replica);
     reports_tend(replica);

@@ -195,7 +195,7 @@ static bool receive(struct replica *replica, struct shard_envelope *envelope) {
         envelope->sender = shard_state_find(state, &envelope->from);
         if (envelope->sender == SHARD_SELF) return true;
     }
-    if (shards_may_propose(replica)) return receive_as_leader(replica, envelope);
+    if (shards_are_led(replica)) return receive_as_leader(replica, envelope);
     if (kind != MESSAGE_REDIRECT) redirect(replica, envelope);
     return true;
 }

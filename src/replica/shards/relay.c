@@ -255,7 +255,7 @@ static bool has_no_subscriber(struct replica *replica, struct relay_batch batch)
 /* The limits of the disk apply as they do to a batch of commands. */
 static bool propose(struct replica *replica, struct relay_peer *peer,
                     const struct relay_batch *batch) {
-    if (batch->messages.size > replica->disk_space.batch_max ||
+    if (batch->messages.size > replica->disk_space.batch_max || journal_is_full(replica->journal) ||
         disk_space_seal_us(replica) > replica->now.now_us)
         return false;
     struct buffer entry = {0};

@@ -7,7 +7,7 @@
 void relay_published(void *context, struct bytes channel, struct bytes text);
 
 /* MESSAGE_RELAY or MESSAGE_RELAYED from a known shard; false if it is malformed. Requires
- * shards_may_propose(). */
+ * shards_are_led(). */
 bool relay_receive(struct replica *replica, const struct shard_envelope *envelope) MUST_USE;
 /* SHARD_ENTRY_RELAY, on every node. */
 void relay_apply(struct replica *replica, struct bytes entry);

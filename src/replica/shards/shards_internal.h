@@ -150,11 +150,10 @@ struct shard_id shards_own_id(const struct replica *replica);
 
 /* --- leading.c -------------------------------------------------------------------------------- */
 
-/* This node leads, has applied all entries of earlier terms, and can append. */
-bool shards_may_propose(const struct replica *replica);
-/* Requires that. `entry` begins with an enum shard_entry_kind. Returns its index. */
-uint64_t shards_propose(struct replica *replica, struct bytes entry);
-/* The same; clears the buffer. */
+/* This node leads, and has applied all entries of earlier terms. Its disk may be full. */
+bool shards_are_led(const struct replica *replica);
+/* Requires that. `entry` begins with an enum shard_entry_kind, and is cleared. Returns its index,
+ * or 0 if it cannot be appended now. */
 uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry);
 
 /* Forgets what belongs to an earlier time as leader. */
@@ -172,7 +171,7 @@ void shards_tend(struct replica *replica); /* at the end of each turn */
 uint64_t shards_deadline_us(const struct replica *replica);
 void shards_clear(struct replica *replica);
 
-/* --- the parts. Their functions require a shard state and shards_may_propose(), except where
+/* --- the parts. Their functions require a shard state and shards_are_led(), except where
  * noted. Those that receive a message return false if it is malformed.
  * ------------------------------- */
 

@@ -134,10 +134,15 @@ static inline bool shard_import_is_complete(const struct shard_import *import) {
     return import->step != 0 && import->keys.size == import->size;
 }
 
+/* NULL is allowed. */
+static inline bool shard_state_is_frozen(const struct shard_state *state, struct bytes key) {
+    return UNLIKELY(state != NULL) && state->step.phase == STEP_FROZEN &&
+           state->statuses[key_slot(key)] == SLOT_FROZEN;
+}
+
 /* Call before or after any change of a key of database 0, except its expiry. */
 static inline void shard_state_note_change(struct shard_state *state, struct bytes key) {
-    if (state->step.phase == STEP_FROZEN && state->statuses[key_slot(key)] == SLOT_FROZEN)
-        state->step.changes++;
+    if (shard_state_is_frozen(state, key)) state->step.changes++;
 }
 
 /* The same for a change that may concern any key. NULL is allowed. */

@@ -50,9 +50,7 @@ static uint64_t merit_of(const struct storages *storages, const struct item *ite
 
 /* Evicting it would void the copy that is on its way to another shard. */
 static bool is_frozen(const struct storages *storages, const struct item *item) {
-    const struct shard_state *shards = storages->shards;
-    return UNLIKELY(shards != NULL) && shards->step.phase == STEP_FROZEN &&
-           shards->statuses[key_slot(item_key_span(item))] == SLOT_FROZEN;
+    return shard_state_is_frozen(storages->shards, item_key_span(item));
 }
 
 static bool may_go(const struct storages *storages, uint8_t db, const struct item *item) {

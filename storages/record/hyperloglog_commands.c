@@ -3,6 +3,7 @@
  * PFCOUNT of one key keeps its result in the value until something is added. So it is a read that
  * may find something to be stored (command_call.to_be_logged). */
 #include "storages/record/hyperloglog_commands.h"
+#include "storages/cluster/shard_state.h"
 
 #include "base/hash.h"
 #include "storages/keyspace/costs.h"
@@ -176,6 +177,8 @@ static void run_pfcount(struct command_call *call) {
     reply_integer(call->reply, (int64_t)count);
     bool is_replica = source_is_followed(storages_source(call->storages));
     if (!is_one || (is_replica && !command_is_from_source(call))) return;
+    /* The cached count is not worth voiding the copy of a slot that is being migrated. */
+    if (shard_state_is_frozen(storages_shards(call->storages), call->args[1])) return;
     if (call->only_reads)
         call->to_be_logged = true;
     else

@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/session/slot_checks.h"
 
 /* A client that has this many bytes of waiting reads and replies is not read from any further. */
 static const size_t waiting_max = 1 << 20;
@@ -80,7 +81,7 @@ bool session_is_held(struct replica *replica, const struct session *session, boo
         !replica_is_cut_off(replica))
         return true;
     return awaits_room(replica, session, full) || awaits_its_reader(replica, session) ||
-           awaits_next_turn(replica, session);
+           session_awaits_slot(replica, session) || awaits_next_turn(replica, session);
 }
 
 bool session_may_read(const struct replica *replica, const struct session *session) {

@@ -264,6 +264,7 @@ static const char *why_refused(struct replica *replica, struct session *session,
                                const struct request *request) {
     const struct command *command = request->command;
     session->is_stopped = false;
+    session->held_status = SLOT_OWNED;
     bool has_conditions = UNLIKELY(command->takes_conditions) && request->count > 1;
     if (has_conditions && !exec_conditions_are_valid(request->args, request->count))
         return "ERR wrong number of arguments for 'exec' command";
@@ -337,8 +338,8 @@ static void run_early(struct replica *replica, struct session *session,
 
 /* What may find something to be stored goes the log's way where its client waits for something
  * already: so whatever stands behind it finds that stored. */
-static enum command_place place_of(const struct replica *replica, const struct session *session,
-                                   const struct request *request) {
+enum command_place session_place_of(const struct replica *replica, const struct session *session,
+                                    const struct request *request) {
     const struct command *command = request->command;
     if (LIKELY(command->writes_with == NULL)) return command->place;
     bool may_store = command->writes_with[0] == 0 && command->may_write == NULL;
@@ -365,7 +366,7 @@ static bool carry_out(struct replica *replica, struct session *session,
         run_early(replica, session, request);
         return true;
     }
-    switch (place_of(replica, session, request)) {
+    switch (session_place_of(replica, session, request)) {
     case COMMAND_LOG:
         if (!try_as_read(replica, session, request)) session_write(replica, session, request);
         break;

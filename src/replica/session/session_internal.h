@@ -211,6 +211,9 @@ void session_take_in(struct replica *replica, struct session *session);
 /* The client is gone: cancels what was not sealed. */
 void session_cancel_unsealed(struct replica *replica, struct session *session);
 void session_note_gone(struct replica *replica, struct session *session);
+/* Where a command outside of a transaction would run now. */
+enum command_place session_place_of(const struct replica *replica, const struct session *session,
+                                    const struct request *request);
 /* Puts a command into the open batch. */
 void session_write(struct replica *replica, struct session *session, const struct request *request);
 /* Runs a READ now, or when it may. */

@@ -127,18 +127,30 @@ static bool is_checked_later(struct replica *replica, const struct session *sess
 }
 
 static bool would_change_frozen(const struct replica *replica, const struct session *session,
-                                const struct command *command) {
+                                const struct request *request) {
+    const struct command *command = request->command;
     if (replica->config.shards.planted & SHARD_PLANTED_WRITE_WHILE_FROZEN) return false;
     if (session->in_multi) return command->id == ID_EXEC;
-    return command->place == COMMAND_LOG && (command->flags & COMMAND_PUBSUB) == 0;
+    return session_place_of(replica, session, request) == COMMAND_LOG &&
+           (command->flags & COMMAND_PUBSUB) == 0;
 }
 
 /* The commands that came together share the time limit. */
-static const char *wait_for_slot(const struct replica *replica, struct session *session) {
+static const char *wait_for_slot(const struct replica *replica, struct session *session,
+                                 uint16_t slot) {
     uint64_t now_us = replica->now.now_us, limit_us = replica->config.shards.hold_us;
     if (session->slot_wait_us == 0 || session->last_active_us > session->slot_wait_us + limit_us)
         session->slot_wait_us = now_us;
-    return now_us - session->slot_wait_us < limit_us ? session_not_yet : REPLY_SLOT_IS_MOVING;
+    if (now_us - session->slot_wait_us >= limit_us) return REPLY_SLOT_IS_MOVING;
+    session->held_slot = slot;
+    session->held_status = storages_shards(replica->storages)->statuses[slot];
+    return session_not_yet;
+}
+
+bool session_slot_is_unchanged(const struct replica *replica, const struct session *session) {
+    const struct shard_state *shards = storages_shards(replica->storages);
+    return shards != NULL && shards->statuses[session->held_slot] == session->held_status &&
+           replica->now.now_us - session->slot_wait_us < replica->config.shards.hold_us;
 }
 
 const char *session_slot_refusal(struct replica *replica, struct session *session,
@@ -156,9 +168,9 @@ const char *session_slot_refusal(struct replica *replica, struct session *sessio
     if (shards != NULL && scope.has_slot) {
         enum slot_status status = shards->statuses[scope.slot];
         if (UNLIKELY(status == SLOT_FROZEN && verdict == SLOT_ALLOWED &&
-                     would_change_frozen(replica, session, command)) ||
+                     would_change_frozen(replica, session, request)) ||
             UNLIKELY(status == SLOT_ARRIVING && verdict == SLOT_NOT_OWNED))
-            return wait_for_slot(replica, session);
+            return wait_for_slot(replica, session, scope.slot);
         session->slot_wait_us = 0;
     }
     if (LIKELY(verdict == SLOT_ALLOWED) && !selects_other_database(request)) return NULL;

@@ -8,9 +8,18 @@
 #pragma once
 
 #include "src/replica/session/session_internal.h"
+#include "storages/cluster/shard_state.h"
 
 static inline bool replica_is_in_cluster_mode(const struct replica *replica) {
     return storages_settings(replica->storages)->cluster_enabled != 0;
+}
+
+/* Whether the next command still has to wait for its slot, so that it need not be parsed again. */
+bool session_slot_is_unchanged(const struct replica *replica, const struct session *session);
+static inline bool session_awaits_slot(const struct replica *replica,
+                                       const struct session *session) {
+    return UNLIKELY(session->held_status != SLOT_OWNED) &&
+           session_slot_is_unchanged(replica, session);
 }
 
 /* The functions below require cluster mode. */

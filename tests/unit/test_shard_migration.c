@@ -1,0 +1,203 @@
+/* test_shard_migration.c: whole groups that hand slots over, with clients, full disks and power
+ * failures. The keys {b}… are in slot 3300. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/storages.h"
+#include "tests/unit/shard_box.h"
+
+enum { A, B };
+enum { MS = 1000, SECOND = 1000 * MS };
+
+static const struct slot_range moving = {3300, 3300};
+static struct shard_box box;
+static struct box_client *client; /* of A */
+
+#define EXPECT(actual, expected)                                                                   \
+    do {                                                                                           \
+        const char *actual_text = (actual);                                                        \
+        cr_expect_str_eq(actual_text, (expected), "got: %s", actual_text);                         \
+    } while (0)
+
+#define AWAIT(condition)                                                                           \
+    for (uint32_t waited_ms = 0; !(condition); waited_ms++) {                                      \
+        cr_assert_lt(waited_ms, 10000, "never: %s", #condition);                                   \
+        shard_box_run(&box, MS);                                                                   \
+    }
+
+static const char *received(void) {
+    shard_box_run(&box, 30 * MS);
+    return shard_box_take(&box, client);
+}
+
+static const char *ask(const char *text) {
+    box_client_send(&box.groups[A], client, text);
+    return received();
+}
+
+static void begin(void) {
+    shard_box_begin(&box, 2, 1);
+    shard_box_meet_all(&box);
+    client = replica_box_client(&box.groups[A], 1);
+    EXPECT(ask("SET {b}s 1\r\n"), "+OK");
+}
+
+static void close_client(void) {
+    if (client != NULL) box_client_close(&box.groups[A], client);
+    client = NULL;
+}
+
+static void end(void) {
+    close_client();
+    shard_box_end(&box);
+}
+
+static const char *get(uint32_t group) {
+    return SHARD_BOX_CALL(&box, group, BYTES("GET"), BYTES("{b}s"));
+}
+
+static void cut_after_piece(uint32_t group, struct bytes message) {
+    (void)message;
+    box.is_cut[B] = group == B && shard_box_state(&box, A)->step.phase == STEP_FROZEN;
+}
+
+static void cut_after_ready(uint32_t group, struct bytes message) {
+    (void)message;
+    box.is_cut[B] = group == A && shard_box_state(&box, B)->has_arrivals;
+}
+
+/* Starts a job whose step stays in this phase, because the target is partitioned. */
+static void stall_in(enum shard_step_phase phase) {
+    shard_box_replica(&box, A)->config.shards.step_timeout_us = 60 * SECOND;
+    box.observe = phase == STEP_FROZEN ? cut_after_piece : cut_after_ready;
+    EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
+    AWAIT(box.is_cut[B] && shard_box_state(&box, A)->step.phase == phase);
+    box.observe = NULL;
+}
+
+/* --- held clients ----------------------------------------------------------------------------- */
+
+Test(shard_migration, reads_go_on_while_a_slot_is_frozen, .init = begin, .fini = end) {
+    EXPECT(ask("XADD {b}x 1-1 f v\r\nRPUSH {b}l 2 1\r\nPFADD {b}h a\r\n"), "$3 1-1 :2 :1");
+    stall_in(STEP_FROZEN);
+    EXPECT(ask("GET {b}s\r\n"), "$1 1");
+    EXPECT(ask("XREAD STREAMS {b}x 1-1\r\n"), "*-1");
+    EXPECT(ask("SORT {b}l\r\n"), "*2 $1 1 $1 2");
+    EXPECT(ask("BITFIELD {b}s GET u8 0\r\n"), "*1 :49");
+    EXPECT(ask("PFCOUNT {b}h\r\n"), ":1");
+    EXPECT(ask("SORT {b}l STORE {b}m\r\n"), "");
+    cr_expect_eq(shard_box_state(&box, A)->step.changes, 0);
+}
+
+static uint32_t admissions;
+
+static const char *count_admission(struct session *session, const struct command *command) {
+    (void)session;
+    (void)command;
+    admissions++;
+    return NULL;
+}
+
+Test(shard_migration, a_held_write_costs_nothing_until_it_times_out, .init = begin, .fini = end) {
+    stall_in(STEP_FROZEN);
+    EXPECT(ask("SET {b}s 2\r\nINCR {b}s\r\nGET {b}s\r\n"), "");
+    shard_box_replica(&box, A)->config.admit = count_admission;
+    shard_box_run(&box, 4800 * MS);
+    EXPECT(received(), "");
+    cr_expect_eq(admissions, 0, "it was parsed %u more times", admissions);
+    shard_box_run(&box, 400 * MS);
+    EXPECT(received(), "-TRYAGAIN The slot is being migrated: not executed "
+                       "-TRYAGAIN The slot is being migrated: not executed $1 1");
+    EXPECT(ask("SET {b}s 3\r\nGET {b}s\r\n"), "");
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("CANCEL")), "+OK");
+    EXPECT(received(), "+OK $1 3");
+}
+
+/* --- disks ------------------------------------------------------------------------------------ */
+
+static void lose_power(uint32_t group) {
+    replica_box_kill(&box.groups[group], 1);
+    replica_box_boot(&box.groups[group], 1);
+    cr_assert(replica_box_settle(&box.groups[group]));
+}
+
+Test(shard_migration, survives_a_power_failure_with_lazy_fsync, .init = begin, .fini = end) {
+    close_client();
+    for (uint32_t group = A; group <= B; group++) {
+        box.groups[group].sync = JOURNAL_SYNC_NEVER;
+        lose_power(group);
+    }
+    for (uint32_t source = A, round = 0; round < 4; round++, source = !source) {
+        shard_box_migrate(&box, source, !source, moving);
+        lose_power(A);
+        lose_power(B);
+        cr_assert_not(shard_state_owns(shard_box_state(&box, source), moving.first));
+        cr_assert_str_eq(get(!source), "$1 1");
+    }
+}
+
+static void limit_disk(uint32_t group, uint64_t bytes) {
+    struct simulated_disk_config disk = {
+        .capacity_bytes = bytes, .delay_min_us = 100, .delay_max_us = 400};
+    simulated_disk_configure(box.groups[group].disks[1], &disk);
+}
+
+static void fill_disk(uint32_t group) {
+    static const char message[8 << 10];
+    limit_disk(group, 1);
+    for (uint32_t i = 0; !replica_disk_is_full(shard_box_replica(&box, group)); i++) {
+        cr_assert_lt(i, 1000);
+        (void)SHARD_BOX_CALL(&box, group, BYTES("PUBLISH"), BYTES("c"),
+                             bytes_of(message, sizeof(message)));
+    }
+}
+
+Test(shard_migration, a_source_with_a_full_disk_completes_a_handover, .init = begin, .fini = end) {
+    stall_in(STEP_GIVEN);
+    fill_disk(A);
+    cr_assert_not(shard_state_owns(shard_box_state(&box, B), moving.first));
+    box.is_cut[B] = false;
+    AWAIT(shard_state_owns(shard_box_state(&box, B), moving.first));
+    EXPECT(get(B), "$1 1");
+    limit_disk(A, 0);
+    AWAIT(shard_box_state(&box, A)->jobs[0].state == JOB_SUCCEEDED);
+}
+
+Test(shard_migration, a_target_with_a_full_disk_stays_reachable, .init = begin, .fini = end) {
+    fill_disk(B);
+    EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
+    shard_box_run(&box, 4 * SECOND);
+    const struct shard_state *state = shard_box_state(&box, A);
+    cr_expect_not(state->records[1].is_unreachable);
+    cr_expect_eq(state->step.number, 0, "slots were frozen");
+    EXPECT(replica_migration_obstacle(shard_box_replica(&box, A)), "the target's disk is full");
+    limit_disk(B, 0);
+    AWAIT(shard_box_state(&box, A)->jobs[0].state == JOB_SUCCEEDED);
+}
+
+/* --- starting over ---------------------------------------------------------------------------- */
+
+static void reset_cluster_mode(uint32_t group) {
+    for (const char *value = "01"; *value != '\0'; value++)
+        EXPECT(SHARD_BOX_CALL(&box, group, BYTES("RAFT"), BYTES("SET"), BYTES("cluster-enabled"),
+                              bytes_of(value, 1)),
+               "+OK");
+}
+
+/* Job numbers begin at 1 again, under the same leader. */
+Test(shard_migration, a_job_of_a_new_cluster_gets_its_own_time, .init = begin, .fini = end) {
+    shard_box_replica(&box, A)->config.shards.job_timeout_us = SECOND;
+    shard_box_migrate(&box, A, B, moving);
+    shard_box_migrate(&box, B, A, moving);
+    shard_box_run(&box, SECOND);
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, B)),
+           "+OK");
+    AWAIT(shard_is_forgotten(&shard_box_state(&box, B)->records[SHARD_SELF]));
+    reset_cluster_mode(A);
+    reset_cluster_mode(B);
+    shard_box_meet_all(&box);
+    shard_box_migrate(&box, A, B, moving);
+    EXPECT(get(B), "$1 1");
+}

@@ -137,6 +137,16 @@ Test(shard_migration, survives_a_power_failure_with_lazy_fsync, .init = begin, .
     }
 }
 
+Test(shard_migration, staged_keys_survive_in_a_snapshot, .init = begin, .fini = end) {
+    EXPECT(ask("SETRANGE {b}large 1000000 x\r\n"), ":1000001");
+    stall_in(STEP_GIVEN);
+    cr_assert(replica_box_snapshot(&box.groups[B], 1));
+    lose_power(B);
+    box.is_cut[B] = false;
+    AWAIT(shard_box_state(&box, A)->jobs[0].state == JOB_SUCCEEDED);
+    EXPECT(SHARD_BOX_CALL(&box, B, BYTES("BITPOS"), BYTES("{b}large"), BYTES("1")), ":8000001");
+}
+
 static void limit_disk(uint32_t group, uint64_t bytes) {
     struct simulated_disk_config disk = {
         .capacity_bytes = bytes, .delay_min_us = 100, .delay_max_us = 400};

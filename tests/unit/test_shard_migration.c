@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "src/replica/state/replica_internal.h"
+#include "src/replica/shards/shards_internal.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/shard_box.h"
 
@@ -63,8 +63,8 @@ static void cut_after_piece(uint32_t group, struct bytes message) {
 }
 
 static void cut_after_ready(uint32_t group, struct bytes message) {
-    (void)message;
-    box.is_cut[B] = group == A && shard_box_state(&box, B)->has_arrivals;
+    box.is_cut[B] = group == A && message.data[1] == MESSAGE_PROGRESS &&
+                    message.data[message.size - 1] == IMPORT_READY;
 }
 
 /* Starts a job whose step stays in this phase, because the target is partitioned. */
@@ -172,6 +172,15 @@ Test(shard_migration, a_source_with_a_full_disk_completes_a_handover, .init = be
     EXPECT(get(B), "$1 1");
     limit_disk(A, 0);
     AWAIT(shard_box_state(&box, A)->jobs[0].state == JOB_SUCCEEDED);
+}
+
+Test(shard_migration, a_target_with_a_full_disk_completes_a_handover, .init = begin, .fini = end) {
+    stall_in(STEP_GIVEN);
+    fill_disk(B);
+    box.is_cut[B] = false;
+    AWAIT(shard_box_state(&box, A)->jobs[0].state == JOB_SUCCEEDED);
+    EXPECT(get(B), "$1 1");
+    cr_expect(replica_disk_is_full(shard_box_replica(&box, B)));
 }
 
 Test(shard_migration, a_target_with_a_full_disk_stays_reachable, .init = begin, .fini = end) {

@@ -46,10 +46,19 @@ static bool needs_sync(const struct replica *replica, struct bytes entry) {
     return entry.data[0] != SHARD_ENTRY_RELAY && replica->config.sync_shared == JOURNAL_SYNC_ALWAYS;
 }
 
+/* The entries that end a step are small and few, so they may use the reserve of a full disk. */
+static bool has_room(const struct replica *replica, struct bytes entry) {
+    char kind = entry.data[0];
+    bool ends_step =
+        kind == SHARD_ENTRY_TAKE || kind == SHARD_ENTRY_DONE || kind == SHARD_ENTRY_ABORT;
+    return !journal_is_full(replica->journal) ||
+           (ends_step && !journal_is_exhausted(replica->journal));
+}
+
 uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry) {
     uint64_t index = 0;
     /* An earlier proposal of the same call may have made this node step down. */
-    if (replica->leading && !journal_is_full(replica->journal)) {
+    if (replica->leading && has_room(replica, buffer_bytes(entry))) {
         if (needs_sync(replica, buffer_bytes(entry)))
             journal_sync_through(replica->journal, raft_last_index(replica->raft) + 1);
         index = replica_propose(replica, REPLICA_ENTRY_SHARD, buffer_bytes(entry));

@@ -127,10 +127,10 @@ static bool is_in_use(const struct shard_state *state, uint8_t index) {
 static uint8_t find_room(const struct shard_state *state, const struct reported_record *reported) {
     if (state->record_count < SHARD_RECORDS_MAX) return (uint8_t)state->record_count;
     if (reported->standing % 2 != 0) return SHARD_NOBODY;
-    for (uint8_t i = 1; i < SHARD_RECORDS_MAX; i++) {
+    for (uint32_t i = 1; i < SHARD_RECORDS_MAX; i++) {
         const struct shard_record *record = &state->records[i];
         if (!shard_is_forgotten(record) || record->standing == STANDING_LOST) continue;
-        if (!is_in_use(state, i)) return i;
+        if (!is_in_use(state, (uint8_t)i)) return (uint8_t)i;
     }
     return SHARD_NOBODY;
 }

@@ -38,6 +38,7 @@ static const struct storages_settings default_settings = {
     .lfu_decay_time = 1,
     .command_budget = STANDARD_COMMAND_BUDGET,
     .cluster_migration_max_slot_size = STANDARD_MAX_SLOT_SIZE,
+    .cluster_migration_pace = STANDARD_MIGRATION_PACE,
 };
 
 static struct bytes table_key(const void *item) {

@@ -55,6 +55,8 @@ static const struct setting settings[] = {
     LATER_SETTING("cluster-enabled", cluster_enabled, 0, 1, LEVEL_OF_SLOTS, 0),
     LATER_SETTING("cluster-migration-max-slot-size", cluster_migration_max_slot_size, 1, 1 << 30,
                   LEVEL_OF_SHARDS, STANDARD_MAX_SLOT_SIZE),
+    LATER_SETTING("cluster-migration-pace", cluster_migration_pace, 1, 100, LEVEL_OF_SHARDS,
+                  STANDARD_MIGRATION_PACE),
 #undef SETTING
 #undef LATER_SETTING
 };

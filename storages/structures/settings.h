@@ -47,11 +47,12 @@ struct storages_settings {
     int64_t stream_idmp_duration, stream_idmp_maxsize; /* for new streams: seconds, records */
     int64_t cluster_enabled;                           /* 0 or 1: storages/cluster/slot_rules.h */
     int64_t cluster_migration_max_slot_size;
+    int64_t cluster_migration_pace; /* percent of the time in which a step is open */
 };
 
 static const int64_t STANDARD_LUA_BUDGET = 2000000000, STANDARD_LUA_MEMORY = 64 << 20;
 static const int64_t STANDARD_COMMAND_BUDGET = 24000000000;
-enum { STANDARD_MAX_SLOT_SIZE = 64 << 20 };
+enum { STANDARD_MAX_SLOT_SIZE = 64 << 20, STANDARD_MIGRATION_PACE = 15 };
 enum { LUA_WRITE_BUDGET_FACTOR = 12 };
 
 struct storages_statistics { /* node-local, outside digest: INFO */

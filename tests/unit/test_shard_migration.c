@@ -220,3 +220,37 @@ Test(shard_migration, a_job_of_a_new_cluster_gets_its_own_time, .init = begin, .
     shard_box_migrate(&box, A, B, moving);
     EXPECT(get(B), "$1 1");
 }
+
+/* --- the pace --------------------------------------------------------------------------------- */
+
+struct pace_figures {
+    uint32_t steps, took_ms;
+};
+
+static struct pace_figures move_at_pace(uint32_t source, uint32_t target, const char *pace) {
+    EXPECT(SHARD_BOX_CALL(&box, source, BYTES("RAFT"), BYTES("SET"),
+                          BYTES("cluster-migration-pace"), bytes_of_text(pace)),
+           "+OK");
+    const struct shard_state *state = shard_box_state(&box, source);
+    struct pace_figures figures = {0};
+    uint64_t keys_before = state->counters.keys_exported, keys = keys_before;
+    EXPECT(shard_box_start_job(&box, source, target, (struct slot_range){0, SLOT_COUNT - 1}),
+           "+OK");
+    for (; shard_state_open_job(state) != NULL; figures.took_ms++) {
+        cr_assert_lt(figures.took_ms, 60000);
+        shard_box_run(&box, MS);
+        figures.steps += state->counters.keys_exported != keys;
+        keys = state->counters.keys_exported;
+    }
+    cr_expect_eq(keys - keys_before, 4001);
+    return figures;
+}
+
+Test(shard_migration, the_pace_sets_the_size_of_steps_and_the_rest_between_them, .init = begin,
+     .fini = end) {
+    EXPECT(ask("EVAL \"for i = 1, 4000 do redis.call('SET', i, i) end\" 0\r\n"), "$-1");
+    struct pace_figures slow = move_at_pace(A, B, "15"), fast = move_at_pace(B, A, "100");
+    cr_expect_eq(slow.steps, 16);
+    cr_expect_leq(fast.steps, 4);
+    cr_expect_gt(slow.took_ms, 12 * fast.took_ms, "%u ms, %u ms", slow.took_ms, fast.took_ms);
+}

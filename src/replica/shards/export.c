@@ -10,6 +10,7 @@ enum {
     SLOW_BYTES_PER_US = 10, /* a large step gets more time, for the target's validation */
     FAILED_REST_FACTOR = 4, /* times as long as the failed step held its slots */
     NARROWINGS_MAX = 12,
+    FULL_STEP_PACE = 60, /* percent: at a lower pace, steps are smaller in proportion */
 };
 
 static struct shard_export *export_of(struct replica *replica) {
@@ -180,13 +181,21 @@ static void cool_down(struct replica *replica) {
     export->verdict = IMPORT_GO_ON;
 }
 
-/* Clients get at least as much time as the step took from them. */
+static uint64_t pace_percent(const struct replica *replica) {
+    uint32_t fixed = replica->config.shards.pace_percent;
+    return fixed != 0 ? fixed
+                      : (uint64_t)storages_settings(replica->storages)->cluster_migration_pace;
+}
+
+/* A step delays all clients a little, so the leader rests in proportion to the time it took. */
 static void end_step(struct replica *replica) {
     struct shard_export *export = export_of(replica);
     uint64_t now_us = replica->now.now_us, took_us = now_us - export->began_us;
     uint64_t rest_max_us = replica->config.shards.step_timeout_us;
-    if (!export->is_taken) took_us *= FAILED_REST_FACTOR;
-    export->rest_until_us = now_us + (took_us < rest_max_us ? took_us : rest_max_us);
+    uint64_t rest_us = took_us * (100 - pace_percent(replica)) / pace_percent(replica);
+    if (!export->is_taken && rest_us < took_us * FAILED_REST_FACTOR)
+        rest_us = took_us * FAILED_REST_FACTOR;
+    export->rest_until_us = now_us + (rest_us < rest_max_us ? rest_us : rest_max_us);
     export->step = 0;
     buffer_clear(&export->keys);
     if (export->is_taken) {
@@ -217,8 +226,9 @@ static void freeze(struct replica *replica, const struct shard_job *job, struct 
     struct shard_export *export = export_of(replica);
     uint64_t slot_bytes_max =
         (uint64_t)storages_settings(replica->storages)->cluster_migration_max_slot_size;
-    uint64_t bytes = config->step_bytes < slot_bytes_max ? config->step_bytes : slot_bytes_max;
-    struct slot_load limit = {config->step_keys >> export->failures, bytes >> export->failures};
+    uint64_t pace = pace_percent(replica) < FULL_STEP_PACE ? pace_percent(replica) : FULL_STEP_PACE;
+    struct slot_load limit = {config->step_keys * pace / FULL_STEP_PACE >> export->failures,
+                              config->step_bytes * pace / FULL_STEP_PACE >> export->failures};
     struct slot_selection selection =
         slot_transfer_select(replica->storages, next, limit, slot_bytes_max);
     if (selection.load.bytes > slot_bytes_max) {

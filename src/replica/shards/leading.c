@@ -85,7 +85,8 @@ void shards_apply_entry(struct replica *replica, const struct entry_header *head
     if (kind == SHARD_ENTRY_GIVE || kind == SHARD_ENTRY_TAKE)
         replica->statistics.commands_changing++; /* for the save points */
     /* Idle followers would otherwise hold their clients until the next heartbeat. */
-    if (replica->leading) replica->notify_nodes = UINT32_MAX;
+    bool concerns_clients = kind != SHARD_ENTRY_PIECE && kind != SHARD_ENTRY_DONE;
+    if (replica->leading && concerns_clients) replica->notify_nodes = UINT32_MAX;
 }
 
 /* --- the turn --------------------------------------------------------------------------------- */

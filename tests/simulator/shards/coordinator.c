@@ -12,6 +12,7 @@ static void configure_shards(struct world *world, struct shard_config *config) {
     config->list_members = links_list_members;
     config->planted = world->options->planted_shards;
     config->step_keys = 1u << world_below(world, 6);
+    config->pace_percent = 60;
     config->step_bytes = 256u << world_below(world, 8);
     config->piece_bytes = 64u << world_below(world, 7);
     config->report_us = world_paced_us(world, 1500, 2);

@@ -2,6 +2,7 @@
 #include "tests/simulator/shards/coordinator.h"
 
 #include "base/memory.h"
+#include "raft/journal/journal_parts.h"
 
 enum { STEPS_MAX = 6000000, LOOK_US = 5000, SNAPSHOT_LOG_MIN = 3000 };
 
@@ -228,9 +229,13 @@ static bool clients_have_replies(struct coordinator *coordinator) {
 static const char *unfinished(struct world *world) {
     if (world->group == world->coordinator->lost) return NULL;
     for (uint32_t id = 1; id <= world->node_count; id++) {
-        const struct replica *replica = world->nodes[id].replica;
+        struct replica *replica = world->nodes[id].replica;
         if (replica == NULL) continue;
-        if (replica_write_refusal(replica) != NULL) return "it refuses writes";
+        const struct journal *journal = replica_journal(replica);
+        bool lacks_segment = journal != NULL && journal->creation.retry.was_refused;
+        if (lacks_segment || replica_disk_is_full(replica) ||
+            replica_write_refusal(replica) != NULL)
+            return "a node has not noticed that its disk has space again";
         if (replica_inflight_batches(replica) > 0 || replica_inflight_bytes(replica) > 0)
             return "a node has writes in flight";
     }

@@ -27,7 +27,7 @@ enum {
     NODES_MAX = 5,
 };
 
-struct wire {
+struct model_wire {
     uint64_t number;
     bool is_open;
     struct model_connection at_source;
@@ -35,7 +35,7 @@ struct wire {
 
 struct node {
     struct source_link *link;
-    struct wire wires[SOURCE_CHANNELS];
+    struct model_wire wires[SOURCE_CHANNELS];
     uint64_t healed_step; /* it is down or partitioned until then */
     uint64_t checked_index;
 };
@@ -95,7 +95,7 @@ static bool runs(const struct world *world, uint32_t id) {
 /* --- connections ------------------------------------------------------------------------------ */
 
 static void break_wire(struct node *node, enum source_channel channel) {
-    struct wire *wire = &node->wires[channel];
+    struct model_wire *wire = &node->wires[channel];
     if (wire->is_open && wire->number == source_link_connection(node->link, channel)->number)
         source_link_failed(node->link, channel, "reset");
     wire->is_open = false;
@@ -109,7 +109,7 @@ static void drop_replicas(struct world *world) {
 
 static void exchange(struct world *world, struct node *node, enum source_channel channel) {
     struct source_connection *connection = source_link_connection(node->link, channel);
-    struct wire *wire = &node->wires[channel];
+    struct model_wire *wire = &node->wires[channel];
     struct model_connection *at_source = &wire->at_source;
     if (wire->number != connection->number) {
         model_connection_clear(at_source);

@@ -6,6 +6,7 @@
 #include "src/replica/shards/shards_internal.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/shard_box.h"
+#include "tests/unit/shard_expect.h"
 
 enum { A, B };
 enum { MS = 1000, SECOND = 1000 * MS };
@@ -13,18 +14,6 @@ enum { MS = 1000, SECOND = 1000 * MS };
 static const struct slot_range moving = {3300, 3300};
 static struct shard_box box;
 static struct box_client *client; /* of A */
-
-#define EXPECT(actual, expected)                                                                   \
-    do {                                                                                           \
-        const char *actual_text = (actual);                                                        \
-        cr_expect_str_eq(actual_text, (expected), "got: %s", actual_text);                         \
-    } while (0)
-
-#define AWAIT(condition)                                                                           \
-    for (uint32_t waited_ms = 0; !(condition); waited_ms++) {                                      \
-        cr_assert_lt(waited_ms, 10000, "never: %s", #condition);                                   \
-        shard_box_run(&box, MS);                                                                   \
-    }
 
 static const char *received(void) {
     shard_box_run(&box, 30 * MS);
@@ -193,6 +182,116 @@ Test(shard_migration, a_target_with_a_full_disk_stays_reachable, .init = begin, 
     EXPECT(replica_migration_obstacle(shard_box_replica(&box, A)), "the target's disk is full");
     limit_disk(B, 0);
     AWAIT(shard_box_state(&box, A)->jobs[0].state == JOB_SUCCEEDED);
+}
+
+/* --- jobs that wait or fail ------------------------------------------------------------------- */
+
+static const char *obstacle(void) {
+    return replica_migration_obstacle(shard_box_replica(&box, A));
+}
+
+static void expect_failure(const char *reason) {
+    const struct shard_state *state = shard_box_state(&box, A);
+    AWAIT(shard_state_open_job(state) == NULL);
+    cr_expect_eq(state->jobs[state->job_count - 1].state, JOB_FAILED);
+    EXPECT(state->jobs[state->job_count - 1].reason, reason);
+    EXPECT(ask("SET {b}s 1 GET\r\n"), "$1 1");
+    EXPECT(obstacle(), "");
+    box.is_cut[B] = false;
+    AWAIT(shard_box_state(&box, B)->statuses[moving.first] == SLOT_ELSEWHERE);
+}
+
+static void expect_success(void) {
+    AWAIT(shard_box_state(&box, A)->jobs[0].state == JOB_SUCCEEDED);
+    EXPECT(get(B), "$1 1");
+}
+
+Test(shard_migration, an_oversized_slot_fails_the_job, .init = begin, .fini = end) {
+    EXPECT(ask("RAFT SET cluster-migration-max-slot-size 1048576\r\n"
+               "SETRANGE {b}large 1048576 x\r\n"),
+           "+OK :1048577");
+    EXPECT(shard_box_start_job(&box, A, B, (struct slot_range){3000, 4000}), "+OK");
+    expect_failure("slot 3300 is larger than cluster-migration-max-slot-size (1048576 bytes), and "
+                   "writes to it would wait while it is copied");
+    cr_expect(shard_state_owns(shard_box_state(&box, B), 3299));
+}
+
+Test(shard_migration, a_job_times_out_if_the_target_is_unreachable, .init = begin, .fini = end) {
+    shard_box_replica(&box, A)->config.shards.job_timeout_us = SECOND;
+    box.is_cut[B] = true;
+    EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
+    shard_box_run(&box, 900 * MS);
+    EXPECT(obstacle(), "the target does not answer");
+    expect_failure("the target does not answer");
+    cr_expect_eq(shard_box_state(&box, A)->step.number, 0, "slots were frozen");
+}
+
+static void void_each_copy(uint32_t group, struct bytes message) {
+    struct replica *source = shard_box_replica(&box, A);
+    if (group == B && message.data[1] == MESSAGE_PIECE)
+        shard_state_void_copy(storages_shards(source->storages));
+}
+
+Test(shard_migration, a_job_times_out_if_all_its_steps_are_aborted, .init = begin, .fini = end) {
+    shard_box_replica(&box, A)->config.shards.job_timeout_us = 2 * SECOND;
+    box.observe = void_each_copy;
+    EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
+    expect_failure("keys changed while they were copied");
+    cr_expect_gt(shard_box_state(&box, A)->counters.steps_aborted, 12);
+}
+
+Test(shard_migration, a_job_times_out_if_the_source_disk_stays_full, .init = begin, .fini = end) {
+    shard_box_replica(&box, A)->config.shards.job_timeout_us = 5 * SECOND;
+    box.is_cut[B] = true;
+    EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
+    fill_disk(A);
+    box.is_cut[B] = false;
+    shard_box_run(&box, SECOND);
+    EXPECT(obstacle(), "this shard's disk is full");
+    shard_box_run(&box, 4 * SECOND);
+    limit_disk(A, 0);
+    expect_failure("this shard's disk is full");
+}
+
+static void corrupt_the_copy(uint32_t group, struct bytes message) {
+    struct buffer *keys = &shard_box_replica(&box, A)->shard_links->export.keys;
+    if (group == B && message.data[1] == MESSAGE_PIECE && keys->size > 0)
+        keys->data[keys->size - 1] = 0;
+}
+
+/* The last piece is sent only after the first one has arrived. */
+Test(shard_migration, keys_that_the_target_cannot_read_fail_the_job, .init = begin, .fini = end) {
+    shard_box_replica(&box, A)->config.shards.piece_bytes = 2;
+    box.observe = corrupt_the_copy;
+    EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
+    expect_failure("the target cannot read the keys");
+}
+
+static void limit_memory(int64_t room_bytes, bool evicts) {
+    replica_report_memory(shard_box_replica(&box, B),
+                          &(struct replica_memory){.room_bytes = room_bytes, .evicts = evicts});
+}
+
+/* The target needs room for the staged bytes and for the keys at the same time. */
+Test(shard_migration, a_target_without_memory_fails_the_job, .init = begin, .fini = end) {
+    static const int64_t rooms[] = {-1, 5000, 15000};
+    EXPECT(ask("SETRANGE {b}large 9999 x\r\n"), ":10000");
+    for (size_t i = 0; i < COUNT_OF(rooms); i++) {
+        limit_memory(rooms[i], false);
+        EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
+        expect_failure("the target has no room below its maxmemory");
+    }
+    limit_memory(50000, false);
+    shard_box_migrate(&box, A, B, moving);
+}
+
+Test(shard_migration, a_job_waits_for_a_target_that_evicts, .init = begin, .fini = end) {
+    limit_memory(-1, true);
+    EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
+    AWAIT(shard_box_state(&box, A)->counters.steps_aborted == 2);
+    EXPECT(shard_box_state(&box, A)->jobs[0].reason, "the target is above its maxmemory");
+    limit_memory(50000, true);
+    expect_success();
 }
 
 /* --- starting over ---------------------------------------------------------------------------- */

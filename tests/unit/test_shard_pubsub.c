@@ -8,6 +8,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/structures/pause.h"
 #include "tests/unit/shard_box.h"
+#include "tests/unit/shard_expect.h"
 
 enum { A, B, C };
 enum { MS = 1000, SECOND = 1000 * MS, CLIENTS_MAX = 8 };
@@ -53,12 +54,6 @@ static const char *ask(struct client *client, const char *text) {
     send_text(client, text);
     return received(client);
 }
-
-#define EXPECT(actual, expected)                                                                   \
-    do {                                                                                           \
-        const char *actual_text = (actual);                                                        \
-        cr_expect_str_eq(actual_text, (expected), "got: %s", actual_text);                         \
-    } while (0)
 
 static struct replica_statistics *statistics_of(uint32_t group) {
     return replica_statistics(shard_box_replica(&box, group));

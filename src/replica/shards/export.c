@@ -240,6 +240,7 @@ static void freeze(struct replica *replica, const struct shard_job *job, struct 
     propose(replica, SHARD_ENTRY_FREEZE, job->number,
             bytes_of(&selection.range, sizeof(selection.range)));
     begin_step(replica, export->entry_index);
+    if (export->entry_index == 0) note_obstacle(replica, "this shard's disk is full");
 }
 
 static void tend_job(struct replica *replica, const struct shard_job *job) {

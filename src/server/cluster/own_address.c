@@ -2,6 +2,7 @@
 #include "src/server/cluster/own_address.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "src/server/peer/address.h"
 
@@ -21,6 +22,23 @@ bool address_read_announced(const struct config *config, struct founding_address
     return false;
 }
 
+static uint32_t list_port_listeners(const struct server *server, int fds[static LISTENERS_MAX]) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < server->listener_count; i++)
+        if (server->listeners[i].door == DOOR_PORT) fds[count++] = server->listeners[i].fd;
+    return count;
+}
+
+void address_follow_bind(const struct server *server, struct founding_address *address) {
+    const struct members *members = replica_members(server->replica);
+    if (members == NULL || members->count != 1 || strcmp(address->host, "127.0.0.1") != 0 ||
+        CONFIG_STRING(&server->config, ANNOUNCE)[0] != '\0')
+        return;
+    int listeners[LISTENERS_MAX] = {0};
+    uint32_t count = list_port_listeners(server, listeners);
+    address_find_local(listeners, count, address);
+}
+
 bool address_towards(const struct server *server, struct host_table *hosts,
                      const struct founding_address *member, struct founding_address *own,
                      struct buffer *error) {
@@ -29,9 +47,7 @@ bool address_towards(const struct server *server, struct host_table *hosts,
     if (given) return true;
     own->port = (uint16_t)config_own_port(&server->config);
     int listeners[LISTENERS_MAX] = {0};
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < server->listener_count; i++)
-        if (server->listeners[i].door == DOOR_PORT) listeners[count++] = server->listeners[i].fd;
+    uint32_t count = list_port_listeners(server, listeners);
     enum address_route route = address_find_route(hosts, member, listeners, count, own);
     if (route == ADDRESS_ROUTE_FOUND) return true;
     buffer_append_format(

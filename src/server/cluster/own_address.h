@@ -14,6 +14,9 @@ bool address_read_announced(const struct config *config, struct founding_address
 bool address_towards(const struct server *server, struct host_table *hosts,
                      const struct founding_address *member, struct founding_address *own,
                      struct buffer *error) MUST_USE;
+/* A single node's member entry has 127.0.0.1, whatever `bind` is. Replaces that host in `address`
+ * if the node does not listen on it. */
+void address_follow_bind(const struct server *server, struct founding_address *address);
 /* The address that this node has, or should have, among members: by --announce, as it is written
  * in the configuration in force, or as `question` (NULL: none) has reached it. */
 void address_of_self(const struct server *server, const struct joining_question *question,

@@ -104,7 +104,12 @@ static void describe_self(const struct server *server, const struct member *self
     };
     snprintf(profile->run_id, sizeof(profile->run_id), "%s", server->run_id);
     snprintf(profile->version, sizeof(profile->version), "%s", HAMOK_VERSION);
-    if (self != NULL) set_host(profile, self->host);
+    if (self != NULL) {
+        struct founding_address own = {0};
+        snprintf(own.host, sizeof(own.host), "%s", self->host);
+        if (server_is_cluster_mode(server)) address_follow_bind(server, &own);
+        set_host(profile, own.host);
+    }
 
     struct founding_address announced;
     struct buffer ignored = {0};

@@ -27,6 +27,7 @@ struct founding_address shard_contact_address_of(const struct server *server,
     struct founding_address address = {.port = (uint16_t)member->port};
     snprintf(address.host, sizeof(address.host), "%s", member->host);
     if (shard_contact_is_single_node(server)) address_of_self(server, NULL, &address);
+    address_follow_bind(server, &address);
     return address;
 }
 

@@ -178,3 +178,22 @@ enum address_route address_find_route(struct host_table *hosts,
     if (known) return ADDRESS_ROUTE_FOUND;
     return has_way ? ADDRESS_ROUTE_NOT_LISTENING : ADDRESS_ROUTE_NONE;
 }
+
+void address_find_local(const int *listeners, uint32_t count, struct founding_address *own) {
+    struct own_end best = {0}, end;
+    bool is_only = true;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!read_own_end(listeners[i], &end)) return;
+        if (end.address.ss_family == AF_INET) {
+            uint32_t ip = ntohl(((const struct sockaddr_in *)&end.address)->sin_addr.s_addr);
+            if (ip == INADDR_ANY || ip == INADDR_LOOPBACK) return;
+        } else if (is_any(address_of(&end))) {
+            ((struct sockaddr_in6 *)&end.address)->sin6_addr = in6addr_loopback;
+        }
+        if (i > 0 && !same_address(address_of(&best), address_of(&end))) is_only = false;
+        if (!address_is_of_loopback(address_of(&best))) best = end;
+    }
+    if (count > 0 && (is_only || address_is_of_loopback(address_of(&best))))
+        (void)getnameinfo(address_of(&best), best.size, own->host, sizeof(own->host), NULL, 0,
+                          NI_NUMERICHOST);
+}

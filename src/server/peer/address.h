@@ -30,6 +30,10 @@ bool address_is_near(int fd);
  * authentication. */
 bool address_is_same_machine(int fd);
 
+/* If none of these listening sockets accepts connections to 127.0.0.1, sets own->host to another
+ * loopback address of theirs, or else to their only address. Otherwise leaves it unchanged. */
+void address_find_local(const int *listeners, uint32_t count, struct founding_address *own);
+
 /* Sets own->host to an address at which `member` can reach one of these listening sockets. */
 enum address_route { ADDRESS_ROUTE_FOUND, ADDRESS_ROUTE_NOT_LISTENING, ADDRESS_ROUTE_NONE };
 enum address_route address_find_route(struct host_table *hosts,

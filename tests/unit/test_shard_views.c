@@ -170,6 +170,11 @@ Test(shard_views, jobs_are_listed_newest_first) {
                    "moved_slots :2 moved_keys :8 ");
     expect_in(list_jobs("no answer"), "state snapshotting message no answer ");
     expect_in(list_jobs("no answer"), "state waiting-to-snapshot message  cow_size ");
+
+    state->step = (struct shard_step){.phase = STEP_GIVEN, .job = state->jobs[0].number};
+    expect_in(list_jobs("no answer"), "state snapshotting message no answer ");
+    state->jobs[0].state = JOB_CANCELLED;
+    expect_in(list_jobs("no answer"), "waiting-to-snapshot message the target of an earlier ");
 }
 
 /* Words are separated by spaces, and "@x" is the id of node x. Returns the error, or else each

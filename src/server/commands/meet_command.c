@@ -91,7 +91,7 @@ static void wait_or_fail(struct command_call *call, const struct shard_address *
     if (link.is_connected)
         reply_error_format(call->reply,
                            "ERR no answer from %s:%u, although it is connected: check that its "
-                           "group has a leader, and "
+                           "group has a leader and is fully upgraded, and "
                            "see its server log for whether it can reach this node",
                            address->host, address->port);
     else if (link.is_refused)

@@ -21,8 +21,11 @@ void migration_append_ranges(const struct shard_job *job, struct buffer *out) {
 
 static const char *message_of(const struct migration_listing *listing,
                               const struct shard_job *job) {
+    const struct shard_step *step = &listing->state->step;
     if (job == shard_state_open_job(listing->state) && listing->obstacle[0] != '\0')
-        return listing->obstacle;
+        return step->phase == STEP_GIVEN && step->job != job->number
+                   ? "the target of an earlier migration has not confirmed its last slots"
+                   : listing->obstacle;
     return job->state == JOB_SUCCEEDED ? "" : job->reason;
 }
 

@@ -26,6 +26,24 @@ static void configure(struct replica_config *config) {
     config->review_login = review_login;
 }
 
+/* Like CLUSTER MEET, it waits for a while and then continues as a command of the log. */
+static void run_late_write(struct command_call *call) {
+    static const struct bytes args[] = {BYTES("set"), BYTES("a"), BYTES("1")};
+    call->later = call->waited_us < 10 * 1000;
+    if (call->later) return;
+    call->instead = command_find(call->registry, args[0]);
+    call->instead_args = args;
+    call->instead_count = COUNT_OF(args);
+}
+
+static const struct command rows[] = {{.id = 990,
+                                       .name = "latewrite",
+                                       .run = run_late_write,
+                                       .arity = 1,
+                                       .place = COMMAND_LOCAL,
+                                       .waits = true}};
+static const struct command_family family = {rows, COUNT_OF(rows)};
+
 static void exchange(struct box_client *client, const char *request, const char *expected) {
     box_client_send(&box, client, request);
     cr_expect(box_client_expect(&box, client, expected), "%s", request);
@@ -34,6 +52,7 @@ static void exchange(struct box_client *client, const char *request, const char 
 static void begin(void) {
     replica_box_init(&box, 3);
     box.configure = configure;
+    command_registry_add(box.registry, &family);
     uint32_t leader = replica_box_start(&box);
     follower = leader % 3 + 1;
     admin = replica_box_client(&box, leader);
@@ -93,4 +112,38 @@ Test(provisional_login, allows_only_local_commands_on_a_partitioned_node) {
     box.cut[follower] = false;
     replica_box_run(&box, 2 * 1000 * 1000);
     exchange(guest, "UNWATCH\r\n", "-" NOAUTH "\r\n");
+}
+
+/* The follower lags for so long that it lets local commands begin. */
+static void begin_late_write(void) {
+    connect_guest(follower);
+    box_client_send(&box, guest, "LATEWRITE\r\n");
+    replica_box_run(&box, 700 * 1000);
+    cr_expect_eq(guest->replies.size, 0);
+}
+
+Test(provisional_login, delays_the_write_of_a_waiting_command) {
+    box.starved[follower] = true;
+    exchange(admin, "SET b 1\r\n", "+OK\r\n");
+    begin_late_write();
+    exchange(admin, "GET a\r\n", "$-1\r\n");
+    box.starved[follower] = false;
+    cr_expect(box_client_expect(&box, guest, "+OK\r\n"));
+    exchange(admin, "GET a\r\n", "$1\r\n1\r\n");
+}
+
+Test(provisional_login, refuses_the_write_of_a_waiting_command_when_revoked) {
+    box.starved[follower] = true;
+    close_default_user();
+    begin_late_write();
+    box.starved[follower] = false;
+    cr_expect(box_client_expect(&box, guest, "-" NOAUTH "\r\n"));
+    exchange(admin, "GET a\r\n", "$-1\r\n");
+}
+
+Test(provisional_login, refuses_the_write_of_a_waiting_command_on_a_partitioned_node) {
+    box.cut[follower] = true;
+    begin_late_write();
+    replica_box_run(&box, 6 * 1000 * 1000);
+    cr_expect(box_client_expect(&box, guest, NO_LEADER));
 }

@@ -283,8 +283,13 @@ static bool refuses_unloaded(const struct replica *replica, const struct command
 static bool write_substitute(struct replica *replica, struct session *session,
                              const struct request *request, const struct command_call *call) {
     CHECK(request->command->waits);
-    if (login_is_provisional(replica, session)) {
-        const char *text = provisional_login_await(replica, session);
+    const char *text = NULL;
+    /* A provisional login may have been revoked while the command waited. */
+    if (login_is_provisional(replica, session))
+        text = provisional_login_await(replica, session);
+    else if (!session->authenticated && replica->config.admit != NULL)
+        text = replica->config.admit(session, request->command);
+    if (text != NULL) {
         if (text != session_not_yet) reply_error(call->reply, text);
         return text != session_not_yet;
     }

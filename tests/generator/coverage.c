@@ -2,6 +2,7 @@
 #include "tests/generator/coverage.h"
 
 #include "base/memory.h"
+#include "storages/shards/shard_commands.h"
 #include "tests/generator/samples.h"
 
 enum { ATTEMPTS_MAX = 400 };
@@ -64,7 +65,9 @@ static void add_goals(struct buffer *goals, const struct command *command) {
         if (coverage_can_run(command, UNIT_MULTI)) buffer_append(goals, &goal, sizeof(goal));
     }
     goal.kind = GOAL_SUCCESS;
-    if (uses_state(command)) buffer_append(goals, &goal, sizeof(goal));
+    /* RAFT SHARDS succeeds only with a report of another group. */
+    if (uses_state(command) && command->id != COMMAND_ID_RAFT_SHARDS)
+        buffer_append(goals, &goal, sizeof(goal));
 }
 
 struct coverage *coverage_create(struct generator *generator) {

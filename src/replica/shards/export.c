@@ -125,10 +125,6 @@ static void send_pieces(struct replica *replica, const struct shard_step *step) 
     struct shard_export *export = export_of(replica);
     uint64_t piece_bytes = replica->config.shards.piece_bytes, size = export->keys.size;
     if (is_due(replica, step->target)) export->sent_bytes = export->staged_bytes;
-    /* Everything is staged, but READY has not come: an old piece asks for it. */
-    bool asks = export->sent_bytes == size && export->sent_us == replica->now.now_us &&
-                export->staged_bytes == size;
-    if (asks) export->sent_bytes = size - 1;
     while (export->sent_bytes < size &&
            export->sent_bytes < export->staged_bytes + PIECES_IN_FLIGHT * piece_bytes) {
         struct shard_piece piece = {
@@ -313,7 +309,6 @@ static void note_staged(struct replica *replica, const struct progress *progress
     if (progress->staged_bytes > export->staged_bytes &&
         progress->staged_bytes <= export->keys.size) {
         export->staged_bytes = progress->staged_bytes;
-        if (export->sent_bytes < export->staged_bytes) export->sent_bytes = export->staged_bytes;
         export->progress_us = export->sent_us = replica->now.now_us;
         export->obstacle[0] = '\0';
     }

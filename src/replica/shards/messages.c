@@ -113,7 +113,6 @@ struct shard_message *replica_next_shard_message(struct replica *replica) {
 }
 
 void shard_message_destroy(struct shard_message *message) {
-    if (message == NULL) return;
     buffer_clear(&message->body);
     memory_release(message);
 }

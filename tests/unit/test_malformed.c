@@ -60,6 +60,10 @@ Test(malformed, an_entry_stops_the_node_or_is_ignored) {
         {REPLICA_ENTRY_SOURCE, BYTES("\x08\x7f" ZEROS_8 ZEROS_8 ZEROS_8 ZEROS_8),
          "malformed command"},
         {REPLICA_ENTRY_SOURCE, BYTES("\1"), "malformed command"},
+        {REPLICA_ENTRY_SHARD, BYTES(""), "malformed command"},
+        {REPLICA_ENTRY_SHARD, BYTES("\x7f"), "malformed command"},
+        {REPLICA_ENTRY_SHARD, BYTES("\1" ZEROS_8), "malformed command"},
+        {REPLICA_ENTRY_SHARD, BYTES("\x08" ONE_8), NULL},
         {REPLICA_ENTRY_SOURCE, BYTES(SOURCE_HEAD("\0")), "malformed command"},
         {REPLICA_ENTRY_SOURCE, BYTES(SOURCE_HEAD("\x7f")), "malformed command"},
     };
@@ -75,6 +79,7 @@ Test(malformed, an_entry_above_the_feature_level_stops_the_node) {
         struct bytes body;
         const char *trouble;
     } cases[] = {{REPLICA_ENTRY_CLOCK, BYTES(ZEROS_8), "invalid time"},
+                 {REPLICA_ENTRY_SHARD, BYTES("\x08" ONE_8), "malformed command"},
                  {REPLICA_ENTRY_SOURCE, BYTES(SOURCE_HEAD("\1")), "malformed command"}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         replica_box_init(&box, 1);
@@ -212,10 +217,18 @@ Test(malformed, a_packet_is_refused) {
         {PACKET_USES, BYTES(ZEROS_4)},
         {PACKET_THROTTLE, BYTES(ZEROS_4)},
         {PACKET_UNSYNCED, BYTES("\0")},
+        {PACKET_SETTLED, BYTES(ZEROS_8)},
     };
     struct replica *leader = begin(3);
     for (size_t i = 0; i < COUNT_OF(cases); i++)
         cr_expect_eq(give(leader, cases[i].kind, cases[i].body), ERROR_MALFORMED, "row %zu", i);
+    expect_outcome(NULL, 0);
+}
+
+Test(malformed, a_group_that_is_not_a_shard_ignores_a_settled_packet) {
+    struct replica *leader = begin(3);
+    cr_expect_eq(give(leader, PACKET_SETTLED, BYTES(ONE_8 ZEROS_8)), ERROR_NONE);
+    cr_expect_null(leader->shard_links);
     expect_outcome(NULL, 0);
 }
 

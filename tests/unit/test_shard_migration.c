@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "src/replica/session/tracking.h"
 #include "src/replica/shards/shards_internal.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/shard_box.h"
@@ -75,8 +76,19 @@ Test(shard_migration, reads_go_on_while_a_slot_is_frozen, .init = begin, .fini =
     EXPECT(ask("SORT {b}l\r\n"), "*2 $1 1 $1 2");
     EXPECT(ask("BITFIELD {b}s GET u8 0\r\n"), "*1 :49");
     EXPECT(ask("PFCOUNT {b}h\r\n"), ":1");
+    EXPECT(ask("SPUBLISH {b}c text\r\n"), ":0");
     EXPECT(ask("SORT {b}l STORE {b}m\r\n"), "");
     cr_expect_eq(shard_box_state(&box, A)->step.changes, 0);
+}
+
+Test(shard_migration, a_command_that_fails_anyway_is_not_held, .init = begin, .fini = end) {
+    stall_in(STEP_FROZEN);
+    AWAIT(shard_box_state(&box, B)->statuses[moving.first] == SLOT_ARRIVING);
+    for (uint32_t group = A; group <= B; group++) {
+        EXPECT(SHARD_BOX_CALL(&box, group, BYTES("DEL"), BYTES("{b}s"), BYTES("a")),
+               "-CROSSSLOT Keys in request don't hash to the same slot");
+        EXPECT(SHARD_BOX_CALL(&box, group, BYTES("EXEC")), "-ERR EXEC without MULTI");
+    }
 }
 
 static uint32_t admissions;
@@ -103,6 +115,45 @@ Test(shard_migration, a_held_write_costs_nothing_until_it_times_out, .init = beg
     EXPECT(received(), "+OK $1 3");
 }
 
+/* --- clients whose slot has moved ------------------------------------------------------------- */
+
+static struct shard_addressing hide_host(const struct session *session) {
+    (void)session;
+    return (struct shard_addressing){.endpoint = SHARD_ENDPOINT_UNKNOWN};
+}
+
+Test(shard_migration, the_driver_chooses_the_address_in_a_redirection, .init = begin, .fini = end) {
+    shard_box_replica(&box, A)->config.shards.addressing = hide_host;
+    EXPECT(ask("BLPOP {b}l 0\r\n"), "");
+    shard_box_migrate(&box, A, B, moving);
+    EXPECT(ask("GET {b}s\r\n"), "-MOVED 3300 :1 -MOVED 3300 :1");
+}
+
+Test(shard_migration, a_broadcast_client_drops_its_cache_once, .init = begin, .fini = end) {
+    client->session->protocol = 3;
+    session_track(shard_box_replica(&box, A), client->session,
+                  &(struct tracking_wish){.flags = TRACKING_BROADCAST});
+    shard_box_migrate(&box, A, B, (struct slot_range){0, 999});
+    EXPECT(received(), ">2 $10 invalidate _");
+}
+
+/* The client's node learns only after GIVE that the client was served. */
+Test(shard_migration, an_element_that_is_given_back_too_late_is_dropped, .fini = end) {
+    shard_box_begin(&box, 2, 3);
+    shard_box_meet_all(&box);
+    uint32_t node = shard_box_leader(&box, A) % 3 + 1;
+    client = replica_box_client(&box.groups[A], node);
+    EXPECT(ask("BLPOP {b}l 0\r\n"), "");
+    box.groups[A].cut[node] = true;
+    close_client();
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RPUSH"), BYTES("{b}l"), BYTES("x")), ":1");
+    shard_box_migrate(&box, A, B, moving);
+    box.groups[A].cut[node] = false;
+    AWAIT(replica_statistics(box.groups[A].replicas[node])->given_back == 1);
+    shard_box_run(&box, SECOND);
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("DBSIZE")), ":0");
+}
+
 /* --- disks ------------------------------------------------------------------------------------ */
 
 static void lose_power(uint32_t group) {
@@ -124,6 +175,32 @@ Test(shard_migration, survives_a_power_failure_with_lazy_fsync, .init = begin, .
         cr_assert_not(shard_state_owns(shard_box_state(&box, source), moving.first));
         cr_assert_str_eq(get(!source), "$1 1");
     }
+}
+
+static bool is_synced(uint32_t group) {
+    const struct journal *journal = shard_box_replica(&box, group)->journal;
+    return journal_synced_number(journal) == journal_written_number(journal);
+}
+
+Test(shard_migration, other_writes_stay_unsynced_with_lazy_fsync, .init = begin, .fini = end) {
+    close_client();
+    box.groups[B].sync = JOURNAL_SYNC_NEVER;
+    lose_power(B);
+    shard_box_migrate(&box, A, B, moving);
+    for (int i = 0; i < 2; i++)
+        EXPECT(SHARD_BOX_CALL(&box, B, BYTES("SET"), BYTES("{b}s"), BYTES("2")), "+OK");
+    cr_expect_not(is_synced(B));
+}
+
+Test(shard_migration, nothing_is_synced_without_raft_fsync, .init = begin, .fini = end) {
+    close_client();
+    box.groups[B].sync = JOURNAL_SYNC_NEVER;
+    lose_power(B);
+    struct replica *target = shard_box_replica(&box, B);
+    target->config.sync_shared = JOURNAL_SYNC_NEVER;
+    uint64_t synced = journal_synced_number(target->journal);
+    shard_box_migrate(&box, A, B, moving);
+    cr_expect_eq(journal_synced_number(target->journal), synced);
 }
 
 Test(shard_migration, staged_keys_survive_in_a_snapshot, .init = begin, .fini = end) {
@@ -224,6 +301,17 @@ Test(shard_migration, a_job_times_out_if_the_target_is_unreachable, .init = begi
     EXPECT(obstacle(), "the target does not answer");
     expect_failure("the target does not answer");
     cr_expect_eq(shard_box_state(&box, A)->step.number, 0, "slots were frozen");
+}
+
+Test(shard_migration, only_the_leader_knows_the_obstacle, .fini = end) {
+    shard_box_begin(&box, 2, 3);
+    EXPECT(obstacle(), "");
+    shard_box_meet_all(&box);
+    box.is_cut[B] = true;
+    EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
+    AWAIT(obstacle()[0] != '\0');
+    EXPECT(replica_migration_obstacle(box.groups[A].replicas[shard_box_leader(&box, A) % 3 + 1]),
+           "");
 }
 
 static void void_each_copy(uint32_t group, struct bytes message) {

@@ -98,6 +98,17 @@ Test(shard_meet, is_refused_in_the_wrong_direction, .init = begin, .fini = end) 
     EXPECT(shard_box_meet(&box, C, A), "+OK");
 }
 
+Test(shard_meet, is_refused_between_two_clusters, .init = begin, .fini = end) {
+    struct buffer entry = {0};
+    struct shard_id ids[] = {{"other cluster"}, shards_own_id(leader(C))};
+    wire_put_u8(&entry, SHARD_ENTRY_FOUND);
+    buffer_append(&entry, ids, sizeof(ids));
+    cr_assert_neq(shards_propose_buffer(leader(C), &entry), 0);
+    AWAIT(shard_box_state(&box, C) != NULL);
+    EXPECT(shard_box_meet(&box, C, A), IS_A_SHARD);
+    cr_expect(shard_state_owns(shard_box_state(&box, C), 0));
+}
+
 Test(shard_meet, is_refused_if_the_new_group_has_keys, .init = begin, .fini = end) {
     EXPECT(SHARD_BOX_CALL(&box, C, BYTES("SET"), BYTES("b"), BYTES("1")), "+OK");
     EXPECT(shard_box_meet(&box, C, A), "-ERR this group has keys, and only an empty group can "
@@ -287,4 +298,28 @@ Test(shard_messages, do_not_end_a_meeting_if_they_are_malformed, .init = begin, 
     (void)compose(A, C, MESSAGE_REDIRECT);
     cr_expect_eq(send(A), ERROR_MALFORMED);
     AWAIT(replica_meet_poll(leader(C), ticket, &answer) == MEET_ANSWERED);
+}
+
+Test(shard_messages, cannot_confirm_more_bytes_than_a_step_has, .init = begin, .fini = end) {
+    const struct shard_export *export = &leader(A)->shard_links->export;
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("SET"), BYTES("b"), BYTES("1")), "+OK");
+    leader(A)->config.shards.piece_bytes = 1;
+    EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
+    AWAIT(export->keys.size > 0);
+    struct buffer *progress = compose(B, A, MESSAGE_PROGRESS);
+    buffer_append_u64(progress, export->step);
+    buffer_append_u64(progress, 0);
+    buffer_append_u64(progress, export->keys.size + 1);
+    wire_put_u8(progress, IMPORT_GO_ON);
+    cr_expect_eq(send(B), ERROR_NONE);
+    cr_expect_lt(export->staged_bytes, export->keys.size);
+    AWAIT(shard_box_state(&box, A)->jobs[0].state == JOB_SUCCEEDED);
+}
+
+Test(shard_messages, need_a_driver_that_lists_the_nodes, .init = begin, .fini = end) {
+    leader(A)->config.shards.list_members = NULL;
+    uint64_t bytes = box.bytes_to[B];
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("PUBLISH"), BYTES("c"), BYTES("text")), ":0");
+    shard_box_run(&box, 2 * SECOND);
+    cr_expect_eq(box.bytes_to[B], bytes);
 }

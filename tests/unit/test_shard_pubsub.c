@@ -159,6 +159,39 @@ Test(relay, divides_a_burst_into_batches) {
     end();
 }
 
+static size_t largest_message;
+
+static void note_size(uint32_t group, struct bytes message) {
+    (void)group;
+    if (message.size > largest_message) largest_message = message.size;
+}
+
+Test(relay, divides_large_messages_into_batches) {
+    begin(2, 1);
+    box.observe = note_size;
+    EXPECT(ask(connect_to(A, 1),
+               "EVAL \"for i = 1, 3 do "
+               "redis.call('publish', 'c', string.rep('x', 1500000)) end\" 0\r\n"),
+           "$-1");
+    cr_expect_eq(statistics_of(A)->publish_relayed, 3);
+    cr_expect_eq(largest_message / 1500000, 1);
+    end();
+}
+
+Test(relay, ends_with_cluster_mode) {
+    begin(2, 1);
+    struct client *writer = connect_to(A, 1);
+    box.is_cut[B] = true;
+    EXPECT(ask(writer, "PUBLISH c 1\r\n"), ":0");
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, B)),
+           "+OK");
+    EXPECT(ask(writer, "PUBLISH c 2\r\nRAFT SET cluster-enabled 0\r\n"), ":0 +OK");
+    cr_expect_null(shard_box_replica(&box, A)->shard_relay);
+    cr_expect_eq(statistics_of(A)->publish_relay_dropped, 1);
+    end();
+}
+
 Test(relay, loses_nothing_when_the_receiving_leader_dies) {
     begin(2, 3);
     struct client *reader = subscribe(B, follower_of(B)), *writer = connect_to(A, follower_of(A));
@@ -413,6 +446,23 @@ Test(sharded_channels, are_disconnected_by_a_node_that_learns_of_the_move_from_a
     box.groups[A].cut[node] = false;
     shard_box_run(&box, 2 * SECOND);
     cr_assert_eq(replica_statistics(box.groups[A].replicas[node])->snapshots_installed, 1);
+    cr_expect_neq(client->box->session->ending, SESSION_STAYS);
+    end();
+}
+
+/* The plan cannot tell the subscription that exists from the one that is refused. */
+Test(sharded_channels, are_disconnected_if_cluster_mode_refuses_one_that_they_have) {
+    shard_box_begin(&box, 1, 3);
+    uint32_t node = follower_of(A);
+    struct client *admin = connect_to(A, shard_box_leader(&box, A)), *client = connect_to(A, node);
+    EXPECT(ask(admin, "RAFT SET cluster-enabled 0\r\n"), "+OK");
+    shard_box_run(&box, 200 * MS);
+    EXPECT(ask(client, "SSUBSCRIBE {a}1\r\n"), SUBSCRIBED("{a}1", "1"));
+    box.groups[A].cut[node] = true;
+    send_text(client, "SSUBSCRIBE {a}1 {b}1\r\n");
+    EXPECT(ask(admin, "RAFT SET cluster-enabled 1\r\n"), "+OK");
+    box.groups[A].cut[node] = false;
+    shard_box_run(&box, 2 * SECOND);
     cr_expect_neq(client->box->session->ending, SESSION_STAYS);
     end();
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "src/replica/node_internal.h"
+#include "storages/acl/users.h"
 #include "storages/scripts/scripts.h"
 #include "tests/unit/replica_box.h"
 
@@ -78,6 +79,12 @@ Test(pause, is_read_as_it_was_printed) {
     }
     for (size_t i = 0; i < COUNT_OF(wrong); i++)
         cr_expect_not(pause_parse(&read, bytes_of_text(wrong[i])), "'%s'", wrong[i]);
+}
+
+Test(pause, does_not_stop_the_admin_socket, .init = begin, .fini = end) {
+    replica_session_log_in(box.replicas[1], clients[1]->session, USER_OPERATOR);
+    exchange(2, "CLIENT PAUSE 100000 ALL\r\n", "+OK\r\n");
+    exchange(1, "SET a 1\r\nGET a\r\n", "+OK\r\n$1\r\n1\r\n");
 }
 
 Test(pause, writes_wait_and_reads_go_on, .init = begin, .fini = end) {

@@ -89,6 +89,8 @@ Test(shard_migration, a_command_that_fails_anyway_is_not_held, .init = begin, .f
                "-CROSSSLOT Keys in request don't hash to the same slot");
         EXPECT(SHARD_BOX_CALL(&box, group, BYTES("EXEC")), "-ERR EXEC without MULTI");
     }
+    EXPECT(ask("MULTI\r\nDEL {b}s\r\nDEL a\r\nEXEC\r\n"),
+           "+OK +QUEUED +QUEUED -CROSSSLOT Keys in request don't hash to the same slot");
 }
 
 static uint32_t admissions;

@@ -404,7 +404,7 @@ def parse_options(arguments):
     parser.add_argument("--quick", action="store_true",
                         help="SET and GET, P = 1 and 16, 2 pairs, 3 failovers")
     parser.add_argument("--directive", action="append", default=[],
-                        help="an argument more for each Hamok node, e.g. --directive=--raft-fsync=no")
+                        help="one more argument for each Hamok node, e.g. --directive=--raft-fsync --directive=no")
     parser.add_argument("--markdown", metavar="FILE", help="write the tables there")
     parser.add_argument("--update-manual", action="store_true",
                         help="write the tables and the throughput chart into docs/reference")

@@ -315,12 +315,12 @@ bool cluster_open(struct server *server, struct buffer *error) {
     server->peers = peers_create(&config, handlers_of(server, &handlers));
     bool done = founded || found_cluster(server, &wait);
     server->founding_wait = NULL;
-    server->founded_now = wait.done;
+    server->founded_now |= wait.done; /* A single node has bootstrapped before this call. */
     return done;
 }
 
 void cluster_start(struct server *server) {
-    if (server->founded_now) peers_founded(server->peers);
+    if (server->founded_now && !peers_are_founded(server->peers)) peers_founded(server->peers);
 }
 
 void cluster_close(struct server *server) {

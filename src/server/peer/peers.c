@@ -245,6 +245,10 @@ void peers_founded(struct peers *peers) {
     begin_as_member(peers);
 }
 
+bool peers_are_founded(const struct peers *peers) {
+    return peers->founded;
+}
+
 void peers_set_members(struct peers *peers, const struct members *members, uint32_t leaving,
                        uint64_t index) {
     CHECK(peers->founded);

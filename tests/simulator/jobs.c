@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/replica/state/replica_internal.h"
 #include "storages/keyspace/storages.h"
 #include "tests/simulator/dialogue.h"
 #include "tests/simulator/shards/coordinator.h"
@@ -380,8 +381,9 @@ void jobs_tend(struct world *world, const struct node *node) {
     jobs->origins[place] = origin;
     if (jobs->leaving[place] == 0) return;
     if (origin != former && former != 0) jobs_node_forgets(world, node->id);
+    /* CLIENT PAUSE also holds back what a node gives back. */
     bool rests = origin != 0 && replica_inflight_batches(node->replica) == 0 &&
-                 replica_inflight_bytes(node->replica) == 0;
+                 replica_inflight_bytes(node->replica) == 0 && node->replica->postponed == NULL;
     if (rests) settle_those_who_left(world, node->id, FATE_NOTICED, FATE_SETTLED);
 }
 

@@ -106,6 +106,9 @@
     DIRECTIVE(CLUSTER_MIGRATION_MAX_SLOT_SIZE,                                                     \
         "The largest slot that CLUSTER MIGRATESLOTS moves from this shard. A larger one fails "    \
         "the migration, because writes to a slot wait while it is copied.")                        \
+    DIRECTIVE(CLUSTER_MIGRATION_PACE,                                                              \
+        "The percentage of time that a migration from this shard spends moving slots. A higher "   \
+        "value is faster, and raises the latency of all clients.")                                 \
     DIRECTIVE(CLUSTER_REQUIRE_FULL_COVERAGE,                                                       \
         "Whether CLUSTER INFO reports cluster_state:fail while another shard's slots are "         \
         "unavailable. A shard serves its own slots in either case.")                               \

@@ -269,7 +269,9 @@ Test(relay, passes_a_large_message_and_counts_an_oversized_one) {
     begin(2, 1);
     struct client *reader = subscribe(B, 1);
     publish_bytes(3 << 20);
-    cr_expect_gt(strlen(received(reader)), 3 << 20);
+    shard_box_run(&box, 5 * SECOND); /* A build with tiny limits writes it in many parts. */
+    /* Criterion hangs if a later expectation fails with the whole message in its text. */
+    cr_assert_gt(strlen(received(reader)), 3 << 20);
     char *oversized = memory_allocate(32 << 20); /* It is never read. */
     relay_published(shard_box_replica(&box, A), BYTES("c"), bytes_of(oversized, 32 << 20));
     memory_release(oversized);

@@ -52,7 +52,7 @@ struct shard_import {
 struct shard_record {
     struct shard_id id;
     uint32_t standing;
-    struct shard_id heir;  /* with STANDING_LOST: who takes its slots */
+    struct shard_id heir;  /* with STANDING_LOST: the shard that takes its slots */
     bool is_unreachable;   /* for this shard's leader */
     uint64_t term, serial; /* of the leader's report that `members` is from */
     struct buffer members; /* shard_members.h; empty for SHARD_SELF */

@@ -1,5 +1,5 @@
 /* shard_changes.h: changes of the shard state that entries, reports and commands have in common.
- * Whoever calls one of them calls shard_state_update_statuses() afterwards. */
+ * Call shard_state_update_statuses() after any of them. */
 #pragma once
 
 #include "storages/cluster/shard_state.h"
@@ -37,7 +37,7 @@ void shards_abort_step(struct storages *storages, struct bytes reason);
 /* Frees the staged keys, and closes their step. */
 void shards_close_import(struct shard_record *source);
 
-/* Marks another shard, or this one, as lost for good, and ends all handovers with it. */
+/* Marks another shard, or this one, as permanently lost, and ends all handovers with it. */
 void shards_declare_lost(const struct shard_apply *apply, uint8_t index,
                          const struct shard_id *heir);
 /* Whether this shard has to take the slots of that one, as its heir or the heir of its heir. */

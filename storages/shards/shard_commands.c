@@ -224,15 +224,15 @@ static bool forget(struct command_call *call, bool is_forced) {
     if (record->standing == STANDING_LOST) return true;
     if (is_forced) {
         if (!record->is_unreachable)
-            return refuse(call, "ERR that shard is reachable: FORCE is only for one that is lost "
-                                "for good. Move its slots with CLUSTER MIGRATESLOTS instead");
+            return refuse(call, "ERR that shard is reachable: FORCE is only for one that is lost. "
+                                "Move its slots with CLUSTER MIGRATESLOTS instead");
         struct shard_apply apply = apply_of(call);
         shards_declare_lost(&apply, index, &state->records[SHARD_SELF].id);
         return true;
     }
     if (shard_state_count_slots(state, index) > 0)
         return refuse(call, "ERR that shard owns slots: move them with CLUSTER MIGRATESLOTS "
-                            "first. If it is lost for good, FORCE takes them over, empty");
+                            "first. If it is lost, FORCE takes them over, empty");
     if (is_target(state, index)) return refuse(call, "ERR slots are being migrated to that shard");
     if (!shard_is_forgotten(record) && record->standing + 1 != STANDING_LOST) record->standing++;
     return true;

@@ -35,7 +35,7 @@ static uint64_t propose_about(struct replica *replica, enum shard_entry_kind kin
 
 /* --- lost shards ------------------------------------------------------------------------------ */
 
-/* A hash of who is lost, with the heirs; 0 if nobody is. */
+/* A hash of the lost shards and their heirs; 0 if there are none. */
 static uint64_t losses_of(const struct shard_state *state) {
     uint64_t losses = 0;
     for (uint32_t i = 0; i < state->record_count; i++) {

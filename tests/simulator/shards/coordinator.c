@@ -296,7 +296,7 @@ static void judge(struct coordinator *coordinator) {
 }
 
 /* After the verdict on the clients, because keys are lost here. While slots move, one group stops
- * for good. The others forget it with FORCE, and must end with one owner for each slot. */
+ * permanently. The others forget it with FORCE, and must end with one owner for each slot. */
 static void lose_a_shard(struct coordinator *coordinator) {
     struct world *first = &coordinator->groups[0];
     for (uint32_t group = 0; group < coordinator->group_count; group++) {

@@ -23,7 +23,7 @@ struct coordinator {
     uint32_t group_count;
     struct world groups[GROUPS_MAX];
     struct world_options options[GROUPS_MAX]; /* each group has a seed of its own */
-    uint32_t lost;                            /* a group that has stopped for good, or NO_GROUP */
+    uint32_t lost;                            /* a group that has stopped forever, or NO_GROUP */
     uint64_t election_us;                     /* the groups' timeouts are near this one */
     bool
         meets_mutually; /* groups 0 and 1 send MEET to each other; otherwise 0 is the first shard */

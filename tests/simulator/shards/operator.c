@@ -109,7 +109,7 @@ static struct world *find_stranger(const struct world *world) {
     return NULL;
 }
 
-/* NULL: none for now. */
+/* NULL if there is none. */
 static struct world *choose_host(struct world *world) {
     struct coordinator *coordinator = world->coordinator;
     if (ownership_is_member(world)) return find_stranger(world);

@@ -82,7 +82,7 @@ static uint64_t seed_of(struct apply *apply) {
 /* CLIENT CACHING in a guarded group is done in its turn. */
 static void run_tracked(struct apply *apply, struct session *session, struct command_call *call) {
     call->notes_reads =
-        apply->is_tracked || (call->in_group && apply->group_is_guarded && session_tracks(session));
+        apply->is_tracked || (call->in_group && apply->group_has_own && session_tracks(session));
     storages_run(call);
     if (call->notes_reads) storages_note_reads(call, call->command);
 }
@@ -189,12 +189,13 @@ static bool run_record(struct apply *apply, const struct command_record *record,
 /* EXEC has done all of its commands. */
 static void observe_exec(struct apply *apply) {
     struct replica *replica = apply->replica;
+    const struct session *session = apply->group_session;
     const struct bytes args[] = {BYTES("exec")};
     struct request request = {.command = command_find(replica->config.registry, args[0]),
                               .args = args,
                               .name_case = apply->name_case,
                               .count = COUNT_OF(args),
-                              .db = apply->group_session->db};
+                              .db = apply->group_has_own ? session->db : session->group_db};
     if (apply->group_guard.count > 0) {
         struct request with_conditions = exec_of_guard(replica, &apply->group_guard);
         request.args = with_conditions.args;
@@ -282,7 +283,7 @@ static void apply_in_group(struct apply *apply, const struct command_record *rec
         apply->group_session->group_cases.size = 0;
         buffer_trim(&apply->group_session->group_cases);
         if (apply->group_has_own) session_drop_own(apply->group_session);
-        if (apply->group_is_guarded) apply->group_session->tracking &= (uint8_t)~TRACKING_CHOSEN;
+        if (apply->group_has_own) apply->group_session->tracking &= (uint8_t)~TRACKING_CHOSEN;
         session_pump(replica, apply->group_session);
         session_let_go(apply->group_session);
         apply->group_session = NULL;

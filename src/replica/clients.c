@@ -116,6 +116,16 @@ struct session *replica_next_dirty(struct replica *replica) {
     }
 }
 
+bool replica_session_unsubscribe(struct replica *replica, struct session *session) {
+    if (session->subscriptions == 0 || replica->state != REPLICA_RUNNING) return false;
+    const struct bytes name = BYTES("reset");
+    struct command_record fields = {.id = RECORD_CLIENT_GONE, .client = session->id};
+    session_push_write(replica, session, &(struct request){.args = &name, .silent = true});
+    batch_append(replica_open_batch(replica), &fields, NULL, session);
+    session_forget_plans(session);
+    return true;
+}
+
 void replica_session_reset(struct replica *replica, struct session *session) {
     multi_forget(session);
     session_unwatch(replica, session);

@@ -56,7 +56,8 @@ enum command_flag {
  * LOG: in the apply of a log entry, on every node (all writes, PUBLISH, SUBSCRIBE, …).
  * READ: on one node, on its own keyspace, at a read index; changes nothing.
  * SESSION: on the client's node as soon as it is parsed; touches only the session (SELECT, HELLO).
- * LOCAL: on the client's node, when its turn among the client's replies has come (INFO, CONFIG). */
+ * LOCAL: on the client's node, when its turn among the client's replies has come (INFO, CONFIG).
+ * The last two are not parsed before the client's earlier commands are done: see `pipelines`. */
 enum command_place { COMMAND_LOG, COMMAND_READ, COMMAND_SESSION, COMMAND_LOCAL };
 
 /* How a write can use more memory than its arguments suggest (allowance.h, forecast.h). */
@@ -210,8 +211,12 @@ struct command {
     uint8_t blocks_on; /* LOG: its client may wait for keys of this enum item_type; 0: never */
     bool looks_only;   /* does not count as a use of its keys (key_usage.h) */
     bool is_of_node;   /* what it answers is each node's own, except in logged scripts */
-    /* LOCAL, SESSION: it may have no answer yet (call.later); its client's next commands wait. */
+    /* Its client's next commands wait for its reply. LOCAL, SESSION: it may have no answer yet
+     * (call.later). LOG: it changes the users or settings by which those commands are admitted. */
     bool waits;
+    /* LOCAL, SESSION: it need not wait for its client's earlier commands. Set this only if all that
+     * it reads or changes of its connection is copied into each command when that is parsed. */
+    bool pipelines;
     /* The 7.0 key-spec flags, e.g. "RW ACCESS UPDATE"; NULL without keys. Several specs of one key
      * each are separated by ';': "RO ACCESS;OW UPDATE". A spec of keys behind a word begins with it
      * and where it may stand, "STORE@6 OW UPDATE"; one of keys that can't be told with "?". */

@@ -170,6 +170,7 @@ static const struct command settings_commands[] = {
      .run = run_set,
      .arity = -4,
      .place = COMMAND_LOG,
+     .waits = true,
      .effect = EFFECT_NONE,
      .flags = COMMAND_ADMIN | COMMAND_NOSCRIPT | COMMAND_IGNORES_PAUSE,
      .group = "server",

@@ -167,6 +167,8 @@ test('users', find_program('test-users'), suite: ['cluster', 'users'], timeout: 
 test('renamed', find_program('test-renamed'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('doors', find_program('test-doors'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('secrets', find_program('test-secrets'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
+test('connection_state', find_program('test-connection-state'), suite: ['cluster', 'users'], timeout: 200,
+  args: [hamok_server])
 test('logins', find_program('test-logins'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('user_files', find_program('test-user-files'), suite: ['cluster', 'users', 'heavy'], timeout: 200,
   args: [hamok_server])

@@ -53,7 +53,8 @@ void replica_answer_parked(struct replica *replica, const struct letter *letter)
 
 static void release(struct replica *replica, struct session *session, const char *error,
                     bool ends) {
-    struct reply reply = {.out = &session->output,
+    bool silent = session->pending[session->pending_first].silent;
+    struct reply reply = {.out = silent ? NULL : &session->output,
                           .protocol = session->protocol,
                           .error_counts = &replica->error_counts};
     reply_error(&reply, error);

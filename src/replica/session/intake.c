@@ -2,7 +2,11 @@
  *
  * A command goes one of four ways (storages/command/command.h): into the log, to the keyspace at a
  * read index, or to the session, at once or in its turn. Parsing does not stop at a read; it stops
- * at the bounds of backpressure.c, and goes on when they are met again. */
+ * at the bounds of backpressure.c, and goes on when they are met again.
+ *
+ * A queued command runs with the state that its connection had when it was parsed. Part of that
+ * state is copied into its `struct request`. The rest, such as the user, cannot change while a
+ * command is queued: see awaits_earlier_commands(). */
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/prefetch.h"
@@ -40,7 +44,7 @@ void session_write(struct replica *replica, struct session *session,
     if (UNLIKELY(request->is_tracked)) session_track_last(session);
     /* What was sent behind a command that may have no answer for long must not overtake it. */
     bool holds = may_block(request) && !(replica->config.planted & REPLICA_PLANTED_PARSE_ON);
-    if (UNLIKELY(holds)) session_wait_for_last(session);
+    if (UNLIKELY(holds || request->command->waits)) session_wait_for_last(session);
     struct batch *batch = replica_open_batch(replica);
     if (session->arrival != NULL && arrival_append(session, batch, &fields, request->args + 1))
         return;
@@ -259,12 +263,23 @@ static bool delimits_transaction(const struct command *command) {
     return command->id == ID_MULTI || command->id == ID_DISCARD || command->id == ID_UNWATCH;
 }
 
+/* A node-local command may read or change the state of its connection or its node. It would do so
+ * too early for the commands that are queued before it, or too late for those behind it. */
+static bool awaits_earlier_commands(const struct session *session, const struct command *command) {
+    if (LIKELY(command->place == COMMAND_LOG || command->place == COMMAND_READ)) return false;
+    if (session->pending_count == 0) return false;
+    if (session->in_multi && (command->flags & COMMAND_NOT_QUEUED) == 0)
+        return command->id == ID_EXEC && session->multi_runs_alone;
+    return command_runs_alone(command);
+}
+
 /* In Redis's order. */
 static const char *why_refused(struct replica *replica, struct session *session,
                                const struct request *request) {
     const struct command *command = request->command;
     session->is_stopped = false;
     session->held_status = SLOT_OWNED;
+    if (awaits_earlier_commands(session, command)) return session_not_yet;
     bool has_conditions = UNLIKELY(command->takes_conditions) && request->count > 1;
     if (has_conditions && !exec_conditions_are_valid(request->args, request->count))
         return "ERR wrong number of arguments for 'exec' command";

@@ -17,6 +17,7 @@ enum { LITERALS_UNTIL_BYTES = 256 << 20 };
 
 void multi_forget(struct session *session) {
     session->in_multi = session->multi_failed = session->multi_selects = false;
+    session->multi_runs_alone = false;
     session->multi_count = 0;
     buffer_clear(&session->multi);
 }
@@ -52,6 +53,7 @@ void multi_queue(struct replica *replica, struct session *session, const struct 
         command_record_write(buffer_reserve(&session->multi, size), &fields, request->args + 1);
         session->multi.size += size;
         session->multi_count++;
+        session->multi_runs_alone |= command_runs_alone(request->command);
         session->multi_selects |= plan_database(replica, request, &session->multi_db);
         reply_simple(&immediate.reply, "QUEUED");
     }
@@ -231,9 +233,10 @@ static bool begins_subscription(const struct command *command) {
 static void append_guarded(struct replica *replica, struct session *session,
                            const struct request *exec) {
     uint8_t db = session->db;
-    bool matters = false;
+    bool matters = session->multi_runs_alone;
     struct bytes rest = buffer_bytes(&session->multi);
     struct queued queued;
+    session_keep_group_db(session);
     session_drop_own(session); /* left by a group that was refused before it was applied */
     append_guard(replica, session, exec);
     while (multi_next(replica, session, &rest, &queued)) {
@@ -296,7 +299,9 @@ static void append_group(struct replica *replica, struct session *session,
         }
         memory_release(queued.args);
     }
+    session_keep_group_db(session);
     if (UNLIKELY(session->tracking != 0)) track_group(session, was_on);
+    if (session->multi_runs_alone) session_wait_for_last(session);
 }
 
 /* While the log is read, what may be queued can be done at once, as in Redis: all of it touches
@@ -428,6 +433,7 @@ static const struct command multi_commands[] = {
      .run = run_nothing,
      .arity = 1,
      .place = COMMAND_SESSION,
+     .pipelines = true,
      .flags = MULTI_FLAGS,
      .categories = "transaction",
      .group = "transactions",
@@ -440,6 +446,7 @@ static const struct command multi_commands[] = {
      .arity = 1,
      .takes_conditions = true,
      .place = COMMAND_SESSION,
+     .pipelines = true,
      .flags = COMMAND_NOSCRIPT | COMMAND_LOADING | COMMAND_STALE | COMMAND_SKIP_SLOWLOG,
      .categories = "slow transaction",
      .group = "transactions",
@@ -451,6 +458,7 @@ static const struct command multi_commands[] = {
      .run = run_nothing,
      .arity = 1,
      .place = COMMAND_SESSION,
+     .pipelines = true,
      .flags = MULTI_FLAGS,
      .categories = "transaction",
      .group = "transactions",
@@ -476,6 +484,7 @@ static const struct command multi_commands[] = {
      .run = run_unwatch,
      .arity = 1,
      .place = COMMAND_SESSION,
+     .pipelines = true,
      .flags = MULTI_FLAGS,
      .categories = "transaction",
      .group = "transactions",

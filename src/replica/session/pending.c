@@ -103,6 +103,10 @@ void session_wait_for_last(struct session *session) {
     session->waiting_locals++;
 }
 
+void session_keep_group_db(struct session *session) {
+    session_pending_at(session, session->pending_count - 1)->db = session->db;
+}
+
 void session_track_last(struct session *session) {
     CHECK(session->pending_count > 0);
     session_pending_at(session, session->pending_count - 1)->is_tracked = true;
@@ -183,6 +187,7 @@ uint64_t session_pop_write(struct replica *replica, struct session *session) {
     CHECK(write->kind == PENDING_WRITE);
     uint64_t name_case = write->name_case;
     if (UNLIKELY(write->size > 0)) {
+        session->group_db = write->db;
         session->group_cases.size = 0;
         buffer_append(&session->group_cases, session->waiting.data + session->waiting_consumed,
                       write->size);

@@ -112,6 +112,8 @@ void session_push_write(struct replica *replica, struct session *session,
 void session_keep_group_cases(struct replica *replica, struct session *session);
 /* Nothing more is parsed until what was pushed last is answered. */
 void session_wait_for_last(struct session *session);
+/* What was pushed last is an EXEC, after which the session's present database is selected. */
+void session_keep_group_db(struct session *session);
 /* What that reads is noted. */
 void session_track_last(struct session *session);
 bool session_tracks_first(struct session *session);
@@ -206,6 +208,13 @@ void replica_release_parked(struct replica *replica, const char *error, bool end
 void replica_abandon_parked(struct replica *replica, const char *error);
 
 /* --- intake.c --------------------------------------------------------------------------------- */
+/* Whether the command must not overlap with other commands of its client. A node-local command
+ * waits for the earlier ones, and a logged command makes the later ones wait. */
+static inline bool command_runs_alone(const struct command *command) {
+    bool is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
+    return is_local ? !command->pipelines : command->waits;
+}
+
 /* Parses and routes what stands in the session's query buffer. */
 void session_take_in(struct replica *replica, struct session *session);
 /* The client is gone: cancels what was not sealed. */

@@ -669,5 +669,8 @@ void replica_session_log_in(struct replica *replica, struct session *session, ui
 /* The client was admitted without credentials: see session/provisional_login.h. */
 void replica_session_confirm_login(struct replica *replica, struct session *session);
 
+/* The first step of RESET. True: the end of the client's subscriptions is now a pending write, and
+ * RESET has to wait for it, so that no message follows its reply. */
+bool replica_session_unsubscribe(struct replica *replica, struct session *session);
 /* RESET: leaves MULTI, unsubscribes from all, back to RESP2 and database 0. */
 void replica_session_reset(struct replica *replica, struct session *session);

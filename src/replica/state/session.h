@@ -56,6 +56,7 @@ struct pending {
     bool is_tracked;    /* what it reads is noted (tracking.h), if it reads */
     bool is_in_window;  /* was queued as a read: counts in `queued_reads` */
     bool is_prefetched; /* READ: prefetch.h has seen it */
+    uint8_t db;         /* EXEC: becomes the session's group_db */
     uint32_t size;      /* bytes in `waiting` */
     uint64_t context;   /* READ: the read-index request it may run at, or a later one */
     uint64_t since_us;
@@ -91,8 +92,10 @@ struct session {
 
     /* MULTI: (replica) */
     bool in_multi, multi_failed;
-    bool multi_selects; /* a SELECT is queued: later commands will run in multi_db */
+    bool multi_selects;    /* a SELECT is queued: later commands will run in multi_db */
+    bool multi_runs_alone; /* a queued command does (command_runs_alone()), and so will EXEC */
     uint8_t multi_db;
+    uint8_t group_db; /* selected at the end of the transaction being applied */
     uint32_t multi_count;
     struct buffer multi; /* encoded commands, see batch.h; the client field holds the name's case */
     struct buffer group_cases; /* u64 name_case of each command of the transaction being applied */

@@ -524,6 +524,7 @@ static const struct command acl_commands[] = {
      .run = users_run_delete,
      .arity = -3,
      .place = COMMAND_LOG,
+     .waits = true,
      .effect = EFFECT_NONE,
      .level = LEVEL_OF_USERS,
      .flags = ADMIN_FLAGS,

@@ -369,6 +369,7 @@ static const struct command client_commands[] = {
      .run = run_reply,
      .arity = 3,
      .place = COMMAND_SESSION,
+     .pipelines = true,
      .flags = CLIENT_FLAGS | COMMAND_TURNS_REPLIES,
      .categories = "connection",
      .group = "connection",

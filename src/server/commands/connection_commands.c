@@ -89,6 +89,8 @@ static void run_quit(struct command_call *call) {
 static void run_reset(struct command_call *call) {
     struct server *server = call_server(call);
     struct session *session = call_session(call);
+    call->later = replica_session_unsubscribe(server->replica, session);
+    if (call->later) return;
     replica_session_reset(server->replica, session);
     client_set_monitor(call_client(call), false);
     client_log_in(call_client(call));
@@ -252,6 +254,7 @@ static const struct command connection_commands[] = {
      .run = run_ping,
      .arity = -1,
      .place = COMMAND_SESSION,
+     .pipelines = true,
      .flags = COMMAND_FAST | COMMAND_FOR_SUBSCRIBERS,
      .categories = "connection",
      .tips = "request_policy:all_shards response_policy:all_succeeded",
@@ -265,6 +268,7 @@ static const struct command connection_commands[] = {
      .run = run_echo,
      .arity = 2,
      .place = COMMAND_SESSION,
+     .pipelines = true,
      .flags = COMMAND_LOADING | COMMAND_STALE | COMMAND_FAST,
      .categories = "connection",
      .group = "connection",
@@ -278,6 +282,7 @@ static const struct command connection_commands[] = {
      .waits = true,
      .arity = 2,
      .place = COMMAND_SESSION,
+     .pipelines = true,
      .flags =
          COMMAND_LOADING | COMMAND_STALE | COMMAND_FAST | COMMAND_SELECTS | COMMAND_IGNORES_PAUSE,
      .categories = "connection",
@@ -291,6 +296,7 @@ static const struct command connection_commands[] = {
      .run = run_quit,
      .arity = -1,
      .place = COMMAND_SESSION,
+     .pipelines = true,
      .flags = OPEN_FLAGS | COMMAND_FOR_SUBSCRIBERS | COMMAND_NOT_QUEUED,
      .categories = "connection",
      .group = "connection",
@@ -302,6 +308,7 @@ static const struct command connection_commands[] = {
      .run = run_reset,
      .arity = 1,
      .place = COMMAND_SESSION,
+     .waits = true,
      .flags = OPEN_FLAGS | COMMAND_FOR_SUBSCRIBERS | COMMAND_NOT_QUEUED | COMMAND_TURNS_REPLIES,
      .categories = "connection",
      .group = "connection",

@@ -212,6 +212,7 @@ static const struct command server_commands[] = {
      .run = run_time,
      .arity = 1,
      .place = COMMAND_LOCAL,
+     .pipelines = true,
      .flags = COMMAND_LOADING | COMMAND_STALE | COMMAND_FAST,
      .tips = "nondeterministic_output",
      .group = "server",

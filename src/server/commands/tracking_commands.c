@@ -247,6 +247,7 @@ static const struct command tracking_commands[] = {
      .name = "client|caching",
      .run = run_caching,
      .arity = 3,
+     .pipelines = true,
      TRACKING_ROW,
      .since = "6.0.0",
      .complexity = "O(1)",

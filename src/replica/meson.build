@@ -93,6 +93,7 @@ replica_sources = files(
   'state/snapshot.c',
   'state/snapshot_load.c',
   'state/source_entry.c',
+  'state/tickets.c',
   'state/tracked_keys.c',
   'state/watches.c',
   'timers.c',

@@ -11,11 +11,6 @@ enum {
     ANSWER_BODY_SIZE = 8 + 8 + 1,
 };
 
-static struct open_operation *find_operation(struct replica *replica, uint64_t number) {
-    struct open_operation *open = &replica->admin.operations[number % OPERATIONS_MAX];
-    return number != 0 && open->number == number ? open : NULL;
-}
-
 static void note_answer(struct open_operation *open, const struct replica_answer *answer) {
     open->answered = true;
     open->answer = *answer;
@@ -164,14 +159,9 @@ bool replica_operation_answered(const struct replica *replica, uint64_t number,
     return true;
 }
 
-void replica_operation_forget(struct replica *replica, uint64_t number) {
-    struct open_operation *open = find_operation(replica, number);
-    if (open != NULL) open->number = 0;
-}
-
 enum error replica_receive_answer(struct replica *replica, uint32_t from, struct bytes body) {
     if (body.size != ANSWER_BODY_SIZE) return ERROR_MALFORMED;
-    struct open_operation *open = find_operation(replica, load_u64(body.data));
+    struct open_operation *open = replica_find_operation(replica, load_u64(body.data));
     struct replica_answer answer = {.leader = from,
                                     .index = load_u64(body.data + 8),
                                     .refusal = (enum raft_refusal)(uint8_t)body.data[16]};

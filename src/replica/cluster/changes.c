@@ -587,20 +587,13 @@ enum error replica_accept_change(struct replica *replica, uint32_t from, struct 
     return ERROR_NONE;
 }
 
-static struct open_change *find_change(struct replica *replica, uint64_t ticket) {
-    for (uint32_t i = 0; i < CHANGES_MAX; i++)
-        if (ticket != 0 && replica->membership.changes[i].ticket == ticket)
-            return &replica->membership.changes[i];
-    return NULL;
-}
-
 enum error replica_receive_changed(struct replica *replica, uint32_t from, struct bytes body) {
     if (body.size < CHANGED_SIZE) return ERROR_TRUNCATED;
     uint8_t state = (uint8_t)body.data[8], id = (uint8_t)body.data[9];
     struct bytes reason = bytes_slice(body, CHANGED_SIZE, SIZE_MAX);
     if (state > REPLICA_CHANGE_REFUSED || reason.size >= REPLICA_REASON_SIZE)
         return ERROR_MALFORMED;
-    struct open_change *open = find_change(replica, load_u64(body.data));
+    struct open_change *open = replica_find_change(replica, load_u64(body.data));
     bool is_wanted =
         open != NULL && open->status.state == REPLICA_CHANGE_OPEN && from == replica->known_leader;
     if (!is_wanted) return ERROR_NONE;
@@ -705,7 +698,7 @@ uint64_t replica_change_members(struct replica *replica, const struct replica_ch
 }
 
 struct replica_change_status replica_change_status(struct replica *replica, uint64_t ticket) {
-    struct open_change *open = find_change(replica, ticket);
+    struct open_change *open = replica_find_change(replica, ticket);
     if (open == NULL) {
         struct replica_change_status lost = {.state = REPLICA_CHANGE_LATE};
         snprintf(lost.reason, sizeof(lost.reason), "it was asked too long ago");
@@ -714,10 +707,4 @@ struct replica_change_status replica_change_status(struct replica *replica, uint
     struct replica_change_status status = open->status;
     if (status.state != REPLICA_CHANGE_OPEN) open->ticket = 0;
     return status;
-}
-
-void replica_change_forget(struct replica *replica, uint64_t ticket) {
-    struct open_change *open = find_change(replica, ticket);
-    bool ends = open != NULL && open->change.kind == REPLICA_REPLACE;
-    if (ends) open->ticket = 0;
 }

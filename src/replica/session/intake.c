@@ -86,6 +86,7 @@ static bool run_at_once(struct replica *replica, struct session *session,
         wait_in_line(replica, session, request);
         return true;
     }
+    if (request->command->waits) session_end_wait(replica, session);
     replica_observe_request(replica, session, request, added, &began_ns);
     if (call.instead == NULL) return true;
     struct request instead = *request;

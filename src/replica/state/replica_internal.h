@@ -660,6 +660,11 @@ bool replica_halt_needs_snapshot(const struct replica *replica);
 /* Frees the scratch space if it has grown large. */
 void replica_trim_args(struct replica *replica);
 
+/* --- tickets.c -------------------------------------------------------------------------------- */
+/* NULL if the number or ticket is 0, or has been released. */
+struct open_operation *replica_find_operation(struct replica *replica, uint64_t number);
+struct open_change *replica_find_change(struct replica *replica, uint64_t ticket);
+
 /* --- own_requests.c --------------------------------------------------------------------------- */
 /* Another one has to take the place of the present one, or of a part of the log. */
 void replica_snapshots_want(struct replica *replica);

@@ -145,11 +145,13 @@ struct session {
     bool asks;               /* in the list of those whose such commands are run again */
     uint64_t ask_us;         /* not before that */
     uint32_t waiting_locals; /* those in the FIFO that parsing stops behind */
+    /* A waiting command's progress, down to wait_operation. session_end_wait() clears it. */
     uint64_t wait_index;     /* WAIT: the index it waits for on other nodes; 0: none */
     uint8_t unblocked;       /* WAIT: enum command_unblocking */
     uint64_t wait_save;      /* SAVE: the attempt that it waits for, counted from 1; 0: none */
     uint64_t wait_change;    /* RAFT REMOVE and kin: the ticket of the change; 0: none */
     uint64_t wait_number;    /* RAFT …: what its command waits for; 0: it has not begun */
+    uint64_t wait_operation; /* RAFT TRANSFER, VERIFY, SKIP: from replica_operate(); 0: none */
     uint32_t indexed_reads;  /* PENDING_READs that are not attached */
     uint64_t memory_barrier; /* before it is passed nobody is told "OOM" (refusal.c); 0: none */
     bool is_out_of_memory;   /* its node, when it last sent a script */

@@ -299,15 +299,13 @@ static void end_transfer(struct command_call *call, uint32_t wanted) {
     struct session *session = call->session;
     uint32_t leader = present_leader(server);
     struct replica_answer answer;
-    bool answered = replica_operation_answered(server->replica, session->wait_number, &answer);
+    bool answered = replica_operation_answered(server->replica, session->wait_operation, &answer);
     bool is_over = call->waited_us >= transfer_patience_us(server);
     bool refused = answered && answer.refusal != RAFT_REFUSED_NONE;
     bool begun = answered && !refused;
     bool handed_over = begun && leader != 0 && leader != answer.leader;
     call->later = !handed_over && !refused && !is_over && !(begun && is_given_up(server, &answer));
     if (call->later) return;
-    replica_operation_forget(server->replica, session->wait_number);
-    session->wait_number = 0;
     if (refused)
         reply_error_format(call->reply, "ERR %s", raft_refusal_text(answer.refusal));
     else if (handed_over && (wanted == 0 || leader == wanted))
@@ -322,12 +320,12 @@ static void end_transfer(struct command_call *call, uint32_t wanted) {
 void commands_transfer_leadership(struct command_call *call, uint32_t node) {
     struct server *server = call_server(call);
     struct session *session = call->session;
-    if (session->wait_number == 0) {
+    if (session->wait_operation == 0) {
         if (node != 0 && node == present_leader(server)) { /* Nothing is left to be done. */
             reply_ok(call->reply);
             return;
         }
-        session->wait_number = replica_operate(
+        session->wait_operation = replica_operate(
             server->replica, &(struct replica_operation){.kind = REPLICA_TRANSFER, .node = node});
     }
     end_transfer(call, node);
@@ -370,7 +368,6 @@ static void run_barrier(struct command_call *call) {
     uint64_t timeout_us = timeout_ms == 0 ? patience_us(server) : (uint64_t)timeout_ms * 1000;
     call->later = !is_passed && call->waited_us < timeout_us;
     if (call->later) return;
-    session->wait_number = 0;
     if (is_passed)
         reply_integer(call->reply, (int64_t)replica_applied_index(server->replica));
     else
@@ -406,7 +403,6 @@ static void run_snapshot(struct command_call *call) {
     bool is_made = figures->finished >= session->wait_number;
     call->later = !is_made && trouble == NULL;
     if (call->later) return;
-    session->wait_number = 0;
     if (!is_made) {
         reply_error_format(call->reply, "ERR no snapshot was made: %s", trouble);
         return;
@@ -501,16 +497,16 @@ static void run_verify(struct command_call *call) {
     struct session *session = call->session;
     uint64_t timeout_us;
     if (!read_verify_timeout(call, &timeout_us)) return;
-    if (session->wait_number == 0 && storages_source(call->storages)->phase == SOURCE_LOADING) {
+    if (session->wait_operation == 0 && storages_source(call->storages)->phase == SOURCE_LOADING) {
         reply_error(call->reply, REPLY_LOADING_SOURCE);
         return;
     }
-    if (session->wait_number == 0) {
-        session->wait_number =
+    if (session->wait_operation == 0) {
+        session->wait_operation =
             replica_operate(server->replica, &(struct replica_operation){.kind = REPLICA_VERIFY});
     }
     struct replica_answer answer;
-    bool answered = replica_operation_answered(server->replica, session->wait_number, &answer);
+    bool answered = replica_operation_answered(server->replica, session->wait_operation, &answer);
     bool refused = answered && answer.refusal != RAFT_REFUSED_NONE;
     struct verdict verdict = {0};
     if (answered && !refused) {
@@ -523,8 +519,6 @@ static void run_verify(struct command_call *call) {
     bool is_over = call->waited_us >= timeout_us;
     call->later = !is_whole && !refused && verdict.differ == 0 && trouble == NULL && !is_over;
     if (call->later) return;
-    replica_operation_forget(server->replica, session->wait_number);
-    session->wait_number = 0;
     if (refused)
         reply_error_format(call->reply, "ERR %s", raft_refusal_text(answer.refusal));
     else if (verdict.differ != 0)

@@ -305,17 +305,12 @@ static void await_replacement(struct command_call *call, const struct addition *
 
 static void run_add(struct command_call *call) {
     struct addition addition;
-    struct session *session = call->session;
     if (!take_addition(call, &addition) || !is_open_for(call, &addition)) return;
     look_there(call, &addition);
     if (addition.replaces == 0)
         await_new(call, &addition);
     else
         await_replacement(call, &addition);
-    if (call->later) return;
-    if (session->wait_change != 0)
-        replica_change_forget(call_server(call)->replica, session->wait_change);
-    session->wait_change = session->wait_number = 0;
 }
 
 /* --- NODES -------------------------------------------------------------------------------------

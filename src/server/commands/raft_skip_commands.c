@@ -46,17 +46,16 @@ static void decide(struct command_call *call, enum replica_operation_kind kind) 
     int64_t index;
     if (!command_at_least(call, 2, 1, "ERR index is not a positive integer", &index)) return;
     struct replica_operation operation = {.kind = kind, .index = (uint64_t)index};
-    if (session->wait_number == 0)
-        session->wait_number = replica_operate(server->replica, &operation);
+    if (session->wait_operation == 0)
+        session->wait_operation = replica_operate(server->replica, &operation);
     struct replica_answer answer;
-    bool is_answered = replica_operation_answered(server->replica, session->wait_number, &answer);
+    bool is_answered =
+        replica_operation_answered(server->replica, session->wait_operation, &answer);
     bool is_refused = is_answered && answer.refusal != RAFT_REFUSED_NONE;
     bool is_done = is_answered && !is_refused && is_decided(server, &operation, answer.index);
     uint64_t patience_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
     call->later = !is_done && !is_refused && call->waited_us < patience_us;
     if (call->later) return;
-    replica_operation_forget(server->replica, session->wait_number);
-    session->wait_number = 0;
     if (is_done)
         reply_ok(call->reply);
     else if (is_refused)

@@ -53,7 +53,6 @@ static void run_save(struct command_call *call) {
     }
     call->later = figures->saves_finished < session->wait_save;
     if (call->later) return;
-    session->wait_save = 0;
     if (figures->last_save_error == ERROR_NONE)
         reply_ok(call->reply);
     else

@@ -90,7 +90,6 @@ static void begin_shutdown(struct command_call *call, struct stop_options option
     }
     call->later = server->stop_phase != STOP_NONE;
     if (call->later) return;
-    session->wait_number = 0;
     reply_error(call->reply, "ERR Errors trying to SHUTDOWN. Check logs.");
 }
 

@@ -141,7 +141,7 @@ static void run_getkeysinslot(struct command_call *call) {
 /* FORCE and TAKEOVER change nothing: a new leader always needs a quorum and the complete log. */
 static void run_failover(struct command_call *call) {
     const struct server *server = call_server(call);
-    bool has_begun = call_session(call)->wait_number != 0;
+    bool has_begun = call_session(call)->wait_operation != 0;
     if (call->count > 3)
         reply_error_format(
             call->reply,
@@ -256,8 +256,9 @@ static bool arity_fits(const struct subcommand *subcommand, uint32_t count) {
 static void run_cluster(struct command_call *call) {
     const struct subcommand *subcommand = find_subcommand(call);
     struct bytes typed = bytes_slice(call->args[1], 0, 128);
-    /* A call that holds a barrier or a transfer has to release it, whatever the mode is now. */
-    bool has_begun = call_session(call)->wait_number != 0;
+    /* A call that waits for a barrier or a transfer goes on, whatever the mode is now. */
+    const struct session *session = call_session(call);
+    bool has_begun = session->wait_number != 0 || session->wait_operation != 0;
     if (!has_begun && !server_is_cluster_mode(call_server(call)))
         reply_error(call->reply, disabled);
     else if (subcommand == NULL)

@@ -37,13 +37,11 @@ static uint64_t awaited_index(const struct command_call *call) {
 /* True if the caller is to reply with its counts now. */
 static bool end_wait(struct command_call *call, const struct wait_arguments *wanted,
                      bool is_satisfied) {
-    struct session *session = call->session;
+    const struct session *session = call->session;
     bool in_time = wanted->timeout_ms == 0 || call->waited_us / 1000 < (uint64_t)wanted->timeout_ms;
     uint8_t unblocked = session->unblocked;
     call->later = !is_satisfied && in_time && unblocked == UNBLOCK_NOT && !call->in_group;
     if (call->later) return false;
-    session->wait_index = session->wait_number = 0;
-    session->unblocked = UNBLOCK_NOT;
     if (unblocked == UNBLOCK_WITH_ERROR) reply_error(call->reply, REPLY_UNBLOCKED);
     return unblocked != UNBLOCK_WITH_ERROR;
 }

@@ -122,6 +122,7 @@ server_sources = files(
   'control/cluster_settings.c',
   'control/control.c',
   'control/more_databases.c',
+  'control/startup_gate.c',
   'control/stop.c',
   'disk/known_dumps.c',
   'disk/own_files.c',

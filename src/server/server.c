@@ -23,6 +23,7 @@
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
 #include "src/server/control/more_databases.h"
+#include "src/server/control/startup_gate.h"
 #include "src/server/control/stop.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
@@ -327,12 +328,13 @@ static void end_turn(struct server *server) {
     if (server->closing != NULL) clients_close_marked(server);
     if (server->paused != NULL) clients_resume(server);
     note_state(server);
+    bool gate_opened = server->startup_gate.is_closed && startup_gate_tend(server);
     readiness_tend(server);
     profiles_tend(server);
     bool stop_goes_on = server_tend_stop(server);
     sentinel_tend(server);
     set_replica_timer(server);
-    if (stop_goes_on || psync_goes_on || flushed == FLUSHED_SLICE)
+    if (stop_goes_on || psync_goes_on || gate_opened || flushed == FLUSHED_SLICE)
         ev_idle_start(server->loop, &server->event_loop->no_wait);
     bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */
     if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))

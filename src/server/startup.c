@@ -24,6 +24,7 @@
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
 #include "src/server/control/more_databases.h"
+#include "src/server/control/startup_gate.h"
 #include "src/server/control/stop.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
@@ -271,6 +272,7 @@ bool server_open(struct server *server, struct buffer *error) {
     auth_cache_open(server);
     initial_users_begin(server);
     initial_source_begin(server);
+    startup_gate_begin(server);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     history_update(server->history);

@@ -81,6 +81,11 @@ static const struct member *find_obstacle(const struct replica *replica, uint32_
     return NULL;
 }
 
+bool replica_level_may_rise(const struct replica *replica) {
+    uint32_t level = storages_level(replica->storages);
+    return level < replica->config.protocol && find_obstacle(replica, level + 1, true) == NULL;
+}
+
 bool replica_awaits_level(const struct replica *replica, const struct session *session,
                           const struct request *request) {
     uint32_t level = request_level(request);

@@ -272,6 +272,8 @@ void replica_peer_speaks(struct replica *replica, uint32_t peer, uint32_t protoc
  * came with it must not enter the log, where every member, now or later, has to understand it. Who
  * has not been heard of since this node's start is among them. */
 uint32_t replica_older_members(const struct replica *replica, uint32_t protocol);
+/* Whether this node supports a higher feature level, and knows of no member that does not. */
+bool replica_level_may_rise(const struct replica *replica);
 
 void replica_disk_completed(struct replica *replica, const struct disk_completion *completion,
                             struct replica_moment moment);

@@ -6,6 +6,7 @@
 #include "src/server/cluster/status.h"
 #include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
+#include "src/server/control/startup_gate.h"
 #include "src/server/peer/watchdog.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/allowance.h"
@@ -42,6 +43,16 @@ static const char *hold_back(const struct server *server, const struct session *
                                                            : commands_still_loading;
 }
 
+/* A node-local command runs when it has waited in vain, since an operator may depend on it. */
+static const char *admit_at_bootstrap(const struct session *session,
+                                      const struct command *command) {
+    const struct server *server = session->server;
+    if (session->owner == NULL || !startup_gate_holds(server, command)) return NULL;
+    const char *text = hold_back(server, session);
+    bool is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
+    return text != session_not_yet && is_local ? NULL : text;
+}
+
 static const char *admit_in_cluster_mode(const struct session *session,
                                          const struct command *command) {
     const struct server *server = session->server;
@@ -64,6 +75,10 @@ static const char *refuse_substitute(const struct command *command) {
 
 const char *commands_admit(struct session *session, const struct command *command) {
     const struct server *server = session->server;
+    if (UNLIKELY(server->startup_gate.is_closed)) {
+        const char *text = admit_at_bootstrap(session, command);
+        if (text != NULL) return text;
+    }
     if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
         !client_is_in(session->owner))
         return server->awaits_users ? commands_still_loading : "NOAUTH Authentication required.";

@@ -190,6 +190,10 @@ static uint32_t make_founding(struct server *server) {
     return count == none ? 0 : count;
 }
 
+bool cluster_settings_are_pending(struct server *server) {
+    return server->founding_waits && make_founding(server) > 0;
+}
+
 /* What the file says and does not count. */
 static void note_without_effect(struct server *server) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
@@ -241,7 +245,7 @@ void cluster_settings_tend(struct server *server) {
     bool leads =
         replica_serves(server->replica) && raft_role(replica_raft(server->replica)) == RAFT_LEADER;
     /* All at once, if that is possible soon: then a part is never lost. */
-    bool may_tell_all = leads && all_is_understood(server);
+    bool may_tell_all = leads && !replica_level_may_rise(server->replica);
     bool is_news = may_tell_all && !server->cluster_settings->founding_is_open;
     server->cluster_settings->founding_is_open = may_tell_all;
     if (!leads)

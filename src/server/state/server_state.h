@@ -106,6 +106,11 @@ struct expected_cluster_mode {
     uint64_t served_us; /* when the node began to serve; 0: not yet */
 };
 
+struct startup_gate {
+    bool is_closed;
+    uint64_t began_us, served_us; /* served_us: when the node began to serve; 0: not yet */
+};
+
 struct leader_outage {
     uint64_t since_us; /* when a CLUSTER command first found no leader; 0: the last one found one */
     uint64_t applied_index;
@@ -150,6 +155,7 @@ struct server {
     struct handover *handover;
     struct more_databases more_databases;
     struct expected_cluster_mode cluster_mode; /* control/cluster_mode.h */
+    struct startup_gate startup_gate;          /* control/startup_gate.h */
     struct leader_outage leader_outage;        /* shards/shard_view.h */
     struct shard_port shard_port;              /* cluster/shard_port.h */
     struct peers *peers;                       /* NULL in a cluster of one */

@@ -1,0 +1,63 @@
+/* startup_gate.c: see startup_gate.h. */
+#include "src/server/control/startup_gate.h"
+
+#include "src/server/acl/initial_users.h"
+#include "src/server/control/cluster_settings.h"
+#include "storages/generic/settings_commands.h"
+#include "storages/keyspace/storages.h"
+
+/* If a member is lost during the bootstrap, the cluster serves with what it has after this time. */
+static const uint64_t served_max_us = 5L * 1000 * 1000;
+
+/* How long all commands wait for a single node to load its data, or for the first election. */
+static const uint64_t starting_max_us = 2L * 1000 * 1000;
+
+void startup_gate_begin(struct server *server) {
+    server->startup_gate = (struct startup_gate){
+        .is_closed = server->founded_now || server->plan != NULL || server->tells_users,
+        .began_us = clock_us()};
+}
+
+/* What needs a higher feature level than the members support is not waited for. */
+static bool is_configured(struct server *server) {
+    uint32_t level = storages_level(replica_storages(server->replica));
+    int64_t databases = server->more_databases.wanted;
+    return !replica_level_may_rise(server->replica) && !cluster_settings_are_pending(server) &&
+           (level < LEVEL_OF_USERS || !initial_users_are_pending(server)) &&
+           (databases == 0 || level < settings_level_of_databases(databases));
+}
+
+static bool is_alone(const struct server *server) {
+    return identity_known(&server->identity).count == 1;
+}
+
+bool startup_gate_tend(struct server *server) {
+    struct startup_gate *gate = &server->startup_gate;
+    if (replica_state(server->replica) != REPLICA_RUNNING && !is_alone(server))
+        gate->began_us = clock_us(); /* It may wait for the other nodes for any time. */
+    if (!server->has_served) return false;
+    if (gate->served_us == 0) gate->served_us = clock_us();
+    gate->is_closed = !is_configured(server) && clock_us() - gate->served_us < served_max_us;
+    return !gate->is_closed;
+}
+
+/* Health probes, and the commands with which an operator inspects or stops a node. */
+static bool is_diagnostic(const struct command *command) {
+    static const char *const names[] = {"ping", "info",        "role",      "shutdown",
+                                        "quit", "raft|status", "raft|nodes"};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (strcmp(command->name, names[i]) == 0) return true;
+    return false;
+}
+
+bool startup_gate_holds(const struct server *server, const struct command *command) {
+    if (is_diagnostic(command)) return false;
+    /* Probes may need it, and requirepass applies from the start. */
+    if (strcmp(command->name, "auth") == 0 && !server->awaits_users) return false;
+    bool is_starting = clock_us() - server->startup_gate.began_us < starting_max_us;
+    if (replica_state(server->replica) != REPLICA_RUNNING) return is_starting && is_alone(server);
+    if (is_starting || raft_leader(replica_raft(server->replica)) != 0) return true;
+    /* There may be no quorum. Only commands wait that could enter the log before the settings. */
+    return command->place == COMMAND_LOG || command->place == COMMAND_READ ||
+           strcmp(command->name, "config|set") == 0;
+}

@@ -240,6 +240,19 @@ static void apply_guard(struct apply *apply, const struct command_record *record
     }
 }
 
+/* A change of subscriptions is confirmed even if EXEC has no reply. An error is not sent. */
+static void run_confirmed(struct apply *apply, const struct command_record *record,
+                          const struct command *command) {
+    struct session *session = apply->group_session;
+    size_t before = session->output.size;
+    struct reply reply =
+        session_begin_reply(apply->replica, session, apply->group_reply.protocol, false);
+    (void)run_record(apply, record, command, session, &reply, true);
+    if (reply.errors > 0) session->output.size = before;
+    apply->group_reply.errors += reply.errors;
+    session_end_reply(apply->replica, session, &reply);
+}
+
 static void apply_in_group(struct apply *apply, const struct command_record *record) {
     struct replica *replica = apply->replica;
     apply->group_left--;
@@ -267,7 +280,11 @@ static void apply_in_group(struct apply *apply, const struct command_record *rec
         if (plans_now) plan_in_group(apply, command, record);
         if (command->place == COMMAND_LOG || reply->out != NULL) {
             reply->protocol = protocol_in_group(apply, record);
-            (void)run_record(apply, record, command, apply->group_session, reply, true);
+            bool is_silent = reply->out == NULL && apply->group_session != NULL;
+            if (is_silent && (command->flags & COMMAND_SUBSCRIBES) != 0)
+                run_confirmed(apply, record, command);
+            else
+                (void)run_record(apply, record, command, apply->group_session, reply, true);
             if (replica->config.planted & REPLICA_PLANTED_SERVE_IN_UNIT)
                 storages_unit_end(replica->storages);
         }

@@ -257,6 +257,13 @@ endforeach
 # Random commands, the same in each run, put to Debian's redis-server and to ours.
 test('compare', find_program('../../scripts/compare'), args: ['--server', hamok_server], suite: 'corpus', timeout: 300)
 
+# Random pipelines that change their connection's state, compared in the same way.
+foreach name, options : {'': [], '_long': ['--pipelines', '3000'],
+                         '_io_threads': ['--seed', '5000', '--pipelines', '1000', '--', '--io-threads', '2']}
+  test('random_pipelines' + name, find_program('test-random-pipelines'), args: [hamok_server] + options,
+    suite: ['corpus'] + (name == '' ? [] : ['once', 'long']), timeout: 900)
+endforeach
+
 # Append-only files of Debian's redis-server: the corpus and random commands, errors, permissions.
 test('aof_import', find_program('test-aof-import'), suite: ['corpus', 'once', 'full'], timeout: 300,
   args: [hamok_server], priority: 1)

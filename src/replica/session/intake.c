@@ -331,8 +331,10 @@ static bool take_silence(struct session *session) {
 }
 
 /* Answered also after CLIENT REPLY OFF and SKIP: what turns replies on, and what confirms
- * subscriptions. */
+ * subscriptions. A command that is refused or only queued does neither. */
 static bool is_never_silent(const struct session *session, const struct request *request) {
+    bool is_queued = session->in_multi && (request->command->flags & COMMAND_NOT_QUEUED) == 0;
+    if (is_queued || session_is_out_of_context(session, request->command)) return false;
     if (request->command->flags & COMMAND_TURNS_REPLIES)
         return request->count < 3 ? session->reply_mode == SESSION_REPLY_OFF /* RESET */
                                   : bytes_equal_ignoring_case(request->args[2], BYTES("on"));
@@ -422,7 +424,8 @@ static bool route(struct replica *replica, struct session *session, const struct
         refuse_unresolved(replica, session, &request);
         return true;
     }
-    if (request.silent && is_never_silent(session, &request)) request.silent = false;
+    if (request.silent && text == NULL && is_never_silent(session, &request))
+        request.silent = false;
     if (text != NULL) {
         refuse(replica, session, &request, text);
     } else if (session_is_out_of_context(session, request.command)) {

@@ -120,7 +120,10 @@ const char *session_forbids(struct replica *replica, struct session *session,
         if (session_is_outdated(replica, session)) return session_not_yet;
         if ((request->command->flags & COMMAND_NO_AUTH) != 0) return NULL; /* nobody is refused */
     }
-    bool is_judged_later = request->command->place == COMMAND_READ && !session->in_multi;
+    /* A read that is refused for the connection's mode never runs, and NOPERM takes precedence. */
+    bool is_judged_later = request->command->place == COMMAND_READ && !session->in_multi &&
+                           !session->monitors &&
+                           !session_is_out_of_context(session, request->command);
     if (!session->is_bound || is_judged_later) return NULL;
     struct request planned = *request;
     if (session->multi_selects && request->command->id != ID_EXEC) planned.db = session->multi_db;

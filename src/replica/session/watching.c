@@ -69,8 +69,13 @@ void session_run_own(struct replica *replica, struct session *session, struct re
     struct command_call call = replica_call(replica, session->id, &request, reply);
     call.session = session;
     call.in_group = request.in_group = call.is_alone = true;
+    /* As in a group without a guard, CLIENT INFO shows the transaction. Nothing is parsed
+     * meanwhile. */
+    session->in_multi = true;
+    session->multi_count = (uint32_t)(session->group_cases.size / sizeof(uint64_t));
     if (replica_allows(replica, session->user, session, &request, reply))
         session_run_call(replica, &call, record.client, NULL);
+    multi_forget(session);
     if (call.instead != NULL)
         reply_error(reply, "ERR a setting of the whole cluster can't be changed in a transaction "
                            "that watches keys");

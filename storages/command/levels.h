@@ -26,5 +26,6 @@ enum storages_level {
     LEVEL_OF_SLOTS = 11,       /* cluster-enabled: the rules of Redis Cluster */
     LEVEL_OF_PAUSE_ORDER = 11, /* batches behind one that CLIENT PAUSE skips are skipped too */
     LEVEL_OF_SHARDS = 12,      /* several shards, and the migration of slots */
-    LEVEL_NEWEST = LEVEL_OF_SHARDS,
+    LEVEL_OF_MEMORY = 13,      /* the memory of the smallest member limits every entry */
+    LEVEL_NEWEST = LEVEL_OF_MEMORY,
 };

@@ -22,6 +22,7 @@ RELEASES = (
     ("e04cd963c94bc778db3d81e1bd3dbe2022ade953", 9),
     ("f86bc6ac039e87c88c39eb9557665f7162813f70", 10),
     ("5f36367da7c20e7a7573da5d47de1a073245888b", 11),
+    ("6e87958497e694e31381f9285fe74c023392dbd6", 12),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

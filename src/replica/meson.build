@@ -83,7 +83,7 @@ replica_sources = files(
   'state/compare.c',
   'state/disk_budget.c',
   'state/gather.c',
-  'state/log_clock.c',
+  'state/log_clock.c', 'state/memory_plan.c',
   'state/origins.c',
   'state/own_requests.c',
   'state/pacing.c',

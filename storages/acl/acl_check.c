@@ -40,7 +40,10 @@ static bool allows_databases(const struct database_rules *rules, const struct ri
                              const struct acl_request *judged, uint32_t *at) {
     if (LIKELY(!rules->is_restricted)) return true;
     bool allows_selected = database_rules_allow(rules, judged->db);
-    switch ((enum command_databases)rights->of[judged->command->id].databases) {
+    const struct command_rights *row = &rights->of[judged->command->id];
+    if (row->splits)
+        row = &rights->of[rights_number(rights, judged->command, judged->args, judged->count)];
+    switch ((enum command_databases)row->databases) {
     case DATABASES_NONE:
         return true;
     case DATABASES_SELECTED:
@@ -53,6 +56,8 @@ static bool allows_databases(const struct database_rules *rules, const struct ri
         return allows_selected && allows_copy_targets(rules, judged, at);
     case DATABASES_OF_EXEC:
         return allows_selected || judged->count == 1;
+    case DATABASES_ZERO:
+        return database_rules_allow(rules, 0);
     case DATABASES_ALL:
         return allows_all_databases(rules, judged->databases);
     }
@@ -147,6 +152,13 @@ static bool allows_conditions(const struct selector *selector, const struct acl_
     return true;
 }
 
+static bool allows_every_key(const struct selector *selector, enum key_access access) {
+    struct bytes rest = buffer_bytes(&selector->keys);
+    for (struct pattern pattern; pattern_next(&rest, &pattern);)
+        if ((pattern.access & access) != 0 && bytes_equal(pattern.text, BYTES("*"))) return true;
+    return selector->all_keys;
+}
+
 static bool allows_keys(const struct selector *selector, const struct rights *rights,
                         const struct acl_request *judged, uint32_t *at) {
     const struct command_rights *row = &rights->of[judged->command->id];
@@ -154,7 +166,7 @@ static bool allows_keys(const struct selector *selector, const struct rights *ri
     if (selector->all_keys) return true;
     if (UNLIKELY(judged->command->takes_conditions) && rights->level >= LEVEL_OF_REDIS_8)
         return allows_conditions(selector, judged, at);
-    if (!row->has_keys) return true;
+    if (!row->has_keys) return !row->writes_any_key || allows_every_key(selector, KEY_WRITE);
     bool is_plain = keys->numkeys_at == 0 && keys->behind == NULL && keys->list_behind == NULL &&
                     keys->all_behind == NULL;
     return is_plain ? allows_range(selector, row, judged, at)
@@ -230,31 +242,18 @@ enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
     return told;
 }
 
-static bool reads_every_key(const struct selector *selector) {
-    struct bytes rest = buffer_bytes(&selector->keys);
-    for (struct pattern pattern; pattern_next(&rest, &pattern);)
-        if ((pattern.access & KEY_READ) != 0 && bytes_equal(pattern.text, BYTES("*"))) return true;
-    return selector->all_keys;
+static bool allows_indirect(const struct selector *selector, struct acl_indirect keys) {
+    if (selector->all_keys) return true;
+    return (!keys.reads_all || allows_every_key(selector, KEY_READ)) &&
+           (keys.written == NULL || patterns_match(&selector->keys, KEY_WRITE, *keys.written));
 }
 
-bool user_reads_every_key(const struct user *user, const struct rights *rights,
-                          const struct acl_request *judged) {
+bool acl_check_indirect(const struct user *user, const struct rights *rights,
+                        const struct acl_request *judged, struct acl_indirect keys) {
     for (uint32_t i = 0; i < user->selector_count; i++) {
         const struct selector *selector = &user->selectors[i];
         uint32_t at;
-        if (reads_every_key(selector) &&
-            selector_judge(selector, rights, judged, &at) == VERDICT_ALLOWED)
-            return true;
-    }
-    return false;
-}
-
-bool user_writes_key(const struct user *user, const struct rights *rights,
-                     const struct acl_request *judged, struct bytes key) {
-    for (uint32_t i = 0; i < user->selector_count; i++) {
-        const struct selector *selector = &user->selectors[i];
-        uint32_t at;
-        if ((selector->all_keys || patterns_match(&selector->keys, KEY_WRITE, key)) &&
+        if (allows_indirect(selector, keys) &&
             selector_judge(selector, rights, judged, &at) == VERDICT_ALLOWED)
             return true;
     }

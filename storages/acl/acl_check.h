@@ -31,12 +31,15 @@ struct acl_request {
  * names the database. */
 enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
                            const struct acl_request *judged, uint32_t *at);
-/* Whether it may run the command and read each key there is: SORT's BY and GET find keys that no
- * argument names. */
-bool user_reads_every_key(const struct user *user, const struct rights *rights,
-                          const struct acl_request *judged);
-/* Whether it may run the command and write this key, which is none of the row's keys. */
-bool user_writes_key(const struct user *user, const struct rights *rights,
-                     const struct acl_request *judged, struct bytes key);
+
+/* Keys that a command uses although its row does not declare them, as in SORT's BY and GET. */
+struct acl_indirect {
+    bool reads_all;
+    const struct bytes *written; /* or NULL */
+};
+/* Whether one selector allows both the command and these keys. */
+bool acl_check_indirect(const struct user *user, const struct rights *rights,
+                        const struct acl_request *judged, struct acl_indirect keys);
+
 /* Whether it may hear this channel, or what matches this pattern. */
 bool user_may_hear(const struct user *user, struct bytes channel, bool is_pattern);

@@ -164,6 +164,28 @@ static void note_substitutes(struct rights *rights) {
     }
 }
 
+/* Commands that reach keys which their rows do not declare. RAFT FEED checks its keys itself. */
+static void note_indirect_access(struct rights *rights) {
+    static const struct {
+        const char *name;
+        enum command_databases databases;
+        bool writes_any_key;
+    } rows[] = {
+        {"raft|feed", DATABASES_SELECTED, false},
+        {"raft|evict", DATABASES_ALL, true},
+        {"cluster|countkeysinslot", DATABASES_ZERO, false},
+        {"cluster|getkeysinslot", DATABASES_ZERO, false},
+        {"cluster|migrateslots", DATABASES_ZERO, false},
+        {"cluster|cancelslotmigrations", DATABASES_ZERO, false},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        uint16_t number = rights_find(rights, bytes_of_text(rows[i].name));
+        if (number == 0) continue;
+        rights->of[number].databases = (uint8_t)rows[i].databases;
+        rights->of[number].writes_any_key = rows[i].writes_any_key;
+    }
+}
+
 struct rights *rights_create(const struct command_registry *registry, uint32_t level) {
     struct rights *rights = memory_allocate_zeroed(sizeof(*rights));
     rights->registry = registry;
@@ -185,6 +207,7 @@ struct rights *rights_create(const struct command_registry *registry, uint32_t l
     note_containers(rights);
     note_categories(rights);
     note_substitutes(rights);
+    if (level >= LEVEL_OF_INDIRECT_ACCESS) note_indirect_access(rights);
     return rights;
 }
 

@@ -38,6 +38,7 @@ enum command_databases {
     DATABASES_OF_COPY, /* the selected one, and those after DB */
     DATABASES_ALL,
     DATABASES_OF_EXEC, /* the selected one, if it has conditions */
+    DATABASES_ZERO,    /* database 0, the only one in cluster mode */
 };
 
 struct command_rights {
@@ -51,6 +52,7 @@ struct command_rights {
     bool key_varies;       /* that depends on the other arguments: command_varying_flags() */
     bool comparison_reads; /* with key_varies: IFEQ and related options need read permission */
     bool takes_fifeq;      /* which needs read permission too */
+    bool writes_any_key;   /* it needs write permission for all keys */
     bool is_open;          /* AUTH, HELLO and their like, which nobody is refused */
     bool splits;           /* one row for all subcommands, which rules may name: rights_number() */
     bool has_parts;        /* it is the container of others */

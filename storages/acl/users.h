@@ -80,12 +80,10 @@ static inline bool users_may_bind(const struct users *users, uint32_t number) {
 enum acl_verdict storages_judge(struct storages *storages, const struct command_registry *registry,
                                 uint32_t number, const struct acl_request *judged, uint32_t *at);
 
-/* And write this key. */
-bool storages_writes_key(struct storages *storages, const struct command_registry *registry,
-                         uint32_t number, const struct acl_request *judged, struct bytes key);
-/* And read each key that there is. */
-bool storages_reads_every_key(struct storages *storages, const struct command_registry *registry,
-                              uint32_t number, const struct acl_request *judged);
+/* The same for acl_check_indirect(). */
+bool storages_allows_indirect(struct storages *storages, const struct command_registry *registry,
+                              uint32_t number, const struct acl_request *judged,
+                              struct acl_indirect keys);
 
 /* By a log entry only: */
 /* Makes the user, or changes it; appends why not, in Redis's words without "ERR". */

@@ -22,10 +22,13 @@ enum storages_level {
     LEVEL_OF_SKIPS = 7,    /* a command that crashes the apply can be skipped */
     LEVEL_OF_PARITY = 8,   /* scripts, databases and commands accept what Redis 7.0 accepts */
     LEVEL_OF_REDIS_8 = 9,  /* commands and options of Redis 7.2 to 8.8 and Valkey 9 */
-    LEVEL_OF_REPLICATION = 10, /* replication to and from Redis; change feeds */
-    LEVEL_OF_SLOTS = 11,       /* cluster-enabled: the rules of Redis Cluster */
-    LEVEL_OF_PAUSE_ORDER = 11, /* batches behind one that CLIENT PAUSE skips are skipped too */
-    LEVEL_OF_SHARDS = 12,      /* several shards, and the migration of slots */
-    LEVEL_OF_MEMORY = 13,      /* the memory of the smallest member limits every entry */
+    LEVEL_OF_REPLICATION = 10,     /* replication to and from Redis; change feeds */
+    LEVEL_OF_SLOTS = 11,           /* cluster-enabled: the rules of Redis Cluster */
+    LEVEL_OF_PAUSE_ORDER = 11,     /* batches behind one that CLIENT PAUSE skips are skipped too */
+    LEVEL_OF_SHARDS = 12,          /* several shards, and the migration of slots */
+    LEVEL_OF_MEMORY = 13,          /* the memory of the smallest member limits every entry */
+    LEVEL_OF_INDIRECT_ACCESS = 13, /* ACL rules apply to the data that RAFT and CLUSTER reach */
+    LEVEL_OF_CANONICAL_EFFECTS = 13, /* effects have only arguments that every replica parses */
+    LEVEL_OF_VALKEY_SOURCE = 13,     /* a source is recognized by `valkey-ver` too */
     LEVEL_NEWEST = LEVEL_OF_MEMORY,
 };

@@ -41,14 +41,28 @@ static bool parse_definition(struct command_call *call, struct definition *wante
     return false;
 }
 
-/* A feed copies other keys' values to a key of the user's choice, and trims that key. */
-static bool is_permitted(struct command_call *call, struct bytes key) {
+static bool allows(const struct command_call *call, uint8_t db, struct acl_indirect keys) {
     struct acl_request request = {
-        .command = call->command, .args = call->args, .count = call->count, .db = call->db};
-    if (!storages_reads_every_key(call->storages, call->registry, call->user, &request))
+        .command = call->command, .args = call->args, .count = call->count, .db = db};
+    return storages_allows_indirect(call->storages, call->registry, call->user, &request, keys);
+}
+
+/* A feed copies other keys' values to a key of the user's choice, and trims that key. */
+static bool may_create(struct command_call *call, struct bytes key) {
+    struct acl_indirect keys = {.reads_all = true};
+    if (!allows(call, call->db, keys))
         return refuse(call, "NOPERM creating a feed requires read permission for all keys");
-    return storages_writes_key(call->storages, call->registry, call->user, &request, key) ||
+    /* Older levels accept the two permissions from different selectors. */
+    keys.reads_all = call->storages->level >= LEVEL_OF_INDIRECT_ACCESS;
+    keys.written = &key;
+    return allows(call, call->db, keys) ||
            refuse(call, "NOPERM creating a feed requires write permission for its key");
+}
+
+static bool may_drop(struct command_call *call) {
+    return call->storages->level < LEVEL_OF_INDIRECT_ACCESS ||
+           allows(call, call->db, (struct acl_indirect){.written = &call->args[3]}) ||
+           refuse(call, "NOPERM dropping a feed requires write permission for its key");
 }
 
 static bool has_room(struct command_call *call, struct bytes key) {
@@ -75,7 +89,7 @@ static void note_definitions(struct storages *storages) {
 
 static void create(struct command_call *call) {
     struct definition wanted;
-    if (!parse_definition(call, &wanted) || !is_permitted(call, wanted.key) ||
+    if (!parse_definition(call, &wanted) || !may_create(call, wanted.key) ||
         !has_room(call, wanted.key))
         return;
     struct feed *feed = feeds_add(&call->storages->feeds, call->db, wanted.key, wanted.pattern);
@@ -86,6 +100,7 @@ static void create(struct command_call *call) {
 }
 
 static void drop(struct command_call *call) {
+    if (!may_drop(call)) return;
     int index = feeds_find(&call->storages->feeds, call->db, call->args[3]);
     if (index >= 0) {
         feeds_remove(&call->storages->feeds, index);
@@ -97,8 +112,11 @@ static void drop(struct command_call *call) {
 static void list(struct command_call *call) {
     const struct feeds *feeds = &call->storages->feeds;
     struct reply *reply = call->reply;
-    reply_array(reply, feeds->count);
+    size_t mark = reply_deferred_open(reply);
+    uint32_t listed = 0;
     for (const struct feed *feed = feeds->at; feed < feeds->at + feeds->count; feed++) {
+        if (!allows(call, feed->db, (struct acl_indirect){0})) continue;
+        listed++;
         reply_map(reply, 6);
         reply_bulk_text(reply, "key");
         reply_bulk(reply, buffer_bytes(&feed->key));
@@ -113,6 +131,7 @@ static void list(struct command_call *call) {
         reply_bulk_text(reply, "n");
         reply_integer(reply, (int64_t)feed->count);
     }
+    reply_deferred_array(reply, mark, listed);
 }
 
 bool storages_restore_feeds(struct storages *storages, struct bytes saved) {

@@ -62,7 +62,9 @@ static const char *find_star(struct bytes pattern) {
 static bool may_read_all(struct command_call *call, const char *option) {
     struct acl_request judged = {
         .command = call->command, .args = call->args, .count = call->count, .db = call->db};
-    if (storages_reads_every_key(call->storages, call->registry, call->user, &judged)) return true;
+    struct acl_indirect keys = {.reads_all = true};
+    if (storages_allows_indirect(call->storages, call->registry, call->user, &judged, keys))
+        return true;
     reply_error_format(call->reply,
                        "ERR %s option of SORT denied due to insufficient ACL permissions.", option);
     return false;

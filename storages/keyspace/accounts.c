@@ -82,18 +82,12 @@ enum acl_verdict storages_judge(struct storages *storages, const struct command_
     return acl_check(user, storages->users.rights, &request, at);
 }
 
-bool storages_writes_key(struct storages *storages, const struct command_registry *registry,
-                         uint32_t number, const struct acl_request *judged, struct bytes key) {
+bool storages_allows_indirect(struct storages *storages, const struct command_registry *registry,
+                              uint32_t number, const struct acl_request *judged,
+                              struct acl_indirect keys) {
     if (LIKELY(!users_may_bind(&storages->users, number)) || number == USER_OPERATOR) return true;
     const struct user *user = storages_user(storages, registry, number);
-    return user != NULL && user_writes_key(user, storages->users.rights, judged, key);
-}
-
-bool storages_reads_every_key(struct storages *storages, const struct command_registry *registry,
-                              uint32_t number, const struct acl_request *judged) {
-    if (LIKELY(!users_may_bind(&storages->users, number)) || number == USER_OPERATOR) return true;
-    const struct user *user = storages_user(storages, registry, number);
-    return user != NULL && user_reads_every_key(user, storages->users.rights, judged);
+    return user != NULL && acl_check_indirect(user, storages->users.rights, judged, keys);
 }
 
 /* --- changes ------------------------------------------------------------------------------------

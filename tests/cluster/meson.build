@@ -163,6 +163,8 @@ foreach name, source : {'': [], '_redis_6': ['--source', 'HAMOK_REDIS_6'], '_red
     args: [hamok_server, '--corpus', '--sequences', '300'] + source)
 endforeach
 
+test('indirect_access', find_program('test-indirect-access'), suite: ['cluster', 'users'], timeout: 200,
+  args: [hamok_server])
 test('users', find_program('test-users'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('renamed', find_program('test-renamed'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('doors', find_program('test-doors'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])

@@ -72,7 +72,8 @@ static void judge_all(struct storages *storages, const struct command_registry *
     for (uint32_t i = 0; i < users_count(users); i++) {
         uint32_t number = users_at(users, i)->number, at = 0;
         enum acl_verdict verdict = storages_judge(storages, registry, number, &judged, &at);
-        CHECK(!storages_reads_every_key(storages, registry, number, &judged) ||
+        CHECK(!storages_allows_indirect(storages, registry, number, &judged,
+                                        (struct acl_indirect){.reads_all = true}) ||
               verdict == VERDICT_ALLOWED);
         CHECK(bytes_equal(storages_user_name(storages, number), account_name(users_at(users, i))));
     }

@@ -50,7 +50,8 @@ static void judge(const struct user *user, const struct rights *rights, const st
     if (judged.command == NULL || !command_arity_fits(judged.command, count)) return;
     enum acl_verdict verdict = acl_check(user, rights, &judged, &at);
     CHECK(at < count && (verdict < VERDICT_NO_KEY || at > 0));
-    CHECK(!user_reads_every_key(user, rights, &judged) || verdict == VERDICT_ALLOWED);
+    CHECK(!acl_check_indirect(user, rights, &judged, (struct acl_indirect){.reads_all = true}) ||
+          verdict == VERDICT_ALLOWED);
     (void)user_may_hear(user, args[count - 1], true);
 }
 

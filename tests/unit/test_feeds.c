@@ -135,6 +135,20 @@ Test(feeds, need_write_permission_for_their_key) {
     RUN_CASES(cases);
 }
 
+/* tests/cluster/test-indirect-access has the rules of level 13 for all commands. */
+Test(feeds, keep_their_permissions_in_a_log_of_level_12) {
+    static const struct fixture_case cases[] = {
+        {"%level 12", NULL},
+        {"raft user default allchannels resetkeys %R~* \"(%W~f* +@all)\"", "+OK"},
+        {"raft feed create f1 match * maxlen 1", "+OK"},
+        {"raft user default allchannels clearselectors db=1", "+OK"},
+        {"raft feed drop f1", ":1"},
+        {"raft user default allchannels ~*", "+OK"},
+        {"raft feed create f2 match x maxlen 1", "+OK"},
+    };
+    RUN_CASES(cases);
+}
+
 Test(feeds, only_count_while_the_cluster_follows_a_source) {
     struct feed_box box = open_box("match * maxlen 5");
     struct storages *storages = storages_create(1);

@@ -51,6 +51,7 @@ replica_sources = files(
   'session/tracking.c',
   'session/watching.c',
   'shards/export.c',
+  'shards/group_summary.c',
   'shards/import.c',
   'shards/leading.c',
   'shards/meeting.c',

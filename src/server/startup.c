@@ -6,6 +6,7 @@
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/initial_users.h"
 #include "src/server/acl/log_arguments.h"
+#include "src/server/acl/logins.h"
 #include "src/server/client/client.h"
 #include "src/server/client/io_setup.h"
 #include "src/server/client/listener.h"
@@ -103,6 +104,10 @@ static bool is_alone(const struct server *server) {
                                                   : !cluster_is_wanted(server);
 }
 
+static bool requires_login(void *server) {
+    return !server_lets_in(server);
+}
+
 static struct replica_config describe_replica(struct server *server) {
     const struct config *config = &server->config;
     struct replica_config wanted;
@@ -135,6 +140,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.query_buffer_limit = (size_t)CONFIG_NUMBER(config, CLIENT_QUERY_BUFFER_LIMIT);
     wanted.tracked_keys_max = (uint64_t)CONFIG_NUMBER(config, TRACKING_TABLE_MAX_KEYS);
     wanted.shards.list_members = member_list_read;
+    wanted.shards.requires_login = requires_login;
     wanted.shards.context = server;
     wanted.admit = commands_admit;
     wanted.look_at_memory = commands_look_at_memory;

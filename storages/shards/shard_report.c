@@ -67,6 +67,7 @@ bool shard_report_read(struct bytes bytes, struct shard_report *report) {
     struct slot_run run;
     for (uint32_t from = 0; slot_run_take(&wire, report->record_count, &from, &run);)
         continue;
+    report->rest = wire.rest;
     return !wire.is_malformed;
 }
 

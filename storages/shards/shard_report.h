@@ -30,6 +30,7 @@ struct shard_report {
     bool is_giving;
     uint32_t record_count;
     struct bytes records, runs;
+    struct bytes rest; /* the bytes that follow the report */
 };
 
 bool shard_report_read(struct bytes bytes, struct shard_report *report) MUST_USE;

@@ -186,6 +186,8 @@ test('shard_commands_valkey', find_program('test-shard-commands-valkey'), suite:
 test('shard_links', find_program('test-shard-links'), suite: 'cluster', timeout: 300, args: [hamok_server])
 test('shard_meet', find_program('test-shard-links'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server, '--meet'])
+test('shard_passwords', find_program('test-shard-passwords'), suite: ['cluster', 'once'], timeout: 200,
+  args: [hamok_server])
 test('shard_links_slow', find_program('test-shard-links'), suite: ['cluster', 'once', 'long'], timeout: 400,
   args: [hamok_server, '--slow'])
 test('shard_pubsub_nodes', find_program('test-shard-pubsub'), suite: ['cluster', 'once'], timeout: 200,

@@ -4,6 +4,7 @@
 
 #include "src/replica/shards/shards_internal.h"
 #include "storages/keyspace/storages.h"
+#include "storages/scripts/libraries.h"
 #include "storages/shards/shard_report.h"
 #include "tests/unit/shard_box.h"
 #include "tests/unit/shard_expect.h"
@@ -147,6 +148,42 @@ Test(shard_meet, is_refused_by_a_full_cluster_except_for_a_member, .init = begin
     EXPECT(shard_box_meet(&box, C, A),
            "-ERR that node's group is in a cluster that has the maximum of 64 shards");
     EXPECT(shard_box_meet(&box, B, A), "+OK");
+}
+
+#define TOO_OPEN                                                                                   \
+    "-ERR that node's group requires a password, but this group admits clients without one: copy " \
+    "the cluster's users and passwords to this group first"
+
+static void close_default_user(uint32_t group) {
+    EXPECT(SHARD_BOX_CALL(&box, group, BYTES("RAFT"), BYTES("USER"), BYTES("default"),
+                          BYTES("allchannels"), BYTES("resetpass")),
+           "+OK");
+}
+
+Test(shard_meet, is_refused_if_only_the_new_group_is_open, .init = begin, .fini = end) {
+    close_default_user(A);
+    EXPECT(shard_box_meet(&box, C, A), TOO_OPEN);
+    cr_expect_null(shard_box_state(&box, C));
+    EXPECT(shard_box_meet(&box, B, A), "+OK");
+    forget(A, B);
+    EXPECT(shard_box_meet(&box, B, A), TOO_OPEN);
+    close_default_user(C);
+    EXPECT(shard_box_meet(&box, C, A), "+OK");
+}
+
+Test(shard_meet, names_what_differs, .init = begin, .fini = end) {
+    struct buffer parts = {0};
+    replica_meet_differences(leader(B), &parts);
+    cr_expect_eq(parts.size, 0);
+    close_default_user(C);
+    storages_put_library(replica_storages(leader(C)), BYTES("one"), BYTES("#!lua name=one\n"));
+    EXPECT(
+        SHARD_BOX_CALL(&box, C, BYTES("RAFT"), BYTES("SET"), BYTES("lfu-decay-time"), BYTES("7")),
+        "+OK");
+    EXPECT(shard_box_meet(&box, C, A), "+OK");
+    replica_meet_differences(leader(C), &parts);
+    cr_expect(bytes_equal(buffer_bytes(&parts), BYTES("users, functions, settings")));
+    buffer_clear(&parts);
 }
 
 Test(shard_meet, fails_when_the_node_gets_another_one, .init = begin, .fini = end) {
@@ -298,6 +335,41 @@ Test(shard_messages, do_not_end_a_meeting_if_they_are_malformed, .init = begin, 
     (void)compose(A, C, MESSAGE_REDIRECT);
     cr_expect_eq(send(A), ERROR_MALFORMED);
     AWAIT(replica_meet_poll(leader(C), ticket, &answer) == MEET_ANSWERED);
+}
+
+/* The kind of A's answer to a MEET of release 0.12, which has no summary. */
+static uint8_t answer_to_an_old_meet(uint32_t from) {
+    wire_put_u8(compose(from, A, MESSAGE_MEET), 1);
+    cr_assert_eq(send(from), ERROR_NONE);
+    struct shard_message *answer = replica_next_shard_message(leader(A));
+    uint8_t kind = (uint8_t)answer->body.data[1];
+    shard_message_destroy(answer);
+    return kind;
+}
+
+Test(shard_messages, of_release_0_12_join_only_an_open_cluster, .init = begin, .fini = end) {
+    cr_expect_eq(answer_to_an_old_meet(C), MESSAGE_WELCOME);
+    close_default_user(A);
+    cr_expect_eq(answer_to_an_old_meet(C), MESSAGE_REFUSAL);
+    cr_expect_eq(answer_to_an_old_meet(B), MESSAGE_WELCOME);
+}
+
+static enum meet_progress progress_after_an_old_welcome(uint32_t group) {
+    struct shard_address address = address_of(A);
+    struct bytes answer;
+    uint64_t ticket = replica_meet_begin(leader(group), &address);
+    cr_assert_eq(replica_meet_poll(leader(group), ticket, &answer), MEET_WAITING);
+    shard_message_destroy(replica_next_shard_message(leader(group)));
+    reports_write(leader(A), compose(A, group, MESSAGE_WELCOME));
+    cr_assert_eq(send(A), ERROR_NONE);
+    return replica_meet_poll(leader(group), ticket, &answer);
+}
+
+Test(shard_messages, of_release_0_12_welcome_only_a_protected_group, .init = begin, .fini = end) {
+    cr_expect_eq(progress_after_an_old_welcome(C), MEET_REFUSED);
+    cr_expect_neq(progress_after_an_old_welcome(B), MEET_REFUSED);
+    close_default_user(C);
+    cr_expect_eq(progress_after_an_old_welcome(C), MEET_ANSWERED);
 }
 
 Test(shard_messages, cannot_confirm_more_bytes_than_a_step_has, .init = begin, .fini = end) {

@@ -2,7 +2,12 @@
  *
  * The group that joins gives up all slots, so the other one must never do the same. It therefore
  * answers only after it has committed that it is a shard (FOUND), and JOIN is refused by a group
- * that has. Two groups that meet each other at the same time may both be refused. */
+ * that has. Two groups that meet each other at the same time may both be refused.
+ *
+ * Messages and keys flow to a group from the moment that it joins, so it must not be more open to
+ * clients without a password than the cluster is. Release 0.12 neither sends a summary nor checks
+ * one. The other side then assumes the worst. */
+#include "src/replica/shards/group_summary.h"
 #include "src/replica/shards/shards_internal.h"
 #include "storages/shards/shard_commands.h"
 #include "storages/shards/shard_report.h"
@@ -22,31 +27,58 @@ static void found(struct replica *replica) {
     meeting->found_index = shards_propose_buffer(replica, &entry);
 }
 
-static const char *why_refused(const struct replica *replica, const struct shard_envelope *envelope,
-                               bool may_join) {
+/* `summary` is NULL if the request has none. */
+static const char *why_too_open(struct replica *replica, const struct group_summary *summary) {
+    const struct shard_config *config = &replica->config.shards;
+    bool requires_login = config->requires_login != NULL && config->requires_login(config->context);
+    enum anonymous_access own = group_anonymous_access(replica, requires_login);
+    if (summary == NULL)
+        return own == ANONYMOUS_AS_DEFAULT
+                   ? NULL
+                   : "requires a password, and cannot check that this group does: upgrade this "
+                     "group to 0.13 or newer";
+    return summary->anonymous <= own
+               ? NULL
+               : "requires a password, but this group admits clients without one: copy the "
+                 "cluster's users and passwords to this group first";
+}
+
+static const char *why_refused(struct replica *replica, const struct shard_envelope *envelope,
+                               bool may_join, const struct group_summary *summary) {
     const struct shard_state *state = storages_shards(replica->storages);
     struct shard_id own = shards_own_id(replica);
     if (shard_id_equal(&envelope->from, &own))
         return "is this node's own: to add a node, start it with --join or use RAFT ADD";
     const char *obstacle = shards_obstacle(replica->storages);
     if (obstacle != NULL) return obstacle;
-    if (state == NULL) return may_join ? NULL : "is not a shard";
+    if (state == NULL) return may_join ? why_too_open(replica, summary) : "is not a shard";
     if (shard_is_forgotten(&state->records[SHARD_SELF])) return "has been forgotten by its cluster";
     uint8_t index = shard_state_find(state, &envelope->from);
     bool is_listed = index != SHARD_NOBODY && shard_state_is_listed(state, index);
-    if (!is_listed && shard_state_count_listed(state) >= SHARDS_MAX)
+    if (is_listed) return NULL;
+    if (shard_state_count_listed(state) >= SHARDS_MAX)
         return "is in a cluster that has the maximum of 64 shards";
-    return NULL;
+    return why_too_open(replica, summary);
+}
+
+static void welcome(struct replica *replica, const struct shard_envelope *envelope,
+                    const struct group_summary *summary) {
+    struct buffer *out = shards_answer(replica, envelope, MESSAGE_WELCOME);
+    reports_write(replica, out);
+    if (summary != NULL) wire_put_u8(out, group_summary_compare(replica, summary));
 }
 
 bool meeting_receive_request(struct replica *replica, const struct shard_envelope *envelope) {
     if (envelope->body.size == 0) return false;
-    const char *reason = why_refused(replica, envelope, envelope->body.data[0] != 0);
+    struct group_summary sent;
+    const struct group_summary *summary =
+        group_summary_read(bytes_slice(envelope->body, 1, SIZE_MAX), &sent) ? &sent : NULL;
+    const char *reason = why_refused(replica, envelope, envelope->body.data[0] != 0, summary);
     if (reason != NULL)
         buffer_append_bytes(shards_answer(replica, envelope, MESSAGE_REFUSAL),
                             bytes_of_text(reason));
     else if (storages_shards(replica->storages) != NULL)
-        reports_write(replica, shards_answer(replica, envelope, MESSAGE_WELCOME));
+        welcome(replica, envelope, summary);
     else
         found(replica);
     return true;
@@ -74,7 +106,9 @@ static void ask(struct replica *replica, struct shard_meeting *meeting) {
     }
     const struct shard_address *to =
         meeting->leader.host[0] != '\0' ? &meeting->leader : &meeting->address;
-    wire_put_u8(shards_send_to(replica, to, NULL, MESSAGE_MEET), may_join);
+    struct buffer *out = shards_send_to(replica, to, NULL, MESSAGE_MEET);
+    wire_put_u8(out, may_join);
+    group_summary_write(replica, out);
     meeting->leader.host[0] = '\0';
     meeting->sent_us = replica->now.now_us;
 }
@@ -93,44 +127,58 @@ enum meet_progress replica_meet_poll(struct replica *replica, uint64_t ticket,
     return (enum meet_progress)meeting->progress;
 }
 
-static bool receive_welcome(struct replica *replica, struct bytes body) {
+void replica_meet_differences(const struct replica *replica, struct buffer *out) {
+    group_summary_name_parts(replica->shard_links->meeting.differences, out);
+}
+
+/* If this group cannot join anyway, that is the better reason. */
+static void refuse(struct replica *replica, const struct shard_envelope *envelope,
+                   const char *reason) {
+    const struct shard_state *state = storages_shards(replica->storages);
+    struct shard_meeting *meeting = &replica->shard_links->meeting;
+    struct shard_id own = shards_own_id(replica);
+    meeting->progress = MEET_REFUSED;
+    meeting->answer.size = 0;
+    bool is_own_cluster = shard_id_equal(&envelope->from, &own) ||
+                          (state != NULL && shard_id_equal(&envelope->cluster, &state->cluster));
+    if (is_own_cluster || shards_may_join(replica->storages, &meeting->answer))
+        buffer_append_format(&meeting->answer, "ERR that node's group %s", reason);
+}
+
+static bool receive_welcome(struct replica *replica, const struct shard_envelope *envelope) {
     const struct shard_state *state = storages_shards(replica->storages);
     struct shard_meeting *meeting = &replica->shard_links->meeting;
     struct shard_report report;
-    if (!shard_report_read(body, &report)) return false;
+    if (!shard_report_read(envelope->body, &report)) return false;
     struct shard_id own = shards_own_id(replica);
     bool is_member = state != NULL && shard_id_equal(&state->cluster, &report.cluster) &&
                      !shard_is_forgotten(&state->records[SHARD_SELF]) &&
                      shard_report_standing(&report, &own) % 2 == 0;
+    bool is_checked = report.rest.size > 0;
+    if (!is_checked && !is_member && group_anonymous_access(replica, false) != ANONYMOUS_NONE) {
+        refuse(replica, envelope,
+               "may require a password, but this group admits clients without one: "
+               "upgrade that group to 0.13 or newer, or set a password here");
+        return true;
+    }
+    meeting->differences = is_checked ? (uint8_t)report.rest.data[0] : 0;
     /* JOIN also merges the report. That reconnects shards that have lost each other's addresses. */
     bool is_done = is_member && !shard_report_is_news(replica->storages, &report);
     meeting->progress = is_done ? MEET_JOINED : MEET_ANSWERED;
     meeting->answer.size = 0;
     buffer_append(&meeting->answer, &own, sizeof(own));
-    buffer_append_bytes(&meeting->answer, body);
+    buffer_append_bytes(&meeting->answer, envelope->body);
     return true;
-}
-
-/* If this group cannot join anyway, that is the better reason. */
-static void receive_refusal(struct replica *replica, const struct shard_envelope *envelope) {
-    struct shard_meeting *meeting = &replica->shard_links->meeting;
-    struct shard_id own = shards_own_id(replica);
-    meeting->progress = MEET_REFUSED;
-    meeting->answer.size = 0;
-    if (!shard_id_equal(&envelope->from, &own) &&
-        !shards_may_join(replica->storages, &meeting->answer))
-        return;
-    char reason[SHARD_REASON_SIZE];
-    shard_reason_copy(reason, envelope->body);
-    buffer_append_format(&meeting->answer, "ERR that node's group %s", reason);
 }
 
 bool meeting_receive_answer(struct replica *replica, const struct shard_envelope *envelope) {
     struct shard_meeting *meeting = &shards_links(replica)->meeting;
     if (meeting->sent_us == 0 || meeting->progress != MEET_WAITING) return true;
-    if (envelope->kind == MESSAGE_WELCOME) return receive_welcome(replica, envelope->body);
+    if (envelope->kind == MESSAGE_WELCOME) return receive_welcome(replica, envelope);
     if (envelope->kind == MESSAGE_REFUSAL) {
-        receive_refusal(replica, envelope);
+        char reason[SHARD_REASON_SIZE];
+        shard_reason_copy(reason, envelope->body);
+        refuse(replica, envelope, reason);
         return true;
     }
     struct wire wire = {.rest = envelope->body};

@@ -42,6 +42,8 @@ uint64_t replica_meet_begin(struct replica *replica, const struct shard_address 
  * may queue a message. `answer` is lent until the next replica_meet_begin(). */
 enum meet_progress replica_meet_poll(struct replica *replica, uint64_t ticket,
                                      struct bytes *answer);
+/* After MEET_ANSWERED: appends what differs between the groups, such as "users, settings". */
+void replica_meet_differences(const struct replica *replica, struct buffer *out);
 
 /* --- for operators ---------------------------------------------------------------------------- */
 

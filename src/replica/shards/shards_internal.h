@@ -8,8 +8,8 @@
 
 /* The numbers are on the wire. */
 enum shard_message_kind {
-    MESSAGE_MEET = 1,   /* 1 if the sender's group is free to join, else 0 */
-    MESSAGE_WELCOME,    /* the answer: a report */
+    MESSAGE_MEET = 1,   /* 1 if the sender's group is free to join, else 0; and group_summary.h */
+    MESSAGE_WELCOME,    /* the answer: a report, and the parts of the summary that differ (1) */
     MESSAGE_REFUSAL,    /* or a text */
     MESSAGE_REDIRECT,   /* the address of the sender's leader */
     MESSAGE_REPORT,     /* 1 if it asks for one in return, and the report (shard_report.h) */
@@ -99,6 +99,7 @@ struct shard_meeting {
     uint64_t ticket, sent_us;
     struct shard_address address, leader; /* the second has an empty host until it is known */
     uint8_t progress;                     /* enum meet_progress */
+    uint8_t differences;                  /* from the WELCOME */
     struct buffer answer;
     uint64_t found_index; /* leader: of the last FOUND */
 };

@@ -9,6 +9,8 @@ struct shard_config {
     /* Lists this group's nodes, this one among them, as far as this node knows. NULL: the node
      * sends no messages to other shards. */
     void (*list_members)(void *context, struct shard_members *members);
+    /* Whether a client of this node has to log in. NULL: only the log's users decide that. */
+    bool (*requires_login)(void *context);
     void *context;
     /* NULL: the host and the plain port. */
     struct shard_addressing (*addressing)(const struct session *session);

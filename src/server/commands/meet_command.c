@@ -80,6 +80,16 @@ static void propose_join(struct command_call *call, struct bytes answer) {
     call->instead_count = arguments->count;
 }
 
+static void warn_of_differences(struct server *server, const struct shard_address *address) {
+    struct buffer parts = {0};
+    replica_meet_differences(server->replica, &parts);
+    if (parts.size > 0)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "CLUSTER MEET: this group and the shard at %s:%u differ in their %.*s",
+                 address->host, address->port, (int)parts.size, parts.data);
+    buffer_clear(&parts);
+}
+
 /* Sets call->later, or replies with the reason why no answer has come. */
 static void wait_or_fail(struct command_call *call, const struct shard_address *address) {
     const struct server *server = call_server(call);
@@ -123,6 +133,7 @@ void commands_cluster_meet(struct command_call *call) {
         wait_or_fail(call, &address);
         break;
     case MEET_ANSWERED:
+        warn_of_differences(call_server(call), &address);
         propose_join(call, answer);
         break;
     case MEET_JOINED:

@@ -4,6 +4,7 @@ storages_sources += files(
   'geo_polygon.c',
   'geo_search_commands.c',
   'rdb_sorted_set.c',
+  'score_effects.c',
   'score_tree.c',
   'sorted_set.c',
   'sorted_set_algebra.c',

@@ -3,6 +3,7 @@
  * Where scores are added, the order of the additions can show in the last bit of a sum: sources are
  * taken from the smallest to the largest, as Redis takes them, and equal ones in the order they
  * were named. */
+#include "storages/sorted_set/score_effects.h"
 #include "storages/sorted_set/sorted_set_commands.h"
 
 #include "base/memory.h"
@@ -327,6 +328,14 @@ static void reply_result(struct command_call *call, const struct sorted_set *res
         sorted_set_reply_entry(call, &entry, with_scores);
 }
 
+static void store(struct command_call *call, struct algebra *algebra) {
+    bool emits_result = algebra->aggregate == AGGREGATE_COUNT;
+    struct sorted_set *result = compute(call, algebra);
+    if (sorted_set_store(call, call->args[1], result, call->command->name, emits_result) &&
+        !emits_result)
+        score_effect(call, (struct score_arguments){3 + algebra->count, call->count, 1});
+}
+
 static void run_algebra(struct command_call *call, struct algebra algebra) {
     algebra.call = call;
     algebra.room = allowance_room(call);
@@ -336,8 +345,7 @@ static void run_algebra(struct command_call *call, struct algebra algebra) {
         if (algebra.only_counts) {
             reply_integer(call->reply, intersect(&algebra, NULL, NULL));
         } else if (algebra.stores) {
-            sorted_set_store(call, call->args[1], compute(call, &algebra), call->command->name,
-                             algebra.aggregate == AGGREGATE_COUNT);
+            store(call, &algebra);
         } else {
             struct sorted_set *result = compute(call, &algebra);
             if (allowance_require(call, sorted_set_class.logical_size(result)))

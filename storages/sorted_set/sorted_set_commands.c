@@ -16,6 +16,7 @@
 #include "storages/keyspace/scan.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
+#include "storages/sorted_set/score_effects.h"
 #include "storages/sorted_set/sorted_set.h"
 
 /* --- shared with the other files ----------------------------------------------------------- */
@@ -90,25 +91,28 @@ void sorted_set_report(struct command_call *call, struct feeds *feeds, struct by
     feeds_add_element(feeds, element);
 }
 
-void sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
+bool sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
                       const char *event, bool emits_result) {
     if (work_is_refused(call) || !allowance_require(call, sorted_set_class.logical_size(result))) {
         sorted_set_destroy(result);
-        return;
+        return false;
     }
     uint32_t size = sorted_set_size(result);
+    bool has_changed = true;
     if (size > 0) {
         keyspace_put(call, key, ITEM_SORTED_SET, result);
         keyspace_changed(call, key, event, sorted_set_class.digest(result));
         if (emits_result) emit_result(call, key, result);
     } else {
         sorted_set_destroy(result);
-        if (keyspace_delete(call, key)) {
+        has_changed = keyspace_delete(call, key);
+        if (has_changed) {
             keyspace_changed(call, key, "del", 0);
             if (emits_result) EFFECT(call, BYTES("DEL"), key);
         }
     }
     reply_integer(call->reply, size);
+    return has_changed;
 }
 
 void sorted_set_reply_header(struct command_call *call, uint64_t count, bool with_scores) {
@@ -244,6 +248,7 @@ static void add_pairs(struct command_call *call, const struct zadd_request *requ
     memcpy(&score_bits, &result.last_score, sizeof(score_bits));
     keyspace_changed(call, opened.key, increment ? "zincr" : "zadd",
                      hash_chain(sorted_set_size(opened.set), score_bits));
+    score_effect(call, (struct score_arguments){request->first_score, call->count, 2});
 }
 
 static void add(struct command_call *call, uint32_t rules) {

@@ -27,8 +27,8 @@ void sorted_set_end_removal(struct command_call *call, const struct opened_sorte
 
 /* Puts a result, which passes to the keyspace, under the key and replies with its size; an empty
  * one deletes the key instead. `emits_result`: a replica cannot be relied on to compute the same.
- */
-void sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
+ * Returns whether the keyspace has changed. */
+bool sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
                       const char *event, bool emits_result);
 
 /* Reports a member to the change feeds. A score is NULL where there is none. */

@@ -2,6 +2,7 @@
  *
  * Each range, however it is written, is first turned into two ranks by counting what is before its
  * bounds; what follows is the same for all of them. */
+#include "storages/sorted_set/score_effects.h"
 #include "storages/sorted_set/sorted_set_commands.h"
 
 #include "base/hash.h"
@@ -215,7 +216,10 @@ static void store_span(struct command_call *call, const struct opened_sorted_set
             if (!sorted_set_build(call, result, entry.member, entry.score, &limits)) break;
     }
     /* A range of names is unspecified if the scores differ. */
-    sorted_set_store(call, call->args[1], result, "zrangestore", request->range.by == BY_MEMBER);
+    bool emits_result = request->range.by == BY_MEMBER;
+    if (sorted_set_store(call, call->args[1], result, "zrangestore", emits_result) &&
+        request->range.by == BY_SCORE)
+        score_effect(call, (struct score_arguments){3, 5, 1});
 }
 
 /* The range of the key at args[key_at]; its bounds follow, then the options. */
@@ -297,6 +301,7 @@ static void remove_range(struct command_call *call, enum range_by by) {
         sorted_set_remove_span(call, opened.set, span.start, span.count);
         sorted_set_end_removal(call, &opened, call->command->name,
                                hash_chain(span.start, span.count));
+        if (by == BY_SCORE) score_effect(call, (struct score_arguments){2, 4, 1});
         if (by == BY_MEMBER) /* Such a range is unspecified if the scores differ. */
             EFFECT(call, BYTES("ZREMRANGEBYRANK"), opened.key, EFFECT_INTEGER(span.start),
                    EFFECT_INTEGER((int64_t)span.start + span.count - 1));

@@ -246,6 +246,8 @@ foreach name, replica_option : {'redis_7': [], 'redis_8': ['--replica', 'HAMOK_R
     args: [hamok_server] + replica_option)
   test('psync_data_' + name, psync_data, suite: ['corpus', 'once', 'long'], timeout: 1200,
     args: [hamok_server, '--corpus', '--sequences', '400'] + replica_option)
+  test('psync_arguments_' + name, find_program('test-psync-arguments'), suite: ['corpus', 'once', 'long'],
+    timeout: 600, args: [hamok_server] + replica_option)
 endforeach
 
 # What Redis answers (tests/corpus), asked of one node and of a follower of three: one command after

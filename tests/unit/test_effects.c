@@ -278,6 +278,38 @@ static struct bytes run_directly(struct fixture *fixture, const struct bytes *ar
     return buffer_bytes(out);
 }
 
+/* Valkey 9.1 refuses hexadecimal numbers and leading spaces. */
+Test(effects, scores_are_emitted_in_decimal) {
+    static const struct effect_case cases[] = {
+        {"zadd 0x1 0x10 0x2", "SELECT 0; zadd 0x1 16 0x2"},
+        {"zadd z ch 1.50 a -0x1p-1 b +INFINITY c", "zadd z ch 1.50 a -0.5 b inf c"},
+        {"zadd z +2 d -inf e 0.1 f", as_given},
+        {"zadd z nx 0x3 a", ""},
+        {"zadd z incr 0x.8 a", "zadd z incr 0.5 a"},
+        {"zincrby z 1e1 a", "zincrby z 10 a"},
+        {"zunionstore to 2 z 0x1 weights 0x2 3 aggregate max",
+         "zunionstore to 2 z 0x1 weights 2 3 aggregate max"},
+        {"zinterstore to 1 z weights 0X2", "zinterstore to 1 z weights 2"},
+        {"zinterstore none 1 none weights 0x2", ""},
+        {"zunionstore to 1 0x1 weights 0x2 aggregate count", "MULTI; DEL to; ZADD to 2 0x2; EXEC"},
+        {"zrangestore to z \"( 9\" \"\" byscore rev", "zrangestore to z (9 0 byscore rev"},
+        {"zrangestore to z 0x20 0x21 byscore", "zrangestore to z 32 33 byscore"},
+        {"zrangestore to z 0x20 0x21 byscore", ""},
+        {"zremrangebyscore z (0x1 1e400", "zremrangebyscore z (1 inf"},
+        {"zremrangebyscore z (0 +inf", as_given},
+    };
+    bool has_emitted[COMMAND_IDS];
+    run_cases(cases, COUNT_OF(cases), has_emitted);
+}
+
+Test(effects, scores_are_emitted_as_given_in_a_log_of_level_12) {
+    struct fixture *fixture = create_fixture();
+    fixture_leader(fixture)->level = LEVEL_OF_SHARDS;
+    cr_expect_str_eq(fixture_run(fixture, "zadd z 0x10 m"), ":1");
+    cr_expect_str_eq(fixture_effects(fixture), "SELECT 0; zadd z 0x10 m");
+    fixture_destroy(fixture);
+}
+
 /* Redis 8 refuses this XSETID. The shadow checks the payload. */
 Test(effects, xsetid_below_a_deleted_entry_is_emitted_as_restore) {
     struct fixture *fixture = fixture_create();

@@ -28,7 +28,8 @@ struct aof_reader {
     bool in_group;
     struct buffer reply;
     uint8_t db;
-    int64_t moment_ms; /* the last that a command of streams told */
+    bool runs_as_redis_8; /* the base file's writer is newer than Redis 7.0 */
+    int64_t moment_ms;    /* the last that a command of streams told */
     struct aof_statistics statistics;
     char error[512];
 };
@@ -128,7 +129,7 @@ static void run_as_in_redis(const struct aof_reader *reader, struct command_call
     int64_t limit = settings->proto_max_bulk_len, lua_memory = settings->lua_memory;
     settings->proto_max_bulk_len = INT64_MAX;
     settings->lua_memory = LUA_MEMORY_MAX;
-    if (reader->statistics.has_newer_base) settings->redis_compatibility = COMPATIBILITY_REDIS_8;
+    if (reader->runs_as_redis_8) settings->redis_compatibility = COMPATIBILITY_REDIS_8;
     storages_run(call);
     settings->redis_compatibility = COMPATIBILITY_REDIS_7_0;
     settings->proto_max_bulk_len = limit;
@@ -292,6 +293,8 @@ static bool feed_rdb(struct aof_reader *reader, struct bytes bytes) {
     if (!rdb_reader_is_complete(reader->rdb)) return true;
     reader->offset = rdb_reader_statistics(reader->rdb).bytes;
     reader->statistics.has_newer_base = rdb_reader_is_of_redis_8(reader->rdb);
+    reader->runs_as_redis_8 =
+        reader->statistics.has_newer_base || rdb_reader_writer_is_newer(reader->rdb, LEVEL_NEWEST);
     buffer_append_bytes(&reader->input, rdb_reader_rest(reader->rdb));
     rdb_reader_destroy(reader->rdb);
     reader->rdb = NULL;

@@ -182,14 +182,6 @@ void source_load(struct storages *storages, struct bytes piece) {
     if (error != ERROR_NONE) stop_loading(storages);
 }
 
-/* Valkey reports 7.2.4. */
-static bool is_newer_than_7_0(const struct rdb_reader *reader) {
-    struct bytes version;
-    if (!rdb_reader_find_pair(reader, BYTES("redis-ver"), &version)) return false;
-    bool has_one_digit = version.size > 1 && version.data[1] == '.';
-    return !has_one_digit || bytes_compare(version, BYTES("7.1")) > 0;
-}
-
 /* A source that is itself a replica continues its stream without a SELECT. */
 static uint8_t stream_database(const struct rdb_reader *reader) {
     struct bytes text;
@@ -206,7 +198,7 @@ void source_finish_sync(struct storages *storages) {
         stop_loading(storages);
         return;
     }
-    source->is_redis_8 = is_newer_than_7_0(storages->source_reader);
+    source->is_redis_8 = rdb_reader_writer_is_newer(storages->source_reader, storages->level);
     source->db = stream_database(storages->source_reader);
     source->total_bytes = source->loaded_bytes;
     source->phase = SOURCE_STREAMING;

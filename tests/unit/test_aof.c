@@ -184,6 +184,31 @@ Test(aof, a_consumer_outlives_its_deleted_entries, .init = begin, .fini = end) {
     cr_expect_not_null(stream_consumer_find(group, BYTES("c")));
 }
 
+#define BASE_AND_CONSUMER(aux)                                                                     \
+    BYTES("REDIS0010\xfa" aux "\xff\0\0\0\0\0\0\0\0"                                               \
+          "*6\r\n$6\r\nXGROUP\r\n$6\r\nCREATE\r\n$1\r\ns\r\n$1\r\ng\r\n$1\r\n0\r\n$"               \
+          "8\r\nMKSTREAM\r\n"                                                                      \
+          "*5\r\n$6\r\nXGROUP\r\n$14\r\nCREATECONSUMER\r\n$1\r\ns\r\n$1\r\ng\r\n$1\r\nc\r\n")
+
+/* From Redis 7.2 on, a new consumer has never been active. */
+Test(aof, commands_run_as_on_the_server_that_wrote_the_base, .init = begin, .fini = end) {
+    const struct {
+        struct bytes file;
+        bool is_newer;
+    } cases[] = {
+        {BASE_AND_CONSUMER("\011redis-ver\0067.0.15"), false},
+        {BASE_AND_CONSUMER("\011redis-ver\0057.2.4"), true},
+        {BASE_AND_CONSUMER("\012valkey-ver\0058.1.0"), true},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        cr_assert_str_eq(read_file(cases[i].file, 64), "s");
+        const struct stream *stream = item_value(keyspace_physical(storages, 0, BYTES("s")));
+        const struct stream_group *group = stream_group_find(stream->groups, BYTES("g"));
+        int64_t active_ms = stream_consumer_find(group, BYTES("c"))->active_ms;
+        cr_expect_eq(active_ms == stream_never_active, cases[i].is_newer, "case %zu", i);
+    }
+}
+
 #define XADD_IDMP(size, id)                                                                        \
     "*8\r\n$4\r\nxadd\r\n$1\r\ns\r\n$4\r\nIDMP\r\n$1\r\np\r\n$1\r\ni\r\n$" size "\r\n" id          \
     "\r\n$1\r\nf\r\n$1\r\nv\r\n"

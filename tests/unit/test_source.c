@@ -7,6 +7,7 @@
 #include "src/replica/source/source_replies.h"
 #include "src/replica/state/source_entry.h"
 #include "storages/effects/effects.h"
+#include "storages/source/source.h"
 #include "tests/unit/source_box.h"
 
 #define OTHER_ID "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
@@ -594,6 +595,26 @@ Test(source, runs_commands_as_redis_8_after_a_handover_to_it) {
     hand_over_with("REDIS8");
     RECEIVE(SOURCE_BOX_GREETING "+CONTINUE\r\nXGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 77\r\n");
     cr_expect(strstr(source_box_ask(&box, "XINFO GROUPS s"), "entries-read\r\n:0\r\n") != NULL);
+}
+
+#define VALKEY_RDB "REDIS0011\xfa\x0avalkey-ver\0059.1.0\xff\0\0\0\0\0\0\0\0"
+
+Test(source, runs_the_commands_of_valkey_as_redis_8) {
+    follow();
+    RECEIVE(FULL_RESYNC "$36\r\n" VALKEY_RDB "XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 77\r\n");
+    cr_expect(strstr(source_box_ask(&box, "XINFO GROUPS s"), "entries-read\r\n:0\r\n") != NULL);
+}
+
+Test(source, takes_valkey_for_redis_7_0_in_a_log_of_level_12) {
+    struct storages *storages = storages_create(1);
+    storages_raise_level(storages, LEVEL_OF_SHARDS);
+    source_follow(storages, (struct source_address){.host = BYTES("valkey"), .port = 1}, true);
+    source_begin_sync(storages, &(struct source_sync){.id = BYTES(SOURCE_BOX_ID)});
+    source_load(storages, BYTES(VALKEY_RDB));
+    source_finish_sync(storages);
+    cr_expect_eq(storages_source(storages)->phase, SOURCE_STREAMING);
+    cr_expect_not(storages_source(storages)->is_redis_8);
+    storages_destroy(storages);
 }
 
 Test(source, hands_over_without_a_full_sync) {

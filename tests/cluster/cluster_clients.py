@@ -56,7 +56,7 @@ def await_progress(clients, when, excused=None):
         return [(client, activity) for client, activity, goal in goals if len(client.acknowledged[activity]) < goal]
 
     try:
-        wait_until(lambda: not stuck() or any(client.process.poll() is not None for client in clients), when)
+        wait_until(lambda: not stuck() or any(client.process.poll() is not None for client in clients), when, clients)
     finally:
         for client, activity in stuck():
             print(f"{when}: {client.library} does not continue with {activity}: {client.errors[-2:]}")

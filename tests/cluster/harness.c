@@ -49,6 +49,18 @@ _Noreturn void await_failed(const char *file, int line, const char *condition) {
     abort(); /* cr_assert_fail() does not return; the compiler doesn't know. */
 }
 
+/* tests/tally may retry a test that ends here, so this is only for waits that say nothing about
+ * data. node_runs() fails without the mark if a node has exited, which load does not explain. */
+_Noreturn static void timed_out(struct cluster *cluster, const char *condition) {
+    cluster->keep = true;
+    for (int i = 0; i < cluster->count; i++)
+        (void)node_runs(cluster, i);
+    cr_assert_fail("TIMED OUT: after %d ms: %s (logs: %s)", PATIENCE_MS, condition, cluster->root);
+    abort();
+}
+
+#define AWAIT_PROGRESS(cluster, condition) AWAIT_OR(condition, timed_out((cluster), #condition))
+
 /* --- ports ----------------------------------------------------------------------------------- */
 
 static bool port_is_free(int port) {
@@ -169,7 +181,7 @@ static bool is_serving(struct cluster *cluster, int node) {
 }
 
 void node_await_serving(struct cluster *cluster, int node) {
-    AWAIT(is_serving(cluster, node));
+    AWAIT_PROGRESS(cluster, is_serving(cluster, node));
 }
 
 void cluster_await_serving(struct cluster *cluster) {
@@ -189,7 +201,7 @@ static int leader_now(struct cluster *cluster) {
 
 int cluster_leader(struct cluster *cluster) {
     int leader = -1;
-    AWAIT((leader = leader_now(cluster)) >= 0);
+    AWAIT_PROGRESS(cluster, (leader = leader_now(cluster)) >= 0);
     return leader;
 }
 
@@ -346,7 +358,9 @@ int node_signal(struct cluster *cluster, int node, int number) {
     cr_assert(own->pid > 0, "node %d does not run", node + 1);
     (void)kill(own->pid, number);
     if (number != SIGKILL && number != SIGTERM) return 0;
-    return node_await_exit(cluster, node);
+    int status = 0;
+    AWAIT_PROGRESS(cluster, has_exited(own, &status));
+    return status;
 }
 
 bool node_runs(struct cluster *cluster, int node) {
@@ -438,7 +452,7 @@ redisContext *node_try_connect(struct cluster *cluster, int node) {
 
 redisContext *node_connect(struct cluster *cluster, int node) {
     redisContext *client = NULL;
-    AWAIT((client = node_try_connect(cluster, node)) != NULL);
+    AWAIT_PROGRESS(cluster, (client = node_try_connect(cluster, node)) != NULL);
     return client;
 }
 

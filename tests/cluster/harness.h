@@ -118,12 +118,14 @@ int64_t clock_ms(void);
 void take_breath(void);
 /* A bound in which anything local happens, also under a sanitizer on a busy machine. */
 enum { PATIENCE_MS = 30000 };
-#define AWAIT(condition)                                                                           \
+#define AWAIT_OR(condition, fail)                                                                  \
     do {                                                                                           \
         int64_t await_until = clock_ms() + PATIENCE_MS;                                            \
         while (!(condition)) {                                                                     \
-            if (clock_ms() > await_until) await_failed(__FILE__, __LINE__, #condition);            \
+            if (clock_ms() > await_until) fail;                                                    \
             take_breath();                                                                         \
         }                                                                                          \
     } while (false)
+/* The condition is an assertion: tests/tally never retries a test that fails here. */
+#define AWAIT(condition) AWAIT_OR(condition, await_failed(__FILE__, __LINE__, #condition))
 _Noreturn void await_failed(const char *file, int line, const char *condition);

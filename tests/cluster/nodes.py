@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import traceback
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))),
                                 "corpus"))
@@ -23,6 +24,29 @@ PEER_PORT_DISTANCE = 10000
 # and apart from those of harness.c.
 PORTS = range(16000, 20000)
 PR_SET_PDEATHSIG = 1
+
+
+class HarnessTimeout(TimeoutError):
+    """tests/tally may retry a test that ends with this exception and has no other failure."""
+
+
+def timeout_error(text, watched):
+    """The exception for a wait that says nothing about data: for a start, an election or progress. Load does not
+    explain it if one of `watched`, which have a `process`, has exited."""
+    has_exited = any(each.process is not None and each.process.poll() is not None for each in watched)
+    return TimeoutError(text) if has_exited else HarnessTimeout(text)
+
+
+def report_uncaught(kind, error, trace):
+    """A timeout that follows another exception is not marked."""
+    if kind is HarnessTimeout and error.__context__ is None:
+        traceback.print_tb(trace)
+        print(f"TIMED OUT: {error}")
+    else:
+        sys.__excepthook__(kind, error, trace)
+
+
+sys.excepthook = report_uncaught
 
 
 def die_with_parent():
@@ -127,7 +151,7 @@ class Cluster:
         for node in self.nodes:
             while node.ask("DEL served") != b":0\r\n":
                 if time.monotonic() > deadline or node.process.poll() is not None:
-                    raise TimeoutError(f"{node.command} does not serve:\n{node.log()}")
+                    raise timeout_error(f"{node.command} does not serve:\n{node.log()}", self.nodes)
                 time.sleep(0.02)
 
     def __exit__(self, *_):
@@ -165,12 +189,12 @@ def leader(cluster):
             if b"master" in node.ask("ROLE"):
                 return node
         time.sleep(0.02)
-    raise TimeoutError("no leader")
+    raise timeout_error("no leader", cluster)
 
 
 def await_ok(node, command):
     deadline = time.monotonic() + PATIENCE_SECONDS
     while node.ask(command) != b"+OK\r\n":
         if time.monotonic() > deadline:
-            raise TimeoutError(node.log())
+            raise timeout_error(node.log(), [node])
         time.sleep(0.02)

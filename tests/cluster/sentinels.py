@@ -22,12 +22,12 @@ LIBRARIES = ("redis-py", "sidekiq", "ioredis", "redis")
 NEWER_LIBRARIES = ("ioredis-6", "redis-6")
 
 
-def wait_until(condition, what):
-    """Returns the condition's first true value."""
+def wait_until(condition, what, watched=None):
+    """Returns the condition's first true value. With `watched`, a failure is a nodes.timeout_error()."""
     deadline = time.monotonic() + nodes.PATIENCE_SECONDS
     while not (value := condition()):
         if time.monotonic() > deadline:
-            raise TimeoutError(what)
+            raise TimeoutError(what) if watched is None else nodes.timeout_error(what, watched)
         time.sleep(0.01)
     return value
 
@@ -257,7 +257,7 @@ class Writers(list):
             with contextlib.suppress(TimeoutError):
                 wait_until(lambda: len(writer.acknowledged) >= goal or writer.process.poll() is not None, "")
             if len(writer.acknowledged) < goal:
-                raise TimeoutError(f"{writer.library} does not continue: {writer.errors[-3:]}")
+                raise nodes.timeout_error(f"{writer.library} does not continue: {writer.errors[-3:]}", self)
 
     def stop(self):
         for writer in self:

@@ -78,7 +78,7 @@ class Group(list):
         for node in stopped:
             node.start()
         for node in stopped:
-            wait_until(lambda node=node: node.ask("DBSIZE").startswith(b":"), f"{node.address} serves again")
+            wait_until(lambda node=node: node.ask("DBSIZE").startswith(b":"), f"{node.address} serves again", self)
 
     def jobs(self):
         """CLUSTER GETSLOTMIGRATIONS, as dictionaries. Waits for a leader."""

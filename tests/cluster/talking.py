@@ -30,6 +30,7 @@ def finish():
 
 
 def await_fact(fact, text):
+    """An assertion: tests/tally never retries a test that fails here."""
     deadline = time.monotonic() + nodes.PATIENCE_SECONDS
     while not fact():
         if time.monotonic() > deadline:
@@ -117,14 +118,13 @@ class RedisServer:
 
     def __enter__(self):
         deadline = time.monotonic() + nodes.PATIENCE_SECONDS
-        while True:
+        while time.monotonic() < deadline:
             try:
                 Connection(self.address).close()
                 return self
             except OSError:
-                if time.monotonic() > deadline:
-                    raise
                 time.sleep(0.02)
+        raise nodes.timeout_error(f"{self.process.args[0]} does not listen", [self])
 
     def __exit__(self, *_):
         self.process.kill()

@@ -9,6 +9,10 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+
+import nodes  # noqa: E402
+
 UNIT = "hamok-server.service"
 CONF = "etc/hamok/hamok.conf"
 SKIPPED = 77
@@ -147,6 +151,8 @@ class Machine:
             except TimeoutError:
                 continue
         print(self.log())
+        if self.process.poll() is None:
+            raise nodes.timeout_error(f"{self.name} does not become ready", [self])
         return False
 
     def ask(self, *command):

@@ -17,8 +17,9 @@ sys.dont_write_bytecode = True
 TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
 tally = importlib.machinery.SourceFileLoader("tally", os.path.join(TESTS, "tally")).load_module()
 
-# A program whose n-th run ends as the n-th letter of its plan says: p passes, s skips, f fails, c fails
-# and tells of a crash; the last letter stands for all later runs. It keeps the arguments of each run.
+# A program whose n-th run ends as the n-th letter of its plan says: p passes, s skips, t times out, f
+# fails, b does both, c times out and reports a crash; the last letter stands for all later runs. It
+# keeps the arguments of each run.
 PROGRAM = r"""#!/bin/sh
 plan=$1 name=$2
 shift 2
@@ -29,7 +30,9 @@ letter=${letter:-${plan#"${plan%?}"}}
 echo "run $count of $name"
 [ "$letter" = p ] && exit
 [ "$letter" = s ] && echo "*** SKIPPED, NOT TESTED: no npm ***" && exit 77
-[ "$letter" = f ] || echo "1:signal-handler (1) Hamok crashed by signal 6 (SIGABRT): raised by this process"
+case $letter in [fb]) echo "FAILED acknowledged writes that redis-py loses" ;; esac
+case $letter in [tbc]) echo "TIMED OUT: no leader" ;; esac
+[ "$letter" = c ] && echo "1:signal-handler (1) Hamok crashed by signal 6 (SIGABRT): raised by this process"
 echo "  again: --seed 7; files: none"
 exit 1
 """
@@ -51,9 +54,14 @@ program = os.path.join(os.path.dirname(__file__), "program")
 all_well, rows = True, []
 for name, plan in tests:
     if wanted in (None, "s/" + name):
-        well = plan == "s" or subprocess.run([program, plan, name]).returncode == 0
+        done = subprocess.run([program, plan, name], stdout=subprocess.PIPE, text=True)
+        print(done.stdout.replace("FAILED", "").replace("TIMED OUT", ""), end="")
+        well = plan == "s" or done.returncode == 0
         all_well &= well
-        status = 'PASSED"' if well else 'FAILED",\n          "messages": ["x.c:1: it said "no", }"]'
+        messages = ['            "x.c:1: %s "no", }"' % line for line in reversed(done.stdout.splitlines())
+                    if line.startswith(("FAILED", "TIMED OUT"))]
+        status = 'FAILED",\n          "messages": [\n%s\n          ]' % ",\n".join(messages)
+        status = 'PASSED"' if well else status
         status = 'SKIPPED"' if plan == "s" else status
         rows.append('        {\n          "name": "%s",\n          "assertions": 1,\n'
                     '          "status": %s\n        }' % (name, '"' + status))
@@ -73,25 +81,32 @@ CASES = {
         [("'cluster'", "whole", "s"), ("'unit'", "cases", {"runs": "p", "skips": "s"})],
         (1, 0), [], {"runs": 1}),
     "a whole program is shaky": (
-        [("'unit'", "a1", "p"), ("'cluster'", "b1", "fpp"), ("['long', 'torture']", "c1", "fpp")],
+        [("'unit'", "a1", "p"), ("'cluster'", "b1", "tpp"), ("['long', 'torture']", "c1", "tpp")],
         (3, 0), ["b1", "c1"], {"a1": 1, "b1": 3, "c1": 3}),
     "one test of a program is shaky, and alone is run again": (
-        [("'cluster'", "a2", {"b2": "p", "c2": "fpp", "d2": "p"})],
+        [("'cluster'", "a2", {"b2": "p", "c2": "tpp", "d2": "p"})],
         (3, 0), ["a2: s::c2"], {"b2": 1, "c2": 3, "d2": 1}),
     "it has to pass twice": (
-        [("'cluster'", "a3", {"b3": "fpf", "c3": "fpp"}), ("'cluster'", "d3", "ff")],
+        [("'cluster'", "a3", {"b3": "tpt", "c3": "tpp"}), ("'cluster'", "d3", "tt")],
         (1, 2), ["a3: s::c3"], {"b3": 3, "c3": 3, "d3": 2}),
     "what depends on no time is not run again": (
-        [("'unit'", "a4", "fp"), ("'corpus'", "b4", "fp"), ("'simulator'", "c4", {"d4": "fp"})],
+        [("'unit'", "a4", "tp"), ("'corpus'", "b4", "tp"), ("'simulator'", "c4", {"d4": "tp"})],
         (0, 3), [], {"a4": 1, "b4": 1, "d4": 1}),
     "a crash is a failure for ever": (
-        [("'cluster'", "a5", "cp"), ("'cluster'", "b5", {"c5": "cp"}), ("'cluster'", "d5", "fcp")],
+        [("'cluster'", "a5", "cp"), ("'cluster'", "b5", {"c5": "cp"}), ("'cluster'", "d5", "tcp")],
         (0, 3), [], {"a5": 1, "c5": 1, "d5": 2}),
+    "an unmarked failure is never retried": (
+        [("'cluster'", "a8", "fp"), ("'cluster'", "b8", {"c8": "fp"}), ("'package'", "d8", "fp")],
+        (0, 3), [], {"a8": 1, "c8": 1, "d8": 1}),
+    "nor is a timeout next to one": (
+        [("'cluster'", "a9", "bp"), ("'cluster'", "b9", {"c9": "bp"}),
+         ("'cluster'", "d9", {"e9": "tp", "f9": "fp"})],
+        (0, 4), [], {"a9": 1, "c9": 1, "e9": 1, "f9": 1}),
     "a third one is one too many": (
-        [("'cluster'", "a6", "fpp"), ("'cluster'", "b6", {"c6": "fpp", "d6": "fpp", "e6": "p"})],
+        [("'cluster'", "a6", "tpp"), ("'cluster'", "b6", {"c6": "tpp", "d6": "tpp", "e6": "p"})],
         (3, 1), ["a6", "b6: s::c6", "b6: s::d6"], {"a6": 3, "c6": 3, "d6": 3, "e6": 1}),
     "where much fails it is not the machine": (
-        [("'cluster'", "a7", {name + "7": "f" for name in "bcdefghi"})],
+        [("'cluster'", "a7", {name + "7": "t" for name in "bcdefghi"})],
         (0, 8), [], {**{name + "7": 2 for name in "bcdefg"}, "h7": 1, "i7": 1}),
 }
 
@@ -201,10 +216,36 @@ class Tally(unittest.TestCase):
                 with open(status, encoding="utf-8") as file:
                     self.assertIn(") Z ", file.read())
 
+    def test_a_test_that_meson_has_killed_is_not_retried(self):
+        self.assertFalse(tally.load_may_explain({"result": "TIMEOUT", "stdout": "TIMED OUT: no leader\n"}))
+
+    def test_the_python_harness_marks_only_its_own_timeouts(self):
+        cases = {
+            "nodes.leader([])": True,
+            "sentinels.wait_until(lambda: False, 'progress', [])": True,
+            "nodes.leader([exited])": False,
+            "sentinels.wait_until(lambda: False, 'an acknowledged write')": False,
+            "talking.await_fact(lambda: False, 'an acknowledged write'); sys.exit(talking.finish())": False,
+            "talking.check(False, 'a lost write'); nodes.leader([])": False,
+            "try: assert False\nfinally: nodes.leader([])": False,
+            "thread = threading.Thread(target=lambda: 1 / 0); thread.start(); thread.join(); nodes.leader([])": False,
+        }
+        prelude = ("import subprocess, sys, threading, types, nodes, sentinels, talking\n"
+                   "nodes.PATIENCE_SECONDS = 0\n"
+                   "exited = types.SimpleNamespace(process=subprocess.Popen(['true']))\n"
+                   "exited.process.wait()\n")
+        for code, may_retry in cases.items():
+            with self.subTest(code):
+                done = subprocess.run([sys.executable, "-B", "-c", prelude + code], cwd=TESTS + "/cluster",
+                                      capture_output=True, text=True, check=False)
+                self.assertEqual(done.returncode, 1)
+                test = {"result": "FAIL", "stdout": done.stdout, "stderr": done.stderr}
+                self.assertEqual(tally.load_may_explain(test), may_retry, test)
+
     def test_the_servers_last_words_are_shown_and_judged(self):
         with tempfile.TemporaryDirectory() as root:
             test = {"name": "a", "result": "FAIL", "command": ["a"],
-                    "stdout": f"did not come true in 30000 ms: x (logs: {root})\n"}
+                    "stdout": f"TIMED OUT a::b: after 30000 ms: x (logs: {root})\n"}
             write(os.path.join(root, "node1.log"), "Ready\n")
             self.assertTrue(tally.load_may_explain(test))
             self.assertIn(f"{root}/node1.log:\nReady\n", tally.last_words(test))

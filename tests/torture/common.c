@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 void sleep_ms(uint32_t milliseconds) {
@@ -21,4 +22,8 @@ void give_up(const char *format, ...) {
     fputc('\n', stderr);
     va_end(arguments);
     exit(2);
+}
+
+const char *failure_mark(const char *problem) {
+    return strncmp(problem, PROBLEM_TIMEOUT, strlen(PROBLEM_TIMEOUT)) == 0 ? "TIMED OUT" : "FAILED";
 }

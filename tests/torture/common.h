@@ -21,6 +21,11 @@ void sleep_ms(uint32_t milliseconds);
 /* The harness itself can't go on: one line, and status 2. */
 PRINTF_LIKE(1, 2) _Noreturn void give_up(const char *format, ...);
 
+/* Begins the text of a problem that load can cause and that says nothing about data. */
+#define PROBLEM_TIMEOUT "timeout: "
+/* "TIMED OUT" for such a problem, which tests/tally may retry, and otherwise "FAILED". */
+const char *failure_mark(const char *problem);
+
 /* Between two looks of a bounded loop. */
 #define AWAIT_WITHIN(milliseconds, condition)                                                      \
     ({                                                                                             \

@@ -550,7 +550,8 @@ bool scenario_run(size_t number, struct lab *lab, char problem[static SCENARIO_P
         node_start(stage.nodes, i);
     bool passed = nodes_await_serving(stage.nodes, SERVING_MS)
                       ? scenario->run(&stage)
-                      : fail(&stage, "the cluster is not founded within %d s", SERVING_MS / 1000);
+                      : fail(&stage, PROBLEM_TIMEOUT "the cluster is not founded within %d s",
+                             SERVING_MS / 1000);
     for (int i = 0; !passed && i < SCENARIO_NODES; i++)
         node_show_log(stage.nodes, i);
     wire_destroy(stage.wire);

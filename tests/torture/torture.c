@@ -141,6 +141,7 @@ static bool gaps_are_explained(struct round *round) {
         uint64_t sound_us = faults_sound_us(round->faults, gap->begin_us, gap->end_us);
         if (sound_us <= (uint64_t)SOUND_MS * 1000) continue;
         snprintf(round->problem, sizeof(round->problem),
+                 PROBLEM_TIMEOUT
                  "no write is taken for %.1f s, in which a majority suffers nothing",
                  (double)sound_us / 1e6);
         return false;
@@ -198,7 +199,9 @@ static bool run_round(struct lab *lab, const struct options *options, uint64_t s
            length_ms / 1000);
     fflush(stdout);
     bool fine = nodes_await_serving(round.nodes, SERVING_MS);
-    if (!fine) snprintf(round.problem, sizeof(round.problem), "the cluster is not founded");
+    if (!fine)
+        snprintf(round.problem, sizeof(round.problem),
+                 PROBLEM_TIMEOUT "the cluster is not founded");
     round.start_us = clock_us();
     if (fine) {
         workload_begin(round.workload);
@@ -210,9 +213,9 @@ static bool run_round(struct lab *lab, const struct options *options, uint64_t s
     for (int i = 0; !fine && i < round.node_count; i++)
         node_show_log(round.nodes, i);
     const char *verdict = fine                ? "kept every promise"
-                          : round.is_violated ? "VIOLATED: "
-                                              : "FAILED: ";
-    printf("  %s%s\n", verdict, round.problem);
+                          : round.is_violated ? "VIOLATED"
+                                              : failure_mark(round.problem);
+    printf("  %s%s%s\n", verdict, fine ? "" : ": ", round.problem);
     if (!fine) {
         lab->keep = true;
         printf("  again: --rounds --seed %llu --nodes %d --minutes 1; files: %s\n",
@@ -242,7 +245,7 @@ static void run_scenarios(struct lab *lab, struct tally *tally) {
         char problem[SCENARIO_PROBLEM_SIZE] = "";
         uint64_t start_us = clock_us();
         bool passed = scenario_run(i, lab, problem);
-        printf("%s: %s%s%s (%.1f s)\n", passed ? "ok" : "FAILED", scenario_name(i),
+        printf("%s: %s%s%s (%.1f s)\n", passed ? "ok" : failure_mark(problem), scenario_name(i),
                passed ? "" : ": ", problem, (double)(clock_us() - start_us) / 1e6);
         if (!passed) printf("  again: --scenarios\n");
         fflush(stdout);

@@ -73,11 +73,12 @@ def unpack(name, directory):
 
 # --- nodes ---------------------------------------------------------------------------------------
 
-def until(condition, what):
+def until(condition, what, watched=None):
+    """With `watched`, a failure is a nodes.timeout_error()."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while not condition():
         if time.monotonic() > deadline:
-            raise TimeoutError(what)
+            raise TimeoutError(what) if watched is None else nodes.timeout_error(what, watched)
         time.sleep(0.01)
 
 
@@ -125,7 +126,7 @@ class Node(nodes.Node):
             return False
 
     def await_serving(self):
-        until(self.serves, f"{self.directory} does not serve:\n{self.log()}")
+        until(self.serves, f"{self.directory} does not serve:\n{self.log()}", [self])
 
     def end(self, signal):
         """Its exit status."""

@@ -4,9 +4,9 @@
  * group's last ID. Some clients only follow the stream: they miss nothing, and nobody who comes
  * back empty-handed has overlooked what was there when he asked.
  *
- * Some tokens are added with IDMP and sent again, which must not add them twice. Consumers also use
- * CLAIM and XNACK. The commands that delete entries run on a second stream, where the digests of
- * the nodes check them. */
+ * Some tokens are added with IDMP and sent again, which must not add them twice while the stream
+ * has their record. Consumers also use CLAIM and XNACK. The commands that delete entries run on a
+ * second stream, where the digests of the nodes check them. */
 #include "storages/stream/stream.h"
 
 #include <stdio.h>
@@ -22,15 +22,19 @@ enum { CONSUMERS = 4, WORDS_SIZE = 160, RECENT = 16 };
 /* ADD to CLAIM name one token, TAKE to FOLLOW may be given any. */
 enum act { CREATE, ADD, ACKNOWLEDGE, RELEASE, CLAIM, TAKE, REPEAT, TAKE_OVER, FOLLOW, CHURN };
 
-/* Far less than the 100 s for which the stream remembers an idempotent ID. */
-enum { RESEND_WITHIN_MS = 10000 };
+/* A token is resent long before its IDMP record expires. But log time can jump while the XADD is on
+ * its way, because wrong wall clocks measure the downtime of a whole cluster. */
+enum { RESEND_WITHIN_MS = 10000, RECORD_MS = STREAM_IDMP_DURATION * 1000 };
 
 struct token {
     struct stream_id id; /* 0-0: nobody knows */
     bool is_added, is_refused;
-    bool is_idempotent, is_resent;
-    uint64_t first_sent_ms; /* log time */
-    uint32_t given;         /* as a new one */
+    bool is_idempotent;
+    struct slot_time first_sent;
+    uint32_t resends;
+    uint32_t adds_open; /* XADDs that were neither refused nor answered while the record lasted */
+    uint32_t repeat;    /* the token that stands for its next entry; 0: none */
+    uint32_t given;     /* as a new one */
     uint32_t acknowledged, not_pending;
     uint32_t deliveries;         /* that are known of */
     uint32_t acknowledging_open; /* without an answer, for ever in the end */
@@ -128,6 +132,7 @@ static void write_about(struct world *world, struct work *work, char *words) {
     unsigned long long ms = token->id.ms, sequence = token->id.sequence;
     char text[HISTORY_TOKEN_SIZE];
     if (work->act == ADD) {
+        token->adds_open++;
         (void)history_token(work->token, text);
         if (token->is_idempotent)
             snprintf(words, WORDS_SIZE, "XADD stream %s p%u%s * token %s",
@@ -205,9 +210,9 @@ static void write_words(struct world *world, struct work *work, bool is_worker, 
     }
 }
 
-static uint64_t stream_ms(const struct world *world) {
-    if (world->coordinator == NULL) return world->log_ms;
-    return ownership_slot_time(world, key_slot(BYTES("stream"))).high_ms;
+static struct slot_time stream_time(const struct world *world) {
+    if (world->coordinator == NULL) return (struct slot_time){world->log_ms, world->log_ms};
+    return ownership_slot_time(world, key_slot(BYTES("stream")));
 }
 
 /* A new token, or a recent idempotent one again, whatever became of the first attempt. */
@@ -215,14 +220,15 @@ static uint32_t token_to_add(struct world *world) {
     struct streams *streams = world->streams;
     if (streams->token_count > 0 && world_chance(world, 300)) {
         struct token *last = &streams->tokens[streams->token_count - 1];
-        if (last->is_idempotent && stream_ms(world) - last->first_sent_ms < RESEND_WITHIN_MS) {
-            last->is_resent = true;
+        uint64_t age_ms = stream_time(world).high_ms - last->first_sent.high_ms;
+        if (last->is_idempotent && age_ms < RESEND_WITHIN_MS) {
+            last->resends++;
             return streams->token_count - 1;
         }
     }
     struct token *token = new_token(streams);
     token->is_idempotent = world_chance(world, 300);
-    token->first_sent_ms = stream_ms(world);
+    token->first_sent = stream_time(world);
     return streams->token_count - 1;
 }
 
@@ -287,20 +293,44 @@ static bool read_id(struct bytes text, struct stream_id *id) {
     return *end == 0;
 }
 
+/* How many IDMP records of the token can have expired by now, one after the other. */
+static uint64_t expired_records(const struct world *world, const struct token *token) {
+    uint64_t now_ms = stream_time(world).high_ms, sent_ms = token->first_sent.low_ms;
+    return now_ms > sent_ms ? (now_ms - sent_ms) / RECORD_MS : 0;
+}
+
+/* The token for an entry that has this ID and the value of token `number`. Each further entry needs
+ * an expired record and an XADD that may have run after that, and is then checked as a token of its
+ * own. NULL: the entry is a duplicate. Invalidates pointers to tokens. */
+static struct token *token_with_id(struct world *world, uint32_t number, struct stream_id id) {
+    struct streams *streams = world->streams;
+    const struct token first = streams->tokens[number];
+    uint32_t entries = 0;
+    while (streams->tokens[number].id.ms != 0 && !stream_id_equal(streams->tokens[number].id, id)) {
+        entries++;
+        if (streams->tokens[number].repeat == 0) {
+            bool may_repeat = entries <= first.resends && entries <= first.adds_open &&
+                              entries <= expired_records(world, &first);
+            if (!may_repeat) return NULL;
+            streams->tokens[number].repeat = streams->token_count;
+            (void)new_token(streams);
+        }
+        number = streams->tokens[number].repeat;
+    }
+    streams->tokens[number].id = id;
+    if (stream_id_compare(id, streams->known) > 0) streams->known = id;
+    return &streams->tokens[number];
+}
+
 /* The token of an entry, as an array of its ID and its pairs; NULL: it is none of ours. */
-static struct token *token_of(struct streams *streams, const struct reply_value *entry) {
+static struct token *token_of(struct world *world, const struct reply_value *entry) {
     struct stream_id id;
     if (entry->type != REPLY_ARRAY || entry->count < 2 || entry->elements[1].count != 2 ||
         !read_id(entry->elements[0].text, &id))
         return NULL;
     int64_t number = history_token_of(entry->elements[1].elements[1].text);
-    if (number < 0 || number >= streams->token_count) return NULL;
-    struct token *token = &streams->tokens[number];
-    bool is_known = token->id.ms != 0;
-    if (is_known && !stream_id_equal(token->id, id)) return NULL;
-    token->id = id;
-    if (stream_id_compare(id, streams->known) > 0) streams->known = id;
-    return token;
+    if (number < 0 || number >= world->streams->token_count) return NULL;
+    return token_with_id(world, (uint32_t)number, id);
 }
 
 static void note_recent(struct streams *streams, const struct token *token) {
@@ -313,7 +343,7 @@ static bool take_entries(struct world *world, const struct work *work,
     if (entries->type != REPLY_ARRAY) return false;
     for (size_t i = 0; i < entries->count; i++) {
         const struct reply_value *entry = &entries->elements[i];
-        struct token *token = token_of(streams, entry);
+        struct token *token = token_of(world, entry);
         if (token == NULL) return false;
         token->deliveries++;
         if (entry->count != (work->claims ? 4 : 2)) return false;
@@ -354,7 +384,7 @@ static bool take_followed(struct world *world, struct work *work, const struct r
     const struct reply_value *entries = entries_of(value);
     if (entries == NULL || entries->count == 0) return false;
     for (size_t i = 0; i < entries->count; i++)
-        if (token_of(streams, &entries->elements[i]) == NULL) return false;
+        if (token_of(world, &entries->elements[i]) == NULL) return false;
     work->count = entries->count;
     (void)read_id(entries->elements[0].elements[0].text, &work->first);
     (void)read_id(entries->elements[entries->count - 1].elements[0].text, &work->last);
@@ -383,14 +413,14 @@ static bool take_acknowledged(struct world *world, struct token *token,
     return value->type == REPLY_INTEGER && value->integer <= 1;
 }
 
-static bool take_added(struct streams *streams, struct token *token,
-                       const struct reply_value *value) {
+static bool take_added(struct world *world, uint32_t number, const struct reply_value *value) {
     struct stream_id id;
     if (value->type != REPLY_BULK || !read_id(value->text, &id)) return false;
-    if (token->id.ms != 0 && !stream_id_equal(token->id, id)) return false;
-    token->id = id;
+    struct token *first = &world->streams->tokens[number];
+    if (expired_records(world, first) == 0) first->adds_open--;
+    struct token *token = token_with_id(world, number, id);
+    if (token == NULL) return false;
     token->is_added = true;
-    if (stream_id_compare(id, streams->known) > 0) streams->known = id;
     return true;
 }
 
@@ -411,6 +441,7 @@ static bool lacks_option(const struct streams *streams, const struct work *work,
 static void note_refused(struct streams *streams, const struct work *work) {
     struct token *token = &streams->tokens[work->token];
     if (work->act == ADD) token->is_refused = true;
+    if (work->act == ADD) token->adds_open--;
     if (work->act == ACKNOWLEDGE) token->acknowledging_open--;
     if (work->act == CLAIM) token->claims_open--;
 }
@@ -438,7 +469,7 @@ bool streams_take(struct world *world, uint64_t number, const struct reply_value
         streams->has_group = true;
         return dialogue_is_status(value, "OK") || dialogue_is_error(value, "BUSYGROUP");
     case ADD:
-        return take_added(streams, &streams->tokens[work->token], value);
+        return take_added(world, work->token, value);
     case ACKNOWLEDGE:
         return take_acknowledged(world, &streams->tokens[work->token], value);
     case RELEASE:
@@ -483,7 +514,7 @@ static void find_entries(struct world *world, struct found *found) {
     struct buffer text = {0};
     struct reply_value *entries = world_look(world, "xrange stream - +", &text);
     for (size_t i = 0; i < entries->count; i++) {
-        const struct token *token = token_of(world->streams, &entries->elements[i]);
+        const struct token *token = token_of(world, &entries->elements[i]);
         if (token == NULL) {
             world_violation(world, "the stream has an entry twice, or one that nobody added");
             break;
@@ -529,7 +560,7 @@ static const char *complaint_of(const struct streams *streams, const struct toke
         if (token->is_added) return "was added, and is lost";
         return token->given > 0 ? "was given to somebody, and is not there" : NULL;
     }
-    if (token->is_refused && !token->is_resent) return "was refused, and is there";
+    if (token->is_refused && token->resends == 0) return "was refused, and is there";
     if (!was_given) {
         bool has_past = token->deliveries + token->acknowledged + found->pending > 0;
         return has_past ? "was given to somebody, and counts as new" : NULL;
@@ -591,7 +622,8 @@ static void judge_followers(struct world *world, const struct found *found) {
 void streams_judge(struct world *world) {
     const struct streams *streams = world->streams;
     if (streams->token_count == 0) return;
-    struct found *found = memory_allocate_zeroed(streams->token_count * sizeof(*found));
+    /* Reading the stream can reveal repeats, but every token needs an XADD of its own. */
+    struct found *found = memory_allocate_zeroed(streams->work_count * sizeof(*found));
     struct stream_id last = {0};
     int64_t lag = -1;
     struct buffer text = {0};

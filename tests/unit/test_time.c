@@ -258,6 +258,39 @@ Test(time, all_nodes_were_down, .fini = end) {
     }
 }
 
+static const struct {
+    const char *name;
+    uint32_t wrong_clocks; /* of three, ten minutes ahead */
+    bool restarts;
+    long long entries;
+} retries[] = {
+    {"all clocks jump while the cluster runs", 3, false, 1},
+    {"a full restart", 0, true, 1},
+    {"a full restart with one wrong clock", 1, true, 1},
+    {"a full restart with two wrong clocks", 2, true, 2},
+};
+
+Test(time, an_idmp_record_expires_like_a_ttl, .fini = end) {
+    static const char add[] = "XADD s IDMP producer message * a b\r\n";
+    for (size_t i = 0; i < COUNT_OF(retries); i++) {
+        begin(3);
+        expect(1, "SET span v EX 100\r\n", "+OK\r\n");
+        cr_assert_eq(number(1, add), 15, "the size of an ID");
+        for (uint32_t node = 1; node <= retries[i].wrong_clocks; node++)
+            box.ahead_ms[node] = HOUR_MS / 6;
+        if (retries[i].restarts) {
+            for (uint32_t node = 1; node <= 3; node++)
+                replica_box_kill(&box, node);
+            (void)replica_box_start(&box);
+        }
+        replica_box_run(&box, 3 * SECOND);
+        cr_assert_eq(number(2, add), 15);
+        cr_expect_eq(number(3, "XLEN s\r\n"), retries[i].entries, "%s", retries[i].name);
+        cr_expect_eq(number(3, "EXISTS span\r\n"), retries[i].entries == 1, "%s", retries[i].name);
+        if (i + 1 < COUNT_OF(retries)) end();
+    }
+}
+
 Test(time, a_new_leader_goes_on_from_the_logs_time_whatever_its_clock_shows, .fini = end) {
     begin(3);
     expect(1, "SET span v EX 600\r\n", "+OK\r\n");

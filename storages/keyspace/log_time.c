@@ -39,6 +39,7 @@ bool storages_set_offset(struct storages *storages, int64_t offset_ms, uint64_t 
                     storages_next_deadline_ms(storages) > storages->now_ms;
     bool falls = offset_ms < storages->offset_ms;
     if (falls && !may_fall) return false;
+    storages->offset_changes += offset_ms != storages->offset_ms;
     storages->offset_ms = offset_ms;
     if (falls) script_clock_follow_step_back(storages);
     /* A frozen key that has expired here would be alive in its copy. */

@@ -63,6 +63,7 @@ struct storages {
     int64_t now_ms;
     int64_t offset_ms; /* wall time less log time */
     uint32_t level;
+    uint32_t offset_changes; /* local to this process; for the model replica of the tests */
     struct database_set spanned, dated;       /* databases that may have such deadlines */
     struct database_set with_field_deadlines; /* likewise */
     uint64_t rolling_digest;

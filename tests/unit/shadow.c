@@ -23,6 +23,7 @@ struct shadow {
     struct storages *storages;
     struct backlog_cursor *cursor;
     uint64_t compared_digest; /* the leader's rolling digest at the last comparison */
+    uint32_t offset_changes;  /* the leader's count at the beginning */
     uint8_t db;
     bool in_multi;
     struct buffer input, args, reply, shown, failure;
@@ -51,6 +52,7 @@ struct shadow *shadow_create(const struct command_registry *registry, struct sto
     struct shadow *shadow = memory_allocate_zeroed(sizeof(*shadow));
     shadow->registry = registry;
     shadow->cursor = backlog_cursor_open(leader->effects.backlog, state->offset, 0);
+    shadow->offset_changes = leader->offset_changes;
     shadow->db = state->db < 0 ? 0 : (uint8_t)state->db;
     struct storages *copy = shadow->storages = copy_of(leader);
     effects_end(&copy->effects);
@@ -80,7 +82,7 @@ void shadow_destroy(struct shadow *shadow) {
 bool shadow_can_follow(const struct shadow *shadow, const struct storages *leader) {
     const struct storages *own = shadow->storages;
     return backlog_cursor_status(shadow->cursor) == BACKLOG_CURSOR_OPEN &&
-           own->offset_ms == leader->offset_ms &&
+           shadow->offset_changes == leader->offset_changes &&
            own->settings.hll_sparse_max_bytes == leader->settings.hll_sparse_max_bytes &&
            own->settings.lua_memory == leader->settings.lua_memory &&
            own->settings.lua_budget == leader->settings.lua_budget &&

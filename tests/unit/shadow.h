@@ -13,8 +13,9 @@ struct shadow;
 struct shadow *shadow_create(const struct command_registry *registry, struct storages *leader);
 void shadow_destroy(struct shadow *shadow); /* NULL is allowed. */
 
-/* False if the leader's stream has ended, or if its clock offset or a setting has changed in a way
- * that effects do not replicate. Create a new shadow then. The old leader may be gone. */
+/* False if the leader's stream has ended, if its clock offset has changed (even if it has changed
+ * back), or if a setting differs that effects do not replicate. Create a new shadow then. The old
+ * leader may be gone. */
 bool shadow_can_follow(const struct shadow *shadow, const struct storages *leader);
 
 /* Applies the effects since the last call and compares all keys and function libraries. */

@@ -509,6 +509,32 @@ static bool shadow_objects(unsigned bugs, const char *const lines[3], const stru
     return objects;
 }
 
+/* The replica keeps the wall times that it was sent, even after the offset has returned. */
+Test(effects, the_shadow_notices_a_clock_offset_that_has_changed_back) {
+    static const struct effect_case cases[] = {
+        {"set k v px 100", "set k v PXAT 600"},
+        {"xreadgroup group g c streams s >", "XCLAIM s g c 0 1-1 TIME 500"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct fixture *fixture = fixture_create();
+        struct storages *leader = fixture_leader(fixture);
+        (void)fixture_run(fixture, "xadd s 1-1 a b");
+        (void)fixture_run(fixture, "xgroup create s g 0");
+        struct shadow *shadow = shadow_create(fixture_registry(fixture), leader);
+        cr_assert(storages_set_offset(leader, 0, 0));
+        cr_expect(shadow_can_follow(shadow, leader));
+        cr_assert(storages_set_offset(leader, -500, 0));
+        (void)fixture_run(fixture, cases[i].line);
+        cr_assert(storages_set_offset(leader, 0, 0));
+        cr_expect_not(shadow_can_follow(shadow, leader));
+        cr_expect_not_null(shadow_follow(shadow, leader), "the times differ by the step");
+        cr_expect_not_null(strstr(shadow_effects(shadow), cases[i].effects), "%s",
+                           shadow_effects(shadow));
+        shadow_destroy(shadow);
+        fixture_destroy(fixture);
+    }
+}
+
 Test(effects, the_shadow_finds_the_injected_bugs) {
     const char *const lines[] = {"sadd old a", "pexpire old 5", "blpop list 0"};
     const struct bytes store[] = {BYTES("sunionstore"), BYTES("to"), BYTES("old")};

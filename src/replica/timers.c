@@ -90,6 +90,19 @@ static void tend_window(struct replica *replica) {
     if (waits_in_vain || is_refused) replica_fail_unsealed(replica);
 }
 
+/* Granting a pre-vote means that the leader has timed out. After a stall, the leader's messages may
+ * still be unread when the request arrives. So the request waits like a timer for the next tick,
+ * which the driver runs after it has read the peers' sockets (SAFETY 16). */
+static void answer_pre_votes(struct replica *replica) {
+    while (UNLIKELY(replica->pre_votes_waiting != 0)) {
+        int from = __builtin_ctz(replica->pre_votes_waiting);
+        replica->pre_votes_waiting &= ~(1u << from);
+        struct raft_event event = {.type = RAFT_EVENT_MESSAGE,
+                                   .message = &replica->pre_votes[from]};
+        replica_raft_step(replica, &event);
+    }
+}
+
 void replica_tick(struct replica *replica, struct replica_moment moment) {
     replica_begin_event(replica, moment);
     replica->ticked_us = replica->now.now_us;
@@ -102,6 +115,7 @@ void replica_tick(struct replica *replica, struct replica_moment moment) {
         return;
     }
     if (replica->state != REPLICA_RUNNING) return;
+    answer_pre_votes(replica);
     if (raft_deadline_us(replica->raft) <= replica->now.now_us) {
         struct raft_event event = {.type = RAFT_EVENT_TICK};
         replica_raft_step(replica, &event);
@@ -170,6 +184,7 @@ uint64_t replica_deadline_us(const struct replica *replica) {
         return replica->more_recovered ? 0 : journal_deadline_us(replica->journal);
     }
     if (replica->state != REPLICA_RUNNING) return UINT64_MAX;
+    if (UNLIKELY(replica->pre_votes_waiting != 0)) return 0;
     bool can_apply = !replica->is_held && !replica->is_unloaded && !replica->halt.is_blocked;
     if (can_apply && replica->applied_index < raft_commit_index(replica->raft)) return 0;
     uint64_t seal = replica_seal_deadline_us(replica);

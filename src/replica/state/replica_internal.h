@@ -551,6 +551,10 @@ struct replica {
     bool turn_was_long; /* some of the paused wait for the next turn only */
     struct session_list paused;
 
+    /* Pre-votes that the next tick answers (timers.c). */
+    uint32_t pre_votes_waiting;                        /* bit 1 << sender */
+    struct raft_message pre_votes[RAFT_NODES_MAX + 1]; /* the newest of each sender */
+
     /* Effects. */
     struct outgoing_packets outgoing;
 

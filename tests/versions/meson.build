@@ -24,7 +24,7 @@ test('versions_passwords', find_program('test-passwords'), suite: ['cluster', 'v
 test('versions_scripts', find_program('test-scripts'), suite: ['cluster', 'versions', 'full', 'heavy'], timeout: 900,
   args: [hamok_server, meson.project_build_root() / 'released'])
 test('versions_joining', find_program('test-joining'), suite: ['cluster', 'versions', 'once', 'full'], timeout: 900,
-  args: [hamok_server, meson.project_build_root() / 'released', 'e04cd96'])
+  args: [hamok_server, meson.project_build_root() / 'released'])
 test('versions_crashed_logs', find_program('test-crashed-logs'), suite: ['cluster', 'versions', 'once', 'full'],
   timeout: 900,
   args: [hamok_server, meson.project_build_root() / 'released'])

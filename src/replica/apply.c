@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/consensus/deferral.h"
+#include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/session/exec_conditions.h"
 #include "src/replica/session/memory_admission.h"
@@ -701,6 +702,9 @@ static void apply_entry(struct replica *replica, const char *image) {
         break;
     case REPLICA_ENTRY_SHARD:
         shards_apply_entry(replica, &header, entry_body(image));
+        break;
+    case REPLICA_ENTRY_MEMORY:
+        smallest_member_apply(replica, entry_body(image));
         break;
     case REPLICA_ENTRY_SKIP:
         replica_apply_decision(replica, image);

@@ -1,4 +1,5 @@
 /* events.c: dispatches packets from peers and disk completions. */
+#include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
 
 /* The leader reads from a source as fast as it applies, which may be faster than this node does. */
@@ -66,6 +67,8 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return disk_space_receive_rate(replica, from, body);
     case PACKET_UNSYNCED:
         return replica_receive_unsynced(replica, from, body);
+    case PACKET_CAPACITY:
+        return smallest_member_receive_capacity(replica, from, body);
     case PACKET_CHANGE:
         return replica_accept_change(replica, from, body);
     case PACKET_CHANGED:
@@ -140,6 +143,7 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
     replica_receiver_linked(replica, peer);
     replica_tell_clock(replica, peer);
     replica_tell_unsynced(replica, peer);
+    smallest_member_send_capacity(replica, peer);
     replica_resend_verified(replica, peer);
     /* What was on its way over an older connection may be lost. */
     struct raft_event event = {.type = RAFT_EVENT_CONNECTED, .node = peer};

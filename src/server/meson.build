@@ -236,6 +236,7 @@ server_sources = files(
   'startup_identity.c',
   'state/defragmenter.c',
   'state/output_limits.c',
+  'state/process_memory.c',
   'state/script_memory.c',
   'state/server_state.c',
   'state/startup_report.c',

@@ -51,6 +51,7 @@
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
 #include "src/server/sentinel/sentinel.h"
+#include "src/server/state/process_memory.h"
 
 /* A turn may give rise to more output and more requests; after so many rounds the sockets get
  * their say first. */
@@ -386,6 +387,7 @@ static void on_turn_end(struct ev_loop *loop, struct ev_prepare *watcher, int ev
 /* Not while a snapshot is loaded: its reader holds an item between iterations. */
 static void manage_memory(struct server *server, uint64_t now_us) {
     server_look_at_memory(server);
+    process_memory_report(server);
     evictor_look(server->evictor);
     if (replica_serves(server->replica))
         defragmenter_step(&server->defragmenter, replica_storages(server->replica),
@@ -438,6 +440,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     (void)events;
     struct server *server = watcher->data;
     uint64_t now_us = clock_us();
+    process_memory_read_limit(server);
     manage_memory(server, now_us);
     storages_set_access_clock(replica_storages(server->replica), (uint32_t)(now_us / 1000000));
     saver_cron(server->saver);

@@ -56,6 +56,7 @@
 #include "src/server/shards/shard_view.h"
 #include "src/server/startup_identity.h"
 #include "src/server/state/output_limits.h"
+#include "src/server/state/process_memory.h"
 #include "src/server/state/script_memory.h"
 
 static uint64_t random_u64(void) {
@@ -279,6 +280,7 @@ bool server_open(struct server *server, struct buffer *error) {
     initial_users_begin(server);
     initial_source_begin(server);
     startup_gate_begin(server);
+    process_memory_read_limit(server);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     history_update(server->history);

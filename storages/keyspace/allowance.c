@@ -13,6 +13,7 @@ struct meter *storages_meter(struct storages *storages) {
 }
 
 uint64_t meter_digest(const struct meter *meter, uint64_t digest) {
+    digest = memory_limit_digest(&meter->limit, digest);
     if (meter->growth == 0 && meter->deferred_nodes == 0) return digest;
     return hash_chain(hash_chain(digest, (uint64_t)meter->growth), meter->deferred_nodes);
 }

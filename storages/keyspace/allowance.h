@@ -23,12 +23,6 @@
 /* Every command or transaction that starts may add this many bytes, however full memory is. */
 enum { ALLOWANCE_MINIMUM_BYTES = 64 << 10 };
 
-/* Sums of a few such numbers cannot overflow. */
-static const int64_t ALLOWANCE_BYTES_MAX = INT64_MAX / 8;
-static inline bool allowance_is_in_range(int64_t bytes) {
-    return bytes >= -ALLOWANCE_BYTES_MAX && bytes <= ALLOWANCE_BYTES_MAX;
-}
-
 struct meter *storages_meter(struct storages *storages);
 uint64_t meter_digest(const struct meter *meter, uint64_t digest);
 

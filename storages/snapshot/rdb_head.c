@@ -89,6 +89,14 @@ static void put_pause(struct rdb_head *head, struct rdb_output *output, const st
     rdb_put_aux(output, BYTES(RDB_AUX_PAUSE), buffer_bytes(&head->scratch));
 }
 
+static void put_memory_limit(struct rdb_head *head, struct rdb_output *output,
+                             const struct memory_limit *limit) {
+    if (limit->node == 0) return;
+    head->scratch.size = 0;
+    memory_limit_save(limit, &head->scratch);
+    rdb_put_aux(output, BYTES(RDB_AUX_MEMORY_LIMIT), buffer_bytes(&head->scratch));
+}
+
 /* Redis reads `repl-stream-db` when it loads the file as a replica. */
 static bool put_effects(struct rdb_head *head, struct rdb_output *output) {
     const struct effects_state *state = &head->storages->effects.state;
@@ -132,6 +140,7 @@ static bool put_head(struct rdb_head *head, struct rdb_output *output) {
         if (meter->growth != 0) rdb_put_aux_number(output, RDB_AUX_GROWTH, meter->growth);
         if (meter->deferred_nodes != 0)
             rdb_put_aux_number(output, RDB_AUX_DEFERRED, (int64_t)meter->deferred_nodes);
+        put_memory_limit(head, output, &meter->limit);
     }
     if (storages->script_time_us != 0)
         rdb_put_aux_number(output, RDB_AUX_SCRIPT_TIME, storages->script_time_us);

@@ -477,6 +477,8 @@ static bool take_head_field(struct rdb_reader *reader, struct bytes name, struct
                allowance_is_in_range(reader->storages->meter.growth);
     if (bytes_equal(name, BYTES(RDB_AUX_DEFERRED)))
         return number_parse_u64(value, &reader->storages->meter.deferred_nodes);
+    if (bytes_equal(name, BYTES(RDB_AUX_MEMORY_LIMIT)))
+        return memory_limit_load(&reader->storages->meter.limit, value);
     if (bytes_equal(name, BYTES(RDB_AUX_TOUCHES)))
         return watch_ring_load(&reader->storages->touches, value);
     if (bytes_equal(name, BYTES(RDB_AUX_USERS)))

@@ -12,6 +12,7 @@
  *   hamok-time-ms       log time
  *   hamok-rolling-digest
  *   hamok-growth, hamok-deferred   the replicated part of struct meter (allowance.h), unless 0
+ *   hamok-memory-limit  memory_limit.h, if the log has named one
  *   hamok-setting-NAME  the settings that are the same on every node
  *   hamok-emitter       subscriptions, in as many fields as it takes
  *   hamok-script        a script's text, one after the other

@@ -3,6 +3,7 @@ storages_sources += files(
   'deadline_heap.c',
   'deadline_tree.c',
   'field_names.c',
+  'memory_limit.c',
   'pause.c',
   'source_state.c',
   'watch_ring.c',

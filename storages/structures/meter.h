@@ -1,8 +1,17 @@
 /* meter.h: the data behind allowance.h. */
 #pragma once
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "storages/structures/memory_limit.h"
+
+/* Sums of a few such numbers cannot overflow. */
+static const int64_t ALLOWANCE_BYTES_MAX = INT64_MAX / 8;
+static inline bool allowance_is_in_range(int64_t bytes) {
+    return bytes >= -ALLOWANCE_BYTES_MAX && bytes <= ALLOWANCE_BYTES_MAX;
+}
+static inline int64_t allowance_clamp(__int128 bytes) {
+    if (bytes > ALLOWANCE_BYTES_MAX) return ALLOWANCE_BYTES_MAX;
+    return bytes < -ALLOWANCE_BYTES_MAX ? -ALLOWANCE_BYTES_MAX : (int64_t)bytes;
+}
 
 struct allowance {
     int64_t ceiling;   /* above this growth, commands that need memory do not start */
@@ -16,6 +25,7 @@ struct meter {
     int64_t growth;
     uint64_t deferred_nodes; /* bit 1 << node: its batches are skipped
                                 (src/replica/consensus/deferral.h) */
+    struct memory_limit limit;
     /* Between allowance_begin() and allowance_end(): */
     bool is_active;
     bool has_refused; /* a command was answered by allowance_refuse() */

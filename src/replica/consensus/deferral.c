@@ -9,11 +9,6 @@
  * for a few commands each time. */
 enum { RETRY_BYTES = 256 << 10 };
 
-static int64_t clamp_bytes(__int128 bytes) {
-    if (bytes > ALLOWANCE_BYTES_MAX) return ALLOWANCE_BYTES_MAX;
-    return bytes < -ALLOWANCE_BYTES_MAX ? -ALLOWANCE_BYTES_MAX : (int64_t)bytes;
-}
-
 /* --- proposing -------------------------------------------------------------------------------- */
 
 void replica_report_memory(struct replica *replica, const struct replica_memory *memory) {
@@ -24,8 +19,8 @@ void replica_report_memory(struct replica *replica, const struct replica_memory 
     size_t in_flight = replica->window_bytes;
     if (replica->open != NULL) in_flight += replica->open->body_size;
     __int128 room = (__int128)memory->room_bytes + in_flight;
-    deferral->ceiling = clamp_bytes(storages_meter(replica->storages)->growth + room);
-    deferral->overshoot = clamp_bytes(memory->overshoot_bytes);
+    deferral->ceiling = allowance_clamp(storages_meter(replica->storages)->growth + room);
+    deferral->overshoot = allowance_clamp(memory->overshoot_bytes);
     deferral->evicts = memory->evicts;
     deferral->has_eviction = memory->has_eviction;
     deferral->is_full = room < 0;
@@ -157,7 +152,7 @@ void deferral_begin(struct replica *replica, const struct command_record *record
     struct allowance allowance = {.ceiling = (int64_t)load_u64(record->bytes),
                                   .overshoot = (int64_t)load_u64(record->bytes + 8),
                                   .refuses = kind == ALLOWANCE_REFUSING};
-    int64_t least = clamp_bytes(storages_meter(replica->storages)->growth + RETRY_BYTES);
+    int64_t least = allowance_clamp(storages_meter(replica->storages)->growth + RETRY_BYTES);
     if (kind == ALLOWANCE_RETRY && allowance.ceiling < least) allowance.ceiling = least;
     allowance_begin(replica->storages, &allowance);
 }

@@ -4,6 +4,7 @@
  * its boot clock, and the others follow what it tells. Before, it is the leader's wall clock, held
  * so that it neither falls nor jumps ahead, as the first release has it. */
 #include "src/replica/consensus/consensus_internal.h"
+#include "src/replica/consensus/smallest_member.h"
 
 enum {
     TELL_US = 250 * 1000,
@@ -184,6 +185,7 @@ void replica_tend_clock(struct replica *replica) {
     for (uint32_t i = 0; i < members->count; i++) {
         replica_tell_clock(replica, members->at[i].id);
         replica_tell_unsynced(replica, members->at[i].id);
+        smallest_member_send_capacity(replica, members->at[i].id);
     }
     if (replica->leading) move_wall_time(replica);
 }

@@ -54,6 +54,7 @@ enum replica_entry_kind {
     REPLICA_ENTRY_SKIP,        /* a decision about a command that crashes the apply (skips.h) */
     REPLICA_ENTRY_SOURCE = 20, /* data or news from a Redis that is followed (source_entry.h) */
     REPLICA_ENTRY_SHARD = 24,  /* of the protocol between shards (shard_entries.h) */
+    REPLICA_ENTRY_MEMORY = 28, /* the limit of the smallest member (memory_limit.h) */
 };
 
 static inline bool entry_is_of_kind(const char *image, enum replica_entry_kind kind) {

@@ -1,9 +1,11 @@
 /* memory_plan.h: how the memory of a process is divided (docs/internals/memory.md). Pure. Bytes.
  *
- *     |------------- data, up to maxmemory -------------|------ headroom ------|-- reserve --|
- *                                                        one log entry  clients
+ *     |---------- maxmemory ----------|-------- headroom --------|-- reserve --|
+ *     |------- capacity: the data and one log entry -----|clients|
  *
- * The reserve is for what used_memory does not count: code, stacks and fragmentation. */
+ * The reserve is for what the allocator does not count: code, stacks and pages that it has not yet
+ * returned. Without maxmemory there is no headroom to divide, and either use may take all that is
+ * free. */
 #pragma once
 
 #include <stdint.h>
@@ -14,11 +16,11 @@ struct memory_plan {
     uint64_t lua_memory;    /* the setting lua-memory */
 };
 
-/* The most that used_memory may reach in a process of this size. */
+/* The most that may be allocated in a process of this size. */
 uint64_t memory_usable(uint64_t process_bytes);
 
-/* The most that used_memory may reach through log entries, if it is `used_bytes` now. */
-uint64_t memory_plan_for_entries(const struct memory_plan *plan, uint64_t used_bytes);
+/* The most that the data and the entry that is being applied may take together. */
+uint64_t memory_plan_capacity(const struct memory_plan *plan);
 
 /* The most that all clients' buffers may take, if everything else takes `other_bytes`. */
 uint64_t memory_plan_for_clients(const struct memory_plan *plan, uint64_t other_bytes);

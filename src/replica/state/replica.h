@@ -564,6 +564,19 @@ struct replica_memory {
 };
 /* NULL: there is no limit. With one, report again every millisecond while the replica is busy. */
 void replica_report_memory(struct replica *replica, const struct replica_memory *memory);
+
+/* The memory of this node's process as the driver has just measured it (smallest_member.h). */
+struct replica_process {
+    uint64_t process_bytes; /* the limit of the machine, the control group or the process */
+    uint64_t capacity;      /* what the data and one entry may take of it (memory_plan.h) */
+    uint64_t data_bytes;    /* in use for what every member holds */
+};
+/* Report regularly. Without any report, the log gets no memory limit from this node. */
+void replica_report_process(struct replica *replica, const struct replica_process *process,
+                            struct replica_moment moment);
+/* The bytes that entries may still add on the smallest member, or UINT64_MAX if that is unknown.
+ * It comes from local measurements, so the apply must not use it. */
+uint64_t replica_entry_room(const struct replica *replica);
 /* The error for what needs the log, where no node that could lead has room for it, or this one has
  * none left to follow; else NULL. */
 const char *replica_write_refusal(const struct replica *replica);

@@ -344,6 +344,20 @@ struct deferral {
     int64_t ceiling, overshoot;
 };
 
+/* As in struct replica_process. Zeroed: not reported. */
+struct member_memory {
+    uint64_t process_bytes, capacity;
+};
+
+/* What this node knows about the members' memory (smallest_member.h); not replicated. */
+struct cluster_memory {
+    struct member_memory members[RAFT_NODES_MAX + 1];
+    uint64_t data_bytes;  /* as last measured */
+    int64_t growth;       /* of the meter at that time */
+    uint64_t announced;   /* its own capacity at the last large change */
+    uint64_t entry_index; /* leader: the last MEMORY entry */
+};
+
 /* packets.c */
 struct outgoing_packets {
     struct replica_packet *packet_first, *packet_last;
@@ -499,6 +513,7 @@ struct replica {
     struct gather gather;
     struct pacing pacing;
     struct deferral deferral;
+    struct cluster_memory memory;
     uint64_t waiting_bytes; /* of all sessions' waiting reads and replies */
 
     /* Leadership. */
@@ -635,10 +650,11 @@ enum packet_kind {
     PACKET_USES,           /* like this */
     PACKET_HALT = 50, /* how far the sender has applied, and where it is halted (halt_decision.c) */
     PACKET_SKIPS,     /* committed decisions about entries that follow (skips.h) */
-    PACKET_THROTTLE = 60, /* the write rate that the sender's disk can take (disk_space.c) */
-    PACKET_UNSYNCED = 70, /* the sender acknowledges entries without a sync (durability.c) */
-    PACKET_PROFILE = 80,  /* the sender's client addresses; the driver writes and reads it */
-    PACKET_SETTLED = 90,  /* index, changes: no write from before them is in flight (settling.c) */
+    PACKET_THROTTLE = 60,  /* the write rate that the sender's disk can take (disk_space.c) */
+    PACKET_UNSYNCED = 70,  /* the sender acknowledges entries without a sync (durability.c) */
+    PACKET_PROFILE = 80,   /* the sender's client addresses; the driver writes and reads it */
+    PACKET_SETTLED = 90,   /* index, changes: no write from before them is in flight (settling.c) */
+    PACKET_CAPACITY = 100, /* the sender's struct member_memory (smallest_member.h) */
 };
 
 enum { PACKET_FORWARD_HEAD = 8 };

@@ -88,6 +88,14 @@ void memory_trim(uint64_t expected_bytes) {
         memory_give_back();
 }
 
+uint64_t memory_footprint(void) {
+    return jemalloc_figure("stats.active") + jemalloc_figure("stats.metadata");
+}
+
+void memory_limit_free_pages(uint64_t most_bytes) {
+    if (jemalloc_figure("stats.resident") > memory_footprint() + most_bytes) memory_give_back();
+}
+
 static void append_report(void *out, const char *text) {
     buffer_append_bytes(out, bytes_of_text(text));
 }
@@ -127,6 +135,14 @@ static void read_allocator(struct memory_usage *usage) {
 }
 
 void memory_give_back(void) {}
+
+uint64_t memory_footprint(void) {
+    return 0;
+}
+
+void memory_limit_free_pages(uint64_t most_bytes) {
+    (void)most_bytes;
+}
 
 void memory_describe_allocator(struct buffer *out) {
     buffer_append_bytes(out, BYTES("Stats not supported for the current allocator"));
@@ -192,8 +208,11 @@ uint64_t memory_of_system(void) {
     return least(memory_of_machine(), limit_of_groups());
 }
 
-uint64_t memory_of_process(void) {
+uint64_t memory_within_data_limit(uint64_t bytes) {
     struct rlimit data;
-    uint64_t limit = memory_of_system();
-    return getrlimit(RLIMIT_DATA, &data) == 0 ? least(limit, data.rlim_cur) : limit;
+    return getrlimit(RLIMIT_DATA, &data) == 0 ? least(bytes, data.rlim_cur) : bytes;
+}
+
+uint64_t memory_of_process(void) {
+    return memory_within_data_limit(memory_of_system());
 }

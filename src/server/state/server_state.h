@@ -230,6 +230,7 @@ struct server {
     struct rate command_rate, input_rate, output_rate;
     uint64_t used_memory, peak_memory; /* bytes, as of the last look */
     uint64_t startup_memory;
+    uint64_t process_memory; /* the limit in bytes: process_memory.h */
     uint64_t memory_looked_us;
     struct defragmenter defragmenter;
     uint64_t errors_before; /* error replies before the last reset of the statistics */

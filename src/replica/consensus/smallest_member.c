@@ -1,0 +1,137 @@
+/* smallest_member.c: see smallest_member.h. */
+#include "src/replica/consensus/smallest_member.h"
+
+#include <stdlib.h>
+
+#include "src/replica/consensus/consensus_internal.h"
+#include "storages/keyspace/allowance.h"
+
+enum { CAPACITY_BODY_SIZE = 16, TOLERANCE_MIN_BYTES = 1 << 20, TOLERANCE_SHARE = 8 };
+
+/* Whether two amounts of free memory differ by enough to be worth a packet or an entry. */
+static bool differs(int64_t known, int64_t present) {
+    int64_t tolerance = llabs(present) / TOLERANCE_SHARE;
+    if (tolerance < TOLERANCE_MIN_BYTES) tolerance = TOLERANCE_MIN_BYTES;
+    return llabs(known - present) > tolerance;
+}
+
+static int64_t room_within(const struct replica *replica, uint64_t capacity) {
+    return (int64_t)capacity - (int64_t)replica->memory.data_bytes;
+}
+
+/* --- capacities ------------------------------------------------------------------------------- */
+
+void smallest_member_send_capacity(struct replica *replica, uint32_t to) {
+    const struct member_memory *own = &replica->memory.members[replica->config.raft.id];
+    if (own->process_bytes == 0 || to == replica->config.raft.id) return;
+    struct replica_packet *packet = packet_create(to, false, PACKET_CAPACITY);
+    buffer_append_u64(&packet->head, own->process_bytes);
+    buffer_append_u64(&packet->head, own->capacity);
+    replica_send(replica, packet, 0);
+}
+
+enum error smallest_member_receive_capacity(struct replica *replica, uint32_t from,
+                                            struct bytes body) {
+    if (body.size != CAPACITY_BODY_SIZE) return ERROR_MALFORMED;
+    struct member_memory member = {load_u64(body.data), load_u64(body.data + 8)};
+    if (member.process_bytes == 0 || member.capacity > (uint64_t)ALLOWANCE_BYTES_MAX)
+        return ERROR_MALFORMED;
+    replica->memory.members[from] = member;
+    smallest_member_update_log(replica);
+    return ERROR_NONE;
+}
+
+/* Sent at once after a large change. The regular clock report repeats it. */
+static void announce_capacity(struct replica *replica, uint64_t capacity) {
+    struct cluster_memory *memory = &replica->memory;
+    if (!differs(room_within(replica, memory->announced), room_within(replica, capacity))) return;
+    memory->announced = capacity;
+    const struct members *members = raft_members(replica->raft);
+    for (uint32_t i = 0; i < members->count; i++)
+        smallest_member_send_capacity(replica, members->at[i].id);
+}
+
+void replica_report_process(struct replica *replica, const struct replica_process *process,
+                            struct replica_moment moment) {
+    CHECK(process->capacity <= (uint64_t)ALLOWANCE_BYTES_MAX);
+    CHECK(process->data_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX);
+    if (replica->state != REPLICA_RUNNING || replica->is_unloaded) return;
+    replica_begin_event(replica, moment);
+    struct cluster_memory *memory = &replica->memory;
+    memory->members[replica->config.raft.id] =
+        (struct member_memory){process->process_bytes, process->capacity};
+    memory->data_bytes = process->data_bytes;
+    memory->growth = storages_meter(replica->storages)->growth;
+    announce_capacity(replica, process->capacity);
+    smallest_member_update_log(replica);
+}
+
+/* --- the limit -------------------------------------------------------------------------------- */
+
+/* A member that has not reported since this node started will still apply the log later, so what
+ * the log says about it stays in force. */
+static struct member_memory memory_of(const struct replica *replica, uint32_t node) {
+    const struct memory_limit *logged = &storages_meter(replica->storages)->limit;
+    struct member_memory reported = replica->memory.members[node];
+    if (reported.process_bytes != 0 || node != logged->node) return reported;
+    return (struct member_memory){logged->process_bytes, logged->capacity};
+}
+
+/* Zeroed until this node has measured its memory. */
+static struct memory_limit present_limit(const struct replica *replica) {
+    struct memory_limit limit = {0};
+    if (replica->memory.members[replica->config.raft.id].process_bytes == 0) return limit;
+    const struct members *members = raft_members(replica->raft);
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint32_t node = members->at[i].id;
+        struct member_memory member = memory_of(replica, node);
+        if (member.process_bytes == 0 || (limit.node != 0 && member.capacity >= limit.capacity))
+            continue;
+        int64_t growth = replica->memory.growth + room_within(replica, member.capacity);
+        limit = (struct memory_limit){node, member.process_bytes, member.capacity,
+                                      allowance_clamp(growth)};
+    }
+    return limit;
+}
+
+uint64_t replica_entry_room(const struct replica *replica) {
+    struct memory_limit limit = present_limit(replica);
+    if (limit.node == 0) return UINT64_MAX;
+    int64_t room = limit.growth - storages_meter(replica->storages)->growth;
+    return room > 0 ? (uint64_t)room : 0;
+}
+
+static bool is_outdated(const struct replica *replica, const struct memory_limit *present) {
+    const struct meter *meter = storages_meter(replica->storages);
+    /* Errors name the node, so it has to be a member of that size. */
+    bool is_named_rightly =
+        meter->limit.node != 0 &&
+        members_find(raft_members(replica->raft), meter->limit.node) != NULL &&
+        memory_of(replica, meter->limit.node).process_bytes == meter->limit.process_bytes;
+    return !is_named_rightly ||
+           differs(meter->limit.growth - meter->growth, present->growth - meter->growth);
+}
+
+void smallest_member_update_log(struct replica *replica) {
+    if (!replica->leading || storages_level(replica->storages) < LEVEL_OF_MEMORY ||
+        replica->memory.entry_index > replica->applied_index || journal_is_full(replica->journal) ||
+        replica_is_handing_over(replica))
+        return;
+    struct memory_limit limit = present_limit(replica);
+    if (limit.node == 0 || !is_outdated(replica, &limit)) return;
+    struct buffer body = {0};
+    memory_limit_save(&limit, &body);
+    replica->memory.entry_index =
+        replica_propose(replica, REPLICA_ENTRY_MEMORY, buffer_bytes(&body));
+    buffer_clear(&body);
+}
+
+void smallest_member_apply(struct replica *replica, struct bytes body) {
+    struct memory_limit *limit = &storages_meter(replica->storages)->limit;
+    if (storages_level(replica->storages) < LEVEL_OF_MEMORY || !memory_limit_load(limit, body)) {
+        replica_fail(replica, "entry %llu of the log contains an invalid memory limit",
+                     (unsigned long long)replica->applied_index);
+        return;
+    }
+    storages_mix_digest(replica->storages, memory_limit_digest(limit, 0));
+}

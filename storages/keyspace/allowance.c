@@ -18,7 +18,22 @@ uint64_t meter_digest(const struct meter *meter, uint64_t digest) {
     return hash_chain(hash_chain(digest, (uint64_t)meter->growth), meter->deferred_nodes);
 }
 
+void meter_reply_too_large(const struct meter *meter, bool exceeds_member, const char *prefix,
+                           struct reply *reply) {
+    if (exceeds_member)
+        reply_error_format(reply, "%sOOM command not allowed when its result would exceed %s.",
+                           prefix, memory_limit_name(&meter->limit).text);
+    else
+        reply_error_format(reply, "%s" REPLY_TOO_LARGE, prefix);
+}
+
 /* --- admitting -------------------------------------------------------------------------------- */
+
+static void set_member_limit(struct meter *meter) {
+    uint64_t room = meter_member_room(meter);
+    if (room < MEMBER_MINIMUM_BYTES) room = MEMBER_MINIMUM_BYTES;
+    meter->member_limit = meter->limit.node == 0 ? INT64_MAX / 2 : meter->growth + (int64_t)room;
+}
 
 void allowance_begin(struct storages *storages, const struct allowance *allowance) {
     CHECK(allowance_is_in_range(allowance->ceiling));
@@ -28,6 +43,7 @@ void allowance_begin(struct storages *storages, const struct allowance *allowanc
     meter->has_refused = false;
     meter->allowance = *allowance;
     meter->unit_limit = allowance->ceiling + allowance->overshoot;
+    set_member_limit(meter);
 }
 
 void allowance_end(struct storages *storages) {
@@ -41,6 +57,7 @@ enum unit_admission allowance_admit(struct storages *storages, enum demand deman
     int64_t limit = allowance->ceiling + allowance->overshoot;
     int64_t least = meter->growth + ALLOWANCE_MINIMUM_BYTES;
     meter->unit_limit = limit > least ? limit : least;
+    set_member_limit(meter);
     if (LIKELY(meter->growth <= allowance->ceiling) || demand == DEMAND_NONE) return ADMISSION_RUN;
     if (!allowance->refuses) return ADMISSION_DEFER;
     return demand == DEMAND_SCRIPT ? ADMISSION_RUN_OUT_OF_MEMORY : ADMISSION_REFUSE;
@@ -102,12 +119,6 @@ static uint64_t size_of_keys(const struct command_call *call, struct bytes posit
     return size;
 }
 
-static bool names_one_key(const struct command *command) {
-    const struct command_keys *keys = &command->keys;
-    return keys->first == 1 && keys->last == 1 && keys->numkeys_at == 0 && keys->behind == NULL &&
-           command->id != COMMAND_ID_MOVE;
-}
-
 static int64_t run_on_one_key(struct command_call *call) {
     if (call->key_hash == 0) call->key_hash = storages_key_hash(call->storages, call->args[1]);
     uint64_t before = size_of_one_key(call);
@@ -140,7 +151,7 @@ void meter_run_measured(struct command_call *call) {
         command->run(call);
         return;
     }
-    int64_t growth = names_one_key(command) ? run_on_one_key(call) : run_on_keys(call);
+    int64_t growth = command_names_one_key(command) ? run_on_one_key(call) : run_on_keys(call);
     storages->meter.growth += growth;
     if (growth > 0) free_garbage_for(storages, (uint64_t)growth);
 }
@@ -152,7 +163,8 @@ uint64_t allowance_room(const struct command_call *call) {
     /* A client's reads may run between the commands of an entry, on its own node only. */
     bool is_applied = !call->only_reads && (call->command->place == COMMAND_LOG || call->in_script);
     if (LIKELY(!meter->is_active) || !is_applied) return UINT64_MAX;
-    return meter->growth < meter->unit_limit ? (uint64_t)(meter->unit_limit - meter->growth) : 0;
+    int64_t limit = meter_unit_limit(meter);
+    return meter->growth < limit ? (uint64_t)(limit - meter->growth) : 0;
 }
 
 bool allowance_require(struct command_call *call, uint64_t bytes) {
@@ -167,8 +179,17 @@ bool allowance_require(struct command_call *call, uint64_t bytes) {
 }
 
 void allowance_refuse(struct command_call *call) {
-    call->storages->meter.has_refused = true;
-    reply_error(call->reply, REPLY_TOO_LARGE);
+    struct meter *meter = &call->storages->meter;
+    meter->has_refused = true;
+    meter_reply_too_large(meter, meter_is_bound_by_member(meter), "", call->reply);
+}
+
+/* A transaction has passed its forecast, and a script has its own limit. */
+bool allowance_permits_conversion(struct command_call *call) {
+    const struct meter *meter = &call->storages->meter;
+    if (LIKELY(!meter->is_active) || call->in_group || meter_member_room(meter) > 0) return true;
+    meter_reply_too_large(meter, true, "", call->reply);
+    return false;
 }
 
 void allowance_charge(struct command_call *call, uint64_t bytes) {
@@ -190,5 +211,5 @@ bool allowance_run_in_script(struct command_call *call) {
     }
     int64_t before = meter->growth;
     storages_run(call);
-    return meter->growth <= before || meter->growth <= meter->unit_limit;
+    return meter->growth <= before || meter->growth <= meter_unit_limit(meter);
 }

@@ -11,10 +11,15 @@
  *             storages_run() each of its commands;
  *     allowance_end(storages);
  *
- * Without an allowance nothing is measured and nothing is limited. */
+ * Without an allowance no command is measured or limited.
+ *
+ * From LEVEL_OF_MEMORY on, the state also names the growth at which the smallest member runs out of
+ * memory (memory_limit.h). That caps the overshoot. It limits scripts' values and change feeds even
+ * without an allowance. */
 #pragma once
 
 #include "storages/command/command.h"
+#include "storages/keyspace/keyspace.h"
 #include "storages/structures/meter.h"
 
 #define REPLY_NO_MEMORY "OOM command not allowed when used memory > 'maxmemory'."
@@ -23,8 +28,34 @@
 /* Every command or transaction that starts may add this many bytes, however full memory is. */
 enum { ALLOWANCE_MINIMUM_BYTES = 64 << 10 };
 
+/* The member's limit leaves each command or transaction at least this much, because it is only an
+ * estimate. A process keeps that much in reserve. */
+enum { MEMBER_MINIMUM_BYTES = 4 << 20 };
+
 struct meter *storages_meter(struct storages *storages);
 uint64_t meter_digest(const struct meter *meter, uint64_t digest);
+
+/* The bytes that the smallest member has left; ALLOWANCE_BYTES_MAX if the log names no limit. */
+static inline uint64_t meter_member_room(const struct meter *meter) {
+    if (meter->limit.node == 0) return (uint64_t)ALLOWANCE_BYTES_MAX;
+    return meter->growth < meter->limit.growth ? (uint64_t)(meter->limit.growth - meter->growth)
+                                               : 0;
+}
+
+/* Under an allowance: the growth that the running command or transaction may reach. */
+static inline int64_t meter_unit_limit(const struct meter *meter) {
+    int64_t member_limit = meter->member_limit - (int64_t)meter->scratch_bytes;
+    return member_limit < meter->unit_limit ? member_limit : meter->unit_limit;
+}
+
+/* Whether that comes from the smallest member's memory, and not from maxmemory. */
+static inline bool meter_is_bound_by_member(const struct meter *meter) {
+    return meter_unit_limit(meter) < meter->unit_limit;
+}
+
+/* The error for a command or transaction whose result exceeds one of the two limits. */
+void meter_reply_too_large(const struct meter *meter, bool exceeds_member, const char *prefix,
+                           struct reply *reply);
 
 /* --- for the code that applies entries -------------------------------------------------------- */
 
@@ -49,8 +80,14 @@ enum unit_admission {
     ADMISSION_REFUSE,            /* reply with REPLY_NO_MEMORY */
     ADMISSION_DEFER,             /* do not run it; it needs a newer allowance */
 };
-/* Call before each command or transaction; sets meter.unit_limit. */
+/* Call before each command or transaction; sets its limits in the meter. */
 enum unit_admission allowance_admit(struct storages *storages, enum demand demand) MUST_USE;
+
+static inline bool command_names_one_key(const struct command *command) {
+    const struct command_keys *keys = &command->keys;
+    return keys->first == 1 && keys->last == 1 && keys->numkeys_at == 0 && keys->behind == NULL &&
+           command->id != COMMAND_ID_MOVE;
+}
 
 /* Calls the command's function, and adds what it changed to the growth. */
 void meter_run_measured(struct command_call *call);
@@ -69,6 +106,9 @@ uint64_t allowance_room(const struct command_call *call);
 bool allowance_require(struct command_call *call, uint64_t bytes) MUST_USE;
 /* That reply alone. */
 void allowance_refuse(struct command_call *call);
+/* For a command that runs above maxmemory too, before it converts a value to a much larger
+ * encoding. False after an -OOM reply: the smallest member has no memory left. */
+bool allowance_permits_conversion(struct command_call *call) MUST_USE;
 /* Adds memory outside the keyspace to the growth. `bytes` must be equal on all nodes. */
 void allowance_charge(struct command_call *call, uint64_t bytes);
 

@@ -2,11 +2,17 @@
  *
  * Nearly all transactions pass a cheap upper bound. The others get a dry run: their writes run on
  * an empty scratch state, which reads missing keys from the real one. A key is copied into the
- * scratch state before a command changes it in place. */
+ * scratch state before a command changes it in place.
+ *
+ * That leaves out the commands which only add their arguments. Those count against the memory of
+ * the smallest member alone, and are forecast one key at a time. */
 #include "storages/keyspace/forecast.h"
+
+#include <stdlib.h>
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 
@@ -117,7 +123,7 @@ static bool surely_fits(const struct storages *storages, const struct forecast_c
     for (uint32_t i = 0; i < count; i++)
         if (writes(storages, &commands[i])) add_to_bound(&bound, storages, &commands[i], keys_move);
     unsigned __int128 growth = bound.added + bound.copies * (bound.sources + bound.added);
-    return growth <= (uint64_t)(storages->meter.unit_limit - storages->meter.growth);
+    return growth <= (uint64_t)(meter_unit_limit(&storages->meter) - storages->meter.growth);
 }
 
 /* --- the dry run ------------------------------------------------------------------------------ */
@@ -167,10 +173,17 @@ static void copy_key(struct dry_run *run, struct name *name) {
     if (name->is_copied) return;
     name->is_copied = true;
     struct command_call call = {.storages = run->scratch};
+    struct meter *meter = &run->scratch->meter;
     for (unsigned db = 0; db < storages_database_count(run->original); db++) {
         if (storages_db_size(run->original, (uint8_t)db) == 0) continue;
         const struct item *item = keyspace_physical(run->original, (uint8_t)db, name->key);
-        if (item != NULL && keyspace_physical(run->scratch, (uint8_t)db, name->key) == NULL)
+        if (item == NULL || keyspace_physical(run->scratch, (uint8_t)db, name->key) != NULL)
+            continue;
+        /* The copy takes real memory, although the transaction will not. */
+        meter->scratch_bytes += keyspace_logical_size(run->original, item);
+        if (meter->growth + (int64_t)meter->scratch_bytes > meter->member_limit)
+            meter->has_refused = true;
+        else
             keyspace_copy(&call, item, (uint8_t)db, name->key);
     }
 }
@@ -216,8 +229,8 @@ static struct storages *create_scratch(struct dry_run *run) {
     return scratch;
 }
 
-static bool dry_run_fits(struct storages *storages, const struct forecast_command *commands,
-                         uint32_t count, uint32_t kinds) {
+static enum forecast dry_run(struct storages *storages, const struct forecast_command *commands,
+                             uint32_t count, uint32_t kinds) {
     struct dry_run run = {.original = storages,
                           .names = table_create(name_key, storages->hash_seed),
                           .has_patterns = (kinds & 1u << GROWTH_SORTS) != 0};
@@ -235,31 +248,178 @@ static bool dry_run_fits(struct storages *storages, const struct forecast_comman
         struct reply nowhere = {.protocol = 2};
         struct command_call call = scratch_call(&run, &commands[i], &nowhere);
         storages_run(&call);
-        fits = !meter->has_refused && meter->growth <= meter->unit_limit;
+        fits = !meter->has_refused && meter->growth <= meter_unit_limit(meter);
     }
+    enum forecast excess =
+        meter_is_bound_by_member(meter) ? FORECAST_EXCEEDS_MEMBER : FORECAST_EXCEEDS_MAXMEMORY;
     buffer_clear(&positions);
     storages_destroy(run.scratch);
     for (uint32_t i = 0; i < table_size(run.names); i++)
         memory_release(table_at(run.names, i));
     table_destroy(run.names);
-    return fits;
+    return fits ? FORECAST_FITS : excess;
 }
 
-bool forecast_admit(struct storages *storages, const struct forecast_command *commands,
-                    uint32_t count) {
-    CHECK(storages->meter.is_active);
+/* --- arguments and conversions ---------------------------------------------------------------- */
+
+/* The most that one write adds beyond its arguments by converting a collection. */
+static uint64_t largest_conversion(const struct storages_settings *settings) {
+    enum { ELEMENT_BYTES = 96, NEW_KEY_BYTES = 4096 };
+    int64_t elements = settings->set_max_intset_entries;
+    if (settings->hash_max_listpack_entries > elements)
+        elements = settings->hash_max_listpack_entries;
+    if (settings->zset_max_listpack_entries > elements)
+        elements = settings->zset_max_listpack_entries;
+    return NEW_KEY_BYTES +
+           (elements > UINT32_MAX ? UINT32_MAX : (uint64_t)elements) * ELEMENT_BYTES;
+}
+
+bool forecast_has_room_for(const struct storages *storages, uint64_t writes, uint64_t stored) {
+    const struct meter *meter = &storages->meter;
+    if (meter->limit.node == 0) return true;
+    unsigned __int128 most = (unsigned __int128)writes * largest_conversion(&storages->settings);
+    return most + stored <= (uint64_t)(meter->member_limit - meter->growth);
+}
+
+static uint64_t stored_bytes(const struct forecast_command *queued) {
+    if (!(queued->command->flags & COMMAND_DENYOOM)) return 0;
+    uint64_t bytes = 0;
+    for (uint32_t i = 1; i < queued->count; i++)
+        bytes += queued->args[i].size;
+    return forecast_of_arguments(bytes, queued->count - 1);
+}
+
+static bool is_packed(const struct storages *storages, const struct item *item) {
+    if (item == NULL || item_type_of(item) == ITEM_RECORD) return false;
+    const struct item_class *class = storages_class(storages, item_type_of(item));
+    return class->elements != NULL && class->elements(item_value(item)) == NULL;
+}
+
+/* Whether the write can be tried on a copy of its one key, which is absent or small. */
+static bool is_tried_alone(const struct storages *storages, const struct forecast_command *queued) {
+    const struct command *command = queued->command;
+    if (command->growth != GROWTH_BY_ARGUMENTS || !command_names_one_key(command)) return false;
+    const struct item *item = keyspace_physical(storages, queued->db, queued->args[1]);
+    return item == NULL || is_packed(storages, item);
+}
+
+/* For the other writes. A collection that is moved or copied may be converted under its new name.
+ */
+static uint64_t estimate(const struct storages *storages, const struct forecast_command *queued,
+                         struct buffer *positions) {
+    const struct command *command = queued->command;
+    uint64_t bytes = stored_bytes(queued);
+    bool converts = command->growth == GROWTH_MOVES || command->id == COMMAND_ID_COPY ||
+                    command->id == COMMAND_ID_SMOVE;
+    for (size_t i = 0, keys = converts ? list_keys(queued, positions) : 0; i < keys; i++) {
+        struct bytes key = key_at(queued, positions, i);
+        const struct item *item = keyspace_physical(storages, queued->db, key);
+        if (is_packed(storages, item)) bytes += expanded_size(storages, item);
+    }
+    return bytes;
+}
+
+static int compare_keys(const struct forecast_command *one, const struct forecast_command *other) {
+    return one->db != other->db ? one->db - other->db : bytes_compare(one->args[1], other->args[1]);
+}
+
+/* By key, and then in the order of the transaction. */
+static int compare_writes(const void *one, const void *other) {
+    const struct forecast_command *a = *(const struct forecast_command *const *)one;
+    const struct forecast_command *b = *(const struct forecast_command *const *)other;
+    int order = compare_keys(a, b);
+    return order != 0 ? order : (a > b) - (a < b);
+}
+
+/* Runs the writes, holding one key at a time. Returns what they add, or more than `room`. */
+static uint64_t try_alone(struct storages *storages, const struct forecast_command **tried,
+                          uint32_t count, uint64_t room) {
+    if (count == 0) return 0;
+    qsort(tried, count, sizeof(*tried), compare_writes);
+    struct dry_run run = {.original = storages};
+    run.scratch = create_scratch(&run);
+    struct meter *meter = &run.scratch->meter;
+    meter->dry_run = NULL;
+    int64_t before = meter->growth;
+    for (uint32_t i = 0; i < count && meter->growth - before <= (int64_t)room; i++) {
+        const struct forecast_command *queued = tried[i];
+        struct reply nowhere = {.protocol = 2};
+        struct command_call call = scratch_call(&run, queued, &nowhere);
+        const struct item *item = keyspace_physical(storages, queued->db, queued->args[1]);
+        if (item != NULL && (i == 0 || compare_keys(tried[i - 1], queued) != 0))
+            keyspace_copy(&call, item, queued->db, queued->args[1]);
+        int64_t growth = meter->growth;
+        storages_run(&call);
+        /* In the transaction, memory that one key releases may come too late for another. */
+        if (meter->growth < growth) meter->growth = growth;
+        if (i + 1 < count && compare_keys(queued, tried[i + 1]) == 0) continue;
+        (void)keyspace_delete(&call, queued->args[1]);
+        storages_unit_end(run.scratch);
+        (void)storages_free_some(run.scratch, UINT64_MAX);
+    }
+    uint64_t added = (uint64_t)(meter->growth - before);
+    storages_destroy(run.scratch);
+    return added;
+}
+
+/* What arguments and conversions add, or more than `room`. */
+static uint64_t forecast_additions(struct storages *storages,
+                                   const struct forecast_command *commands, uint32_t count,
+                                   uint64_t room) {
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++)
+        bytes += stored_bytes(&commands[i]);
+    if (forecast_has_room_for(storages, count, bytes)) return bytes;
+    const struct forecast_command **tried = memory_allocate(count * sizeof(*tried));
+    uint32_t tried_count = 0;
+    struct buffer positions = {0};
+    bytes = 0;
+    for (const struct forecast_command *queued = commands; queued < commands + count; queued++) {
+        if (!writes(storages, queued) || queued->command->key_flags == NULL) continue;
+        if (stored_bytes(queued) < MEMBER_MINIMUM_BYTES && is_tried_alone(storages, queued))
+            tried[tried_count++] = queued;
+        else
+            bytes += estimate(storages, queued, &positions);
+    }
+    if (bytes <= room) bytes += try_alone(storages, tried, tried_count, room - bytes);
+    buffer_clear(&positions);
+    memory_release(tried);
+    return bytes;
+}
+
+/* --- the decision ----------------------------------------------------------------------------- */
+
+static enum forecast forecast_results(struct storages *storages,
+                                      const struct forecast_command *commands, uint32_t count) {
     uint32_t kinds = 0;
-    bool has_script = false;
+    bool has_script = false, is_needed = false;
     for (uint32_t i = 0; i < count; i++) {
         has_script |= (commands[i].command->flags & COMMAND_SCRIPTED) != 0;
+        is_needed |= forecast_is_needed_for(commands[i].command);
         if (writes(storages, &commands[i])) kinds |= 1u << commands[i].command->growth;
     }
-    if (!surely_fits(storages, commands, count, kinds) &&
-        !dry_run_fits(storages, commands, count, kinds))
-        return false;
+    if (!is_needed && storages->meter.limit.node != 0) return FORECAST_FITS;
+    enum forecast result = surely_fits(storages, commands, count, kinds)
+                               ? FORECAST_FITS
+                               : dry_run(storages, commands, count, kinds);
     /* A script would use the margin up. */
-    if (!has_script) storages->meter.unit_limit += storages->meter.allowance.overshoot;
-    return true;
+    if (result == FORECAST_FITS && !has_script)
+        storages->meter.unit_limit += storages->meter.allowance.overshoot;
+    return result;
+}
+
+enum forecast forecast_admit(struct storages *storages, const struct forecast_command *commands,
+                             uint32_t count) {
+    struct meter *meter = &storages->meter;
+    CHECK(meter->is_active);
+    if (meter->limit.node == 0) return forecast_results(storages, commands, count);
+    uint64_t room = (uint64_t)(meter->member_limit - meter->growth);
+    uint64_t additions = forecast_additions(storages, commands, count, room);
+    if (additions > room) return FORECAST_EXCEEDS_MEMBER;
+    meter->member_limit -= (int64_t)additions;
+    enum forecast result = forecast_results(storages, commands, count);
+    meter->member_limit += (int64_t)additions + MEMBER_MINIMUM_BYTES;
+    return result;
 }
 
 struct item *forecast_find_original(const struct command_call *call, struct bytes key) {

@@ -21,10 +21,22 @@ static inline bool forecast_is_needed_for(const struct command *command) {
            command->growth != GROWTH_DELIVERS;
 }
 
-/* Call after allowance_admit(). If the transaction fits, its meter.unit_limit gets a margin for
+/* What the arguments of a write are likely to take once they are stored: `bytes` in `count`. */
+static inline uint64_t forecast_of_arguments(uint64_t bytes, uint64_t count) {
+    enum { ELEMENT_OVERHEAD = 32 };
+    return bytes + count * ELEMENT_OVERHEAD;
+}
+
+/* Nor does it need one if the smallest member has room for this many writes, even if each of them
+ * converts a small collection to its large encoding. `stored`: forecast_of_arguments() of all. */
+bool forecast_has_room_for(const struct storages *storages, uint64_t writes, uint64_t stored);
+
+enum forecast { FORECAST_FITS, FORECAST_EXCEEDS_MAXMEMORY, FORECAST_EXCEEDS_MEMBER };
+
+/* Call after allowance_admit(). If the transaction fits, its limits in the meter get a margin for
  * errors of the forecast. */
-bool forecast_admit(struct storages *storages, const struct forecast_command *commands,
-                    uint32_t count) MUST_USE;
+enum forecast forecast_admit(struct storages *storages, const struct forecast_command *commands,
+                             uint32_t count) MUST_USE;
 
 /* For databases.c during a dry run: the real state's item for a key that the scratch state lacks,
  * or NULL. It must not be changed. */

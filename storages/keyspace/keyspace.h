@@ -20,6 +20,8 @@ enum { KEYSPACE_FREE_AT_ONCE = 64 };
 
 /* The commands that reach keys outside of their own database. */
 enum { COMMAND_ID_COPY = 131, COMMAND_ID_MOVE = 132, COMMAND_ID_SWAPDB = 133 };
+/* It names two keys, and may convert the second to a larger encoding. */
+enum { COMMAND_ID_SMOVE = 408 };
 
 struct block_view;
 struct extent;

@@ -117,6 +117,7 @@ enum {
 #define RDB_AUX_PAUSE "hamok-pause"
 #define RDB_AUX_GROWTH "hamok-growth"
 #define RDB_AUX_DEFERRED "hamok-deferred"
+#define RDB_AUX_MEMORY_LIMIT "hamok-memory-limit"
 #define RDB_AUX_TOUCHES "hamok-touches"
 #define RDB_AUX_USERS "hamok-users"
 #define RDB_AUX_WAITERS "hamok-waiters"

@@ -2,6 +2,7 @@
  */
 #include "base/hash.h"
 #include "storages/command/sample.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/prefetch.h"
@@ -124,6 +125,8 @@ static void run_smove(struct command_call *call) {
         reply_integer(call->reply, set_has(source, call->args[3]));
         return;
     }
+    if (destination != NULL && set_is_integers(destination) && !allowance_permits_conversion(call))
+        return;
     if (!set_remove(source, call->args[3], call->in_group)) {
         reply_integer(call->reply, 0);
         return;
@@ -518,7 +521,7 @@ static const struct command commands[] = {
                    "of the passed count.",
      .summary = "Get one or multiple random members from a set",
      .arguments = "k:key#0 i:count@2.6.0?"},
-    {.id = 408,
+    {.id = COMMAND_ID_SMOVE,
      .name = "smove",
      .run = run_smove,
      .arity = 4,

@@ -13,8 +13,6 @@ struct memory_limit {
     int64_t growth;         /* the meter's growth at which the capacity is used up */
 };
 
-#define RDB_AUX_MEMORY_LIMIT "hamok-memory-limit"
-
 /* The same bytes serve as the body of the entry and as the AUX field. */
 void memory_limit_save(const struct memory_limit *limit, struct buffer *out);
 /* False if the bytes are malformed; *limit is then unchanged. */

@@ -31,5 +31,7 @@ struct meter {
     bool has_refused; /* a command was answered by allowance_refuse() */
     struct allowance allowance;
     int64_t unit_limit;      /* the growth that the running command or transaction may reach */
+    int64_t member_limit;    /* the same by `limit`; the lower of the two applies */
+    uint64_t scratch_bytes;  /* outside the keyspace, and part of member_limit: a script's values */
     struct dry_run *dry_run; /* in the scratch state of forecast.c; otherwise NULL */
 };

@@ -489,6 +489,11 @@ static void report_memory(struct world *world, struct node *node) {
                     (world->healed || world_chance(world, 700));
     if (has_room) memory.room_bytes = 1 << 20;
     replica_report_memory(node->replica, &memory);
+    /* The memory limit in the log keeps changing too, and is never reached. */
+    uint64_t process_bytes = (uint64_t)(4 + node->id) << 30;
+    uint64_t data_bytes = !world->healed && world_chance(world, 2) ? process_bytes / 4 : 0;
+    struct replica_process process = {process_bytes, process_bytes / 2, data_bytes};
+    replica_report_process(node->replica, &process, node_moment(world, node));
 }
 
 static void step(struct world *world, struct node *node) {

@@ -206,7 +206,7 @@ static bool fits(struct fixture *fixture, const char *text) {
         commands[count] = (struct forecast_command){
             command_lookup(fixture_registry(fixture), args, size), args, size, 0, 0};
     }
-    return forecast_admit(fixture_storages(fixture), commands, count);
+    return forecast_admit(fixture_storages(fixture), commands, count) == FORECAST_FITS;
 }
 
 Test(allowance, forecasts_a_transaction_without_changing_the_state) {

@@ -6,7 +6,7 @@
 #include "src/replica/consensus/consensus_internal.h"
 #include "storages/keyspace/allowance.h"
 
-enum { CAPACITY_BODY_SIZE = 16, TOLERANCE_MIN_BYTES = 1 << 20, TOLERANCE_SHARE = 8 };
+enum { CAPACITY_BODY_SIZE = 24, TOLERANCE_MIN_BYTES = 1 << 20, TOLERANCE_SHARE = 8 };
 
 /* Whether two amounts of free memory differ by enough to be worth a packet or an entry. */
 static bool differs(int64_t known, int64_t present) {
@@ -19,6 +19,10 @@ static int64_t room_within(const struct replica *replica, uint64_t capacity) {
     return (int64_t)capacity - (int64_t)replica->memory.data_bytes;
 }
 
+static uint64_t free_capacity(struct member_memory member) {
+    return member.capacity > member.local_bytes ? member.capacity - member.local_bytes : 0;
+}
+
 /* --- capacities ------------------------------------------------------------------------------- */
 
 void smallest_member_send_capacity(struct replica *replica, uint32_t to) {
@@ -27,13 +31,15 @@ void smallest_member_send_capacity(struct replica *replica, uint32_t to) {
     struct replica_packet *packet = packet_create(to, false, PACKET_CAPACITY);
     buffer_append_u64(&packet->head, own->process_bytes);
     buffer_append_u64(&packet->head, own->capacity);
+    buffer_append_u64(&packet->head, own->local_bytes);
     replica_send(replica, packet, 0);
 }
 
 enum error smallest_member_receive_capacity(struct replica *replica, uint32_t from,
                                             struct bytes body) {
     if (body.size != CAPACITY_BODY_SIZE) return ERROR_MALFORMED;
-    struct member_memory member = {load_u64(body.data), load_u64(body.data + 8)};
+    struct member_memory member = {load_u64(body.data), load_u64(body.data + 8),
+                                   load_u64(body.data + 16)};
     if (member.process_bytes == 0 || member.capacity > (uint64_t)ALLOWANCE_BYTES_MAX)
         return ERROR_MALFORMED;
     replica->memory.members[from] = member;
@@ -58,23 +64,25 @@ void replica_report_process(struct replica *replica, const struct replica_proces
     if (replica->state != REPLICA_RUNNING || replica->is_unloaded) return;
     replica_begin_event(replica, moment);
     struct cluster_memory *memory = &replica->memory;
-    memory->members[replica->config.raft.id] =
-        (struct member_memory){process->process_bytes, process->capacity};
+    struct member_memory own = {process->process_bytes, process->capacity, process->local_bytes};
+    memory->members[replica->config.raft.id] = own;
     memory->data_bytes = process->data_bytes;
     memory->growth = storages_meter(replica->storages)->growth;
-    announce_capacity(replica, process->capacity);
+    announce_capacity(replica, free_capacity(own));
     smallest_member_update_log(replica);
 }
 
 /* --- the limit -------------------------------------------------------------------------------- */
 
 /* A member that has not reported since this node started will still apply the log later, so what
- * the log says about it stays in force. */
+ * the log says about it stays in force. One that is not connected may come back as a new process.
+ */
 static struct member_memory memory_of(const struct replica *replica, uint32_t node) {
     const struct memory_limit *logged = &storages_meter(replica->storages)->limit;
     struct member_memory reported = replica->memory.members[node];
+    if (node != replica->config.raft.id && !replica->link_up[node]) reported.local_bytes = 0;
     if (reported.process_bytes != 0 || node != logged->node) return reported;
-    return (struct member_memory){logged->process_bytes, logged->capacity};
+    return (struct member_memory){logged->process_bytes, logged->capacity, 0};
 }
 
 /* Zeroed until this node has measured its memory. */
@@ -85,9 +93,8 @@ static struct memory_limit present_limit(const struct replica *replica) {
     for (uint32_t i = 0; i < members->count; i++) {
         uint32_t node = members->at[i].id;
         struct member_memory member = memory_of(replica, node);
-        if (member.process_bytes == 0 || (limit.node != 0 && member.capacity >= limit.capacity))
-            continue;
-        int64_t growth = replica->memory.growth + room_within(replica, member.capacity);
+        int64_t growth = replica->memory.growth + room_within(replica, free_capacity(member));
+        if (member.process_bytes == 0 || (limit.node != 0 && growth >= limit.growth)) continue;
         limit = (struct memory_limit){node, member.process_bytes, member.capacity,
                                       allowance_clamp(growth)};
     }

@@ -18,6 +18,10 @@ static enum demand demand_of_record(const struct command_record *record,
     return command == NULL || is_exempt ? DEMAND_NONE : demand_of(command);
 }
 
+static uint64_t stored_bytes(const struct command_record *record, enum demand demand) {
+    return demand == DEMAND_MEMORY ? forecast_of_arguments(record->size, record->count) : 0;
+}
+
 /* False if it is malformed, which the apply reports when it gets there. */
 static bool take_record(struct bytes *rest, struct command_record *record) {
     if (command_record_read(*rest, record) != ERROR_NONE) return false;
@@ -28,6 +32,7 @@ static bool take_record(struct bytes *rest, struct command_record *record) {
 enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *unit) {
     const struct command_record *first = unit->first;
     enum demand demand = demand_of_record(first, command_of(replica, first));
+    unit->stored_bytes = stored_bytes(first, demand);
     struct bytes rest = unit->behind;
     struct command_record record;
     uint32_t count = first->id == RECORD_EXEC ? first->count : 0;
@@ -36,13 +41,14 @@ enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *u
         if (command == NULL) continue;
         enum demand own = demand_of_record(&record, command);
         if (own > demand) demand = own;
+        unit->stored_bytes += stored_bytes(&record, own);
         unit->needs_forecast |= forecast_is_needed_for(command);
         unit->subscribes |= (command->flags & COMMAND_SUBSCRIBES) != 0;
     }
     return allowance_admit(replica->storages, demand);
 }
 
-static bool group_fits(struct replica *replica, const struct batch_unit *unit) {
+static enum forecast forecast_group(struct replica *replica, const struct batch_unit *unit) {
     struct forecast_command *commands = memory_allocate(unit->first->count * sizeof(*commands));
     struct bytes rest = unit->behind;
     struct command_record record;
@@ -62,23 +68,36 @@ static bool group_fits(struct replica *replica, const struct batch_unit *unit) {
                                       .db = record.db,
                                       .seed = hash_chain(unit->entry_seed, unit->ordinal + 1 + i)};
     }
-    bool fits = forecast_admit(replica->storages, commands, count);
+    enum forecast result = forecast_admit(replica->storages, commands, count);
     for (uint32_t i = 0; i < count; i++)
         memory_release((void *)(uintptr_t)commands[i].args);
     memory_release(commands);
-    return fits;
+    return result;
+}
+
+static enum forecast forecast_unit(struct replica *replica, const struct batch_unit *unit) {
+    if (UNLIKELY(unit->first->id == RECORD_EXEC)) {
+        bool is_small =
+            forecast_has_room_for(replica->storages, unit->first->count, unit->stored_bytes);
+        return is_small && !unit->needs_forecast ? FORECAST_FITS : forecast_group(replica, unit);
+    }
+    bool fits = LIKELY(unit->stored_bytes <= MEMBER_MINIMUM_BYTES) ||
+                unit->stored_bytes <= meter_member_room(storages_meter(replica->storages));
+    return fits ? FORECAST_FITS : FORECAST_EXCEEDS_MEMBER;
 }
 
 bool deferral_confirm(struct replica *replica, const struct batch_unit *unit,
                       enum unit_admission admission, struct session *session, struct reply *reply) {
-    const char *text = REPLY_NO_MEMORY;
-    if (admission != ADMISSION_REFUSE) {
-        if (LIKELY(!unit->needs_forecast) || group_fits(replica, unit)) return true;
-        text = REPLY_TOO_LARGE;
-    }
+    enum forecast forecast =
+        admission == ADMISSION_REFUSE ? FORECAST_EXCEEDS_MAXMEMORY : forecast_unit(replica, unit);
+    if (LIKELY(forecast == FORECAST_FITS)) return true;
     bool is_group = unit->first->id == RECORD_EXEC;
-    reply_error_format(reply, "%s%s",
-                       is_group ? "EXECABORT Transaction discarded because of: " : "", text);
+    const char *prefix = is_group ? "EXECABORT Transaction discarded because of: " : "";
+    if (admission == ADMISSION_REFUSE)
+        reply_error_format(reply, "%s" REPLY_NO_MEMORY, prefix);
+    else
+        meter_reply_too_large(storages_meter(replica->storages),
+                              forecast == FORECAST_EXCEEDS_MEMBER, prefix, reply);
     if (session == NULL) return false;
     const struct replica_observer *observer = replica->config.observer;
     if (observer != NULL)

@@ -13,7 +13,9 @@ struct batch_unit {
     struct bytes behind; /* the body behind the first record */
     uint64_t entry_seed;
     uint32_t ordinal;
-    bool needs_forecast, subscribes; /* out, by deferral_admit() */
+    /* Out, by deferral_admit(): */
+    bool needs_forecast, subscribes;
+    uint64_t stored_bytes; /* forecast_of_arguments() of its commands that need memory */
 };
 enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *unit) MUST_USE;
 /* False after an error reply: nothing of the unit may run. `session` may be NULL. */

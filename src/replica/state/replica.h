@@ -570,6 +570,7 @@ struct replica_process {
     uint64_t process_bytes; /* the limit of the machine, the control group or the process */
     uint64_t capacity;      /* what the data and one entry may take of it (memory_plan.h) */
     uint64_t data_bytes;    /* in use for what every member holds */
+    uint64_t local_bytes;   /* of the capacity, in use for what only this node holds */
 };
 /* Report regularly. Without any report, the log gets no memory limit from this node. */
 void replica_report_process(struct replica *replica, const struct replica_process *process,

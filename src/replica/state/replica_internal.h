@@ -346,7 +346,7 @@ struct deferral {
 
 /* As in struct replica_process. Zeroed: not reported. */
 struct member_memory {
-    uint64_t process_bytes, capacity;
+    uint64_t process_bytes, capacity, local_bytes;
 };
 
 /* What this node knows about the members' memory (smallest_member.h); not replicated. */
@@ -354,7 +354,7 @@ struct cluster_memory {
     struct member_memory members[RAFT_NODES_MAX + 1];
     uint64_t data_bytes;  /* as last measured */
     int64_t growth;       /* of the meter at that time */
-    uint64_t announced;   /* its own capacity at the last large change */
+    uint64_t announced;   /* its own free capacity at the last large change */
     uint64_t entry_index; /* leader: the last MEMORY entry */
 };
 

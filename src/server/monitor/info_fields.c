@@ -32,6 +32,7 @@
 #include "src/server/psync/psync.h"
 #include "src/server/replication/source.h"
 #include "storages/emitter/emitter.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/scripts/scripts.h"
@@ -186,7 +187,7 @@ DEFINE_NUMBER(used_memory_peak, facts->server->peak_memory)
 DEFINE_NUMBER(used_memory_startup, facts->server->startup_memory)
 DEFINE_NUMBER(allocator_active, facts->memory.active)
 DEFINE_NUMBER(allocator_resident, facts->memory.resident)
-DEFINE_NUMBER(total_system_memory, memory_of_system())
+DEFINE_NUMBER(total_system_memory, memory_of_process())
 static struct storages *storages_of(const struct info_facts *facts) {
     return replica_storages(facts->server->replica);
 }
@@ -246,7 +247,7 @@ static void print_peak_percent(const struct info_facts *facts, struct buffer *ou
 }
 static void print_system_human(const struct info_facts *facts, struct buffer *out) {
     (void)facts;
-    append_human(out, memory_of_system());
+    append_human(out, memory_of_process());
 }
 static void print_maxmemory_human(const struct info_facts *facts, struct buffer *out) {
     append_human(out, (uint64_t)CONFIG_NUMBER(facts->config, MAXMEMORY));
@@ -935,6 +936,17 @@ static void print_halt(const struct info_facts *facts, struct buffer *out) {
     halt_print_info(facts->server, out);
 }
 
+static void print_memory_limit(const struct info_facts *facts, struct buffer *out) {
+    const struct meter *meter = storages_meter(storages_of(facts));
+    uint64_t room = meter->limit.node == 0 ? 0 : meter_member_room(meter);
+    buffer_append_format(out,
+                         "raft_memory_limit_node:%u\r\n"
+                         "raft_memory_limit_bytes:%llu\r\n"
+                         "raft_memory_room_bytes:%llu\r\n",
+                         meter->limit.node, (unsigned long long)meter->limit.process_bytes,
+                         (unsigned long long)room);
+}
+
 static void print_replica_statistics(const struct info_facts *facts, struct buffer *out) {
 #define PRINT_STATISTIC(name)                                                                      \
     buffer_append_format(out, "raft_" #name ":%llu\r\n", (unsigned long long)facts->replica->name);
@@ -984,6 +996,7 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_inflight_batches", inflight_batches),
     NUMBER("raft_inflight_bytes", inflight_bytes),
     NUMBER("raft_log_memory_bytes", log_memory),
+    LINES(print_memory_limit),
     NUMBER("raft_log_appends", log_appends),
     NUMBER("raft_log_append_bytes", log_append_bytes),
     NUMBER("raft_log_syncs", log_syncs),

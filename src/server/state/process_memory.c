@@ -26,12 +26,12 @@ void process_memory_report(struct server *server) {
     /* Scripts get their memory from the system, so they cannot reuse the allocator's free pages. */
     uint64_t reserve = plan.process_bytes - memory_usable(plan.process_bytes);
     memory_limit_free_pages(reserve / 4);
-    /* Fragmentation differs between members, so it reduces the capacity of this one. */
     uint64_t fragmentation = difference(memory_footprint(), server->used_memory);
     struct replica_process process = {
         .process_bytes = plan.process_bytes,
-        .capacity = difference(memory_plan_capacity(&plan), fragmentation),
+        .capacity = memory_plan_capacity(&plan),
         .data_bytes = server->used_memory,
+        .local_bytes = fragmentation,
     };
     replica_report_process(server->replica, &process, server_moment(server));
 }

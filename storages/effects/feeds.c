@@ -76,6 +76,11 @@ void feeds_omit_values(struct feeds *feeds) {
     feeds->bytes = FEED_COMMAND_BYTES_MAX + 1;
 }
 
+void feeds_limit_values(struct feeds *feeds, uint64_t bytes) {
+    if (bytes < FEED_COMMAND_BYTES_MAX && feeds->bytes < FEED_COMMAND_BYTES_MAX - bytes)
+        feeds->bytes = FEED_COMMAND_BYTES_MAX - bytes;
+}
+
 void feeds_add_element(struct feeds *feeds, struct feed_element element) {
     bool has_room = has_room_for(feeds, feeds->elements.size);
     if (feeds->element_count++ > 0 && !has_room) return;

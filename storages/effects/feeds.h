@@ -76,6 +76,8 @@ void feeds_remove(struct feeds *feeds, int index);
 
 /* Treats the next command as if it had reached FEED_COMMAND_BYTES_MAX. */
 void feeds_omit_values(struct feeds *feeds);
+/* Lowers FEED_COMMAND_BYTES_MAX for the next command. */
+void feeds_limit_values(struct feeds *feeds, uint64_t bytes);
 /* An element of the next change. */
 void feeds_add_element(struct feeds *feeds, struct feed_element element);
 /* Completes a change with the elements that were added since the last one. */

@@ -1,19 +1,25 @@
 /* feed_entries.c: turns the changes of a command into entries of the feeds' streams. */
 #include "base/hash.h"
 #include "storages/generic/feed_commands.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 #include "storages/stream/stream_commands.h"
 
-enum { PAIRS_MAX = 8 };
+enum { PAIRS_MAX = 8, ENTRY_OVERHEAD_BYTES = 16 };
+
+/* While the smallest member has no memory left, a feed keeps at least this many entries, and
+ * longer keys, fields and values than this are recorded as their sizes. */
+enum { SHORT_FEED_LENGTH = 1000, SHORT_VALUE_MAX = 256 };
 
 struct entry {
     struct bytes words[2 * PAIRS_MAX];
     char numbers[PAIRS_MAX][NUMBER_TEXT_MAX];
     uint32_t pairs;
     uint64_t bytes;
+    size_t value_max;
 };
 
 static void add_pair(struct entry *entry, struct bytes name, struct bytes value) {
@@ -32,6 +38,8 @@ static void add_number(struct entry *entry, struct bytes name, uint64_t number) 
 /* `size_name` is "old-size", which begins with the name "old". */
 static void add_value(struct entry *entry, struct bytes size_name, struct feed_value value) {
     struct bytes name = bytes_slice(size_name, 0, size_name.size - strlen("-size"));
+    if (value.form == FEED_BYTES && value.bytes.size > entry->value_max)
+        value.form = FEED_SIZE_ONLY;
     if (value.form == FEED_BYTES) add_pair(entry, name, value.bytes);
     if (value.form == FEED_SIZE_ONLY) add_number(entry, size_name, value.bytes.size);
 }
@@ -42,6 +50,8 @@ struct appending {
     struct feed *feed;
     bool is_open;
     struct stream *stream; /* NULL: the key holds another type */
+    uint64_t room;         /* bytes that the smallest member has left */
+    uint64_t trimmed;      /* entries that have made way for lack of room */
 };
 
 static void open_stream(struct appending *appending) {
@@ -64,6 +74,16 @@ static bool next_id(const struct appending *appending, struct stream_id *id) {
     return stream_id_step(id, false);
 }
 
+/* Without room, each new entry replaces the oldest one. A slow reader sees the gap in `n`. */
+static void make_room(struct appending *appending, const struct entry *entry) {
+    uint64_t bytes = entry->bytes + ENTRY_OVERHEAD_BYTES, length = appending->stream->length;
+    appending->room = appending->room > bytes ? appending->room - bytes : 0;
+    if (appending->room > 0 || length < SHORT_FEED_LENGTH) return;
+    appending->trimmed +=
+        stream_trim(appending->stream, &(struct stream_trim){.length = length - 1});
+    work_add(appending->call.storages, COST_STREAM_ENTRY);
+}
+
 static void store(struct appending *appending, const struct entry *entry) {
     struct command_call *call = &appending->call;
     const struct storages_settings *settings = &call->storages->settings;
@@ -71,6 +91,7 @@ static void store(struct appending *appending, const struct entry *entry) {
                                    settings->stream_node_max_entries};
     struct stream_id id;
     if (appending->stream == NULL || !next_id(appending, &id)) return;
+    make_room(appending, entry);
     stream_add(appending->stream, id, entry->words, entry->pairs, &limits);
     /* The last ID of all is not remembered, so that deleting the stream revives the feed. */
     if (id.ms != UINT64_MAX) {
@@ -90,7 +111,7 @@ static void store(struct appending *appending, const struct entry *entry) {
 static void append_entry(struct appending *appending, const struct feed_change *change,
                          const struct feed_element *element) {
     struct feed *feed = appending->feed;
-    struct entry entry = {0};
+    struct entry entry = {.value_max = appending->room > 0 ? FEED_VALUE_MAX : SHORT_VALUE_MAX};
     feed->count++;
     if (feed->transaction == 0) feed->transaction = feed->count;
     add_number(&entry, BYTES("n"), feed->count);
@@ -120,6 +141,7 @@ static void close_stream(struct appending *appending) {
     struct bytes key = call->args[1];
     keyspace_changed(call, key, "xadd", hash_chain(stream->last.ms, stream->last.sequence));
     uint64_t trimmed =
+        appending->trimmed +
         stream_trim(stream, &(struct stream_trim){.length = appending->feed->length_max});
     if (trimmed > 0) {
         work_add(call->storages, trimmed / 4 + cost_of_stream_seek(stream, stream_id_max));
@@ -141,6 +163,7 @@ static void append_to_feed(struct storages *storages, uint32_t index) {
     const struct bytes args[] = {BYTES("xadd"), buffer_bytes(&feed->key)};
     struct reply nowhere = {.protocol = 2};
     struct appending appending = {.feed = feed,
+                                  .room = meter_member_room(&storages->meter),
                                   .call = {.command = &xadd,
                                            .storages = storages,
                                            .args = args,
@@ -149,7 +172,7 @@ static void append_to_feed(struct storages *storages, uint32_t index) {
                                            .reply = &nowhere,
                                            .now_ms = storages->now_ms,
                                            .in_group = true}};
-    bool is_measured = storages->meter.is_active;
+    bool is_measured = storages->meter.is_active || storages->meter.limit.node != 0;
     uint64_t size_before = is_measured ? logical_size(storages, feed) : 0;
     struct bytes rest = buffer_bytes(&storages->feeds.changes);
     for (struct feed_change change; feed_take_change(&rest, &change);)

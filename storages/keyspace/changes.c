@@ -85,12 +85,25 @@ static void append_to_feeds(struct storages *storages) {
     feeds_forget_changes(&storages->feeds);
 }
 
+/* Values may take half of what the smallest member has left: once in each feed, and twice while
+ * they wait. Expiry and deletions cannot be refused, so this is their only limit. */
+static void fit_feeds_to_member(struct storages *storages) {
+    const struct meter *meter = &storages->meter;
+    uint64_t room = meter_member_room(meter);
+    if (room < meter->scratch_bytes + MEMBER_MINIMUM_BYTES)
+        feeds_omit_values(&storages->feeds);
+    else
+        feeds_limit_values(&storages->feeds,
+                           (room - meter->scratch_bytes) / 2 / (storages->feeds.count + 2));
+}
+
 /* A transaction cannot be stopped halfway, and its forecast knows nothing of the feeds. A short
  * command on a long string appends thousands of times its own size. */
 static void limit_feeds(struct storages *storages) {
     const struct meter *meter = &storages->meter;
-    if (storages->feeds.count > 0 && meter->is_active && meter->growth > meter->unit_limit)
-        feeds_omit_values(&storages->feeds);
+    if (storages->feeds.count == 0) return;
+    if (meter->is_active && meter->growth > meter->unit_limit) feeds_omit_values(&storages->feeds);
+    fit_feeds_to_member(storages);
 }
 
 void changes_run(struct command_call *call) {
@@ -209,6 +222,7 @@ void changes_note_expired(struct storages *storages, uint8_t db, const struct it
         effect_write(&storages->effects, db, (struct bytes[]){BYTES("DEL"), key}, 2);
     uint32_t mask = changes_match_feeds(storages, db, key);
     if (mask == 0) return;
+    fit_feeds_to_member(storages);
     char scratch[NUMBER_TEXT_MAX];
     if (item_type_of(item) == ITEM_RECORD)
         feeds_add_element(&storages->feeds, (struct feed_element){.old = string_of(item, scratch)});

@@ -42,7 +42,9 @@ void *region_create(uint64_t size) {
     return region;
 }
 
-void region_trim(void *region, uint64_t kept, uint64_t size) {
+void region_close(void *region, uint64_t kept, uint64_t size) {
     kept = (kept + PAGE - 1) & ~(uint64_t)(PAGE - 1);
-    if (kept < size) madvise((char *)region + kept, size - kept, MADV_DONTNEED);
+    if (kept >= size) return;
+    madvise((char *)region + kept, size - kept, MADV_DONTNEED);
+    (void)mprotect((char *)region + kept, size - kept, PROT_NONE);
 }

@@ -16,5 +16,6 @@ void region_destroy(void *region); /* NULL is allowed. */
 void region_open(void *region, uint64_t size);
 /* Both; without address space the process ends. */
 __attribute__((returns_nonnull)) void *region_create(uint64_t size);
-/* Gives the memory of what lies behind `kept` bytes back: it is zeroed then. */
-void region_trim(void *region, uint64_t kept, uint64_t size);
+/* Returns the memory after the first `kept` bytes to the system. It has to be opened again before
+ * it is used, and does not count against RLIMIT_DATA until then. */
+void region_close(void *region, uint64_t kept, uint64_t size);

@@ -333,6 +333,15 @@ uint64_t caller_message_bytes(const struct caller *caller) {
     return storages_outbox(caller->outer->storages)->message_bytes - caller->first_message_bytes;
 }
 
+struct engine_room caller_room(struct storages *storages) {
+    const struct meter *meter = storages_meter(storages);
+    if (meter->limit.node == 0) return (struct engine_room){0};
+    return (struct engine_room){MEMBER_MINIMUM_BYTES + meter_member_room(meter), &meter->limit};
+}
+
+/* A message is in the outbox, which doubles as it grows, and in its subscribers' output. */
+enum { MESSAGE_COPIES = 3 };
+
 /* The outbox is emptied when the atomic unit ends, so all scripts of a transaction share the limit.
  * It is half of lua-memory, because delivery copies the messages.
  */
@@ -342,6 +351,10 @@ static void check_messages(struct caller *caller) {
     uint64_t earlier = caller->outer->only_reads ? 0 : storages_work(storages)->unit_messages;
     caller->host.lacks_memory =
         own > 0 && earlier + own > (uint64_t)storages_settings(storages)->lua_memory / 2;
+    struct engine_room room = caller_room(storages);
+    uint64_t copies = MESSAGE_COPIES * (own + earlier);
+    room.bytes = room.bytes > copies ? room.bytes - copies : 0;
+    caller->host.room = room;
 }
 
 /* Removes what a long program would otherwise pile up until its unit ends. */
@@ -360,8 +373,14 @@ static void run_counted(struct caller *caller, struct command_call *call) {
     work->done += cost_of_keys(call);
     work->script_budget = caller->host.budget_left;
     work->refused_script = false;
-    if (UNLIKELY(!allowance_run_in_script(call)))
+    struct meter *meter = storages_meter(storages);
+    uint64_t used = caller->host.memory_used;
+    meter->scratch_bytes = used > MEMBER_MINIMUM_BYTES ? used - MEMBER_MINIMUM_BYTES : 0;
+    if (UNLIKELY(!allowance_run_in_script(call))) {
         caller->host.gives_up = caller->exceeds_maxmemory = true;
+        caller->exceeds_member = meter_is_bound_by_member(meter);
+    }
+    meter->scratch_bytes = 0;
     if (work->refused_script) work->done += caller->host.budget_left + 1;
     if ((call->command->flags & COMMAND_WRITE) != 0) {
         caller->host.has_changed |= storages_rolling_digest(storages) != caller->first_digest;
@@ -485,7 +504,10 @@ void caller_keep_slot(struct caller *caller) {
 
 void caller_init(struct caller *caller, struct command_call *outer, bool is_read_only) {
     *caller = (struct caller){
-        .host = {.call = caller_call, .check = caller_check, .log = caller_log},
+        .host = {.call = caller_call,
+                 .check = caller_check,
+                 .log = caller_log,
+                 .room = caller_room(outer->storages)},
         .outer = outer,
         .db = outer->db,
         .is_read_only = is_read_only,

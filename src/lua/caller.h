@@ -18,12 +18,16 @@ struct caller {
     uint64_t first_digest;        /* the rolling digest when the program began */
     uint64_t first_message_bytes; /* outbox.message_bytes then */
     bool exceeds_maxmemory;       /* by so much that it was stopped, without a reply */
+    bool exceeds_member;          /* the limit that it met was the smallest member's memory */
     bool has_time;                /* it has called TIME, from LEVEL_OF_PARITY on */
     int64_t time_us;              /* what TIME returns for the rest of the run */
     uint32_t calls, errors; /* errors: that commands have answered, or why they were refused */
 };
 
 extern const char caller_no_memory[];
+
+/* What the smallest member has left for a program that starts now. */
+struct engine_room caller_room(struct storages *storages);
 
 /* Bytes that the program has put into the outbox, counted equally on every node. */
 uint64_t caller_message_bytes(const struct caller *caller);

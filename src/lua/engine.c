@@ -20,7 +20,6 @@ enum {
     BYTES_PER_UNIT = 16,     /* copied by the processor */
     REGION_KEPT = 4 << 20,   /* bytes of the region that stay in memory between runs */
     REGION_OPENED = 1 << 20, /* at first */
-    REACH_PER_MEMORY = 4,    /* blocks are not joined: so much room for what may be held */
     IMAGES_SIZE_MAX = 64 << 20,
 };
 
@@ -32,30 +31,33 @@ static void on_count(lua_State *lua, lua_Debug *activation) {
     engine_charge(engine, toll + costs_instructions(engine, (uint64_t)lua_gethookcount(lua)));
 }
 
-static uint64_t region_size(const struct engine *engine) {
-    uint64_t size = engine->config.memory * REACH_PER_MEMORY;
-    return (size < REGION_ALIGNMENT ? size : REGION_ALIGNMENT) & ~(uint64_t)0xffff;
-}
-
 /* In steps: some machines count what could be written as used. */
 static void open_region(struct engine *engine, uint64_t wanted) {
-    uint64_t size = region_size(engine), opened = engine->opened;
-    while (opened < wanted && opened < size)
-        opened = opened < REGION_OPENED ? REGION_OPENED : 2 * opened;
+    uint64_t size = engine_region_size(engine), opened = engine->opened;
+    if (opened < wanted) opened = (wanted + REGION_OPENED - 1) / REGION_OPENED * REGION_OPENED;
     if (opened > size) opened = size;
     if (opened > engine->opened) region_open(engine->heap, opened);
     engine->opened = opened;
+}
+
+static enum engine_outcome why_heap_is_full(const struct engine *engine, size_t more) {
+    const struct heap *heap = engine->heap;
+    bool exceeds_setting = heap->held + more > heap->most;
+    return exceeds_setting || heap->reach == engine_region_size(engine) ? ENGINE_MEMORY
+                                                                        : ENGINE_ROOM;
 }
 
 /* Lua never hears that there is no memory: the run ends instead. */
 static void *allocate(void *context, void *block, size_t old_size, size_t size) {
     struct engine *engine = context;
     uint64_t reach = engine->heap->top + size + size / 4 + 64; /* rounded up */
-    if (UNLIKELY(reach > engine->opened) && size <= engine->config.memory)
-        open_region(engine, reach);
+    if (UNLIKELY(reach > engine->opened) && size <= engine->config.memory &&
+        size <= engine->heap->reach - engine->heap->top)
+        open_region(engine, reach < engine->heap->reach ? reach : engine->heap->reach);
     if (size > old_size) engine_charge(engine, BLOCK_UNITS + size / BYTES_PER_UNIT);
     void *moved = heap_resize(engine->heap, block, old_size, size);
-    if (UNLIKELY(moved == NULL && size > 0)) engine_stop(engine, ENGINE_MEMORY);
+    if (UNLIKELY(moved == NULL && size > 0))
+        engine_stop(engine, why_heap_is_full(engine, size - old_size));
     return moved;
 }
 
@@ -124,7 +126,7 @@ struct engine *engine_create(const struct engine_config *config) {
     engine->config = *config;
     engine->heap = config->region == NULL ? region_create(REGION_OPENED) : config->region;
     open_region(engine, REGION_OPENED);
-    engine->heap = heap_begin(engine->heap, 0, config->memory, region_size(engine));
+    engine->heap = heap_begin(engine->heap, 0, config->memory, engine_region_size(engine));
     engine->heap->counts_steps = config->level >= LEVEL_OF_LIMITS;
     engine->images = images_create(IMAGES_SIZE_MAX);
     make_base(engine);
@@ -136,7 +138,7 @@ void engine_destroy(struct engine *engine) {
     if (engine->config.region == NULL)
         region_destroy(engine->heap);
     else
-        region_trim(engine->heap, 0, engine->opened);
+        region_close(engine->heap, 0, engine->opened);
     images_destroy(engine->images);
     memory_release(engine->base);
     buffer_clear(&engine->reply);
@@ -182,6 +184,7 @@ static void restore(struct engine *engine, const struct image *image) {
         engine->keeps_leftover = false;
         return;
     }
+    if (UNLIKELY(image->size > engine->opened)) open_region(engine, image->size);
     image_restore(image, engine->base, engine->heap);
 }
 
@@ -191,8 +194,10 @@ static void release_if_large(struct buffer *scratch) {
 
 /* After a run or a compilation. The next one may be hours away, and begins with an image. */
 static void release_memory(struct engine *engine) {
-    if (UNLIKELY(engine->heap->top > REGION_KEPT))
-        region_trim(engine->heap, REGION_KEPT, engine->opened);
+    if (UNLIKELY(engine->opened > REGION_KEPT)) {
+        region_close(engine->heap, REGION_KEPT, engine->opened);
+        engine->opened = REGION_KEPT;
+    }
     release_if_large(&engine->reply);
     release_if_large(&engine->args);
     release_if_large(&engine->numbers);
@@ -219,9 +224,13 @@ static void refuse_program(const struct engine_program *program, const char *why
                        why == NULL ? "" : why);
 }
 
-static void refuse_stopped(const struct engine_program *program, enum engine_outcome outcome,
-                           struct reply *reply) {
-    if (outcome == ENGINE_BUDGET && program->is_library)
+static void refuse_stopped(const struct engine *engine, const struct engine_program *program,
+                           enum engine_outcome outcome, struct reply *reply) {
+    if (outcome == ENGINE_ROOM)
+        reply_error_format(reply, "OOM loading the %s would exceed %s",
+                           program->is_library ? "library" : "script",
+                           memory_limit_name(engine->room.limit).text);
+    else if (outcome == ENGINE_BUDGET && program->is_library)
         reply_error(reply, "ERR Error registering functions: ERR FUNCTION LOAD timeout");
     else
         refuse_program(program,
@@ -238,8 +247,11 @@ static uint64_t compile_budget(const struct engine *engine, const struct engine_
 
 /* NULL after an error reply. */
 static struct image *make_image(struct engine *engine, const struct engine_program *program,
-                                struct reply *reply) {
+                                struct engine_room room, struct reply *reply) {
     restore(engine, engine->base);
+    engine->buffer_bytes = 0;
+    room.bytes /= 2; /* The image is a copy of the heap. */
+    engine_set_room(engine, room);
     jmp_buf exit;
     engine->exit = &exit;
     engine->budget = compile_budget(engine, program);
@@ -248,13 +260,14 @@ static struct image *make_image(struct engine *engine, const struct engine_progr
     struct image *image = NULL;
     enum engine_outcome stopped = (enum engine_outcome)setjmp(exit);
     if (stopped != 0) {
-        refuse_stopped(program, stopped, reply);
+        refuse_stopped(engine, program, stopped, reply);
     } else if (program->text.size > 0 && program->text.data[0] == LUA_SIGNATURE[0]) {
         refuse_program(program, "it is no text", reply);
     } else if (lua_cpcall(engine->lua, compile, (void *)program) != 0) {
         refuse_program(program, lua_tostring(engine->lua, -1), reply);
     } else if (!program->is_library || loading_run(engine, reply)) {
         engine->heap->toll = 0;
+        engine_set_room(engine, (struct engine_room){0});
         image =
             image_create(engine->heap, BASE_TOP, (engine->heap->top + 63) & ~63ull, engine->base);
     }
@@ -267,7 +280,7 @@ static const struct image *image_of(struct engine *engine, const struct engine_p
                                     struct reply *reply) {
     const struct image *image = images_find(engine->images, program->name);
     if (LIKELY(image != NULL)) return image;
-    struct image *made = make_image(engine, program, reply);
+    struct image *made = make_image(engine, program, (struct engine_room){0}, reply);
     if (made != NULL) images_add(engine->images, program->name, made);
     return made;
 }
@@ -277,15 +290,14 @@ bool engine_compile(struct engine *engine, const struct engine_program *program,
     return image_of(engine, program, reply) != NULL;
 }
 
-bool engine_load(struct engine *engine, const struct engine_program *library,
-                 struct engine_listener *listener, struct reply *reply) {
-    CHECK(library->is_library);
+bool engine_load(struct engine *engine, const struct engine_program *program,
+                 struct engine_room room, struct engine_listener *listener, struct reply *reply) {
     engine->listener = listener;
-    struct image *image = make_image(engine, library, reply);
+    struct image *image = make_image(engine, program, room, reply);
     engine->listener = NULL;
     if (image == NULL) return false;
-    if (images_find(engine->images, library->name) == NULL)
-        images_add(engine->images, library->name, image);
+    if (images_find(engine->images, program->name) == NULL)
+        images_add(engine->images, program->name, image);
     else
         memory_release(image);
     return true;
@@ -388,8 +400,17 @@ static void run_program(struct engine *engine) {
         values_write(lua, run->reply, &engine->reply, engine->protocol);
 }
 
+void engine_reply_out_of_room(struct engine_room room, struct reply *reply) {
+    reply_error_format(reply, "OOM the script was stopped: it would exceed %s; what it wrote stays",
+                       memory_limit_name(room.limit).text);
+}
+
 static void reply_stopped(const struct engine *engine, enum engine_outcome outcome) {
     const struct engine_run *run = engine->run;
+    if (outcome == ENGINE_ROOM) {
+        engine_reply_out_of_room(engine->room, run->reply);
+        return;
+    }
     if (outcome == ENGINE_BUDGET && engine_has_limits(engine)) {
         reply_error(run->reply,
                     engine->has_written
@@ -417,6 +438,8 @@ void engine_run(struct engine *engine, struct engine_run *run) {
     restore(engine, image);
     engine->run = run;
     engine->budget = run->budget;
+    engine->buffer_bytes = 0;
+    engine_set_room(engine, run->host->room);
     engine->protocol = 2;
     engine->has_written = engine->pushes_bytes = false;
     costs_begin(engine);

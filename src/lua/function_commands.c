@@ -88,10 +88,10 @@ static bool is_free(const struct functions *functions, struct bytes library,
 }
 
 /* What a library will have beside `functions`; false after an error reply. */
-static bool find_functions(struct engine *engine, const struct functions *functions,
-                           struct bytes name, struct bytes text, struct buffer *found,
-                           struct reply *reply) {
-    if (!functions_load(engine, name, text, found, reply)) return false;
+static bool find_functions(struct engine *engine, struct engine_room room,
+                           const struct functions *functions, struct bytes name, struct bytes text,
+                           struct buffer *found, struct reply *reply) {
+    if (!functions_load(engine, room, name, text, found, reply)) return false;
     if (found->size == 0) reply_error(reply, "ERR No functions registered");
     if (found->size > 0 && is_free(functions, name, found, reply)) return true;
     functions_release(found);
@@ -107,7 +107,8 @@ static void note_need_of_valkey(struct command_call *call) {
 static bool load_library(struct command_call *call, struct bytes name, struct bytes text) {
     struct runner *runner = runner_with_functions(call->storages);
     struct buffer found = {0};
-    if (!find_functions(runner->engine, &runner->functions, name, text, &found, call->reply))
+    if (!find_functions(runner->engine, caller_room(call->storages), &runner->functions, name, text,
+                        &found, call->reply))
         return false;
     functions_add(&runner->functions, name, &found);
     if (functions_first_of(&runner->functions, name)->needs_valkey) note_need_of_valkey(call);
@@ -178,6 +179,7 @@ static void run_dump(struct command_call *call) {
 
 /* What there will be if all goes well. */
 struct restoring {
+    struct storages *storages;
     struct engine *engine;
     struct functions functions;
     struct libraries all, restored;
@@ -199,8 +201,8 @@ static bool restore_library(struct restoring *restoring, struct bytes text, stru
         reply_error_format(reply, "ERR Library '%.*s' already exists", (int)name.size, name.data);
     } else if (!restoring->replaces && libraries_find(&restoring->all, name) != NULL) {
         reply_error_format(reply, "ERR Library %.*s already exists", (int)name.size, name.data);
-    } else if (find_functions(restoring->engine, &restoring->functions, name, text, &found,
-                              reply)) {
+    } else if (find_functions(restoring->engine, caller_room(restoring->storages),
+                              &restoring->functions, name, text, &found, reply)) {
         functions_add(&restoring->functions, name, &found);
         libraries_put(&restoring->restored, name, text);
         good = true;
@@ -219,8 +221,9 @@ static bool restore_all(struct restoring *restoring, struct bytes dump, struct r
     bool good = true;
     while (good && dump_next_library(&reader, &text))
         good = restore_library(restoring, text, reply);
+    const struct meter *meter = storages_meter(restoring->storages);
     if (reader.input.error == ERROR_FULL)
-        reply_error(reply, REPLY_TOO_LARGE);
+        meter_reply_too_large(meter, meter_is_bound_by_member(meter), "", reply);
     else if (good && reader.wrong != NULL)
         reply_error_format(reply, "ERR %s", reader.wrong);
     good = good && reader.wrong == NULL;
@@ -262,7 +265,8 @@ static void run_restore(struct command_call *call) {
         return;
     }
     struct runner *runner = runner_with_functions(call->storages);
-    struct restoring restoring = {.engine = runner->engine, .replaces = policy == REPLACE};
+    struct restoring restoring = {
+        .storages = call->storages, .engine = runner->engine, .replaces = policy == REPLACE};
     restoring.room_bytes = allowance_room(call) / 4; /* each text is held four times meanwhile */
     const struct libraries *present = storages_libraries(call->storages);
     for (uint32_t i = 0; policy != FLUSH && i < libraries_count(present); i++)

@@ -114,12 +114,12 @@ static struct function **places(const struct buffer *found) {
     return (struct function **)(void *)found->data;
 }
 
-bool functions_load(struct engine *engine, struct bytes library, struct bytes text,
-                    struct buffer *found, struct reply *reply) {
+bool functions_load(struct engine *engine, struct engine_room room, struct bytes library,
+                    struct bytes text, struct buffer *found, struct reply *reply) {
     char digest[SHA1_TEXT_SIZE];
     struct engine_program program = functions_program(text, digest);
     struct gatherer gatherer = {{.hear = hear}, library, digest, found};
-    if (!engine_load(engine, &program, &gatherer.listener, reply)) {
+    if (!engine_load(engine, &program, room, &gatherer.listener, reply)) {
         functions_release(found);
         return false;
     }
@@ -175,7 +175,8 @@ void functions_follow(struct functions *functions, struct engine *engine,
         struct buffer found = {0};
         struct reply nowhere = {.protocol = 2};
         /* It was loaded once; with less lua-memory now it may fail, on every node alike. */
-        if (functions_load(engine, library_name(library), library_text(library), &found, &nowhere))
+        if (functions_load(engine, (struct engine_room){0}, library_name(library),
+                           library_text(library), &found, &nowhere))
             functions_add(functions, library_name(library), &found);
     }
     functions->changes = libraries->changes;

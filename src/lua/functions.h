@@ -41,8 +41,8 @@ struct engine_program functions_program_of(const struct function *function, stru
 
 /* Loads a library and appends what it registers, as struct function *, to `found`; false after an
  * error reply. Whoever does not add them releases them. */
-bool functions_load(struct engine *engine, struct bytes library, struct bytes text,
-                    struct buffer *found, struct reply *reply) MUST_USE;
+bool functions_load(struct engine *engine, struct engine_room room, struct bytes library,
+                    struct bytes text, struct buffer *found, struct reply *reply) MUST_USE;
 void functions_release(struct buffer *found);
 /* Takes over what was found, in the place of what the library had before. */
 void functions_add(struct functions *functions, struct bytes library, struct buffer *found);

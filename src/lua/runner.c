@@ -115,7 +115,9 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     runner->is_running = true;
     engine_run(runner->engine, &run);
     runner->is_running = false;
-    if (UNLIKELY(caller.exceeds_maxmemory))
+    if (UNLIKELY(caller.exceeds_member))
+        engine_reply_out_of_room(caller.host.room, call->reply);
+    else if (UNLIKELY(caller.exceeds_maxmemory))
         reply_error(call->reply, "OOM the script was stopped: its keys far exceed 'maxmemory'; "
                                  "what it wrote stays");
     work->done = began + run.spent; /* which includes the work of its calls */

@@ -58,7 +58,13 @@ static bool remember(struct command_call *call, const struct source *source, boo
     if (*script != NULL) return true;
     struct engine_program program = program_of(source);
     struct engine *engine = runner_of(call->storages)->engine;
-    if (!engine_compile(engine, &program, call->reply)) return false;
+    /* Compiling a short text takes less memory than every script may use. */
+    enum { SHORT_TEXT_BYTES = 64 << 10 };
+    struct engine_room room = caller_room(call->storages);
+    bool is_compiled = source->text.size <= SHORT_TEXT_BYTES || room.limit == NULL
+                           ? engine_compile(engine, &program, call->reply)
+                           : engine_load(engine, &program, room, NULL, call->reply);
+    if (!is_compiled) return false;
     if (call->only_reads) {
         call->to_be_logged = true;
         return true;

@@ -119,7 +119,8 @@ static void run_library(struct bytes text) {
     struct functions functions = {0};
     struct buffer found = {0};
     struct reply nowhere = {.protocol = 2};
-    if (!functions_load(engine, BYTES("fuzz"), text, &found, &nowhere)) return;
+    if (!functions_load(engine, (struct engine_room){0}, BYTES("fuzz"), text, &found, &nowhere))
+        return;
     functions_add(&functions, BYTES("fuzz"), &found);
     const struct function *function = functions_first_of(&functions, BYTES("fuzz"));
     for (uint32_t i = 0; function != NULL && i < 4; i++, function = function->next)

@@ -78,11 +78,12 @@ Test(heap, bounds) {
     region_destroy(region);
 }
 
-Test(heap, a_trimmed_region_is_zeroed) {
+Test(heap, a_closed_region_is_zeroed) {
     char *region = region_create(REACH);
     cr_expect_eq((uintptr_t)region % REGION_ALIGNMENT, 0);
     memset(region, 1, 100000);
-    region_trim(region, 50000, REACH);
+    region_close(region, 50000, REACH);
+    region_open(region, REACH);
     cr_expect_eq(region[49999], 1);
     cr_expect_eq(region[60000], 0);
     region_destroy(region);

@@ -99,8 +99,22 @@ static void charge_arguments(lua_State *lua, struct engine *engine, uint32_t cou
     for (uint32_t i = 0; i < count; i++)
         size += args[i].size;
     if (size > engine->config.memory) engine_stop(engine, ENGINE_MEMORY);
+    if (engine->room.limit != NULL && size + engine->heap->top > engine->room.bytes)
+        engine_stop(engine, ENGINE_ROOM);
     library_charge(lua,
                    COUNTED_CALL_UNITS + (uint64_t)count * ARGUMENT_UNITS + cost_of_bytes(size));
+}
+
+/* After a call or a log line, which may have added keys, messages or a larger buffer. */
+static void check_host_memory(struct engine *engine) {
+    const struct engine_host *host = engine->run->host;
+    if (host->lacks_memory) engine_stop(engine, ENGINE_MEMORY);
+    if (host->room.limit == NULL) return;
+    if (2 * engine->reply.size > engine->buffer_bytes)
+        engine->buffer_bytes = 2 * engine->reply.size;
+    if (engine->heap->top + engine->buffer_bytes > host->room.bytes)
+        engine_stop(engine, ENGINE_ROOM);
+    engine_set_room(engine, host->room);
 }
 
 /* The first write changes the budget before it is charged. */
@@ -108,7 +122,8 @@ static void charge_result(lua_State *lua, struct engine *engine, const struct re
     const struct engine_host *host = engine->run->host;
     if (host->has_changed) engine_note_write(engine);
     library_charge(lua, host->work);
-    if (reply->overflowed || host->lacks_memory) engine_stop(engine, ENGINE_MEMORY);
+    if (reply->overflowed) engine_stop_at_buffer_limit(engine);
+    check_host_memory(engine);
     library_charge(lua, cost_of_bytes(engine->reply.size));
 }
 
@@ -130,7 +145,8 @@ static int call_command(lua_State *lua, bool raises) {
     engine->reply.size = 0;
     if (has_limits) {
         charge_arguments(lua, engine, count);
-        reply.limit_bytes = engine->config.memory;
+        reply.limit_bytes = engine_buffer_limit(engine);
+        host->memory_used = engine->heap->top + engine->buffer_bytes;
         host->budget_left = engine->budget;
     }
     host->call(host, (const struct bytes *)(const void *)engine->args.data, count, &reply);
@@ -188,8 +204,8 @@ static int redis_log(lua_State *lua) {
         size_t size;
         const char *text = lua_tolstring(lua, i, &size);
         if (text == NULL) continue;
-        if (engine_has_limits(engine) && line->size + size > engine->config.memory)
-            engine_stop(engine, ENGINE_MEMORY);
+        if (engine_has_limits(engine) && line->size + size > engine_buffer_limit(engine))
+            engine_stop_at_buffer_limit(engine);
         if (i > 2) buffer_append_byte(line, ' ');
         buffer_append(line, text, size);
     }
@@ -198,7 +214,7 @@ static int redis_log(lua_State *lua) {
                                    : CALL_UNITS + line->size);
     if (engine->run == NULL) return 0;
     engine->run->host->log(engine->run->host, level, buffer_bytes(line));
-    if (has_limits && engine->run->host->lacks_memory) engine_stop(engine, ENGINE_MEMORY);
+    if (has_limits) check_host_memory(engine);
     return 0;
 }
 

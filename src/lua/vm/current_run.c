@@ -2,6 +2,7 @@
  *
  * Tests of the libraries link their own versions of the library_* functions instead of this file
  * (tests/unit/lua_box.c). */
+#include "base/region.h"
 #include "src/lua/vm/engine_internal.h"
 #include "src/lua/vm/library.h"
 
@@ -14,6 +15,35 @@ struct engine *engine_of(lua_State *lua) {
 void engine_stop(struct engine *engine, enum engine_outcome outcome) {
     CHECK(engine->exit != NULL);
     longjmp(*engine->exit, outcome);
+}
+
+uint64_t engine_region_size(const struct engine *engine) {
+    enum { REACH_PER_MEMORY = 4 }; /* free blocks are not joined */
+    uint64_t size = engine->config.memory * REACH_PER_MEMORY;
+    return (size < REGION_ALIGNMENT ? size : REGION_ALIGNMENT) & ~(uint64_t)0xffff;
+}
+
+static uint64_t free_room(const struct engine *engine) {
+    uint64_t used = engine->heap->top + engine->buffer_bytes;
+    return engine->room.bytes > used ? engine->room.bytes - used : 0;
+}
+
+void engine_set_room(struct engine *engine, struct engine_room room) {
+    engine->room = room;
+    uint64_t reach = engine->heap->top + free_room(engine), size = engine_region_size(engine);
+    engine->heap->reach = room.limit == NULL || reach > size ? size : reach;
+}
+
+/* A buffer that doubles holds its old and its new block for a moment. */
+uint64_t engine_buffer_limit(const struct engine *engine) {
+    if (engine->room.limit == NULL) return engine->config.memory;
+    uint64_t limit = (free_room(engine) + engine->buffer_bytes) / 3 + 1;
+    return limit < engine->config.memory ? limit : engine->config.memory;
+}
+
+void engine_stop_at_buffer_limit(struct engine *engine) {
+    engine_stop(engine,
+                engine_buffer_limit(engine) < engine->config.memory ? ENGINE_ROOM : ENGINE_MEMORY);
 }
 
 void engine_note_write(struct engine *engine) {

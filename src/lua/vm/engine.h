@@ -16,8 +16,16 @@
 
 #include "base/sha1.h"
 #include "resp/reply.h"
+#include "storages/structures/memory_limit.h"
 
 struct engine; /* Opaque. */
+
+/* What the smallest member has left for a program: its heap, and the buffers of its calls. It
+ * applies in addition to engine_config.memory. Zeroed: there is no such limit. */
+struct engine_room {
+    uint64_t bytes;
+    const struct memory_limit *limit; /* lent, for the error */
+};
 
 /* What a program reaches outside of Lua. Lent for a run. */
 struct engine_host {
@@ -34,6 +42,8 @@ struct engine_host {
     uint64_t work;        /* out, by call() and check(): units beyond the arguments and the reply */
     bool has_changed;     /* out, by call(): the data was changed in this run */
     bool lacks_memory;    /* out, by call() and log(): the run has produced too many messages */
+    struct engine_room room; /* out, before the run and by call() and log() */
+    uint64_t memory_used;    /* in, for call(): the part of the room that the run has taken */
 };
 
 struct engine_config {
@@ -63,9 +73,11 @@ struct engine_listener {
     bool uses_server; /* out: the library has looked up Valkey's name `server` */
 };
 
-/* Loads a library anew, whether or not it is known. False after an error reply. */
-bool engine_load(struct engine *engine, const struct engine_program *library,
-                 struct engine_listener *listener, struct reply *reply) MUST_USE;
+/* Compiles a script or loads a library anew, so the result does not depend on which images this
+ * node has. `listener` is NULL for a script. False after an error reply. */
+bool engine_load(struct engine *engine, const struct engine_program *program,
+                 struct engine_room room, struct engine_listener *listener,
+                 struct reply *reply) MUST_USE;
 
 enum engine_outcome {
     ENGINE_DONE = 1,
@@ -73,6 +85,7 @@ enum engine_outcome {
     ENGINE_BUDGET,   /* stopped: it had used up its budget */
     ENGINE_MEMORY,   /* stopped: it wanted more memory than it may have */
     ENGINE_GIVEN_UP, /* by its host */
+    ENGINE_ROOM,     /* stopped: it had used up its struct engine_room */
 };
 
 struct engine_run {
@@ -93,6 +106,8 @@ struct engine_run {
     uint32_t repeated_errors; /* among its reply: those that commands had answered */
 };
 void engine_run(struct engine *engine, struct engine_run *run);
+/* The error of a run that ends with ENGINE_ROOM. */
+void engine_reply_out_of_room(struct engine_room room, struct reply *reply);
 
 /* For tests, which have to notice it: the next run begins with what the last one has left. */
 void engine_plant_leftover(struct engine *engine);

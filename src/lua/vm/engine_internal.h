@@ -35,6 +35,8 @@ struct engine {
     struct engine_run *run; /* NULL: a library is loaded */
     jmp_buf *exit;          /* where a stopped run goes; NULL: there is none */
     uint64_t budget;
+    struct engine_room room;
+    uint64_t buffer_bytes;  /* of the room: what the largest reply of a call has taken */
     uint64_t spent_reading; /* of run->budget, at the first write */
     bool has_written;       /* `budget` is what is left of run->write_budget */
     bool pushes_bytes;      /* interning.c: new strings are data, not converted numbers */
@@ -60,12 +62,22 @@ static inline void engine_charge(struct engine *engine, uint64_t units) {
     engine->budget -= units;
 }
 
+/* Limits the heap to what the buffers leave of this room. */
+void engine_set_room(struct engine *engine, struct engine_room room);
+/* The largest text that the run may have built outside its heap. */
+uint64_t engine_buffer_limit(const struct engine *engine);
+/* Ends the run because a text has exceeded that. */
+__attribute__((noreturn)) void engine_stop_at_buffer_limit(struct engine *engine);
+
 /* The run has changed the data: from now on it has its write budget. */
 void engine_note_write(struct engine *engine);
 /* Whether the run is subject to the costs and limits of LEVEL_OF_LIMITS. */
 static inline bool engine_has_limits(const struct engine *engine) {
     return engine->heap->counts_steps != 0;
 }
+
+/* The address space of the heap, in bytes. */
+uint64_t engine_region_size(const struct engine *engine);
 
 /* --- engine.c --- */
 /* Collects, and says when the next collection is due. */

@@ -216,6 +216,8 @@ static void count_bytes(struct writer *writer, size_t size) {
     if (!engine_has_limits(engine)) return;
     writer->size += size;
     if (writer->size > engine->config.memory) engine_stop(engine, ENGINE_MEMORY);
+    if (engine->room.limit != NULL && writer->size + engine->heap->top > engine->room.bytes)
+        engine_stop(engine, ENGINE_ROOM);
     library_charge(writer->lua, size / REPLY_BYTES_PER_UNIT);
 }
 

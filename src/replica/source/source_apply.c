@@ -8,6 +8,7 @@
 #include "src/replica/state/replica_internal.h"
 #include "src/replica/state/source_entry.h"
 #include "src/replica/state/source_planted.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/source/source.h"
 
 #define IN(phase) (1u << SOURCE_##phase)
@@ -44,6 +45,14 @@ static void fail_malformed(struct replica *replica, const struct entry_header *h
                  (unsigned long long)header->index);
 }
 
+static void stop_for_memory(struct storages *storages) {
+    struct buffer text = {0};
+    buffer_append_format(&text, "the source's commands exceed %s",
+                         memory_limit_name(&storages_meter(storages)->limit).text);
+    source_stop(storages, SOURCE_STOP_BROKEN, buffer_bytes(&text));
+    buffer_clear(&text);
+}
+
 /* False: the following has stopped. */
 static bool run_record(struct replica *replica, const struct command_record *record,
                        const struct command *command, uint64_t seed, struct buffer *scratch) {
@@ -64,6 +73,7 @@ static bool run_record(struct replica *replica, const struct command_record *rec
 static bool run_records(struct replica *replica, const struct entry_header *header,
                         struct bytes records, struct buffer *scratch) {
     struct storages *storages = replica->storages;
+    const struct meter *meter = storages_meter(storages);
     for (uint64_t ordinal = 0; records.size > 0; ordinal++) {
         struct command_record record;
         bool is_read = command_record_read(records, &record) == ERROR_NONE &&
@@ -77,6 +87,10 @@ static bool run_records(struct replica *replica, const struct entry_header *head
         }
         if (!run_record(replica, &record, command, hash_chain(header->seed, ordinal), scratch))
             return false;
+        if (meter->is_active && meter->growth > meter->member_limit) {
+            stop_for_memory(storages);
+            return false;
+        }
         if (record.flags & RECORD_IN_GROUP)
             storages_limit_holes(storages);
         else
@@ -92,8 +106,14 @@ static void apply_run(struct replica *replica, const struct entry_header *header
     if (replica->config.planted_source & SOURCE_PLANTED_OWN_EXPIRY)
         source_expire_wrongly(replica->storages);
     source_note_heard(replica->storages, entry->source_offset);
+    /* maxmemory cannot refuse what the source has already done. Only the members' memory does. */
+    bool is_limited = storages_meter(replica->storages)->limit.node != 0;
+    if (is_limited)
+        allowance_begin(replica->storages, &(struct allowance){.ceiling = ALLOWANCE_BYTES_MAX,
+                                                               .overshoot = ALLOWANCE_BYTES_MAX});
     if (run_records(replica, header, entry->data, &scratch))
         source_advance(replica->storages, entry->to, entry->detail);
+    if (is_limited) allowance_end(replica->storages);
     buffer_clear(&scratch);
 }
 

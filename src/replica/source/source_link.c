@@ -151,13 +151,16 @@ static void watch_resources(struct source_link *link) {
     struct replica *replica = link->replica;
     struct link_session *session = &link->session;
     bool is_loading = session->step == LINK_FILE;
-    bool lacks_memory = session->step >= LINK_FILE && link->settings->is_out_of_memory &&
-                        session->start_index <= replica->applied_index &&
-                        !storages_free_some(replica->storages, 0);
+    bool exceeds_maxmemory = link->settings->is_out_of_memory;
+    bool lacks_memory =
+        session->step >= LINK_FILE && (exceeds_maxmemory || replica_entry_room(replica) == 0) &&
+        session->start_index <= replica->applied_index && !storages_free_some(replica->storages, 0);
     if (has_lasted(link, lacks_memory, &session->out_of_memory_us))
         source_link_stop(
             link, SOURCE_STOP_RESUMABLE,
-            BYTES("the leader uses more than maxmemory: raise it, then repeat REPLICAOF"));
+            exceeds_maxmemory
+                ? BYTES("the leader uses more than maxmemory: raise it, then repeat REPLICAOF")
+                : BYTES("a node has no memory left: give it more, then repeat REPLICAOF"));
     else if (has_lasted(link, source_link_load_lacks_space(link), &session->disk_full_us))
         source_link_stop(link, SOURCE_STOP_RESUMABLE,
                          BYTES("a node's disk has no space for the source's RDB file"));

@@ -255,8 +255,8 @@
         "The Redis version whose replies are used where versions differ: 7.0 or 8.")               \
     DIRECTIVE(MAXMEMORY,                                                                           \
         "The memory limit for the data. Above it, keys are evicted or writes are rejected. 0 "     \
-        "means no limit. A percentage, such as 60%, refers to the machine's memory or to the "     \
-        "limit of the control group (container), whichever is less.")                              \
+        "means no limit. A percentage, such as 60%, refers to the machine's memory, the limit "    \
+        "of the control group (container) or RLIMIT_DATA, whichever is least.")                    \
     DIRECTIVE(MAXMEMORY_POLICY,                                                                    \
         "The eviction policy: allkeys- or volatile- (only keys with an expiry) followed by lru, "  \
         "lfu or random; volatile-ttl; or noeviction.")                                             \

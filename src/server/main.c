@@ -206,7 +206,7 @@ static bool should_detach(const struct server *server) {
 static bool load_config(struct server *server, int count, char **arguments, struct buffer *error) {
     struct config *config = &server->config;
     struct config_validator validator = user_validator_create();
-    config->system_memory = memory_of_system();
+    config->system_memory = memory_of_process();
     bool is_loaded = config_load(config, &validator, count, arguments, &server->config_path, error);
     user_validator_destroy(&validator);
     config_hide_secrets(count, arguments);

@@ -39,6 +39,7 @@
 #include "src/server/net/credentials.h"
 #include "src/server/net/tls_worker.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/os/thread.h"
 #include "src/server/peer/frame.h"
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/marker_file.h"
@@ -207,6 +208,7 @@ bool server_open(struct server *server, struct buffer *error) {
     server->stop = stop_create();
     server->client_list = client_list_create();
     server->cluster_settings = cluster_settings_create();
+    thread_limit_stacks();
     memory_give_back_in_background(CONFIG_IS_ON(&server->config, JEMALLOC_BG_THREAD));
     server->loop = ev_loop_new(EVBACKEND_EPOLL | EVFLAG_NOENV);
     if (server->loop == NULL) {

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "src/server/persistence/saver.h"
+#include "src/server/state/process_memory.h"
 #include "src/server/state/server_state.h"
 #include "storages/generic/eviction.h"
 #include "storages/keyspace/allowance.h"
@@ -106,7 +107,10 @@ struct evictor_excess evictor_excess(const struct evictor *evictor, uint64_t now
 /* Only the leader evicts, and only for its own memory. A follower that uses more, for its clients'
  * buffers for example, would wait forever: so it accepts a surplus that does not fall. */
 static int64_t room_with_eviction(struct evictor *evictor, int64_t max, int64_t surplus) {
-    int64_t margin = max / 8 > margin_min ? max / 8 : margin_min;
+    struct memory_plan plan = process_memory_plan(evictor->server);
+    int64_t affordable = ((int64_t)memory_plan_capacity(&plan) - max) / 4;
+    int64_t margin = max / 8 < affordable ? max / 8 : affordable;
+    if (margin < margin_min) margin = margin_min;
     uint64_t now_us = clock_us();
     if (surplus < evictor->tolerated) evictor->tolerated = surplus > 0 ? surplus : 0;
     if (surplus <= evictor->tolerated + margin) {

@@ -273,7 +273,7 @@ static void run_set(struct command_call *call) {
     refresh(server);
     config_init(&wanted);
     config_copy(&wanted, &server->config);
-    wanted.system_memory = memory_of_system();
+    wanted.system_memory = memory_of_process();
     bool is_taken = take_pairs(call, &wanted);
     const char *problem = is_taken ? why_not_yet(call) : NULL;
     if (is_taken && problem == NULL) problem = cluster_settings_problem(server, &wanted);

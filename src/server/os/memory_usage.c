@@ -204,7 +204,7 @@ static uint64_t limit_of_groups(void) {
     return limit;
 }
 
-uint64_t memory_of_system(void) {
+static uint64_t memory_of_system(void) {
     return least(memory_of_machine(), limit_of_groups());
 }
 

@@ -23,9 +23,8 @@ uint64_t memory_footprint(void);
 void memory_limit_free_pages(uint64_t most_bytes);
 void memory_usage_read(struct memory_usage *usage);
 uint64_t memory_of_machine(void);
-/* The least of that and the limits of this process's control groups, version 1 or 2. */
-uint64_t memory_of_system(void);
-/* The lesser of that and RLIMIT_DATA. */
+/* The least of that, the limits of this process's control groups (version 1 or 2) and RLIMIT_DATA.
+ */
 uint64_t memory_of_process(void);
 /* The lesser of `bytes` and RLIMIT_DATA. It reads no file. */
 uint64_t memory_within_data_limit(uint64_t bytes);

@@ -10,6 +10,15 @@ static unsigned released_count;
 
 const int thread_faults[THREAD_FAULTS] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP};
 
+void thread_limit_stacks(void) {
+    enum { STACK_BYTES = 1 << 20 };
+    pthread_attr_t attributes;
+    if (pthread_attr_init(&attributes) != 0) return;
+    if (pthread_attr_setstacksize(&attributes, STACK_BYTES) == 0)
+        (void)pthread_setattr_default_np(&attributes);
+    (void)pthread_attr_destroy(&attributes);
+}
+
 bool thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *argument) {
     sigset_t blocked, before;
     sigfillset(&blocked);

@@ -11,6 +11,10 @@
 enum { THREAD_FAULTS = 6 };
 extern const int thread_faults[THREAD_FAULTS];
 
+/* Gives threads that start from now on, the allocator's included, a stack of 1 MiB. The default of
+ * 8 MiB counts in full against RLIMIT_DATA. */
+void thread_limit_stacks(void);
+
 /* `name`: of 15 characters at most. False: there is none. */
 bool thread_start(pthread_t *thread, const char *name, void *(*run)(void *),
                   void *argument) MUST_USE;

@@ -96,6 +96,10 @@ test('cluster_volume', run_criterion, args: [program, '--jobs', '2'], suite: ['c
 if get_option('b_sanitize') == 'none'
   test('maxmemory', find_program('test-maxmemory'), suite: ['cluster', 'once', 'full'], timeout: 400,
     args: [hamok_server], is_parallel: false)
+  test('memory_limit', find_program('test-memory-limit'), suite: ['cluster', 'once', 'full'], timeout: 600,
+    args: [hamok_server])
+  test('memory_limit_long', find_program('test-memory-limit'), suite: ['cluster', 'once', 'long'], timeout: 1800,
+    args: [hamok_server, '--long'])
 endif
 
 # What people use, while the leader is killed and comes back. Skipped, loudly, without npm. Its own suite, too: it

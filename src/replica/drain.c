@@ -10,6 +10,8 @@ enum {
     /* A byte of an RDB file takes much longer to apply than a byte of a batch, and a full sync
      * keeps the backlog full for minutes. */
     SOURCE_WEIGHT = 16,
+    /* GIVE and TAKE are small, but each may delete or insert a portion of a slot. */
+    MOVED_BYTES_WEIGHT = 16,
 };
 
 static bool drain_persisted(struct replica *replica) {
@@ -51,6 +53,11 @@ void replica_hold(struct replica *replica, bool is_held) {
     replica->is_held = is_held;
 }
 
+static uint64_t moved_bytes(const struct replica *replica) {
+    const struct shard_state *shards = storages_shards(replica->storages);
+    return shards == NULL ? 0 : shards->counters.bytes_exported + shards->counters.bytes_imported;
+}
+
 static bool drain_committed(struct replica *replica, size_t *budget) {
     uint64_t commit = raft_commit_index(replica->raft);
     bool has_to_wait = *budget == 0 || replica->digests.verify_phase == VERIFY_DUE ||
@@ -66,7 +73,10 @@ static bool drain_committed(struct replica *replica, size_t *budget) {
         if (!replica_may_apply(replica, entry.image)) break;
         size_t size = entry_size(entry.image);
         if (UNLIKELY(entry_is_of_kind(entry.image, REPLICA_ENTRY_SOURCE))) size *= SOURCE_WEIGHT;
+        bool may_move = UNLIKELY(entry_is_of_kind(entry.image, REPLICA_ENTRY_SHARD));
+        uint64_t moved_before = may_move ? moved_bytes(replica) : 0;
         replica_apply_entry(replica, entry.image);
+        if (may_move) size += (moved_bytes(replica) - moved_before) * MOVED_BYTES_WEIGHT;
         *budget = size < *budget ? *budget - size : 0;
     }
     if (replica->applied_index == applied_before) return false;

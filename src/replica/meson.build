@@ -51,6 +51,7 @@ replica_sources = files(
   'session/subscriptions.c',
   'session/tracking.c',
   'session/watching.c',
+  'shards/admission.c',
   'shards/export.c',
   'shards/group_summary.c',
   'shards/import.c',

@@ -34,6 +34,7 @@ void replica_config_defaults(struct replica_config *config) {
         .shards = {.step_keys = 1024,
                    .step_bytes = 1 << 20,
                    .piece_bytes = 256 << 10,
+                   .portion_bytes = 512 << 10,
                    .report_us = 1000 * 1000,
                    .retry_us = 100 * 1000,
                    .step_timeout_us = 2 * 1000 * 1000,

@@ -46,6 +46,16 @@ void shard_state_update_statuses(struct shard_state *state) {
     }
 }
 
+/* The source of a complete step may already have deleted its keys, so the step cannot be declined.
+ * The leader declines all others (src/replica/shards/admission.c). */
+void shard_state_note_flush(struct shard_state *state, int64_t now_ms) {
+    if (state == NULL) return;
+    state->flushes++;
+    state->flushed_ms = now_ms;
+    for (uint32_t i = 0; i < state->record_count; i++)
+        state->records[i].import.is_flushed = shard_import_is_complete(&state->records[i].import);
+}
+
 /* --- shards ----------------------------------------------------------------------------------- */
 
 uint8_t shard_state_find(const struct shard_state *state, const struct shard_id *id) {

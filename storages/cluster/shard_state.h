@@ -41,12 +41,20 @@ enum slot_status {
  * that it is forgotten. A forgotten shard that turns out to have slots takes the next even one. */
 static const uint32_t STANDING_LOST = UINT32_MAX; /* CLUSTER FORGET … FORCE: final */
 
+struct slot_load {
+    uint64_t keys, bytes; /* bytes: the sum of keyspace_logical_size() */
+};
+
 /* The keys of a step of another shard, as far as they have arrived. */
 struct shard_import {
     uint64_t step; /* 0: none */
     struct slot_range range;
     uint64_t size;      /* of all its bytes */
     struct buffer keys; /* slot_transfer.h */
+    /* A large step is taken in portions. Its slots are owned only after the last one. */
+    uint64_t taken_size;    /* of `keys` */
+    struct slot_load taken; /* what those have become */
+    bool is_flushed;        /* after it was complete: TAKE brings the slots without keys */
 };
 
 struct shard_record {
@@ -73,6 +81,7 @@ struct shard_step {
     uint32_t epoch;
     uint64_t changes;                    /* of its keys, while frozen: each one voids a copy */
     int64_t given_log_ms, given_wall_ms; /* STEP_GIVEN */
+    bool has_leftovers;                  /* STEP_GIVEN: some of its keys are not deleted yet */
 };
 
 enum shard_job_state { JOB_WAITING, JOB_RUNNING, JOB_SUCCEEDED, JOB_FAILED, JOB_CANCELLED };
@@ -109,8 +118,10 @@ struct shard_state {
     uint64_t last_job;
     struct shard_step step;
     struct shard_counters counters;
-    bool has_arrivals; /* derived: some slot is SLOT_ARRIVING */
-    uint64_t revision; /* node-local: rises with each change */
+    uint64_t flushes;   /* of database 0, from LEVEL_OF_PORTIONS on */
+    int64_t flushed_ms; /* the log time of the last one */
+    bool has_arrivals;  /* derived: some slot is SLOT_ARRIVING */
+    uint64_t revision;  /* node-local: rises with each change */
 };
 
 /* NULL unless the group has met another one. In storages/keyspace. */
@@ -140,6 +151,12 @@ static inline bool shard_state_is_frozen(const struct shard_state *state, struct
            state->statuses[key_slot(key)] == SLOT_FROZEN;
 }
 
+/* Whether the key is only left over from a step that was given. NULL is allowed. */
+static inline bool shard_state_is_leftover(const struct shard_state *state, struct bytes key) {
+    return UNLIKELY(state != NULL) && state->step.has_leftovers &&
+           slot_range_has(state->step.range, key_slot(key));
+}
+
 /* Call before or after any change of a key of database 0, except its expiry. */
 static inline void shard_state_note_change(struct shard_state *state, struct bytes key) {
     if (shard_state_is_frozen(state, key)) state->step.changes++;
@@ -149,6 +166,9 @@ static inline void shard_state_note_change(struct shard_state *state, struct byt
 static inline void shard_state_void_copy(struct shard_state *state) {
     if (state != NULL && state->step.phase == STEP_FROZEN) state->step.changes++;
 }
+
+/* Database 0 was flushed. NULL is allowed. */
+void shard_state_note_flush(struct shard_state *state, int64_t now_ms);
 
 /* These return a record's index, or SHARD_NOBODY. */
 uint8_t shard_state_find(const struct shard_state *state, const struct shard_id *id);

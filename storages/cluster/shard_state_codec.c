@@ -1,11 +1,12 @@
 /* shard_state_codec.c: the stored form of the state. See shard_state.h.
  *
  * A format byte, the cluster's id, the records, the slot map, the jobs, the step and the counters,
- * with their fields in the order in which the functions below write them. */
+ * with their fields in the order in which the functions below write them. Format 2 appends the
+ * fields of LEVEL_OF_PORTIONS, and is written only if one of them is set. */
 #include "base/hash.h"
 #include "storages/cluster/shard_state.h"
 
-enum { STATE_FORMAT = 1 };
+enum { STATE_FORMAT = 1, STATE_FORMAT_WITH_PORTIONS };
 
 void slot_range_put(struct slot_range range, struct buffer *out) {
     wire_put_u16(out, range.first);
@@ -193,12 +194,49 @@ static void take_step(struct wire *wire, uint32_t record_count, struct shard_ste
                            (step->phase == STEP_NONE || step->target != SHARD_SELF));
 }
 
+/* --- portions and flushes --------------------------------------------------------------------- */
+
+static uint8_t format_of(const struct shard_state *state) {
+    bool is_newer = state->flushes != 0 || state->step.has_leftovers;
+    for (uint32_t i = 0; i < state->record_count; i++)
+        is_newer |= state->records[i].import.taken_size != 0;
+    return is_newer ? STATE_FORMAT_WITH_PORTIONS : STATE_FORMAT;
+}
+
+static void put_portions(const struct shard_state *state, struct buffer *out) {
+    buffer_append_u64(out, state->flushes);
+    buffer_append_u64(out, (uint64_t)state->flushed_ms);
+    wire_put_u8(out, state->step.has_leftovers);
+    for (uint32_t i = 0; i < state->record_count; i++) {
+        const struct shard_import *import = &state->records[i].import;
+        buffer_append_u64(out, import->taken_size);
+        buffer_append_u64(out, import->taken.keys);
+        buffer_append_u64(out, import->taken.bytes);
+        wire_put_u8(out, import->is_flushed);
+    }
+}
+
+static void take_portions(struct wire *wire, struct shard_state *state) {
+    state->flushes = wire_u64(wire);
+    state->flushed_ms = (int64_t)wire_u64(wire);
+    state->step.has_leftovers = wire_u8(wire) != 0;
+    wire_require(wire, state->step.phase == STEP_GIVEN || !state->step.has_leftovers);
+    for (uint32_t i = 0; i < state->record_count; i++) {
+        struct shard_import *import = &state->records[i].import;
+        import->taken_size = wire_u64(wire);
+        import->taken.keys = wire_u64(wire);
+        import->taken.bytes = wire_u64(wire);
+        import->is_flushed = wire_u8(wire) != 0;
+        wire_require(wire, import->taken_size <= import->keys.size);
+    }
+}
+
 /* --- the whole state -------------------------------------------------------------------------- */
 
 _Static_assert(sizeof(struct shard_counters) == 7 * sizeof(uint64_t), "it is stored as it is");
 
 void shard_state_save(const struct shard_state *state, struct buffer *out) {
-    wire_put_u8(out, STATE_FORMAT);
+    wire_put_u8(out, format_of(state));
     buffer_append(out, &state->cluster, sizeof(state->cluster));
     wire_put_u8(out, (uint8_t)state->record_count);
     for (uint32_t i = 0; i < state->record_count; i++)
@@ -210,12 +248,13 @@ void shard_state_save(const struct shard_state *state, struct buffer *out) {
     buffer_append_u64(out, state->last_job);
     put_step(&state->step, out);
     buffer_append(out, &state->counters, sizeof(state->counters));
+    if (format_of(state) == STATE_FORMAT_WITH_PORTIONS) put_portions(state, out);
 }
 
 struct shard_state *shard_state_load(struct bytes bytes) {
     struct wire wire = {.rest = bytes};
     struct shard_id cluster;
-    wire_require(&wire, wire_u8(&wire) == STATE_FORMAT);
+    uint8_t format = wire_u8(&wire);
     wire_copy(&wire, &cluster, sizeof(cluster));
     struct shard_state *state = shard_state_create(&cluster, &cluster);
     state->record_count = wire_u8(&wire);
@@ -230,7 +269,8 @@ struct shard_state *shard_state_load(struct bytes bytes) {
     state->last_job = wire_u64(&wire);
     take_step(&wire, state->record_count, &state->step);
     wire_copy(&wire, &state->counters, sizeof(state->counters));
-    if (!wire_is_complete(&wire)) {
+    if (format == STATE_FORMAT_WITH_PORTIONS) take_portions(&wire, state);
+    if (!wire_is_complete(&wire) || format != format_of(state)) {
         shard_state_destroy(state);
         return NULL;
     }

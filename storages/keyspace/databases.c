@@ -607,6 +607,8 @@ void keyspace_flush(struct command_call *call, uint8_t db) {
     if (db == 0 && storages->settings.cluster_enabled != 0) /* the counters of a new slot index */
         work_add(storages, cost_of_new_bytes(SLOT_COUNT * sizeof(uint32_t)));
     shard_state_void_copy(storages->shards);
+    if (db == 0 && storages->level >= LEVEL_OF_PORTIONS)
+        shard_state_note_flush(storages->shards, storages->now_ms);
     mix_change(storages, CHANGE_FLUSH, db, table_size(database->table));
     if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_flush(&storages->touches, db);
     if (database->table != storages->no_keys) detach_database(storages, db);

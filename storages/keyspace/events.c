@@ -1,6 +1,7 @@
 /* events.c: see events.h. */
 #include "storages/keyspace/events.h"
 
+#include "storages/cluster/shard_state.h"
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/publish.h"
@@ -122,7 +123,8 @@ bool events_are_wanted(const struct storages *storages, const char *event) {
 }
 
 void events_tell(struct storages *storages, uint8_t db, struct bytes key, const char *event) {
-    if (!events_are_wanted(storages, event)) return;
+    if (!events_are_wanted(storages, event) || shard_state_is_leftover(storages->shards, key))
+        return;
     int64_t wanted = storages->settings.notify_keyspace_events;
     struct buffer channel = {0};
     struct bytes name = bytes_of_text(event);

@@ -153,24 +153,38 @@ void field_schedule_note_expired(struct storages *storages, uint8_t db, struct i
         field_schedule_update(storages, db, item);
 }
 
-static uint64_t expire_kind(struct storages *storages, bool is_date, uint64_t *budget) {
+static struct deadline present_of(const struct storages *storages, bool is_date) {
     struct deadline now = {storages->now_ms, false};
-    struct deadline until =
-        is_date ? (struct deadline){storages_wall_ms(storages, now), true} : now;
+    return is_date ? (struct deadline){storages_wall_ms(storages, now), true} : now;
+}
+
+/* Requires a due field of this kind. Returns how many were deleted. */
+static uint32_t expire_fields(struct storages *storages, uint8_t db, struct item *item,
+                              bool is_date, uint64_t *budget) {
+    struct table *table = storages->databases[db].table;
+    if (storages->view != NULL) table_touch(table, table_find(table, item_key_span(item)));
+    struct subkeys names = subkeys_init(&storages->settings);
+    names.is_enabled |= effects_are_on(storages);
+    names.feeds = changes_feeds_of(storages, db, item_key_span(item));
+    struct expired_fields expired = hash_class(storages)->expire(
+        item_value(item), present_of(storages, is_date), budget, &names);
+    field_schedule_note_expired(storages, db, item, expired, &names);
+    return expired.count;
+}
+
+void field_schedule_expire_item(struct storages *storages, uint8_t db, struct item *item,
+                                uint64_t *budget) {
+    int64_t ttl_ms = hash_class(storages)->earliest_ms(item_value(item), false);
+    bool is_date = ttl_ms < 0 || ttl_ms > storages->now_ms;
+    (void)expire_fields(storages, db, item, is_date, budget);
+}
+
+static uint64_t expire_kind(struct storages *storages, bool is_date, uint64_t *budget) {
     uint64_t count = 0, began = storages->work.done;
     while (*budget > 0) {
         struct first_hash first = first_hash(storages, is_date);
         if (first.place == NULL || first.log_ms > storages->now_ms) break;
-        struct item *item = item_at(first.place, is_date);
-        struct table *table = storages->databases[first.db].table;
-        if (storages->view != NULL) table_touch(table, table_find(table, item_key_span(item)));
-        struct subkeys names = subkeys_init(&storages->settings);
-        names.is_enabled |= effects_are_on(storages);
-        names.feeds = changes_feeds_of(storages, first.db, item_key_span(item));
-        struct expired_fields expired =
-            hash_class(storages)->expire(item_value(item), until, budget, &names);
-        field_schedule_note_expired(storages, first.db, item, expired, &names);
-        count += expired.count;
+        count += expire_fields(storages, first.db, item_at(first.place, is_date), is_date, budget);
         if (changes_are_tracked(storages) && !changes_commit_expiry(storages, began)) *budget = 0;
     }
     return count;

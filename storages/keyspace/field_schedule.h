@@ -56,6 +56,10 @@ int64_t field_schedule_next_ms(const struct storages *storages);
 /* Deletes due fields, TTLs before absolute expiries, with about the effort of expiring `budget`
  * keys. Returns how many. Not inside an atomic unit. */
 uint64_t field_schedule_expire(struct storages *storages, uint64_t budget);
+/* The same for one hash, which must have a due field, and for one kind of deadline. The effort is
+ * taken off *budget. The key may be deleted. */
+void field_schedule_expire_item(struct storages *storages, uint8_t db, struct item *item,
+                                uint64_t *budget);
 /* Counts and announces fields that were deleted because they were due. Deletes the key if it is
  * empty, and updates the schedule otherwise. */
 void field_schedule_note_expired(struct storages *storages, uint8_t db, struct item *item,

@@ -18,6 +18,7 @@
 /* Values of up to this many elements are freed at once, larger ones in pieces. */
 enum { KEYSPACE_FREE_AT_ONCE = 64 };
 
+enum { COMMAND_ID_FLUSHDB = 111, COMMAND_ID_FLUSHALL = 112 };
 /* The commands that reach keys outside of their own database. */
 enum { COMMAND_ID_COPY = 131, COMMAND_ID_MOVE = 132, COMMAND_ID_SWAPDB = 133 };
 /* It names two keys, and may convert the second to a larger encoding. */

@@ -8,6 +8,7 @@
  * <fields> is a comma-separated list of <size>:<field>. */
 #include "storages/keyspace/subkey_events.h"
 
+#include "storages/cluster/shard_state.h"
 #include "storages/keyspace/events.h"
 
 /* Class I repeats the key for every field. This limit keeps that work linear in the request. */
@@ -86,8 +87,9 @@ static void publish_by_name_and_key(struct subkey_event *event) {
 
 void subkeys_publish_fields(struct storages *storages, uint8_t db, struct bytes key,
                             const char *event, struct subkeys *subkeys) {
-    int64_t wanted =
-        events_are_wanted(storages, event) ? storages->settings.notify_keyspace_events : 0;
+    bool is_wanted =
+        events_are_wanted(storages, event) && !shard_state_is_leftover(storages->shards, key);
+    int64_t wanted = is_wanted ? storages->settings.notify_keyspace_events : 0;
     struct subkey_event published = {.storages = storages,
                                      .db = db,
                                      .key = key,

@@ -5,6 +5,7 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/shards/slot_transfer.h"
 
 void shards_assign(struct shard_state *state, struct slot_range range, uint8_t owner,
                    uint32_t epoch) {
@@ -80,7 +81,24 @@ void shards_end_job(struct storages *storages, struct shard_job *job, enum shard
     shards_touch_job(storages, job, reason);
 }
 
-void shards_close_import(struct shard_record *source) {
+void shards_delete_given(struct storages *storages, uint64_t portion_bytes) {
+    struct shard_state *state = storages_shards(storages);
+    struct slot_portion portion = slot_transfer_delete(storages, state->step.range, portion_bytes);
+    state->step.has_leftovers = !portion.is_last;
+    state->counters.keys_exported += portion.load.keys;
+    state->counters.bytes_exported += portion.load.bytes;
+    struct shard_job *job = shards_find_job(state, state->step.job);
+    if (job == NULL) return;
+    job->moved_keys += portion.load.keys;
+    job->moved_bytes += portion.load.bytes;
+}
+
+void shards_drop_import(struct storages *storages, struct shard_record *source) {
+    struct slot_range range = source->import.range;
+    const uint8_t *owners = &storages->shards->owners[range.first];
+    if (source->import.taken_size > 0 &&
+        memchr(owners, SHARD_SELF, range.last + 1u - range.first) == NULL)
+        (void)slot_transfer_delete(storages, range, SLOT_ALL_KEYS);
     if (source->import.step > source->closed_step) source->closed_step = source->import.step;
     buffer_clear(&source->import.keys);
     source->import = (struct shard_import){0};
@@ -92,7 +110,7 @@ void shards_close_import(struct shard_record *source) {
 static void give_up_all_slots(const struct shard_apply *apply) {
     struct shard_state *state = storages_shards(apply->storages);
     for (uint32_t i = 0; i < state->record_count; i++)
-        shards_close_import(&state->records[i]);
+        shards_drop_import(apply->storages, &state->records[i]);
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
         if (state->owners[slot] == SHARD_SELF) state->owners[slot] = SHARD_NOBODY;
     release_any_slots(apply);
@@ -105,7 +123,7 @@ void shards_declare_lost(const struct shard_apply *apply, uint8_t index,
     bool is_self = index == SHARD_SELF;
     record->standing = STANDING_LOST;
     record->heir = *heir;
-    shards_close_import(record);
+    shards_drop_import(apply->storages, record);
     for (uint32_t i = 0; i < state->job_count; i++) {
         struct shard_job *job = &state->jobs[i];
         if (shard_job_is_open(job) && (is_self || shard_id_equal(&job->target, &record->id)))
@@ -113,7 +131,10 @@ void shards_declare_lost(const struct shard_apply *apply, uint8_t index,
                            is_self ? BYTES("this shard was forgotten with FORCE")
                                    : BYTES("the target was forgotten with FORCE"));
     }
-    if (is_self || state->step.target == index) state->step.phase = STEP_NONE;
+    if (is_self || state->step.target == index) {
+        if (state->step.has_leftovers) shards_delete_given(apply->storages, SLOT_ALL_KEYS);
+        state->step.phase = STEP_NONE;
+    }
     if (is_self) give_up_all_slots(apply);
 }
 

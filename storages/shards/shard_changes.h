@@ -34,8 +34,12 @@ void shards_end_job(struct storages *storages, struct shard_job *job, enum shard
 /* Requires a frozen step. */
 void shards_abort_step(struct storages *storages, struct bytes reason);
 
-/* Frees the staged keys, and closes their step. */
-void shards_close_import(struct shard_record *source);
+/* Deletes a portion of the keys of the step that is given. */
+void shards_delete_given(struct storages *storages, uint64_t portion_bytes);
+
+/* Frees the staged keys, and closes their step. The portions that were taken are deleted, unless
+ * this shard owns the slots. */
+void shards_drop_import(struct storages *storages, struct shard_record *source);
 
 /* Marks another shard, or this one, as permanently lost, and ends all handovers with it. */
 void shards_declare_lost(const struct shard_apply *apply, uint8_t index,

@@ -7,7 +7,10 @@
 
 #include "storages/shards/shard_steps.h"
 
-/* The first byte of an entry's body, and what follows it. The numbers are stored. */
+/* The first byte of an entry's body, and what follows it. The numbers are stored.
+ *
+ * From LEVEL_OF_PORTIONS on, GIVE and TAKE may end with the size of a portion (4). They then do
+ * only that much of their work, and the leader repeats them. */
 enum shard_entry_kind {
     SHARD_ENTRY_FOUND = 1, /* the id of the new cluster of shards, and that of this shard */
     SHARD_ENTRY_REPORT,    /* shard_report.h */
@@ -15,13 +18,13 @@ enum shard_entry_kind {
     SHARD_ENTRY_INHERIT,   /* the id of a lost shard */
     /* In the source's log: */
     SHARD_ENTRY_FREEZE, /* job (8), range */
-    SHARD_ENTRY_GIVE,   /* step (8), its count of changes when it was copied (8) */
+    SHARD_ENTRY_GIVE,   /* step (8), its count of changes when it was copied (8), portion */
     SHARD_ENTRY_ABORT,  /* step (8), the reason */
     SHARD_ENTRY_DONE,   /* step (8) */
     SHARD_ENTRY_FAIL,   /* job (8), the reason */
     /* In the target's log: */
     SHARD_ENTRY_PIECE,      /* the source's id, struct shard_piece */
-    SHARD_ENTRY_TAKE,       /* the source's id, struct shard_take */
+    SHARD_ENTRY_TAKE,       /* the source's id, struct shard_take, portion */
     SHARD_ENTRY_DROP,       /* the source's id; only for SHARD_PLANTED_TARGET_TIMES_OUT */
     SHARD_ENTRY_RELAY = 16, /* relay_entry.h; not for shard_entry_apply() */
 };

@@ -231,7 +231,7 @@ static void merge_report(struct merge *merge, const struct shard_report *report)
         /* A step that was given is not finished before it is taken, so this one was aborted. */
         if (record->import.step != 0 && record->import.step <= report->finished_step &&
             may_change(merge))
-            shards_close_import(record);
+            shards_drop_import(merge->apply->storages, record);
     }
     merge_records(merge, report);
     /* A sender that knows that it is lost has abandoned its step, which its map may still show. */

@@ -1,6 +1,7 @@
 /* shard_steps.c: see shard_steps.h. */
 #include "storages/shards/shard_steps.h"
 
+#include "base/memory.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -50,7 +51,15 @@ bool shard_take_read(struct wire *wire, struct shard_take *take) {
     take->epoch = wire_u32(wire);
     take->given.log_ms = (int64_t)wire_u64(wire);
     take->given.wall_ms = (int64_t)wire_u64(wire);
-    return wire_is_complete(wire);
+    return !wire->is_malformed;
+}
+
+/* The optional last field of GIVE and TAKE. */
+static uint64_t read_portion_bytes(const struct shard_apply *apply, struct wire *wire) {
+    if (wire->rest.size == 0 || apply->storages->level < LEVEL_OF_PORTIONS) return SLOT_ALL_KEYS;
+    uint32_t portion_bytes = wire_u32(wire);
+    wire_require(wire, portion_bytes > 0);
+    return portion_bytes;
 }
 
 /* --- the source ------------------------------------------------------------------------------- */
@@ -79,7 +88,7 @@ void shard_step_freeze(const struct shard_apply *apply, struct wire *wire) {
                                       .epoch = job->epoch};
 }
 
-static void give(const struct shard_apply *apply) {
+static void give(const struct shard_apply *apply, uint64_t portion_bytes) {
     struct storages *storages = apply->storages;
     struct shard_state *state = storages->shards;
     struct shard_step *step = &state->step;
@@ -88,15 +97,11 @@ static void give(const struct shard_apply *apply) {
     step->given_wall_ms = storages_wall_ms(storages, (struct deadline){.at_ms = storages->now_ms});
     shards_assign(state, step->range, step->target, step->epoch);
     release_slots(apply);
-    struct slot_load load = slot_transfer_delete(storages, step->range);
+    shards_delete_given(storages, portion_bytes);
     state->counters.slots_exported += slots_in(step->range);
-    state->counters.keys_exported += load.keys;
-    state->counters.bytes_exported += load.bytes;
     struct shard_job *job = shards_find_job(state, step->job);
     if (job == NULL) return;
     job->next_slot = step->range.last + 1u;
-    job->moved_keys += load.keys;
-    job->moved_bytes += load.bytes;
     shards_touch_job(storages, job, BYTES(""));
 }
 
@@ -104,18 +109,22 @@ void shard_step_give(const struct shard_apply *apply, struct wire *wire) {
     struct storages *storages = apply->storages;
     const struct shard_step *step = &storages->shards->step;
     uint64_t number = wire_u64(wire), changes = wire_u64(wire);
+    uint64_t portion_bytes = read_portion_bytes(apply, wire);
     if (!wire_is_complete(wire) || number != step->number || number == 0) return;
     if (step->phase == STEP_NONE && is_planted(apply, SHARD_PLANTED_GIVE_AFTER_ABORT)) {
-        give(apply);
+        give(apply, portion_bytes);
         return;
     }
+    if (step->has_leftovers) shards_delete_given(storages, portion_bytes);
     if (step->phase != STEP_FROZEN) return;
     if (changes != step->changes)
         shards_abort_step(storages, BYTES("keys changed while they were copied"));
     else if (storages->pause.mode != PAUSE_NONE)
         shards_abort_step(storages, BYTES("clients are paused"));
-    else
-        give(apply);
+    /* The target drops what is due by now, so its events have to be sent here. */
+    else if (portion_bytes == SLOT_ALL_KEYS ||
+             slot_transfer_expire(storages, step->range, portion_bytes))
+        give(apply, portion_bytes);
 }
 
 void shard_step_abort(const struct shard_apply *apply, struct wire *wire) {
@@ -127,6 +136,7 @@ void shard_step_abort(const struct shard_apply *apply, struct wire *wire) {
     if (step->phase == STEP_GIVEN && is_planted(apply, SHARD_PLANTED_ABORT_AFTER_GIVE)) {
         shards_assign(state, step->range, SHARD_SELF, step->epoch);
         step->phase = STEP_FROZEN;
+        step->has_leftovers = false;
     }
     if (step->phase == STEP_FROZEN) shards_abort_step(apply->storages, reason);
 }
@@ -135,7 +145,7 @@ void shard_step_done(const struct shard_apply *apply, struct wire *wire) {
     struct shard_state *state = apply->storages->shards;
     uint64_t number = wire_u64(wire);
     if (!wire_is_complete(wire) || number != state->step.number) return;
-    if (state->step.phase != STEP_GIVEN) return;
+    if (state->step.phase != STEP_GIVEN || state->step.has_leftovers) return;
     state->step.phase = STEP_NONE;
     struct shard_job *job = shards_find_job(state, state->step.job);
     struct slot_range next;
@@ -174,6 +184,19 @@ static bool has_staging_room(const struct shard_state *state, const struct shard
     return size <= SHARD_STEP_BYTES_MAX;
 }
 
+/* Doubling the buffer would need up to three times the step's size while it is copied. The
+ * announced size is trusted only in proportion to the bytes that have arrived. */
+static void stage(struct shard_import *import, struct bytes piece) {
+    const uint64_t growth_factor = 256;
+    struct buffer *keys = &import->keys;
+    uint64_t size = keys->size + piece.size;
+    if (size > keys->capacity) {
+        keys->capacity = size * growth_factor < import->size ? size * growth_factor : import->size;
+        keys->data = memory_resize(keys->data, keys->capacity);
+    }
+    buffer_append_bytes(keys, piece);
+}
+
 /* A source begins a step only after it has finished the one before, so a newer step replaces what
  * is staged. */
 void shard_step_piece(const struct shard_apply *apply, struct wire *wire) {
@@ -185,13 +208,13 @@ void shard_step_piece(const struct shard_apply *apply, struct wire *wire) {
     struct shard_import *import = &source->import;
     if (piece.step > import->step && piece.offset == 0) {
         if (!has_staging_room(state, source, piece.size)) return;
-        shards_close_import(source);
+        shards_drop_import(apply->storages, source);
         *import =
             (struct shard_import){.step = piece.step, .range = piece.range, .size = piece.size};
     }
     if (piece.step == import->step && piece.size == import->size &&
         piece.offset == import->keys.size)
-        buffer_append_bytes(&import->keys, piece.keys);
+        stage(import, piece.keys);
 }
 
 static bool is_newer(const struct shard_state *state, const struct shard_take *take) {
@@ -200,36 +223,46 @@ static bool is_newer(const struct shard_state *state, const struct shard_take *t
     return true;
 }
 
-static void take_slots(const struct shard_apply *apply, const struct shard_import *import,
-                       const struct shard_take *take) {
-    struct storages *storages = apply->storages;
-    struct shard_state *state = storages->shards;
+/* Returns whether the step has no more keys to insert. */
+static bool take_keys(struct storages *storages, struct shard_import *import,
+                      const struct shard_take *take, uint64_t portion_bytes) {
+    struct shard_counters *counters = &storages->shards->counters;
     /* Keys can be here, and the staged ones missing, only after this shard has been recovered
      * without its newest entries. The slots need an owner all the same. */
-    (void)slot_transfer_delete(storages, take->range);
-    shards_assign(state, take->range, SHARD_SELF, take->epoch);
-    state->counters.slots_imported += slots_in(take->range);
-    if (import->step != take->step || !shard_import_is_complete(import)) return;
-    struct slot_load load =
-        slot_transfer_insert(storages, take->range, buffer_bytes(&import->keys), take->given);
-    state->counters.keys_imported += load.keys;
-    state->counters.bytes_imported += load.bytes;
+    if (import->taken_size == 0) (void)slot_transfer_delete(storages, take->range, SLOT_ALL_KEYS);
+    if (import->step != take->step || !shard_import_is_complete(import) || import->is_flushed)
+        return true;
+    struct slot_portion portion =
+        slot_transfer_insert(storages, take->range, buffer_bytes(&import->keys), take->given,
+                             &import->taken_size, portion_bytes);
+    import->taken.keys += portion.load.keys;
+    import->taken.bytes += portion.load.bytes;
+    counters->keys_imported += portion.load.keys;
+    counters->bytes_imported += portion.load.bytes;
+    return portion.is_last;
 }
 
 void shard_step_take(const struct shard_apply *apply, struct wire *wire) {
-    struct shard_state *state = apply->storages->shards;
+    struct storages *storages = apply->storages;
+    struct shard_state *state = storages->shards;
     struct shard_record *source = read_source(state, wire);
     struct shard_take take;
-    if (!shard_take_read(wire, &take) || source == NULL) return;
+    bool is_well_formed = shard_take_read(wire, &take);
+    uint64_t portion_bytes = read_portion_bytes(apply, wire);
+    if (!is_well_formed || !wire_is_complete(wire) || source == NULL) return;
     if (is_closed(apply, source, take.step) || take.step < source->import.step) return;
-    if (is_newer(state, &take) || is_planted(apply, SHARD_PLANTED_FORGET_CLOSED))
-        take_slots(apply, &source->import, &take);
-    shards_close_import(source);
+    if (take.step != source->import.step) shards_drop_import(storages, source);
+    if (is_newer(state, &take) || is_planted(apply, SHARD_PLANTED_FORGET_CLOSED)) {
+        if (!take_keys(storages, &source->import, &take, portion_bytes)) return;
+        shards_assign(state, take.range, SHARD_SELF, take.epoch);
+        state->counters.slots_imported += slots_in(take.range);
+    }
+    shards_drop_import(storages, source);
     source->closed_step = take.step;
 }
 
 void shard_step_drop(const struct shard_apply *apply, struct wire *wire) {
     struct shard_record *source = read_source(apply->storages->shards, wire);
     wire_require(wire, is_planted(apply, SHARD_PLANTED_TARGET_TIMES_OUT));
-    if (wire_is_complete(wire) && source != NULL) shards_close_import(source);
+    if (wire_is_complete(wire) && source != NULL) shards_drop_import(apply->storages, source);
 }

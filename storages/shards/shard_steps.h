@@ -22,8 +22,11 @@ struct shard_piece {
     uint64_t step;
     struct slot_range range;
     uint64_t size, offset; /* of all of the step's bytes, and of this piece among them */
-    uint64_t memory;       /* an estimate of what the keys will need */
-    struct bytes keys;     /* the rest of the body */
+    union {
+        uint64_t memory;     /* the logical size of the keys */
+        uint64_t job_age_ms; /* in a probe, whose step is 0. Release 0.12 sends 0. */
+    };
+    struct bytes keys; /* the rest of the body */
 };
 void shard_piece_write(const struct shard_piece *piece, struct buffer *out);
 bool shard_piece_read(struct wire *wire, struct shard_piece *piece) MUST_USE;

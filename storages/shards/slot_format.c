@@ -21,7 +21,7 @@ enum key_flag {
 struct slot_writer slot_writer_begin(const struct storages *storages, struct buffer *out) {
     struct slot_writer writer = {storages, rdb_output_create(false)};
     writer.output->out = out;
-    wire_put_u8(out, FORMAT_VERSION);
+    if (out->size == 0) wire_put_u8(out, FORMAT_VERSION);
     return writer;
 }
 
@@ -55,8 +55,8 @@ void slot_writer_put(struct slot_writer *writer, const struct item *item) {
     }
 }
 
-void slot_writer_end(struct slot_writer *writer) {
-    wire_put_u8(writer->output->out, END_MARK);
+void slot_writer_end(struct slot_writer *writer, bool is_last) {
+    if (is_last) wire_put_u8(writer->output->out, END_MARK);
     rdb_output_destroy(writer->output);
     writer->output = NULL;
 }
@@ -81,11 +81,12 @@ static bool skip(struct rdb_input *input, struct bytes prefix) {
     return true;
 }
 
-void slot_reader_begin(struct slot_reader *reader, struct storages *storages, struct bytes keys) {
+void slot_reader_begin(struct slot_reader *reader, struct storages *storages, struct bytes keys,
+                       uint64_t offset) {
     if (keys.size == 0) keys = BYTES("");
     /* With no room to unpack, a compressed string is an error. */
-    reader->input =
-        (struct rdb_input){.at = keys.data, .end = keys.data + keys.size, .is_limited = true};
+    reader->input = (struct rdb_input){
+        .at = keys.data + offset, .end = keys.data + keys.size, .is_limited = true};
     reader->loader = (struct rdb_loader){
         .input = &reader->input,
         .storages = storages,
@@ -93,7 +94,12 @@ void slot_reader_begin(struct slot_reader *reader, struct storages *storages, st
         .has_log_times = true,
         .source = {.version = RDB_VERSION_FIELD_EXPIRY, .level = LEVEL_OF_SHARDS},
     };
-    reader->is_malformed = !skip(&reader->input, bytes_of(&(uint8_t){FORMAT_VERSION}, 1));
+    reader->is_malformed =
+        offset == 0 && !skip(&reader->input, bytes_of(&(uint8_t){FORMAT_VERSION}, 1));
+}
+
+uint64_t slot_reader_offset(const struct slot_reader *reader, struct bytes keys) {
+    return keys.size - unread(&reader->input).size;
 }
 
 static bool read_head(struct rdb_input *input, struct key_head *head) {

@@ -22,9 +22,11 @@ struct slot_writer {
     struct rdb_output *output;
 };
 
+/* Begins the bytes if `out` is empty, and continues them otherwise. */
 struct slot_writer slot_writer_begin(const struct storages *storages, struct buffer *out);
 void slot_writer_put(struct slot_writer *writer, const struct item *item);
-void slot_writer_end(struct slot_writer *writer);
+/* Without `is_last`, another writer has to continue. */
+void slot_writer_end(struct slot_writer *writer, bool is_last);
 
 struct slot_reader { /* must not move */
     struct rdb_input input;
@@ -37,7 +39,10 @@ struct slot_key {
     struct item *item; /* the caller's; its times are still the source's */
 };
 
-void slot_reader_begin(struct slot_reader *reader, struct storages *storages, struct bytes keys);
+/* `offset` is 0, or the slot_reader_offset() of an earlier reader of the same bytes. */
+void slot_reader_begin(struct slot_reader *reader, struct storages *storages, struct bytes keys,
+                       uint64_t offset);
+uint64_t slot_reader_offset(const struct slot_reader *reader, struct bytes keys);
 /* False at the end, or at malformed bytes. */
 bool slot_reader_next(struct slot_reader *reader, struct slot_key *key);
 /* Whether all bytes were read, and were well-formed. */

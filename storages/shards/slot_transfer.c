@@ -7,6 +7,7 @@
 #include "storages/cluster/shard_planted.h"
 #include "storages/generic/restore_effect.h"
 #include "storages/keyspace/changes.h"
+#include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/map/map.h"
@@ -86,17 +87,34 @@ struct slot_selection slot_transfer_select(struct storages *storages, struct slo
     return selection;
 }
 
-struct slot_load slot_transfer_encode(struct storages *storages, struct slot_range range,
-                                      struct buffer *out) {
-    struct slot_load load = {0};
-    struct slot_writer writer = slot_writer_begin(storages, out);
+static void list_names(struct storages *storages, struct slot_range range, struct buffer *names) {
     struct range_walk walk = walk_range(storages, range);
-    for (const struct item *item; (item = next_item(&walk)) != NULL;) {
-        add_to_load(&load, storages, item);
+    for (const struct item *item; (item = next_item(&walk)) != NULL;)
+        wire_put_sized(names, item_key_span(item));
+}
+
+void slot_transfer_encode(struct storages *storages, struct slot_range range,
+                          struct slot_copy *copy, uint64_t portion_bytes) {
+    if (copy->keys.size == 0) list_names(storages, range, &copy->names);
+    struct slot_writer writer = slot_writer_begin(storages, &copy->keys);
+    uint64_t bytes_before = copy->load.bytes;
+    while (copy->next < copy->names.size && copy->load.bytes - bytes_before < portion_bytes) {
+        struct wire wire = {.rest = bytes_slice(buffer_bytes(&copy->names), copy->next, SIZE_MAX)};
+        const struct item *item = keyspace_physical(storages, 0, wire_sized(&wire));
+        copy->next = copy->names.size - wire.rest.size;
+        if (item == NULL) continue;
+        add_to_load(&copy->load, storages, item);
         slot_writer_put(&writer, item);
     }
-    slot_writer_end(&writer);
-    return load;
+    copy->is_complete = copy->next == copy->names.size;
+    slot_writer_end(&writer, copy->is_complete);
+    if (copy->is_complete) buffer_clear(&copy->names);
+}
+
+void slot_copy_clear(struct slot_copy *copy) {
+    buffer_clear(&copy->keys);
+    buffer_clear(&copy->names);
+    *copy = (struct slot_copy){0};
 }
 
 /* --- validating ------------------------------------------------------------------------------- */
@@ -105,30 +123,87 @@ static struct bytes name_at(const void *entry) {
     return *(const struct bytes *)entry;
 }
 
-static bool has_duplicate(struct bytes *names, size_t count, uint64_t hash_seed) {
-    struct table *seen = table_create(name_at, hash_seed);
-    size_t distinct = 0;
-    for (; distinct < count && table_find(seen, names[distinct]) == TABLE_NONE; distinct++)
-        (void)table_add(seen, &names[distinct]);
-    table_destroy(seen);
-    return distinct < count;
+/* Takes over `names`, an array of struct bytes. False if one of them is a duplicate. */
+static bool add_names(struct slot_validation *validation, struct buffer names) {
+    buffer_append(&validation->names, &names, sizeof(names));
+    struct bytes *name = (void *)names.data;
+    for (size_t left = names.size / sizeof(*name); left > 0; left--, name++) {
+        if (table_find(validation->seen, *name) != TABLE_NONE) return false;
+        (void)table_add(validation->seen, name);
+    }
+    return true;
 }
 
-bool slot_transfer_validate(struct storages *storages, struct slot_range range, struct bytes keys) {
+static void forget_names(struct slot_validation *validation) {
+    struct buffer *portions = (void *)validation->names.data;
+    for (size_t i = 0; i < validation->names.size / sizeof(*portions); i++)
+        buffer_clear(&portions[i]);
+    buffer_clear(&validation->names);
+    table_destroy(validation->seen);
+    validation->seen = NULL;
+}
+
+void slot_transfer_validate(struct storages *storages, struct slot_range range, struct bytes keys,
+                            struct slot_validation *validation, uint64_t portion_bytes) {
+    if (validation->seen == NULL) validation->seen = table_create(name_at, storages->hash_seed);
     struct buffer names = {0};
     struct slot_reader reader;
-    bool is_in_range = true;
-    slot_reader_begin(&reader, storages, keys);
-    for (struct slot_key key; is_in_range && slot_reader_next(&reader, &key);) {
+    bool is_in_range = true, has_more = true;
+    uint64_t bytes_before = validation->load.bytes;
+    slot_reader_begin(&reader, storages, keys, validation->offset);
+    for (struct slot_key key; is_in_range &&
+                              validation->load.bytes - bytes_before < portion_bytes &&
+                              (has_more = slot_reader_next(&reader, &key));) {
+        add_to_load(&validation->load, storages, key.item);
         slot_item_destroy(storages, key.item);
         is_in_range = slot_range_has(range, key_slot(key.name));
         buffer_append(&names, &key.name, sizeof(key.name));
     }
-    bool is_valid =
-        slot_reader_end(&reader) && is_in_range &&
-        !has_duplicate((void *)names.data, names.size / sizeof(struct bytes), storages->hash_seed);
-    buffer_clear(&names);
-    return is_valid;
+    validation->offset = slot_reader_offset(&reader, keys);
+    bool is_at_end = slot_reader_end(&reader);
+    bool are_names_valid = add_names(validation, names) && is_in_range;
+    validation->is_valid = is_at_end && are_names_valid;
+    validation->is_complete = is_at_end || !has_more || !are_names_valid;
+    if (validation->is_complete) forget_names(validation);
+}
+
+void slot_validation_clear(struct slot_validation *validation) {
+    forget_names(validation);
+    *validation = (struct slot_validation){0};
+}
+
+/* --- expiring --------------------------------------------------------------------------------- */
+
+static bool is_due(const struct storages *storages, const struct item *item) {
+    return keyspace_has_expired(storages, item) ||
+           field_schedule_item_next_ms(storages, item) <= storages->now_ms;
+}
+
+/* Returns the item, or NULL if its key is gone. */
+static struct item *expire_some(struct storages *storages, struct item *item, uint32_t position,
+                                uint64_t *budget) {
+    if (keyspace_has_expired(storages, item)) {
+        keyspace_expire_item(storages, 0, item);
+        (*budget)--;
+    } else {
+        field_schedule_expire_item(storages, 0, item, budget);
+    }
+    if (changes_are_tracked(storages)) changes_commit(storages);
+    return table_at(storages->databases[0].table, position);
+}
+
+bool slot_transfer_expire(struct storages *storages, struct slot_range range,
+                          uint64_t portion_bytes) {
+    const uint64_t bytes_per_key = 128; /* an expiry takes about as long as moving this many */
+    if (storages_next_deadline_ms(storages) > storages->now_ms) return true;
+    uint64_t budget = portion_bytes / bytes_per_key + 1;
+    struct range_walk walk = walk_range(storages, range);
+    bool is_complete = true;
+    for (struct item *item; is_complete && (item = next_item(&walk)) != NULL;)
+        while (item != NULL && is_due(storages, item) && (is_complete = budget > 0))
+            item = expire_some(storages, item, walk.from - 1, &budget);
+    storages_unit_end(storages);
+    return is_complete;
 }
 
 /* --- deleting and inserting ------------------------------------------------------------------- */
@@ -161,7 +236,8 @@ static uint64_t repeated_bytes_of(const struct item *item) {
     return item_key_span(item).size * (uint64_t)map_size(item_value(item));
 }
 
-/* *repeated_bytes is the sum for the step. Beyond the limit, replicas get a full sync instead. */
+/* *repeated_bytes is the sum for the portion. Beyond the limit, replicas get a full sync instead.
+ */
 static void replicate_insertion(struct storages *storages, const struct item *item,
                                 uint64_t *repeated_bytes) {
     const uint64_t repeated_bytes_max = 256 << 20;
@@ -178,18 +254,19 @@ static void replicate_insertion(struct storages *storages, const struct item *it
     changes_commit(storages);
 }
 
-struct slot_load slot_transfer_delete(struct storages *storages, struct slot_range range) {
+struct slot_portion slot_transfer_delete(struct storages *storages, struct slot_range range,
+                                         uint64_t portion_bytes) {
     struct slot_load load = {0};
     struct command_call call = {.storages = storages};
     struct range_walk walk = walk_range(storages, range);
-    for (struct item *item; (item = next_item(&walk)) != NULL;) {
+    for (struct item *item; load.bytes < portion_bytes && (item = next_item(&walk)) != NULL;) {
         add_to_load(&load, storages, item);
         invalidate_key(storages, item_key_span(item));
         if (effects_are_on(storages)) replicate_deletion(storages, item_key_span(item));
         keyspace_delete_item(&call, item);
     }
     end_move(storages, range, -(int64_t)load.bytes);
-    return load;
+    return (struct slot_portion){load, .is_last = walk.left == 0};
 }
 
 static struct slot_clocks clocks_of(const struct storages *storages, struct slot_moment given) {
@@ -206,28 +283,34 @@ static void announce_insertion(struct storages *storages, const struct item *ite
     if (storages->is_waited_for) waiters_note_key(storages, 0, key);
 }
 
-struct slot_load slot_transfer_insert(struct storages *storages, struct slot_range range,
-                                      struct bytes keys, struct slot_moment given) {
-    struct slot_load load = {0};
+struct slot_portion slot_transfer_insert(struct storages *storages, struct slot_range range,
+                                         struct bytes keys, struct slot_moment given,
+                                         uint64_t *offset, uint64_t portion_bytes) {
+    struct slot_load load = {0}, dropped = {0};
     uint64_t repeated_bytes = 0;
     struct slot_clocks clocks = clocks_of(storages, given);
     struct slot_reader reader;
-    slot_reader_begin(&reader, storages, keys);
-    for (struct slot_key key; slot_reader_next(&reader, &key);) {
+    bool has_more = true;
+    slot_reader_begin(&reader, storages, keys, *offset);
+    for (struct slot_key key; load.bytes + dropped.bytes < portion_bytes &&
+                              (has_more = slot_reader_next(&reader, &key));) {
         if (!slot_times_convert(key.item, &clocks)) {
+            add_to_load(&dropped, storages, key.item);
             slot_item_destroy(storages, key.item);
             continue;
         }
         if (!slot_range_has(range, key_slot(key.name)) ||
             !keyspace_load(storages, 0, key.item, storages_key_hash(storages, key.name))) {
             slot_item_destroy(storages, key.item);
+            has_more = false;
             break;
         }
         add_to_load(&load, storages, key.item);
         announce_insertion(storages, key.item);
         if (effects_are_on(storages)) replicate_insertion(storages, key.item, &repeated_bytes);
     }
-    (void)slot_reader_end(&reader);
+    *offset = slot_reader_offset(&reader, keys);
+    bool is_at_end = slot_reader_end(&reader);
     end_move(storages, range, (int64_t)load.bytes);
-    return load;
+    return (struct slot_portion){load, .is_last = is_at_end || !has_more};
 }

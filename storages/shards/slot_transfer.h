@@ -2,17 +2,17 @@
  *
  * The source's leader measures and encodes them. The bytes are staged in the target's replicated
  * state, validated by its leader, and become keys when TAKE is applied. Everything here concerns
- * database 0, requires cluster mode, and is not called inside a command or transaction. */
+ * database 0, requires cluster mode, and is not called inside a command or transaction.
+ *
+ * A slot may have millions of keys, so each of these jobs is done in portions. A portion ends with
+ * the key that brings its logical size to `portion_bytes`, which must not be 0. */
 #pragma once
 
-#include "base/buffer.h"
-#include "storages/slots/key_slot.h"
+#include "storages/cluster/shard_state.h"
 
-struct storages;
+struct table;
 
-struct slot_load {
-    uint64_t keys, bytes; /* bytes: the sum of keyspace_logical_size() */
-};
+static const uint64_t SLOT_ALL_KEYS = UINT64_MAX; /* as `portion_bytes` */
 
 /* --- on a leader, outside the apply: these change nothing ------------------------------------- */
 
@@ -27,28 +27,61 @@ struct slot_selection {
 struct slot_selection slot_transfer_select(struct storages *storages, struct slot_range offered,
                                            struct slot_load limit, uint64_t slot_bytes_max);
 
-/* Appends all keys of the range with all of their replicated state, and at least one byte. */
-struct slot_load slot_transfer_encode(struct storages *storages, struct slot_range range,
-                                      struct buffer *out);
+struct slot_copy {      /* zeroed: not begun */
+    struct buffer keys; /* with all of their replicated state; at least one byte */
+    struct slot_load load;
+    bool is_complete;
+    struct buffer names; /* of the keys to copy, because their positions change meanwhile */
+    size_t next;         /* in `names` */
+};
 
-/* Whether slot_transfer_insert() will accept all of these bytes, whatever the settings and the time
- * are by then. They come from the network. */
-bool slot_transfer_validate(struct storages *storages, struct slot_range range, struct bytes keys);
+/* Encodes the next portion. Between the calls, keys of the range may expire. After any other change
+ * the copy is of no use. */
+void slot_transfer_encode(struct storages *storages, struct slot_range range,
+                          struct slot_copy *copy, uint64_t portion_bytes);
+void slot_copy_clear(struct slot_copy *copy);
+
+struct slot_validation { /* zeroed: not begun */
+    bool is_complete;
+    bool is_valid; /* slot_transfer_insert() will accept all bytes, at any time and settings */
+    struct slot_load load;
+    uint64_t offset;
+    struct table *seen;  /* the names so far, which point into the bytes */
+    struct buffer names; /* of struct buffer, one for each portion: the entries of `seen` */
+};
+
+/* Checks the next portion. The bytes come from the network, and must not move between the calls. */
+void slot_transfer_validate(struct storages *storages, struct slot_range range, struct bytes keys,
+                            struct slot_validation *validation, uint64_t portion_bytes);
+void slot_validation_clear(struct slot_validation *validation);
 
 /* --- in the apply, on every node -------------------------------------------------------------- */
 
-/* Both notify WATCH, client-side caches and Redis replicas, but cause no keyspace events. WATCH and
- * the caches are notified for the whole range, even if it has no keys. Both end the atomic unit. */
+/* Expires keys and hash fields of the range that are due, with their events. False if the portion
+ * has ended before all were checked. Ends the atomic unit. */
+bool slot_transfer_expire(struct storages *storages, struct slot_range range,
+                          uint64_t portion_bytes);
 
-struct slot_load slot_transfer_delete(struct storages *storages, struct slot_range range);
+/* The next two notify WATCH, client-side caches and Redis replicas, but cause no keyspace events.
+ * WATCH and the caches are notified for the whole range, even if it has no keys. Both end the
+ * atomic unit. */
+
+struct slot_portion {
+    struct slot_load load;
+    bool is_last;
+};
+
+struct slot_portion slot_transfer_delete(struct storages *storages, struct slot_range range,
+                                         uint64_t portion_bytes);
 
 /* The source's clocks when it gave the slots away. */
 struct slot_moment {
     int64_t log_ms, wall_ms;
 };
 
-/* Requires that the range has no keys. What was due at `given` is dropped. Every other time that
- * counts in log time keeps its distance: from `given` there, and from now here. Stops at malformed
- * bytes, on every node alike. */
-struct slot_load slot_transfer_insert(struct storages *storages, struct slot_range range,
-                                      struct bytes keys, struct slot_moment given);
+/* Continues at *offset, and advances it. At 0, the range must have no keys. What was due at `given`
+ * is dropped. Every other time that counts in log time keeps its distance: from `given` there, and
+ * from now here. Malformed bytes end the last portion, on every node alike. */
+struct slot_portion slot_transfer_insert(struct storages *storages, struct slot_range range,
+                                         struct bytes keys, struct slot_moment given,
+                                         uint64_t *offset, uint64_t portion_bytes);

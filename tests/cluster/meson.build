@@ -196,6 +196,8 @@ test('shard_links_slow', find_program('test-shard-links'), suite: ['cluster', 'o
   args: [hamok_server, '--slow'])
 test('shard_pubsub_nodes', find_program('test-shard-pubsub'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
+test('shard_imports_nodes', find_program('test-shard-imports'), suite: ['cluster', 'once'], timeout: 200,
+  args: [hamok_server])
 test('shard_keys', find_program('test-shard-keys'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
 test('cluster_replies', find_program('test-cluster-replies'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])

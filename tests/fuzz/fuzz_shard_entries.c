@@ -64,7 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         storages_register(registry);
     }
     struct shard_apply apply = {.storages = storages_create(1), .registry = registry};
-    storages_raise_level(apply.storages, LEVEL_OF_SHARDS);
+    storages_raise_level(apply.storages, LEVEL_NEWEST);
     const struct bytes on[] = {BYTES("raft"), BYTES("set"), BYTES("cluster-enabled"), BYTES("1")};
     run_command(&apply, on, COUNT_OF(on));
     struct wire wire = {.rest = bytes_of(data, size)};

@@ -4,7 +4,7 @@
 #include "storages/effects/effects.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
-#include "storages/shards/slot_transfer.h"
+#include "tests/unit/whole_slots.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -28,10 +28,10 @@ static struct storages *create_node(uint64_t hash_seed, uint8_t choice) {
 
 static void check_moving_on(struct storages *storages, struct slot_load inserted) {
     struct buffer keys = {0};
-    struct slot_load encoded = slot_transfer_encode(storages, most_slots, &keys);
+    struct slot_load encoded = encode_slots(storages, most_slots, &keys);
     CHECK(encoded.keys == inserted.keys && encoded.bytes == inserted.bytes);
-    CHECK(slot_transfer_validate(storages, most_slots, buffer_bytes(&keys)));
-    CHECK(slot_transfer_delete(storages, most_slots).keys == inserted.keys);
+    CHECK(validate_slots(storages, most_slots, buffer_bytes(&keys)));
+    CHECK(delete_slots(storages, most_slots).keys == inserted.keys);
     CHECK(storages_db_size(storages, 0) == 0);
     buffer_clear(&keys);
 }
@@ -43,11 +43,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct slot_moment given = {times_ms[choice & 3], times_ms[choice >> 2 & 3]};
     struct storages *leader = create_node(1, choice), *follower = create_node(2, choice);
     struct storages *other = create_node(3, (uint8_t)~choice);
-    CHECK(slot_transfer_validate(leader, most_slots, keys) ==
-          slot_transfer_validate(other, most_slots, keys));
+    CHECK(validate_slots(leader, most_slots, keys) == validate_slots(other, most_slots, keys));
 
-    struct slot_load inserted = slot_transfer_insert(leader, most_slots, keys, given);
-    (void)slot_transfer_insert(follower, most_slots, keys, given);
+    struct slot_load inserted = insert_slots(leader, most_slots, keys, given);
+    (void)insert_slots(follower, most_slots, keys, given);
     CHECK(storages_rolling_digest(leader) == storages_rolling_digest(follower));
     CHECK(storages_digest(leader) == storages_digest(follower));
     storages_check(leader);

@@ -45,6 +45,10 @@ static void configure(struct replica_config *config) {
 }
 
 void shard_box_begin(struct shard_box *box, uint32_t groups, uint32_t nodes) {
+    shard_box_begin_older(box, groups, nodes, SHARD_BOX_GROUPS_MAX);
+}
+
+void shard_box_begin_older(struct shard_box *box, uint32_t groups, uint32_t nodes, uint32_t older) {
     *box = (struct shard_box){.count = groups};
     present = box;
     random_init(&box->random, 1);
@@ -52,6 +56,7 @@ void shard_box_begin(struct shard_box *box, uint32_t groups, uint32_t nodes) {
         struct replica_box *own = &box->groups[group];
         replica_box_init(own, nodes);
         own->configure = configure;
+        if (group == older) own->protocol = LEVEL_OF_SHARDS;
         own->segment_size = 64 << 10;
         own->boots = 100 * (uint64_t)group;
         own->founders = (struct members){0};

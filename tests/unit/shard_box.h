@@ -24,6 +24,8 @@ struct shard_box {
 
 /* Groups of `nodes` nodes each, which have not met. */
 void shard_box_begin(struct shard_box *box, uint32_t groups, uint32_t nodes);
+/* The same, but the nodes of the group `older` support only LEVEL_OF_SHARDS. */
+void shard_box_begin_older(struct shard_box *box, uint32_t groups, uint32_t nodes, uint32_t older);
 /* Checks that the running nodes of each group have the same state, and frees everything. */
 void shard_box_end(struct shard_box *box);
 void shard_box_run(struct shard_box *box, uint64_t us);

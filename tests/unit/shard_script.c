@@ -11,6 +11,7 @@
 #include "storages/snapshot/rdb_write.h"
 #include "storages/structures/pause.h"
 #include "tests/unit/view_box.h"
+#include "tests/unit/whole_slots.h"
 
 enum { GROUPS = 3, WORDS_MAX = 12 };
 
@@ -364,9 +365,7 @@ static void run_line(struct script *script, const char *expected) {
     else
         expect_words(script, group->storages, expected);
     if (has_verb(script, "freeze") && storages_digest(group->storages) != digest) {
-        group->copied.size = 0;
-        (void)slot_transfer_encode(group->storages, parse_range(word_at(script, 3)),
-                                   &group->copied);
+        (void)encode_slots(group->storages, parse_range(word_at(script, 3)), &group->copied);
     }
     buffer_clear(&reply);
 }

@@ -152,7 +152,7 @@ Test(shard_entries, a_late_take_does_not_bring_slots_back) {
         {"B take A 2 3000-3999 3", "3000-3999:C@5"});
 }
 
-Test(shard_entries, flushall_leaves_staged_keys) {
+Test(shard_entries, flushall_leaves_staged_keys_at_level_12) {
     RUN(given, {"B flushall", "A:staged"}, {"B take A 1 3000-3999 3", "keys=2"});
 }
 

@@ -242,6 +242,22 @@ Test(shard_migration, a_source_with_a_full_disk_completes_a_handover, .init = be
     AWAIT(shard_box_state(&box, A)->jobs[0].state == JOB_SUCCEEDED);
 }
 
+Test(shard_migration, a_source_with_a_full_disk_thaws_its_slots, .init = begin, .fini = end) {
+    stall_in(STEP_FROZEN);
+    EXPECT(ask("SET {b}s 2\r\n"), "");
+    fill_disk(A);
+    box.is_cut[B] = false;
+    const struct shard_state *state = shard_box_state(&box, A);
+    AWAIT(state->step.phase == STEP_NONE && client->replies.size > 0);
+    EXPECT(received(),
+           "-MISCONF Errors writing to the log: no space left on the disk: not executed");
+    EXPECT(state->jobs[0].reason, "this shard's disk is full");
+    EXPECT(replica_migration_obstacle(shard_box_replica(&box, A)), "this shard's disk is full");
+    AWAIT(shard_box_state(&box, B)->statuses[moving.first] == SLOT_ELSEWHERE);
+    limit_disk(A, 0);
+    AWAIT(state->jobs[0].state == JOB_SUCCEEDED);
+}
+
 Test(shard_migration, a_target_with_a_full_disk_completes_a_handover, .init = begin, .fini = end) {
     stall_in(STEP_GIVEN);
     fill_disk(B);
@@ -344,7 +360,7 @@ Test(shard_migration, a_job_times_out_if_the_source_disk_stays_full, .init = beg
 }
 
 static void corrupt_the_copy(uint32_t group, struct bytes message) {
-    struct buffer *keys = &shard_box_replica(&box, A)->shard_links->export.keys;
+    struct buffer *keys = &shard_box_replica(&box, A)->shard_links->export.copy.keys;
     if (group == B && message.data[1] == MESSAGE_PIECE && keys->size > 0)
         keys->data[keys->size - 1] = 0;
 }
@@ -369,7 +385,7 @@ Test(shard_migration, a_target_without_memory_fails_the_job, .init = begin, .fin
     for (size_t i = 0; i < COUNT_OF(rooms); i++) {
         limit_memory(rooms[i], false);
         EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
-        expect_failure("the target has no room below its maxmemory");
+        expect_failure("the target would exceed 90% of its maxmemory");
     }
     limit_memory(50000, false);
     shard_box_migrate(&box, A, B, moving);

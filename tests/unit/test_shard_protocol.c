@@ -377,14 +377,14 @@ Test(shard_messages, cannot_confirm_more_bytes_than_a_step_has, .init = begin, .
     EXPECT(SHARD_BOX_CALL(&box, A, BYTES("SET"), BYTES("b"), BYTES("1")), "+OK");
     leader(A)->config.shards.piece_bytes = 1;
     EXPECT(shard_box_start_job(&box, A, B, moving), "+OK");
-    AWAIT(export->keys.size > 0);
+    AWAIT(export->copy.keys.size > 0);
     struct buffer *progress = compose(B, A, MESSAGE_PROGRESS);
     buffer_append_u64(progress, export->step);
     buffer_append_u64(progress, 0);
-    buffer_append_u64(progress, export->keys.size + 1);
+    buffer_append_u64(progress, export->copy.keys.size + 1);
     wire_put_u8(progress, IMPORT_GO_ON);
     cr_expect_eq(send(B), ERROR_NONE);
-    cr_expect_lt(export->staged_bytes, export->keys.size);
+    cr_expect_lt(export->staged_bytes, export->copy.keys.size);
     AWAIT(shard_box_state(&box, A)->jobs[0].state == JOB_SUCCEEDED);
 }
 

@@ -40,10 +40,10 @@ static struct shard_state *create_busy_state(void) {
     return state;
 }
 
-Test(shard_state, refuses_a_truncated_or_extended_form) {
-    struct shard_state *state = create_busy_state();
+static void expect_exact_form(struct shard_state *state, char format) {
     struct buffer saved = {0};
     shard_state_save(state, &saved);
+    cr_expect_eq(saved.data[0], format);
     size_t whole = saved.size;
     buffer_append_byte(&saved, 0);
     for (size_t size = 0; size <= saved.size; size++) {
@@ -53,6 +53,13 @@ Test(shard_state, refuses_a_truncated_or_extended_form) {
     }
     buffer_clear(&saved);
     shard_state_destroy(state);
+}
+
+Test(shard_state, refuses_a_truncated_or_extended_form) {
+    expect_exact_form(create_busy_state(), 1);
+    struct shard_state *flushed = create_busy_state();
+    shard_state_note_flush(flushed, 5);
+    expect_exact_form(flushed, 2);
 }
 
 #define FIELD(name)                                                                                \

@@ -1,5 +1,4 @@
 /* The keys of a range of slots, moved between two storages with different clocks and settings. */
-#include "storages/shards/slot_transfer.h"
 
 #include <criterion/criterion.h>
 
@@ -14,6 +13,7 @@
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/shadow.h"
 #include "tests/unit/view_box.h"
+#include "tests/unit/whole_slots.h"
 
 #define YEAR_MS INT64_C(31536000000)
 
@@ -97,12 +97,11 @@ static const char *run(struct storages *storages, const char *lines) {
 static struct slot_load move(struct storages *source, struct storages *target,
                              struct slot_range range) {
     struct buffer keys = {0};
-    struct slot_load encoded = slot_transfer_encode(source, range, &keys);
-    cr_assert(slot_transfer_validate(target, range, buffer_bytes(&keys)));
-    struct slot_load deleted = slot_transfer_delete(source, range);
+    struct slot_load encoded = encode_slots(source, range, &keys);
+    cr_assert(validate_slots(target, range, buffer_bytes(&keys)));
+    struct slot_load deleted = delete_slots(source, range);
     cr_assert(deleted.keys == encoded.keys && deleted.bytes == encoded.bytes);
-    struct slot_load inserted =
-        slot_transfer_insert(target, range, buffer_bytes(&keys), moment_of(source));
+    struct slot_load inserted = insert_slots(target, range, buffer_bytes(&keys), moment_of(source));
     buffer_clear(&keys);
     storages_check(source);
     storages_check(target);
@@ -314,10 +313,10 @@ Test(slot_transfer, refuses_malformed_bytes_and_inserts_what_precedes_them) {
         struct storages *storages = create_shard(1, 1);
         struct bytes keys = bytes_of(bytes_cases[i].text, bytes_cases[i].size);
         uint64_t digest = storages_digest(storages);
-        cr_expect_eq(slot_transfer_validate(storages, range, keys), bytes_cases[i].is_valid, "%s",
+        cr_expect_eq(validate_slots(storages, range, keys), bytes_cases[i].is_valid, "%s",
                      bytes_cases[i].name);
         cr_expect_eq(storages_digest(storages), digest);
-        cr_expect_eq(slot_transfer_insert(storages, range, keys, moment_of(storages)).keys,
+        cr_expect_eq(insert_slots(storages, range, keys, moment_of(storages)).keys,
                      bytes_cases[i].inserted, "%s", bytes_cases[i].name);
         cr_expect_eq(storages_db_size(storages, 0), bytes_cases[i].inserted);
         storages_check(storages);
@@ -336,11 +335,11 @@ Test(slot_transfer, version_1_is_frozen_and_no_prefix_of_it_is_valid) {
               "hset h f v; hsetex i px 5 fields 1 a 1; hsetex i pxat 6000000 fields 1 b 2");
     use_small_limits(storages);
     (void)run(storages, "zadd l 1 a 2 b 3 c; hset m a 1 b 2 c 3");
-    cr_expect_eq(slot_transfer_encode(storages, all_slots, &keys).keys, 12);
+    cr_expect_eq(encode_slots(storages, all_slots, &keys).keys, 12);
     uint64_t hash = hash_bytes(buffer_bytes(&keys), 0);
     cr_expect_eq(hash, 0xed0f0dc6600868a5u, "%llx", (unsigned long long)hash);
     for (size_t size = 0; size <= keys.size; size++)
-        cr_assert_eq(slot_transfer_validate(storages, all_slots, bytes_of(keys.data, size)),
+        cr_assert_eq(validate_slots(storages, all_slots, bytes_of(keys.data, size)),
                      size == keys.size, "%zu bytes", size);
     buffer_clear(&keys);
     storages_destroy(storages);
@@ -550,12 +549,12 @@ static uint32_t move_step(struct group *source, struct group *target, uint32_t f
             .range;
     struct slot_moment given = moment_of(source->leader);
     struct buffer keys = {0};
-    (void)slot_transfer_encode(source->leader, range, &keys);
-    cr_assert(slot_transfer_validate(target->leader, range, buffer_bytes(&keys)));
-    (void)slot_transfer_delete(source->leader, range);
-    (void)slot_transfer_delete(source->follower, range);
-    (void)slot_transfer_insert(target->leader, range, buffer_bytes(&keys), given);
-    (void)slot_transfer_insert(target->follower, range, buffer_bytes(&keys), given);
+    (void)encode_slots(source->leader, range, &keys);
+    cr_assert(validate_slots(target->leader, range, buffer_bytes(&keys)));
+    (void)delete_slots(source->leader, range);
+    (void)delete_slots(source->follower, range);
+    (void)insert_slots(target->leader, range, buffer_bytes(&keys), given);
+    (void)insert_slots(target->follower, range, buffer_bytes(&keys), given);
     buffer_clear(&keys);
     return range.last + 1u;
 }

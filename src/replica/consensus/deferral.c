@@ -21,6 +21,7 @@ void replica_report_memory(struct replica *replica, const struct replica_memory 
     __int128 room = (__int128)memory->room_bytes + in_flight;
     deferral->ceiling = allowance_clamp(storages_meter(replica->storages)->growth + room);
     deferral->overshoot = allowance_clamp(memory->overshoot_bytes);
+    deferral->import_reserve = allowance_clamp(memory->import_reserve_bytes);
     deferral->evicts = memory->evicts;
     deferral->has_eviction = memory->has_eviction;
     deferral->is_full = room < 0;

@@ -141,16 +141,36 @@ static const char *wait_for_slot(const struct replica *replica, struct session *
     uint64_t now_us = replica->now.now_us, limit_us = replica->config.shards.hold_us;
     if (session->slot_wait_us == 0 || session->last_active_us > session->slot_wait_us + limit_us)
         session->slot_wait_us = now_us;
+    const char *no_room = replica_write_refusal(replica);
+    if (no_room != NULL && storages_shards(replica->storages)->statuses[slot] == SLOT_FROZEN)
+        return no_room;
     if (now_us - session->slot_wait_us >= limit_us) return REPLY_SLOT_IS_MOVING;
     session->held_slot = slot;
     session->held_status = storages_shards(replica->storages)->statuses[slot];
     return session_not_yet;
 }
 
+/* A flush waits until the source has decided whose the arriving keys are. If that takes too long,
+ * it goes ahead, and they count as this shard's. */
+static bool flush_waits(const struct replica *replica, struct session *session,
+                        const struct command *command) {
+    if ((command->id != COMMAND_ID_FLUSHDB && command->id != COMMAND_ID_FLUSHALL) ||
+        session->in_multi)
+        return false;
+    const uint8_t *statuses = storages_shards(replica->storages)->statuses;
+    const uint8_t *arriving = memchr(statuses, SLOT_ARRIVING, SLOT_COUNT);
+    if (arriving != NULL &&
+        wait_for_slot(replica, session, (uint16_t)(arriving - statuses)) == session_not_yet)
+        return true;
+    session->slot_wait_us = 0;
+    return false;
+}
+
 bool session_slot_is_unchanged(const struct replica *replica, const struct session *session) {
     const struct shard_state *shards = storages_shards(replica->storages);
     return shards != NULL && shards->statuses[session->held_slot] == session->held_status &&
-           replica->now.now_us - session->slot_wait_us < replica->config.shards.hold_us;
+           replica->now.now_us - session->slot_wait_us < replica->config.shards.hold_us &&
+           (session->held_status != SLOT_FROZEN || replica_write_refusal(replica) == NULL);
 }
 
 const char *session_slot_refusal(struct replica *replica, struct session *session,
@@ -172,6 +192,8 @@ const char *session_slot_refusal(struct replica *replica, struct session *sessio
             UNLIKELY(status == SLOT_ARRIVING && verdict == SLOT_NOT_OWNED))
             return wait_for_slot(replica, session, scope.slot);
         session->slot_wait_us = 0;
+    } else if (shards != NULL && flush_waits(replica, session, command)) {
+        return session_not_yet;
     }
     if (LIKELY(verdict == SLOT_ALLOWED) && !selects_other_database(request)) return NULL;
     /* An entry that this node has not applied yet may have turned the mode off, or brought the

@@ -13,6 +13,8 @@ enum {
     FULL_STEP_PACE = 60, /* percent: at a lower pace, steps are smaller in proportion */
 };
 
+const char export_disk_full_text[] = "this shard's disk is full";
+
 static struct shard_export *export_of(struct replica *replica) {
     return &replica->shard_links->export;
 }
@@ -39,9 +41,17 @@ static void propose_with_obstacle(struct replica *replica, enum shard_entry_kind
     propose(replica, kind, number, bytes_of_text(export_of(replica)->obstacle));
 }
 
+static void propose_give(struct replica *replica, uint64_t number) {
+    struct buffer rest = {0};
+    buffer_append_u64(&rest, export_of(replica)->changes);
+    shards_append_portion(replica, &rest);
+    propose(replica, SHARD_ENTRY_GIVE, number, buffer_bytes(&rest));
+    buffer_clear(&rest);
+}
+
 static void begin_step(struct replica *replica, uint64_t number) {
     struct shard_export *export = export_of(replica);
-    buffer_clear(&export->keys);
+    slot_copy_clear(&export->copy);
     export->step = number;
     export->began_us = export->progress_us = replica->now.now_us;
     export->sent_us = export->sent_bytes = export->staged_bytes = 0;
@@ -76,9 +86,14 @@ static void tend_given(struct replica *replica, const struct shard_step *step) {
             return;
         }
     }
-    if (export->keys.size > 0) export->sent_us = 0;
-    buffer_clear(&export->keys);
-    export->verdict = IMPORT_GO_ON;
+    if (export->copy.is_complete) export->sent_us = 0;
+    slot_copy_clear(&export->copy);
+    if (export->verdict != IMPORT_LATER) export->verdict = IMPORT_GO_ON;
+    /* TAKE waits for this, so that no key is in two shards and the slots cannot return before. */
+    if (step->has_leftovers) {
+        propose_give(replica, step->number);
+        return;
+    }
     if (!export->is_taken && is_due(replica, step->target)) {
         struct shard_take take = {.step = step->number,
                                   .range = step->range,
@@ -108,14 +123,16 @@ static void note_oversized(struct replica *replica, uint16_t slot) {
                   (long long)storages_settings(replica->storages)->cluster_migration_max_slot_size);
 }
 
-/* False if the step has been ended. */
+/* Copies one portion. False if more follow, or if the step has been ended. */
 static bool make_copy(struct replica *replica, const struct shard_step *step) {
     struct shard_export *export = export_of(replica);
-    export->load = slot_transfer_encode(replica->storages, step->range, &export->keys);
+    slot_transfer_encode(replica->storages, step->range, &export->copy,
+                         replica->config.shards.portion_bytes);
     export->changes = step->changes;
     export->progress_us = 0; /* The clock has not moved during the copy. */
     export->obstacle[0] = '\0';
-    if (export->keys.size <= SHARD_STEP_BYTES_MAX) return true;
+    if (!export->copy.is_complete) shards_wake_at(replica, 0);
+    if (export->copy.keys.size <= SHARD_STEP_BYTES_MAX) return export->copy.is_complete;
     note_obstacle(replica, "slot %u is too large to be moved", step->range.first);
     propose_with_obstacle(replica, SHARD_ENTRY_FAIL, step->job);
     return false;
@@ -123,7 +140,7 @@ static bool make_copy(struct replica *replica, const struct shard_step *step) {
 
 static void send_pieces(struct replica *replica, const struct shard_step *step) {
     struct shard_export *export = export_of(replica);
-    uint64_t piece_bytes = replica->config.shards.piece_bytes, size = export->keys.size;
+    uint64_t piece_bytes = replica->config.shards.piece_bytes, size = export->copy.keys.size;
     if (is_due(replica, step->target)) export->sent_bytes = export->staged_bytes;
     while (export->sent_bytes < size &&
            export->sent_bytes < export->staged_bytes + PIECES_IN_FLIGHT * piece_bytes) {
@@ -132,8 +149,8 @@ static void send_pieces(struct replica *replica, const struct shard_step *step) 
             .range = step->range,
             .size = size,
             .offset = export->sent_bytes,
-            .memory = export->load.bytes,
-            .keys = bytes_slice(buffer_bytes(&export->keys), export->sent_bytes, piece_bytes)};
+            .memory = export->copy.load.bytes,
+            .keys = bytes_slice(buffer_bytes(&export->copy.keys), export->sent_bytes, piece_bytes)};
         shard_piece_write(&piece, shards_send(replica, step->target, MESSAGE_PIECE));
         export->sent_bytes += piece.keys.size;
     }
@@ -147,11 +164,13 @@ static void tend_frozen(struct replica *replica, const struct shard_step *step) 
     }
     if (export->progress_us == 0) export->progress_us = replica->now.now_us;
     uint64_t limit_us =
-        replica->config.shards.step_timeout_us + export->keys.size / SLOW_BYTES_PER_US;
-    bool has_copy = export->keys.size > 0;
-    if (export->verdict == IMPORT_READY) {
-        propose(replica, SHARD_ENTRY_GIVE, step->number,
-                bytes_of(&export->changes, sizeof(export->changes)));
+        replica->config.shards.step_timeout_us + export->copy.keys.size / SLOW_BYTES_PER_US;
+    bool has_copy = export->copy.keys.size > 0;
+    if (journal_is_full(replica->journal)) { /* Only ABORT can be logged. */
+        note_obstacle(replica, "%s", export_disk_full_text);
+        propose_with_obstacle(replica, SHARD_ENTRY_ABORT, step->number);
+    } else if (export->verdict == IMPORT_READY) {
+        propose_give(replica, step->number);
     } else if (export->verdict == IMPORT_REFUSED) {
         propose_with_obstacle(replica, SHARD_ENTRY_FAIL, step->job);
     } else if (export->verdict == IMPORT_LATER ||
@@ -160,9 +179,8 @@ static void tend_frozen(struct replica *replica, const struct shard_step *step) 
     } else if (has_copy && export->changes != step->changes) {
         propose(replica, SHARD_ENTRY_ABORT, step->number,
                 BYTES("keys changed while they were copied"));
-    } else if (has_copy || (have_nodes_settled(replica, step->number, export->began_us) &&
-                            make_copy(replica, step))) {
-        send_pieces(replica, step);
+    } else if (has_copy || have_nodes_settled(replica, step->number, export->began_us)) {
+        if (export->copy.is_complete || make_copy(replica, step)) send_pieces(replica, step);
     }
 }
 
@@ -193,7 +211,7 @@ static void end_step(struct replica *replica) {
         rest_us = took_us * FAILED_REST_FACTOR;
     export->rest_until_us = now_us + (rest_us < rest_max_us ? rest_us : rest_max_us);
     export->step = 0;
-    buffer_clear(&export->keys);
+    slot_copy_clear(&export->copy);
     if (export->is_taken) {
         export->job_progress_us = now_us;
         export->failures /= 2;
@@ -205,12 +223,19 @@ static void end_step(struct replica *replica) {
     cool_down(replica);
 }
 
+static void send_probe(struct replica *replica, const struct shard_job *job, uint8_t target) {
+    struct deadline now = {.at_ms = (int64_t)replica_present_ms(replica)};
+    int64_t wall_ms = storages_wall_ms(replica->storages, now);
+    struct shard_piece probe = {0};
+    if (wall_ms > job->created_ms) probe.job_age_ms = (uint64_t)wall_ms - (uint64_t)job->created_ms;
+    shard_piece_write(&probe, shards_send(replica, target, MESSAGE_PIECE));
+}
+
 /* Slots are frozen only if the step is likely to succeed. */
-static bool warm_up(struct replica *replica, uint8_t target) {
+static bool warm_up(struct replica *replica, const struct shard_job *job, uint8_t target) {
     struct shard_export *export = export_of(replica);
     if (export->is_warm) return true;
-    if (!export->is_target_willing && is_due(replica, target))
-        shard_piece_write(&(struct shard_piece){0}, shards_send(replica, target, MESSAGE_PIECE));
+    if (!export->is_target_willing && is_due(replica, target)) send_probe(replica, job, target);
     export->is_warm = export->is_target_willing &&
                       have_nodes_settled(replica, export->cold_index, export->began_us);
     return export->is_warm;
@@ -236,7 +261,7 @@ static void freeze(struct replica *replica, const struct shard_job *job, struct 
     propose(replica, SHARD_ENTRY_FREEZE, job->number,
             bytes_of(&selection.range, sizeof(selection.range)));
     begin_step(replica, export->entry_index);
-    if (export->entry_index == 0) note_obstacle(replica, "this shard's disk is full");
+    if (export->entry_index == 0) note_obstacle(replica, "%s", export_disk_full_text);
 }
 
 static void tend_job(struct replica *replica, const struct shard_job *job) {
@@ -264,7 +289,7 @@ static void tend_job(struct replica *replica, const struct shard_job *job) {
         propose_with_obstacle(replica, SHARD_ENTRY_FAIL, job->number);
     } else if (now_us < export->rest_until_us) {
         shards_wake_at(replica, export->rest_until_us);
-    } else if (warm_up(replica, target) && !storages_build_slot_index(replica->storages, 0)) {
+    } else if (warm_up(replica, job, target) && !storages_build_slot_index(replica->storages, 0)) {
         freeze(replica, job, next);
     }
 }
@@ -305,9 +330,9 @@ static void note_verdict(struct replica *replica, const struct progress *progres
 
 static void note_staged(struct replica *replica, const struct progress *progress) {
     struct shard_export *export = export_of(replica);
-    if (export->keys.size == 0 || export->verdict != IMPORT_GO_ON) return;
+    if (!export->copy.is_complete || export->verdict != IMPORT_GO_ON) return;
     if (progress->staged_bytes > export->staged_bytes &&
-        progress->staged_bytes <= export->keys.size) {
+        progress->staged_bytes <= export->copy.keys.size) {
         export->staged_bytes = progress->staged_bytes;
         export->progress_us = export->sent_us = replica->now.now_us;
         export->obstacle[0] = '\0';
@@ -339,6 +364,10 @@ bool export_receive_progress(struct replica *replica, const struct shard_envelop
         if (shards_are_planted(replica, SHARD_PLANTED_ANY_READY))
             is_current |= progress.verdict == IMPORT_READY;
         if (step->phase == STEP_FROZEN && is_current) note_staged(replica, &progress);
+        if (step->phase == STEP_GIVEN && is_current && progress.verdict != IMPORT_REFUSED) {
+            export->obstacle[0] = '\0';
+            note_verdict(replica, &progress);
+        }
         if (step->phase == STEP_GIVEN && progress.closed_step >= step->number)
             export->is_taken = true;
     }

@@ -15,9 +15,16 @@ struct shard_link *shards_link(struct replica *replica, uint8_t shard) {
     CHECK(shard < state->record_count);
     struct shard_link *link = &shards_links(replica)->at[shard];
     const struct shard_id *id = &state->records[shard].id;
-    if (!shard_id_equal(&link->id, id))
-        *link = (struct shard_link){.id = *id, .known_us = replica->now.now_us};
+    if (shard_id_equal(&link->id, id)) return link;
+    slot_validation_clear(&link->validation);
+    *link = (struct shard_link){.id = *id, .known_us = replica->now.now_us};
     return link;
+}
+
+static void release_keys(struct shard_links *links) {
+    slot_copy_clear(&links->export.copy);
+    for (size_t i = 0; i < COUNT_OF(links->at); i++)
+        slot_validation_clear(&links->at[i].validation);
 }
 
 void shards_clear(struct replica *replica) {
@@ -26,7 +33,7 @@ void shards_clear(struct replica *replica) {
     if (links == NULL) return;
     for (struct shard_message *message; (message = replica_next_shard_message(replica)) != NULL;)
         shard_message_destroy(message);
-    buffer_clear(&links->export.keys);
+    release_keys(links);
     buffer_clear(&links->meeting.answer);
     memory_release(links);
     replica->shard_links = NULL;
@@ -50,7 +57,8 @@ static bool needs_sync(const struct replica *replica, struct bytes entry) {
 static bool has_room(const struct replica *replica, struct bytes entry) {
     char kind = entry.data[0];
     bool ends_step =
-        kind == SHARD_ENTRY_TAKE || kind == SHARD_ENTRY_DONE || kind == SHARD_ENTRY_ABORT;
+        kind == SHARD_ENTRY_TAKE || kind == SHARD_ENTRY_DONE || kind == SHARD_ENTRY_ABORT ||
+        (kind == SHARD_ENTRY_GIVE && storages_shards(replica->storages)->step.has_leftovers);
     return !journal_is_full(replica->journal) ||
            (ends_step && !journal_is_exhausted(replica->journal));
 }
@@ -65,6 +73,11 @@ uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry) {
     }
     buffer_clear(entry);
     return index;
+}
+
+void shards_append_portion(const struct replica *replica, struct buffer *entry) {
+    if (storages_level(replica->storages) >= LEVEL_OF_PORTIONS)
+        buffer_append_u32(entry, replica->config.shards.portion_bytes);
 }
 
 void shards_apply_entry(struct replica *replica, const struct entry_header *header,
@@ -98,9 +111,9 @@ void shards_note_term(struct replica *replica) {
     links->term = term;
     links->serial = links->news = links->inherit_index = links->meeting.found_index = 0;
     links->due_us = 0;
+    release_keys(links);
     memset(links->at, 0, sizeof(links->at));
     memset(links->settling.nodes, 0, sizeof(links->settling.nodes));
-    buffer_clear(&links->export.keys);
     links->export = (struct shard_export){0};
 }
 
@@ -145,5 +158,8 @@ uint64_t shards_deadline_us(const struct replica *replica) {
 
 const char *replica_migration_obstacle(const struct replica *replica) {
     const struct shard_links *links = replica->shard_links;
-    return links == NULL || !replica->leading ? "" : links->export.obstacle;
+    const struct shard_state *state = storages_shards(replica->storages);
+    if (links == NULL || state == NULL || !replica->leading) return "";
+    bool is_stopped = shard_state_open_job(state) != NULL && journal_is_full(replica->journal);
+    return is_stopped ? export_disk_full_text : links->export.obstacle;
 }

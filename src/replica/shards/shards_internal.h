@@ -29,6 +29,11 @@ enum import_verdict {
     IMPORT_REFUSED, /* the job fails */
 };
 
+struct import_finding {
+    enum import_verdict verdict;
+    const char *reason;
+};
+
 /* --- node-local state ------------------------------------------------------------------------- */
 
 /* What the leader knows of one other shard. It is reset when the term begins. */
@@ -58,8 +63,17 @@ struct shard_link {
     uint64_t import_index, take_index;       /* of the last entry, and of the last TAKE */
     bool owes_answer;
     uint64_t answered_bytes;
+    struct shard_piece offer; /* a piece of the newest step, without its keys */
     uint64_t validated_step, staged_us;
-    bool is_valid;
+    const char *validated_data; /* where its bytes were, because a reload moves them */
+    struct slot_validation validation;
+    struct shard_take take; /* the last one that the source has sent */
+    bool wants_take;        /* it has to be logged */
+    uint64_t taken_size;    /* of the import, when the last TAKE was proposed */
+
+    /* admission.c */
+    bool was_probed;
+    uint64_t probed_flushes; /* shard_state.flushes, when a probe was last accepted */
 };
 
 /* export.c: the leader's side of the open job. */
@@ -74,8 +88,7 @@ struct shard_export {
 
     uint64_t step; /* that this leader has frozen, or whose TAKE it sends; 0: none */
     uint64_t began_us, progress_us, sent_us;
-    struct buffer keys; /* the copy; empty until it is made */
-    struct slot_load load;
+    struct slot_copy copy;
     uint64_t changes;
     uint64_t sent_bytes, staged_bytes;
     uint8_t verdict; /* enum import_verdict */
@@ -157,6 +170,9 @@ bool shards_are_led(const struct replica *replica);
  * or 0 if it cannot be appended now. */
 uint64_t shards_propose_buffer(struct replica *replica, struct buffer *entry);
 
+/* Ends a GIVE or TAKE entry with the size of a portion, if the feature level has that. */
+void shards_append_portion(const struct replica *replica, struct buffer *entry);
+
 /* Forgets what belongs to an earlier time as leader. */
 void shards_note_term(struct replica *replica);
 /* Creates them if necessary. */
@@ -182,8 +198,15 @@ void reports_write(struct replica *replica, struct buffer *out);
 bool reports_receive(struct replica *replica, const struct shard_envelope *envelope);
 
 /* export.c */
+extern const char export_disk_full_text[];
 void export_tend(struct replica *replica);
 bool export_receive_progress(struct replica *replica, const struct shard_envelope *envelope);
+
+/* admission.c: for a probe or the first piece of a step; before READY; before each TAKE */
+struct import_finding admission_of_offer(struct replica *replica, uint8_t shard,
+                                         const struct shard_piece *piece);
+struct import_finding admission_of_staged(struct replica *replica, uint8_t shard);
+struct import_finding admission_of_take(struct replica *replica, uint8_t shard);
 
 /* import.c */
 void import_tend(struct replica *replica);

@@ -1,6 +1,7 @@
 /* snapshot_schedule.c: decides when the next snapshot is due. */
 #include "src/replica/snapshot/snapshot_internal.h"
 #include "src/replica/state/source_planted.h"
+#include "storages/cluster/shard_state.h"
 #include "storages/keyspace/storages.h"
 
 void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t apply_us) {
@@ -49,6 +50,22 @@ static bool replay_exceeds(const struct replica *replica, double share) {
     return replay_ns > limit_ns * share;
 }
 
+/* A snapshot copies the staged keys of a migration all at once, and every key that is deleted
+ * while it runs. So it waits for the end of a large step, unless that takes too long. */
+static bool waits_for_migration(const struct replica *replica) {
+    const double share_max = 8;
+    const struct snapshots *snapshots = &replica->snapshots;
+    const struct shard_state *shards = storages_shards(replica->storages);
+    if (shards == NULL) return false;
+    bool has_large_step = shards->step.has_leftovers;
+    for (uint32_t i = 0; i < shards->record_count; i++)
+        has_large_step |=
+            shards->records[i].import.keys.size > replica->config.shards.portion_bytes;
+    uint64_t grown = snapshots->log_bytes - snapshots->snapshot_bytes;
+    return has_large_step && grown <= replica->disk_space.budget.snapshot_after &&
+           !log_exceeds(replica, share_max) && !replay_exceeds(replica, share_max);
+}
+
 static bool log_has_grown(const struct replica *replica) {
     const struct disk_space *space = &replica->disk_space;
     /* The snapshot may need the space that is about to be released. */
@@ -57,7 +74,8 @@ static bool log_has_grown(const struct replica *replica) {
     /* A transfer that had to begin anew with each new snapshot might never end. */
     if (replica_sender_is_busy(replica) && !journal_is_full(replica->journal)) return false;
     double share = part_of_limit(replica);
-    return log_exceeds(replica, share) || replay_exceeds(replica, share);
+    return (log_exceeds(replica, share) || replay_exceeds(replica, share)) &&
+           !waits_for_migration(replica);
 }
 
 bool replica_snapshot_is_late(const struct replica *replica) {

@@ -561,6 +561,7 @@ struct replica_memory {
     int64_t overshoot_bytes; /* how far one command, transaction or script may go beyond that */
     bool evicts;             /* eviction will make room, so writes wait instead of being refused */
     bool has_eviction;       /* this node has sent RAFT EVICT and awaits the reply */
+    int64_t import_reserve_bytes; /* of the room, what arriving slots leave free; may be negative */
 };
 /* NULL: there is no limit. With one, report again every millisecond while the replica is busy. */
 void replica_report_memory(struct replica *replica, const struct replica_memory *memory);

@@ -341,7 +341,7 @@ struct deferral {
     bool is_settled; /* nothing was in flight or waited to be freed: `is_full` can be trusted */
     bool has_eviction;
     bool is_holding; /* deferred commands are in the open batch, which waits */
-    int64_t ceiling, overshoot;
+    int64_t ceiling, overshoot, import_reserve;
 };
 
 /* As in struct replica_process. Zeroed: not reported. */

@@ -17,10 +17,11 @@ struct shard_config {
 
     /* replica_config_defaults() sets the rest. */
     uint64_t step_keys, step_bytes; /* a step takes as many slots as stay within both */
-    uint32_t pace_percent; /* 0: cluster-migration-pace. Below 60, steps are smaller than that. */
-    uint32_t piece_bytes;  /* of a message and an entry with keys */
-    uint64_t report_us;    /* between two reports to each other shard (1 s) */
-    uint64_t retry_us;     /* before a message is sent again, to another node (100 ms) */
+    uint32_t pace_percent;  /* 0: cluster-migration-pace. Below 60, steps are smaller than that. */
+    uint32_t piece_bytes;   /* of a message and an entry with keys */
+    uint32_t portion_bytes; /* logical size of the keys that one event-loop iteration handles */
+    uint64_t report_us;     /* between two reports to each other shard (1 s) */
+    uint64_t retry_us;      /* before a message is sent again, to another node (100 ms) */
     uint64_t step_timeout_us; /* without progress, before a frozen step is aborted (2 s) */
     uint64_t job_timeout_us;  /* without progress, before a job fails (60 s) */
     uint64_t hold_us;         /* before a command that waits for a slot gets TRYAGAIN (5 s) */

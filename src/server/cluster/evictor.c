@@ -135,6 +135,7 @@ void evictor_report(struct evictor *evictor) {
     struct replica_memory memory = {
         .room_bytes = max - (int64_t)server_counted_memory(server),
         .overshoot_bytes = max > overshoot_min ? max : overshoot_min,
+        .import_reserve_bytes = max / 10 - (int64_t)server_spare_tail_memory(server),
         .evicts = server->room_is_made,
         .has_eviction = evictor->asks != NULL,
     };

@@ -2,10 +2,12 @@
 #include "src/server/monitor/shard_log.h"
 
 #include "base/memory.h"
+#include "src/replica/shards/shards.h"
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_summary.h"
+#include "storages/shards/shard_changes.h"
 
-enum { RANGES_TEXT_MAX = 200 };
+enum { RANGES_TEXT_MAX = 200, OBSTACLE_LOGGED_AFTER_US = 1000 * 1000 };
 
 enum condition { UNKNOWN, REACHABLE, UNREACHABLE, FORGOTTEN };
 
@@ -14,6 +16,8 @@ struct shard_log {
     uint64_t last_job;
     uint32_t open_count;
     uint64_t open_jobs[SHARD_JOBS_MAX]; /* their numbers */
+    char obstacle[SHARD_REASON_SIZE];
+    uint64_t obstacle_us; /* since when the open job waits for it; 0: it has been logged */
 };
 
 static enum condition condition_of(const struct shard_record *record) {
@@ -106,6 +110,24 @@ static void log_jobs(struct server *server, const struct shard_state *state,
     }
 }
 
+static void log_obstacle(struct server *server, const struct shard_state *state,
+                         struct shard_log *seen) {
+    const struct shard_job *job = shard_state_open_job(state);
+    const char *obstacle = job == NULL ? "" : replica_migration_obstacle(server->replica);
+    uint64_t now_us = clock_us();
+    if (strcmp(obstacle, seen->obstacle) != 0) {
+        shard_reason_copy(seen->obstacle, bytes_of_text(obstacle));
+        seen->obstacle_us = now_us;
+    }
+    if (obstacle[0] == '\0' || seen->obstacle_us == 0 ||
+        now_us - seen->obstacle_us < OBSTACLE_LOGGED_AFTER_US)
+        return;
+    char name[SHARD_ID_SIZE];
+    migration_format_name(state, job, name);
+    log_line(&server->log, LOG_LEVEL_WARNING, "Slot migration %s is waiting: %s", name, obstacle);
+    seen->obstacle_us = 0;
+}
+
 static void remember_jobs(const struct shard_state *state, struct shard_log *seen) {
     seen->last_job = state->last_job;
     seen->open_count = 0;
@@ -141,6 +163,7 @@ void shard_log_cron(struct server *server) {
     }
     log_shards(server, state, server->shard_log);
     log_jobs(server, state, server->shard_log);
+    log_obstacle(server, state, server->shard_log);
     remember_jobs(state, server->shard_log);
 }
 

@@ -56,6 +56,12 @@ static bool shorten_tail(const struct server *server) {
     return true;
 }
 
+uint64_t server_spare_tail_memory(const struct server *server) {
+    const struct raft *raft = server->replica == NULL ? NULL : replica_raft(server->replica);
+    uint64_t tail = raft == NULL ? 0 : raft_tail_bytes(raft);
+    return tail > SHORT_TAIL_BYTES ? tail - SHORT_TAIL_BYTES : 0;
+}
+
 /* Compiled scripts give way to data too. The most recently used ones stay and are not counted:
  * a cache is always full, and would otherwise compile its scripts for every call. */
 static uint64_t image_reserve(const struct server *server) {

@@ -261,6 +261,8 @@ void server_look_at_memory(struct server *server);
 uint64_t server_backlog_memory(const struct server *server);
 /* What counts for maxmemory, as of the last look. */
 uint64_t server_counted_memory(const struct server *server);
+/* The part of it that the log's tail releases when maxmemory is reached. */
+uint64_t server_spare_tail_memory(const struct server *server);
 
 static inline bool server_guards_peers(const struct server *server) {
     return config_guards_peers(&server->config);

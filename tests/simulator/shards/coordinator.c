@@ -16,6 +16,7 @@ static void configure_shards(struct world *world, struct shard_config *config) {
     config->pace_percent = 60;
     config->step_bytes = 256u << world_below(world, 8);
     config->piece_bytes = 64u << world_below(world, 7);
+    config->portion_bytes = config->piece_bytes / 2;
     config->report_us = world_paced_us(world, 1500, 2);
     config->retry_us = world_paced_us(world, 200, 2);
     config->step_timeout_us = world_paced_us(world, 1000, 3);

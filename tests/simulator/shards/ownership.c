@@ -16,6 +16,7 @@ struct staged {
 /* What a group has committed. */
 struct view {
     uint64_t applied, log_ms;
+    uint64_t taking_ms; /* while a step is taken in portions: no later than its first one; or 0 */
     uint32_t unheard; /* the nodes that a leader did not hear while the step was frozen, as bits */
     bool is_member, has_state;
     struct shard_id cluster;
@@ -242,6 +243,11 @@ void ownership_check(struct world *world, const struct node *node) {
     if (raft_entry_at(replica_raft(node->replica), before + 1, &entry))
         now.low_ms = entry_stamp_ms(entry.image);
     view->log_ms = now.high_ms;
+    /* The TTLs of each portion begin when it is inserted. */
+    if (view->taking_ms != 0) now.low_ms = view->taking_ms;
+    view->taking_ms = 0;
+    for (uint32_t i = 0; i < state->record_count; i++)
+        if (state->records[i].import.taken_size > 0) view->taking_ms = now.low_ms;
     note_records(world, state);
     note_step(world, state);
     note_slots(world, state, now);

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/hash.h"
-#include "storages/structures/meter.h"
 
 enum { SAVED_SIZE = sizeof(uint32_t) + 3 * sizeof(uint64_t) };
 

@@ -5,6 +5,16 @@
 
 #include "base/buffer.h"
 
+/* Sums of a few such numbers cannot overflow. */
+static const int64_t ALLOWANCE_BYTES_MAX = INT64_MAX / 8;
+static inline bool allowance_is_in_range(int64_t bytes) {
+    return bytes >= -ALLOWANCE_BYTES_MAX && bytes <= ALLOWANCE_BYTES_MAX;
+}
+static inline int64_t allowance_clamp(__int128 bytes) {
+    if (bytes > ALLOWANCE_BYTES_MAX) return ALLOWANCE_BYTES_MAX;
+    return bytes < -ALLOWANCE_BYTES_MAX ? -ALLOWANCE_BYTES_MAX : (int64_t)bytes;
+}
+
 /* Part of struct meter. Zeroed: the log names no limit. */
 struct memory_limit {
     uint32_t node;          /* that member */

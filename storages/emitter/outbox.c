@@ -2,7 +2,9 @@
  * may grow while a unit goes on. */
 #include "storages/emitter/outbox.h"
 
-enum { NOTE_BYTES_MAX = 32 << 20 };
+#include "base/hash.h"
+
+enum { NOTE_BYTES_MAX = 32 << 20, SHARE_FROM_BYTES = 64 << 10 };
 
 struct place {
     size_t at, size;
@@ -14,9 +16,13 @@ struct envelope {
 };
 
 struct letter_record {
-    uint64_t origin, client;
-    size_t envelope; /* offset */
+    uint64_t origin, client; /* TO_LIST and the list's offset, if it has several receivers */
+    size_t envelope;         /* offset */
 };
+
+/* A list is the number of its receivers, then the origin and the client of each: all u64. */
+#define TO_LIST UINT64_MAX
+enum { RECEIVER_BYTES = 2 * sizeof(uint64_t) };
 
 /* What the two structs count as: fixed, because it decides where a script is stopped. */
 enum { ENVELOPE_BYTES = 56, LETTER_BYTES = 24 };
@@ -25,6 +31,7 @@ void outbox_clear(struct outbox *outbox) {
     buffer_clear(&outbox->letters);
     buffer_clear(&outbox->envelopes);
     buffer_clear(&outbox->text);
+    buffer_clear(&outbox->lists);
     *outbox = (struct outbox){0};
 }
 
@@ -73,6 +80,34 @@ void outbox_address(struct outbox *outbox, uint64_t origin, uint64_t client) {
     outbox->message_bytes += LETTER_BYTES;
 }
 
+/* Drops the last list, which begins at `at`, if an equal one is known. Returns where it is. */
+static size_t find_list(struct outbox *outbox, size_t at) {
+    struct bytes list = bytes_slice(buffer_bytes(&outbox->lists), at, SIZE_MAX);
+    size_t *recent = &outbox->recent_lists[hash_bytes(list, 0) % OUTBOX_RECENT_LISTS];
+    if (*recent + list.size <= at &&
+        memcmp(outbox->lists.data + *recent, list.data, list.size) == 0)
+        outbox->lists.size = at;
+    else
+        *recent = at;
+    return *recent;
+}
+
+void outbox_share_receivers(struct outbox *outbox, uint32_t count) {
+    if (LIKELY(outbox->letters.size < SHARE_FROM_BYTES) || count < 2) return;
+    struct letter_record record = {0};
+    size_t first = outbox->letters.size - count * sizeof(record), list = outbox->lists.size;
+    buffer_append_u64(&outbox->lists, count);
+    for (size_t at = first; at < outbox->letters.size; at += sizeof(record)) {
+        memcpy(&record, outbox->letters.data + at, sizeof(record));
+        buffer_append_u64(&outbox->lists, record.origin);
+        buffer_append_u64(&outbox->lists, record.client);
+    }
+    record = (struct letter_record){TO_LIST, find_list(outbox, list), record.envelope};
+    outbox->letters.size = first;
+    buffer_append(&outbox->letters, &record, sizeof(record));
+    outbox->count -= count - 1;
+}
+
 bool outbox_note(struct outbox *outbox, enum letter_kind kind, struct bytes key, uint64_t origin,
                  uint64_t client) {
     if (UNLIKELY(outbox->note_bytes > NOTE_BYTES_MAX) && kind != LETTER_USERS) {
@@ -89,7 +124,8 @@ bool outbox_note(struct outbox *outbox, enum letter_kind kind, struct bytes key,
 
 /* Room that an ordinary unit needs stays. */
 static void begin_anew(struct outbox *outbox) {
-    struct buffer *buffers[] = {&outbox->letters, &outbox->envelopes, &outbox->text};
+    struct buffer *buffers[] = {&outbox->letters, &outbox->envelopes, &outbox->text,
+                                &outbox->lists};
     for (size_t i = 0; i < COUNT_OF(buffers); i++) {
         buffers[i]->size = 0;
         buffer_trim(buffers[i]);
@@ -115,6 +151,16 @@ void outbox_advance(struct outbox *outbox, uint64_t before) {
     memcpy(place, &last, sizeof(last));
 }
 
+/* Fills in the list's next receiver. True if that was the last one. */
+static bool take_receiver(struct outbox *outbox, struct letter_record *record) {
+    const char *list = outbox->lists.data + record->client;
+    const char *receiver = list + sizeof(uint64_t) + outbox->taken_from_list * RECEIVER_BYTES;
+    record->origin = load_u64(receiver);
+    record->client = load_u64(receiver + sizeof(uint64_t));
+    if (++outbox->taken_from_list == load_u64(list)) outbox->taken_from_list = 0;
+    return outbox->taken_from_list == 0;
+}
+
 bool outbox_take(struct outbox *outbox, struct letter *letter) {
     if (outbox->count == 0) {
         bool has_lost_notes = outbox->has_lost_notes;
@@ -127,7 +173,7 @@ bool outbox_take(struct outbox *outbox, struct letter *letter) {
     size_t at = outbox->letters.size - outbox->count * sizeof(record);
     memcpy(&record, outbox->letters.data + at, sizeof(record));
     memcpy(&envelope, outbox->envelopes.data + record.envelope, sizeof(envelope));
-    outbox->count--;
+    if (LIKELY(record.origin != TO_LIST) || take_receiver(outbox, &record)) outbox->count--;
     *letter = (struct letter){.origin = record.origin,
                               .client = record.client,
                               .kind = envelope.kind,

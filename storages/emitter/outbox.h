@@ -38,6 +38,8 @@ struct letter {
     struct bytes channel, text;
 };
 
+enum { OUTBOX_RECENT_LISTS = 256 };
+
 struct outbox {              /* zeroed: empty */
     uint64_t count;          /* of letters that were put in and not yet taken */
     struct buffer letters;   /* of struct letter_record; all since the outbox was last empty */
@@ -47,6 +49,10 @@ struct outbox {              /* zeroed: empty */
     uint64_t message_bytes;
     uint64_t note_bytes; /* put in by outbox_note() since the outbox was last empty */
     bool has_lost_notes;
+    /* outbox_share_receivers(). The letters of one list count as one. */
+    struct buffer lists;
+    size_t recent_lists[OUTBOX_RECENT_LISTS]; /* offsets by hash; only hints */
+    uint64_t taken_from_list;                 /* of the next letter's receivers */
 };
 
 void outbox_clear(struct outbox *outbox);
@@ -57,6 +63,10 @@ void outbox_write(struct outbox *outbox, enum letter_kind kind, struct bytes cha
                   struct bytes text);
 void outbox_write_again(struct outbox *outbox, struct bytes pattern);
 void outbox_address(struct outbox *outbox, uint64_t origin, uint64_t client);
+/* The last `count` letters have one message. In a large outbox they become one letter to a list of
+ * receivers, which later messages share. Otherwise a transaction would take memory in proportion to
+ * its messages times their subscribers, on every node. */
+void outbox_share_receivers(struct outbox *outbox, uint32_t count);
 /* CHANGED, FLUSHED, READ, SLOTS or USERS. The first four exist only on nodes whose clients cache
  * keys, so their memory cannot stop a script. Instead, they are dropped once they take too much
  * (the result is false), and one FLUSHED follows all other letters. */

@@ -14,11 +14,13 @@ static uint32_t address_all(struct storages *storages, const struct topic *topic
     uint32_t count = table_size(topic->subscribers);
     work_add(storages,
              COST_MESSAGE + text.size / 6 + count * (COST_RECIPIENT + cost_of_bytes(text.size)));
+    uint64_t before = outbox->count;
     for (uint32_t i = 0; i < count; i++) {
         const struct subscriber *subscriber = table_at(topic->subscribers, i);
         if (subscriber != except)
             outbox_address(outbox, subscriber->id.origin, subscriber->id.client);
     }
+    outbox_share_receivers(outbox, (uint32_t)(outbox->count - before));
     return count;
 }
 

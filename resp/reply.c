@@ -8,6 +8,21 @@
 /* A type byte, a decimal number, CR LF. */
 enum { HEADER_MAX = 1 + NUMBER_TEXT_MAX + 2 };
 
+bool reply_admits_slow(struct reply *reply, size_t size) {
+    bool fits = reply->limit_bytes == 0 || reply->out->size + size <= reply->limit_bytes;
+    if (fits && reply->guard != NULL) fits = reply->guard->grow(reply->guard, reply->out, size);
+    if (fits)
+        (void)buffer_reserve(reply->out, size);
+    else
+        reply_overflow(reply);
+    return fits;
+}
+
+/* Where the bytes go that reply_admits() has reserved. */
+static char *reserved(const struct reply *reply) {
+    return reply->out->data + reply->out->size;
+}
+
 static char *print_line_end(char *at) {
     memcpy(at, "\r\n", 2);
     return at + 2;
@@ -25,14 +40,14 @@ static char *print_header(char *at, char type, uint64_t count) {
 
 static void append_header(struct reply *reply, char type, uint64_t count) {
     if (!reply_admits(reply, HEADER_MAX)) return;
-    char *start = buffer_reserve(reply->out, HEADER_MAX);
+    char *start = reserved(reply);
     reply->out->size += (size_t)(print_header(start, type, count) - start);
 }
 
 /* "<type><text>\r\n" */
 static void append_line(struct reply *reply, char type, struct bytes text) {
     if (!reply_admits(reply, text.size + 3)) return;
-    char *start = buffer_reserve(reply->out, text.size + 3);
+    char *start = reserved(reply);
     start[0] = type;
     memcpy(start + 1, text.data, text.size);
     print_line_end(start + 1 + text.size);
@@ -130,7 +145,7 @@ void reply_error_format(struct reply *reply, const char *format, ...) {
 
 void reply_integer(struct reply *reply, int64_t value) {
     if (!reply_admits(reply, HEADER_MAX)) return;
-    char *start = buffer_reserve(reply->out, HEADER_MAX);
+    char *start = reserved(reply);
     if (value >= 0) {
         reply->out->size += (size_t)(print_header(start, ':', (uint64_t)value) - start);
         return;
@@ -142,7 +157,7 @@ void reply_integer(struct reply *reply, int64_t value) {
 
 void reply_bulk(struct reply *reply, struct bytes bytes) {
     if (!reply_admits(reply, HEADER_MAX + bytes.size + 2)) return;
-    char *start = buffer_reserve(reply->out, HEADER_MAX + bytes.size + 2);
+    char *start = reserved(reply);
     char *at = print_header(start, '$', bytes.size);
     if (bytes.size > 0) memcpy(at, bytes.data, bytes.size);
     at = print_line_end(at + bytes.size);
@@ -275,7 +290,6 @@ static void insert_aggregate(struct reply *reply, size_t mark, struct aggregate 
     CHECK(mark <= out->size);
     char text[HEADER_MAX];
     size_t size = (size_t)(print_header(text, header.type, header.count) - text);
-    buffer_reserve(out, size);
     memmove(out->data + mark + size, out->data + mark, out->size - mark);
     memcpy(out->data + mark, text, size);
     out->size += size;

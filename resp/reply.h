@@ -8,7 +8,8 @@
  *
  * A reply with a limit overflows instead of growing its buffer beyond it: `out` becomes NULL, so
  * everything else is discarded, and `overflowed` is set. The buffer then ends in an incomplete
- * reply, which its owner must drop. Whether that happens depends only on the bytes written.
+ * reply, which its owner must drop. Whether that happens depends only on the bytes written,
+ * unless the reply has a guard: it also overflows if the guard refuses to grow the buffer.
  *
  * Texts and spans are copied. Counts are in elements (pairs for maps and attributes). */
 #pragma once
@@ -26,13 +27,20 @@ struct reply_error_counts {
     } counts[REPLY_ERROR_CODES_MAX];
 };
 
+/* Decides whether a reply's buffer may grow. Its owner embeds it. */
+struct reply_guard {
+    /* Reserves `more` bytes in `out`, or returns false. */
+    bool (*grow)(struct reply_guard *guard, struct buffer *out, size_t more);
+};
+
 struct reply {
     struct buffer *out; /* NULL: discard */
     uint8_t protocol;   /* 2 or 3 */
     bool overflowed;    /* the limit was reached; `out` has been NULL since then */
     uint32_t errors;    /* how many error replies were written, also when discarding */
     struct reply_error_counts *error_counts; /* where they are counted by code; may be NULL */
-    size_t limit_bytes; /* for out->size, including earlier contents; 0: no limit */
+    size_t limit_bytes;        /* for out->size, including earlier contents; 0: no limit */
+    struct reply_guard *guard; /* NULL: the buffer grows freely */
 };
 
 /* True if nothing more will be written. A loop that only produces output can stop. */
@@ -45,18 +53,29 @@ static inline void reply_overflow(struct reply *reply) {
     reply->overflowed = true;
 }
 
-/* True if `size` more bytes may be written. If they exceed the limit, the reply overflows. */
+bool reply_admits_slow(struct reply *reply, size_t size);
+/* True if `size` more bytes may be written; they are then reserved. Otherwise the reply is
+ * discarded or has overflowed. */
 static inline bool reply_admits(struct reply *reply, size_t size) {
-    if (reply->out == NULL) return false;
-    if (LIKELY(reply->out->size + size <= reply->limit_bytes || reply->limit_bytes == 0))
+    const struct buffer *out = reply->out;
+    if (out == NULL) return false;
+    if (LIKELY(out->capacity - out->size >= size &&
+               (out->size + size <= reply->limit_bytes || reply->limit_bytes == 0)))
         return true;
-    reply_overflow(reply);
-    return false;
+    return reply_admits_slow(reply, size);
+}
+
+/* Drops what was written since out->size was `mark`. A guard's owner may have emptied the buffer.
+ */
+static inline void reply_rewind(struct reply *reply, size_t mark) {
+    if (reply->out != NULL && mark < reply->out->size) reply->out->size = mark;
 }
 
 /* Bytes that are a whole reply, or part of one, already encoded. */
 static inline void reply_raw(struct reply *reply, struct bytes encoded) {
-    if (reply_admits(reply, encoded.size)) buffer_append_bytes(reply->out, encoded);
+    if (encoded.size == 0 || !reply_admits(reply, encoded.size)) return;
+    memcpy(reply->out->data + reply->out->size, encoded.data, encoded.size);
+    reply->out->size += encoded.size;
 }
 
 /* A whole reply that was encoded before; an error counts as if it had been written here. */

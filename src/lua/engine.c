@@ -454,7 +454,7 @@ void engine_run(struct engine *engine, struct engine_run *run) {
     } else {
         /* Perhaps only while its reply was written: then the run has come to its end before. */
         if (run->outcome == 0) note_end(engine, stopped);
-        if (run->reply->out != NULL) run->reply->out->size = before;
+        reply_rewind(run->reply, before);
         if (stopped != ENGINE_GIVEN_UP) reply_stopped(engine, stopped);
     }
     engine->exit = NULL;

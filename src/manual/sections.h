@@ -377,8 +377,10 @@
         "A hard limit, a soft limit and a number of seconds for each client class (normal, "       \
         "replica, pubsub). A client is disconnected when its output buffer exceeds the hard "      \
         "limit, or exceeds the soft limit for that many seconds. A hard limit of 0 means a "       \
-        "quarter of the process's memory, or maxmemory (at least 128 MB) if that is less. A soft " \
-        "limit of 0 means none.")                                                                  \
+        "quarter of the process's memory. A soft limit of 0 means none.")                          \
+    DIRECTIVE(MAXMEMORY_CLIENTS,                                                                   \
+        "The memory that all clients together may use, in bytes or as a percentage of maxmemory. " \
+        "Above it, the largest clients are disconnected. 0 means what the process can spare.")     \
     DIRECTIVE(CLIENT_QUERY_BUFFER_LIMIT,                                                           \
         "A client is disconnected when its unprocessed requests exceed this size.")                \
     DIRECTIVE(TRACKING_TABLE_MAX_KEYS,                                                             \

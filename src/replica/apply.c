@@ -6,6 +6,7 @@
 #include "src/replica/consensus/deferral.h"
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/exec_conditions.h"
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/output.h"
@@ -147,9 +148,11 @@ static bool run_record(struct apply *apply, const struct command_record *record,
                             apply->admission == ADMISSION_RUN_OUT_OF_MEMORY;
     struct buffer undo = {0};
     if (UNLIKELY(command->blocks_on != 0)) {
-        bool is_deaf = session == NULL && apply->own != NULL && !in_group;
-        if (is_deaf) call.undo = &undo;
-        if (is_deaf && (replica->config.planted & REPLICA_PLANTED_SKIP_GONE) &&
+        bool is_gone = session == NULL || session->ending == SESSION_ENDS_NOW;
+        call.is_deaf = is_gone && apply->own != NULL && !in_group;
+        bool pops = !is_gone && !in_group && waiters_command_pops(command);
+        if (call.is_deaf || (pops && client_memory_expect_pop(session, reply))) call.undo = &undo;
+        if (call.is_deaf && (replica->config.planted & REPLICA_PLANTED_SKIP_GONE) &&
             (command->flags & COMMAND_NEEDS_KEY) != 0)
             return true;
         if (replica->config.planted & REPLICA_PLANTED_WAIT_FREELY) call.user = USER_DEFAULT;
@@ -176,7 +179,8 @@ static bool run_record(struct apply *apply, const struct command_record *record,
     if (session != NULL) replica->statistics.error_replies += call.caught;
     if (UNLIKELY(apply->outbox->count > 0) && !in_group) replica_deliver(replica);
     if (UNLIKELY(undo.size > 0)) {
-        replica_give_back(replica, record->db, buffer_bytes(&undo));
+        if (call.is_deaf || reply->overflowed)
+            replica_give_back(replica, record->db, buffer_bytes(&undo));
         buffer_clear(&undo);
     }
     if (session == NULL) {

@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/session/client_memory.h"
 #include "storages/acl/users.h"
 #include "storages/keyspace/waiters.h"
 
@@ -32,6 +33,7 @@ struct session *replica_client_open(struct replica *replica, void *owner,
     session->references = 1;
     session->read_window = READ_WINDOW_FIRST;
     session->opened_us = session->last_active_us = replica->now.now_us;
+    client_memory_open(replica, session);
     (void)table_add(replica->sessions, session);
     return session;
 }
@@ -68,6 +70,7 @@ void replica_client_close(struct replica *replica, struct session *session) {
     replica_change_forget(replica, session->wait_change);
     session_unwatch(replica, session);
     session_untrack(replica, session);
+    client_memory_close(session);
     session->closed = true;
     uint32_t position = table_find(replica->sessions, bytes_of(&session->id, sizeof(session->id)));
     CHECK(position != TABLE_NONE);
@@ -99,6 +102,7 @@ void replica_go_on(struct replica *replica, struct replica_moment moment) {
 void replica_client_sent(struct replica *replica, struct session *session,
                          struct replica_moment moment) {
     replica_begin_event(replica, moment);
+    if (UNLIKELY(client_memory_is_due(session))) replica_client_recount(session);
     if (session->paused) replica_resume_paused(replica);
 }
 

@@ -32,6 +32,7 @@ replica_sources = files(
   'session/arrival.c',
   'session/backpressure.c',
   'session/blocked.c',
+  'session/client_memory.c',
   'session/client_pause.c',
   'session/deliveries.c',
   'session/exec_conditions.c',

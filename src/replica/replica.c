@@ -76,6 +76,7 @@ static const struct replica_callbacks callbacks = {
     .elected = on_elected,
     .members_changed = replica_note_members,
     .published = relay_published,
+    .begin_answer = replica_begin_answer,
 };
 
 struct replica *replica_create(const struct replica_config *config, struct replica_moment moment) {
@@ -163,6 +164,7 @@ void replica_destroy(struct replica *replica) {
     }
     watches_clear(&replica->watches);
     table_destroy(replica->sessions);
+    memory_release(replica->client_memory.heap);
     for (uint32_t i = 0; i < replica->outgoing.held_count; i++) {
         replica_packet_destroy(replica->outgoing.held[i].packet);
     }

@@ -144,6 +144,10 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.shards.list_members = member_list_read;
     wanted.shards.requires_login = requires_login;
     wanted.shards.context = server;
+    wanted.driver_memory = client_driver_memory;
+    wanted.evicted = client_note_evicted;
+    wanted.clients_grew = server_trim_memory;
+    wanted.driver = server;
     wanted.admit = commands_admit;
     wanted.look_at_memory = commands_look_at_memory;
     wanted.turn_is_long = commands_turn_is_long;
@@ -249,6 +253,7 @@ bool server_open(struct server *server, struct buffer *error) {
     server->acl_log = acl_log_create();
     server->elections = elections_create();
     server->login_log = login_log_create();
+    server->process_memory = memory_of_process();
     struct replica_config described = describe_replica(server);
     if (!described.is_unfounded && !probe_check(server, &described.foreign_script_index, error))
         return false;

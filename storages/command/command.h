@@ -136,9 +136,10 @@ struct command_call {
     uint32_t instead_count;
     bool is_alone; /* SESSION: a row that is named above is refused, so nothing else may happen */
     /* Commands that may wait (waiters.h). A waiter is served: only this key counts. Out: no answer
-     * yet. Out, if not NULL: nobody hears the answer, and this gives back what was taken. */
+     * yet. Out, if not NULL: the answer may be discarded, and this gives back what was taken. */
     const struct bytes *serves;
     bool is_parked;
+    bool is_deaf; /* its client is gone */
     struct buffer *undo;
     /* Out: CLIENT UNBLOCK found nobody who waits for a key. This client may wait for something that
      * only its own node knows of: the caller ends that, and answers whether there was any. */

@@ -68,7 +68,8 @@ struct waiters {
     struct wait_key **ready;
     uint32_t ready_count, ready_capacity;
     uint64_t home;
-    uint64_t silent[SILENT_MAX]; /* origins, in the order in which they fell silent */
+    struct waiters_answers answers; /* begin is NULL: answers go through the outbox */
+    uint64_t silent[SILENT_MAX];    /* origins, in the order in which they fell silent */
     uint32_t silent_count;
 };
 
@@ -308,7 +309,7 @@ static void park(struct command_call *call, uint32_t first, uint32_t keys, int64
         .user = call->storages->level < LEVEL_OF_USERS ? USER_DEFAULT : call->user,
         .db = call->db,
         .protocol = call->reply->protocol,
-        .is_deaf = call->undo != NULL,
+        .is_deaf = call->is_deaf,
         .retries = retries,
     };
     size_t size = (size_t)4 * fields.count;
@@ -563,13 +564,23 @@ static void run_served(struct command_call *call) {
     changes_commit(storages);
 }
 
+static struct waiter_answer served_answer(const struct waiters *waiters,
+                                          const struct waiter *waiter, struct buffer *text) {
+    struct reply reply = answer_begin(waiters, waiter, text);
+    if (reply_is_discarded(&reply) || waiters->answers.begin == NULL)
+        return (struct waiter_answer){reply, waiter->is_deaf};
+    struct waiter_client client = {waiter->client, waiter->protocol,
+                                   waiters_command_pops(waiter->command)};
+    return waiters->answers.begin(waiters->answers.driver, &client);
+}
+
 /* The waiter's command runs once more. Its client hears the answer before it hears of what the
  * command has changed. False: there is no answer yet, since those before it left nothing. */
 static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes key) {
     struct outbox *outbox = storages_outbox(waiters->storages);
     uint64_t letters_before = outbox->count;
     struct buffer text = {0}, undo = {0};
-    struct reply reply = answer_begin(waiters, waiter, &text);
+    struct waiter_answer answer = served_answer(waiters, waiter, &text);
     struct bytes *args = take_arguments(waiter);
     struct command_call call = {
         .command = waiter->command,
@@ -577,7 +588,7 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
         .args = args,
         .count = waiter->count + 1,
         .db = waiter->db,
-        .reply = &reply,
+        .reply = &answer.reply,
         .now_ms = waiters->storages->now_ms,
         .present_ms = waiters->storages->now_ms,
         .origin = waiter->origin,
@@ -586,18 +597,19 @@ static bool serve(struct waiters *waiters, struct waiter *waiter, struct bytes k
         .only_reads = waiters == waiters->storages->followers,
         .in_group = true, /* the unit ends behind all that are served */
         .serves = &key,
-        .undo = waiter->is_deaf ? &undo : NULL,
+        .undo = answer.needs_undo ? &undo : NULL,
     };
     run_served(&call);
     memory_release(args);
     if (call.is_parked) {
-        buffer_clear(&text);
+        if (answer.reply.out != NULL) buffer_clear(answer.reply.out);
         return false;
     }
-    if (waiter->is_deaf && undo.size > 0) {
+    if (reply_is_discarded(&answer.reply) && undo.size > 0) {
         buffer_clear(&text);
         answer_end(waiters, waiter, LETTER_UNDO, &undo);
     } else {
+        buffer_clear(&undo);
         answer_end(waiters, waiter, LETTER_ANSWER, &text);
     }
     outbox_advance(outbox, letters_before);
@@ -699,6 +711,23 @@ bool undo_take(struct bytes *undo, struct bytes *argument) {
 
 void waiters_set_home(struct waiters *waiters, uint64_t origin) {
     waiters->home = origin;
+}
+
+void waiters_lend_answers(struct waiters *waiters, struct waiters_answers answers) {
+    waiters->answers = answers;
+}
+
+/* BLMOVE keeps its element in another key, which needs memory. */
+bool waiters_command_pops(const struct command *command) {
+    return command->blocks_on != ITEM_STREAM && (command->flags & COMMAND_DENYOOM) == 0;
+}
+
+/* A key's name is stored once more in its wait_key. */
+size_t waiters_memory_of(const struct waiters *waiters, uint64_t origin, uint64_t client) {
+    const struct waiter *waiter = find_client(waiters, origin, client);
+    if (waiter == NULL) return 0;
+    return (size_t)(timeout_place(waiter) - (const char *)waiter) +
+           sum_sizes(waiter_arguments(waiter) + (size_t)4 * (waiter->first - 1), waiter->keys);
 }
 
 void waiters_note_deaf(struct waiters *waiters, uint64_t origin, uint64_t client) {

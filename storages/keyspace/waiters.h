@@ -69,6 +69,26 @@ int64_t waiters_next_deadline_ms(const struct waiters *waiters); /* INT64_MAX: n
 
 /* Answers for clients of this origin are written out; those of others would only be thrown away. */
 void waiters_set_home(struct waiters *waiters, uint64_t origin);
+/* Lets the driver keep the answers of the clients that are served, so that it can limit and free
+ * them. Their LETTER_ANSWER then has no text. */
+struct waiter_client {
+    uint64_t id;
+    uint8_t protocol;
+    bool pops; /* waiters_command_pops() */
+};
+struct waiter_answer {
+    struct reply reply; /* its buffer is empty */
+    bool needs_undo;    /* if the reply overflows, the client's element is given back */
+};
+struct waiters_answers {
+    struct waiter_answer (*begin)(void *driver, const struct waiter_client *client);
+    void *driver;
+};
+void waiters_lend_answers(struct waiters *waiters, struct waiters_answers answers);
+/* Whether the reply of this blocking command is the only copy of what it takes from a key. */
+bool waiters_command_pops(const struct command *command);
+/* The bytes that a waiting client's command takes; 0 if the client does not wait. */
+size_t waiters_memory_of(const struct waiters *waiters, uint64_t origin, uint64_t client);
 /* Nobody hears the answer any more, though the log does not say so yet: what this client is served
  * is to be given back. Without effect on the state. */
 void waiters_note_deaf(struct waiters *waiters, uint64_t origin, uint64_t client);

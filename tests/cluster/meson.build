@@ -236,6 +236,10 @@ test('large_scripts', find_program('test-large-scripts'), suite: ['cluster', 'on
 test('script_limits', find_program('test-script-limits'), suite: ['cluster', 'once', 'full'], timeout: 300,
   args: [hamok_server])
 test('replies', find_program('test-replies'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
+test('maxmemory_clients', find_program('test-client-memory'), suite: ['cluster', 'once'], timeout: 300,
+  args: [hamok_server])
+test('maxmemory_clients_long', find_program('test-client-memory'), suite: ['cluster', 'once', 'long'], timeout: 900,
+  args: [hamok_server, '--long'])
 test('skips', find_program('test-skips'), suite: ['cluster', 'heavy'], timeout: 300, args: [hamok_server])
 test('migrate', find_program('test-migrate'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 

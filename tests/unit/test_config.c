@@ -120,7 +120,7 @@ Test(config, reads_the_values_of_a_file, .init = begin, .fini = end) {
         {"maxmemory gb", "maxmemory", "0"},
         {"maxmemory 18446744073709551615", "maxmemory", "9223372036854775807"},
         {"maxmemory 9999999999gb", "maxmemory", "9223372036854775807"},
-        {"maxmemory-clients 20%", "maxmemory-clients", "0"},
+        {"maxmemory-clients 20%", "maxmemory-clients", "20%"},
         {"save 900 1\nsave 60 5", "save", "900 1 60 5"},
         {"save \"\"", "save", ""},
         {"save 900 1\nsave", "save", ""},

@@ -19,12 +19,16 @@ enum {
     ARGUMENTS_MAX = 64,
 };
 
-void arrival_consider(struct session *session) {
-    const struct buffer *input = &session->input;
-    size_t arrived = input->size - session->input_consumed, wanted = session->parser.wanted;
+size_t arrival_capacity(const struct session *session) {
+    size_t arrived = session->input.size - session->input_consumed, wanted = session->parser.wanted;
     bool is_worth_it = wanted >= LARGE && arrived <= ARRIVED_MAX && !session->in_multi;
-    if (session->arrival != NULL || !is_worth_it) return;
-    struct chunk *chunk = chunk_create(MARGIN + arrived + wanted + MARGIN);
+    return is_worth_it && session->arrival == NULL ? MARGIN + arrived + wanted + MARGIN : 0;
+}
+
+void arrival_begin(struct session *session, size_t capacity) {
+    const struct buffer *input = &session->input;
+    size_t arrived = input->size - session->input_consumed;
+    struct chunk *chunk = chunk_create(capacity);
     if (arrived > 0) memcpy(chunk->data + MARGIN, input->data + session->input_consumed, arrived);
     buffer_clear(&session->input);
     session->arrival = chunk;

@@ -13,8 +13,10 @@
 #include "src/replica/state/batch.h"
 #include "src/replica/state/session.h"
 
-/* Moves the query buffer into a chunk if what is wanted is worth it. */
-void arrival_consider(struct session *session);
+/* The capacity of a chunk for the argument that is arriving; 0 if it needs no new one. */
+size_t arrival_capacity(const struct session *session);
+/* Moves the query buffer into a chunk of that capacity. */
+void arrival_begin(struct session *session, size_t capacity);
 /* What is not yet consumed becomes an ordinary query buffer. */
 void arrival_end(struct session *session);
 /* The write, with its arguments (count from fields) in the query buffer, becomes the batch's next

@@ -6,6 +6,7 @@
  * it is served before that is applied is given back, by a record of this node's own. */
 #include "base/memory.h"
 #include "base/table.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
@@ -17,6 +18,12 @@ void session_park(struct replica *replica, struct session *session, bool silent)
     session_wait_for_last(session);
     session->is_parked = true;
     session_mark_dirty(replica, session); /* Its client may have gone. */
+    struct storages *storages = replica->storages;
+    session->memory.waiter_bytes =
+        session->follows
+            ? waiters_memory_of(storages_followers(storages), 0, session->id)
+            : waiters_memory_of(storages_waiters(storages), replica->origin, session->id);
+    replica_client_recount(session); /* It has not popped anything. */
 }
 
 bool session_is_waited_with(const struct session *session) {
@@ -37,18 +44,52 @@ static void note_answer(struct replica *replica, struct session *session, uint32
     if (observer != NULL) observer->failed(session, session->last_command);
 }
 
+struct waiter_answer replica_begin_answer(void *driver, const struct waiter_client *client) {
+    struct replica *replica = driver;
+    struct session *session =
+        table_get(replica->sessions, bytes_of(&client->id, sizeof(client->id)));
+    struct waiter_answer answer = {.reply = {.protocol = client->protocol}};
+    if (session == NULL || !session->is_parked) return answer;
+    answer.needs_undo = session->ending == SESSION_ENDS_NOW;
+    if (answer.needs_undo) return answer;
+    answer.reply.out = &session->answer;
+    answer.reply.guard = &session->memory.guard;
+    if (client->pops) answer.needs_undo = client_memory_expect_pop(session, &answer.reply);
+    return answer;
+}
+
+/* The answer's memory is counted already. A large one becomes the output without a copy. */
+static void write_answer(struct replica *replica, struct session *session, struct bytes text,
+                         struct reply *reply) {
+    bool is_kept = text.size == 0;
+    if (is_kept) {
+        text = buffer_bytes(&session->answer);
+        reply->guard = NULL;
+    }
+    bool fits = reply->limit_bytes == 0 || text.size <= reply->limit_bytes;
+    if (is_kept && text.size > session->output.capacity && text.data[0] != '-' && fits &&
+        session->output.size == 0 && !reply_is_discarded(reply)) {
+        buffer_clear(&session->output);
+        session->output = session->answer;
+        session->answer = (struct buffer){0};
+    } else if (!replica_reply_redirection(replica, session, text, reply)) {
+        reply_encoded(reply, text);
+    }
+    buffer_clear(&session->answer);
+}
+
 void replica_answer_parked(struct replica *replica, const struct letter *letter) {
     struct session *session =
         table_get(replica->sessions, bytes_of(&letter->client, sizeof(letter->client)));
     if (session == NULL || !session->is_parked) return;
     const struct pending *pending = &session->pending[session->pending_first];
     struct reply reply = session_begin_reply(replica, session, session->protocol, pending->silent);
-    if (!replica_reply_redirection(replica, session, letter->text, &reply))
-        reply_encoded(&reply, letter->text);
+    write_answer(replica, session, letter->text, &reply);
     session_end_reply(replica, session, &reply);
     note_answer(replica, session, reply.errors);
     session_pop_parked(replica, session);
     session_mark_dirty(replica, session);
+    client_memory_recount(session);
 }
 
 static void release(struct replica *replica, struct session *session, const char *error,

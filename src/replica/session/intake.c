@@ -8,6 +8,7 @@
  * state is copied into its `struct request`. The rest, such as the user, cannot change while a
  * command is queued: see awaits_earlier_commands(). */
 #include "src/replica/session/arrival.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/prefetch.h"
 #include "src/replica/session/provisional_login.h"
@@ -511,6 +512,7 @@ void session_take_in(struct replica *replica, struct session *session) {
         .unauthenticated = !session->authenticated,
     };
     size_t prefetched = 0; /* the input up to this offset */
+    client_memory_begin_parsing(session);
     while (!session->closed && session->ending == SESSION_STAYS) {
         if (session->input_consumed == session->input.size) break;
         /* Goes on when that is answered: session_pop(), or done at last: client_pause.c. */
@@ -557,6 +559,7 @@ void session_take_in(struct replica *replica, struct session *session) {
     } else if (is_empty && session->input.capacity > 65536) {
         buffer_clear(&session->input);
     }
+    client_memory_end_parsing(session);
 }
 
 char *session_input_room(struct session *session, size_t *size) {
@@ -565,8 +568,9 @@ char *session_input_room(struct session *session, size_t *size) {
         buffer_consume(&session->input, session->input_consumed);
         session->input_consumed = 0;
     }
-    size_t room = *size == 0 ? 16384 : *size;
-    arrival_consider(session);
+    size_t least = *size == 0 ? 16384 : *size, room = least;
+    size_t large = arrival_capacity(session);
+    if (UNLIKELY(large > 0) && client_memory_claim(session, large)) arrival_begin(session, large);
     size_t left = session->input.capacity - session->input.size;
     bool suffices = left > 0 && *size <= left && session->parser.wanted <= left;
     if (session->arrival != NULL && !suffices) arrival_end(session); /* a second large one */
@@ -576,6 +580,7 @@ char *session_input_room(struct session *session, size_t *size) {
     }
     if (session->parser.wanted > room && session->parser.wanted > 32768)
         room = session->parser.wanted;
+    if (!client_memory_reserve(session, &session->input, room)) room = least;
     char *at = buffer_reserve(&session->input, room);
     *size = session->input.capacity - session->input.size;
     return at;

@@ -2,6 +2,7 @@
  * one group of it in the open batch, applied together and answered as one (apply.c). */
 #include "base/memory.h"
 #include "base/number.h"
+#include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
@@ -11,6 +12,8 @@
 
 /* Literals stand in the log: a group's long ones end where its body has this size. */
 enum { LITERALS_UNTIL_BYTES = 256 << 20 };
+/* A literal's memory: in the output, and up to three times in a batch that doubles. */
+enum { LITERAL_COPIES = 4 };
 
 /* --- queueing ----------------------------------------------------------------------------------
  */
@@ -50,6 +53,7 @@ void multi_queue(struct replica *replica, struct session *session, const struct 
                                         .client = request_name_case(request),
                                         .count = request->count - 1};
         size_t size = command_record_size(request->args + 1, fields.count);
+        if (!client_memory_reserve(session, &session->multi, size)) return;
         command_record_write(buffer_reserve(&session->multi, size), &fields, request->args + 1);
         session->multi.size += size;
         session->multi_count++;
@@ -177,7 +181,8 @@ static void append_literal(struct replica *replica, struct session *session,
     struct reply reply = {.out = &text,
                           .protocol = session->protocol,
                           .error_counts = &replica->error_counts,
-                          .limit_bytes = session_output_limit(replica, session)};
+                          .limit_bytes = session_output_limit(replica, session),
+                          .guard = &session->memory.guard};
     struct command_call call = call_in_group(replica, session, request, &reply);
     if (replica_allows(replica, session->user, session, request, &reply))
         session_run_call(replica, &call, request->name_case, NULL);
@@ -199,7 +204,8 @@ static void append_literal(struct replica *replica, struct session *session,
     *literal_bytes += text.size;
     if (reply.overflowed || (reply.limit_bytes != 0 && *literal_bytes > reply.limit_bytes))
         session_overflow(replica, session);
-    if (session->has_overflowed) text.size = 0;
+    if (!client_memory_claim(session, *literal_bytes * LITERAL_COPIES) || session->has_overflowed)
+        text.size = 0;
     bool fits = text.size <= too_large.size || replica->open->body_size < LITERALS_UNTIL_BYTES;
     struct bytes literal = fits ? buffer_bytes(&text) : too_large;
     batch_append(replica->open, &fields, &literal, NULL);

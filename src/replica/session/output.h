@@ -23,7 +23,13 @@ static inline struct reply session_begin_reply(struct replica *replica, struct s
     return (struct reply){.out = silent || session->has_overflowed ? NULL : &session->output,
                           .protocol = protocol,
                           .error_counts = &replica->error_counts,
-                          .limit_bytes = session_output_limit(replica, session)};
+                          .limit_bytes = session_output_limit(replica, session),
+                          .guard = &session->memory.guard};
+}
+
+/* Drops what was added since the output had this size, unless an eviction has freed it. */
+static inline void session_rewind_output(struct session *session, size_t size) {
+    if (size < session->output.size) session->output.size = size;
 }
 
 void session_overflow(struct replica *replica, struct session *session);

@@ -31,6 +31,7 @@ void session_let_go(struct session *session) {
     if (session->arrival != NULL) arrival_end(session);
     buffer_clear(&session->input);
     buffer_clear(&session->output);
+    buffer_clear(&session->answer);
     buffer_clear(&session->multi);
     buffer_clear(&session->group_cases);
     buffer_clear(&session->own);
@@ -358,7 +359,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
         return false;
     session->follows = call.is_parked;
     if (UNLIKELY(call.is_trial) && (call.has_failed || call.deadline_met_ms != 0)) {
-        session->output.size = before;
+        session_rewind_output(session, before);
         outbox_take_back(storages_outbox(replica->storages), call.letters);
         return false;
     }
@@ -366,7 +367,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
         uint64_t present =
             replica->leading ? replica_present_ms(replica) : replica->reads.leader_stamp_ms;
         if (call.deadline_met_ms <= (int64_t)present) {
-            session->output.size = before;
+            session_rewind_output(session, before);
             replica->tick_wanted = true;
             replica->reads.read_met_deadline = true;
             outbox_take_back(storages_outbox(replica->storages), call.letters);
@@ -438,8 +439,8 @@ static void session_emit_first(struct replica *replica, struct session *session,
                                const struct pending *pending) {
     if (pending->silent) return;
     if (pending->kind == PENDING_REPLY) {
-        buffer_append(&session->output, session->waiting.data + session->waiting_consumed,
-                      pending->size);
+        const char *text = session->waiting.data + session->waiting_consumed;
+        replica_client_push(replica, session, bytes_of(text, pending->size));
     } else {
         struct reply reply = {.out = &session->output,
                               .protocol = session->protocol,

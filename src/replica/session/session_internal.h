@@ -196,6 +196,8 @@ void session_stop_following(struct replica *replica, struct session *session);
 void replica_tend_followers(struct replica *replica);
 void replica_release_followers(struct replica *replica); /* This node learns nothing any more. */
 uint64_t replica_followers_deadline_us(const struct replica *replica);
+/* waiters_answers.begin: the answer is written to session->answer. */
+struct waiter_answer replica_begin_answer(void *replica, const struct waiter_client *client);
 void replica_answer_parked(struct replica *replica, const struct letter *letter);
 /* Nobody hears of what was taken: `undo` (waiters.h) goes into the next batch. */
 void replica_give_back(struct replica *replica, uint8_t db, struct bytes undo);

@@ -23,8 +23,15 @@ static struct bytes planned_key(const void *entry) {
     return bytes_of(plan->name, plan->size);
 }
 
-static void plans_clear(struct table **plans) {
+/* With its place in the table. */
+static size_t plan_bytes(const struct plan *plan) {
+    return memory_round_up(sizeof(*plan) + plan->size) + 2 * sizeof(void *);
+}
+
+static void plans_clear(struct session *session, struct table **plans) {
     if (*plans == NULL) return;
+    for (uint32_t i = 0; i < table_size(*plans); i++)
+        session->memory.topic_bytes -= plan_bytes(table_at(*plans, i));
     uint64_t all = UINT64_MAX;
     (void)table_release_some(*plans, &all);
     table_destroy(*plans);
@@ -33,11 +40,12 @@ static void plans_clear(struct table **plans) {
 
 void session_forget_plans(struct session *session) {
     for (int kind = 0; kind < TOPIC_KINDS; kind++)
-        plans_clear(&session->topics_planned[kind]);
+        plans_clear(session, &session->topics_planned[kind]);
     session->subscriptions = 0;
 }
 
-static struct plan *plan_open(struct replica *replica, struct table **plans, struct bytes name) {
+static struct plan *plan_open(struct replica *replica, struct session *session,
+                              struct table **plans, struct bytes name) {
     if (*plans == NULL) *plans = table_create(planned_key, replica->config.hash_seed);
     struct plan *plan = table_get(*plans, name);
     if (plan != NULL) return plan;
@@ -45,12 +53,15 @@ static struct plan *plan_open(struct replica *replica, struct table **plans, str
     plan->size = (uint32_t)name.size;
     if (name.size > 0) memcpy(plan->name, name.data, name.size);
     (void)table_add(*plans, plan);
+    session->memory.topic_bytes += plan_bytes(plan);
     return plan;
 }
 
-static void plan_remove(struct table *plans, struct bytes name) {
+static void plan_remove(struct session *session, struct table *plans, struct bytes name) {
     uint32_t position = plans == NULL ? TABLE_NONE : table_find(plans, name);
-    if (position != TABLE_NONE) memory_release(table_remove(plans, position));
+    if (position == TABLE_NONE) return;
+    session->memory.topic_bytes -= plan_bytes(table_at(plans, position));
+    memory_release(table_remove(plans, position));
 }
 
 uint32_t session_subscriptions(const struct session *session, enum topic_kind kind) {
@@ -74,12 +85,12 @@ void session_plan_topics(struct replica *replica, struct session *session,
     /* It will be refused, as in Redis. */
     if (subscribing.kind == TOPIC_SHARDED && !subscribing.ends && request->in_group) return;
     struct table **plans = &session->topics_planned[subscribing.kind];
-    if (subscribing.ends && request->count == 1) plans_clear(plans);
+    if (subscribing.ends && request->count == 1) plans_clear(session, plans);
     for (uint32_t i = 1; i < request->count; i++) {
         if (subscribing.ends)
-            plan_remove(*plans, request->args[i]);
+            plan_remove(session, *plans, request->args[i]);
         else
-            plan_open(replica, plans, request->args[i])->applied_at =
+            plan_open(replica, session, plans, request->args[i])->applied_at =
                 session->pending_popped + session->pending_count + 1;
     }
     if (!subscribing.ends) session->subscribed_ever = true;
@@ -93,7 +104,7 @@ void session_unplan_sharded(struct session *session, struct bytes channel) {
     const struct plan *plan = plans == NULL ? NULL : table_get(plans, channel);
     /* A later SSUBSCRIBE is in flight, and the slot may be back by then. Its apply decides. */
     if (plan == NULL || plan->applied_at > session->pending_popped) return;
-    plan_remove(plans, channel);
+    plan_remove(session, plans, channel);
     session->subscriptions--;
 }
 

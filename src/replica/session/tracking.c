@@ -316,15 +316,22 @@ static void broadcast(struct replica *replica) {
     memory_release(keys);
 }
 
+static void forget_any(struct replica *replica) {
+    struct tracked_key *key = tracked_keys_take_any(&replica->tracking.keys, &replica->random);
+    tell_clients(replica, key, BY_ANYBODY);
+    memory_release(key);
+}
+
 /* True if there are still too many. */
 static bool forget_some(struct replica *replica) {
     struct tracking *tracking = &replica->tracking;
     uint64_t max = replica->config.tracked_keys_max;
+    uint64_t bytes_max = replica->client_memory.limit.tracked_bytes;
+    while (bytes_max != 0 && tracking->keys.bytes > bytes_max)
+        forget_any(replica);
     for (uint32_t i = 0; i < FORGOTTEN_BY_TURN; i++) {
         if (max == 0 || tracked_keys_count(&tracking->keys) <= max) return false;
-        struct tracked_key *key = tracked_keys_take_any(&tracking->keys, &replica->random);
-        tell_clients(replica, key, BY_ANYBODY);
-        memory_release(key);
+        forget_any(replica);
     }
     return tracked_keys_count(&tracking->keys) > max;
 }
@@ -374,6 +381,7 @@ void session_untrack(struct replica *replica, struct session *session) {
         broadcasts_leave(&tracking->broadcasts, session->id);
     session->tracking = 0;
     session->tracking_target = 0;
+    session->memory.prefix_bytes = 0;
     if (--tracking->clients > 0) return;
     storages_tell_changes(replica->storages, false);
     tracking->has_lost_slots = false;
@@ -401,8 +409,10 @@ void session_track(struct replica *replica, struct session *session,
     if (!(wish->flags & TRACKING_BROADCAST)) return;
     if (wish->prefix_count == 0)
         broadcasts_join(&tracking->broadcasts, (struct bytes){0}, session->id);
-    for (uint32_t i = 0; i < wish->prefix_count; i++)
+    for (uint32_t i = 0; i < wish->prefix_count; i++) {
         broadcasts_join(&tracking->broadcasts, wish->prefixes[i], session->id);
+        session->memory.prefix_bytes += sizeof(struct audience) + wish->prefixes[i].size;
+    }
 }
 
 void replica_clear_tracking(struct replica *replica) {

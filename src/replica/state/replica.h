@@ -125,6 +125,13 @@ struct replica_output_limits {
     size_t normal_bytes, pubsub_bytes;
 };
 
+/* The memory of all clients together: session/client_memory.h. */
+struct client_memory_limit {
+    uint64_t total_bytes;   /* 0: no limit */
+    bool is_configured;     /* by the operator; otherwise it is what the process can spare */
+    uint64_t tracked_bytes; /* of the table of tracked keys, which clients share; 0: no limit */
+};
+
 struct replica_config {
     struct raft_config raft; /* its members: the founding's configuration */
     uint64_t node_uuid[2];
@@ -182,6 +189,14 @@ struct replica_config {
     /* A monotonic clock that times each entry. It only decides when a snapshot is due
      * (replica_snapshot_limits.replay_ms). NULL: entries take no time. */
     uint64_t (*apply_clock_us)(void);
+    /* The bytes that the driver holds for a client. NULL: none. */
+    size_t (*driver_memory)(const struct session *session);
+    /* The client was evicted with this charge: its buffers are freed, and its session ends now. It
+     * may happen inside any call, so the driver must not close the session here. May be NULL. */
+    void (*evicted)(struct session *session, size_t bytes);
+    /* Clients have allocated another part of their limit, and may have freed as much. Or NULL. */
+    void (*clients_grew)(void *driver);
+    void *driver;
     /* redis.log() of a client's script; the level as Redis has it. NULL: nobody reads it. */
     void (*write_line)(const struct session *session, int level, struct bytes text);
     const struct replica_observer *observer; /* NULL: nobody */
@@ -236,6 +251,16 @@ void replica_client_push(struct replica *replica, struct session *session, struc
 /* CONFIG SET of what replica_config began with; for what is parsed from now on. */
 void replica_set_query_limit(struct replica *replica, size_t query_buffer_limit);
 void replica_set_output_limits(struct replica *replica, struct replica_output_limits limits);
+/* Evicts clients at once if they are above it. A new replica has no limit. */
+void replica_set_client_memory_limit(struct replica *replica, struct client_memory_limit limit);
+/* The bytes that one client holds now. */
+size_t replica_client_memory(const struct session *session);
+/* Those of all clients when they were last counted, without driver_memory(). */
+uint64_t replica_clients_memory(const struct replica *replica);
+/* Counts a client's memory again, which may evict clients. Call it about once a second. */
+void replica_client_recount(struct session *session);
+/* The session is a Redis replica from now on: it is neither counted nor evicted. */
+void replica_client_stop_counting(struct session *session);
 /* For tests: while this node leads, a key that is due stays until something is applied or a read
  * meets it. */
 void replica_expire_lazily(struct replica *replica, bool lazily);

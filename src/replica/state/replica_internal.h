@@ -21,6 +21,7 @@
 #include "src/replica/state/tracked_keys.h"
 #include "src/replica/state/watches.h"
 #include "src/replica/state/write_durations.h"
+#include "storages/keyspace/waiters.h"
 
 struct table;
 struct rdb_reader;
@@ -321,6 +322,18 @@ struct session_list {
     uint32_t count, capacity;
 };
 
+/* client_memory.c */
+struct client_memory {
+    struct client_memory_limit limit;
+    uint64_t total_bytes, evictable_bytes; /* of all charges, and of those in the heap */
+    uint64_t allocated_bytes;              /* the part of the total that the replica holds */
+    struct session **heap;
+    uint32_t heap_count, heap_capacity;
+    uint64_t grown_bytes;           /* the sum of all increases of charges */
+    uint64_t swept_bytes, swept_us; /* that sum and the time at the last sweep */
+    uint64_t reported_bytes;        /* that sum at the last call of clients_grew() */
+};
+
 /* tracking.c */
 struct tracking {
     uint32_t clients; /* that have it on */
@@ -440,7 +453,7 @@ struct admin_requests {
 
 /* Calls into later folders, where the recursion is real: the core's output starts work there, and
  * that work steps the core again. replica_create() sets them. Only `published` is called per
- * command, and only with several shards. */
+ * command, and only with several shards; `begin_answer` for each blocked client that is served. */
 struct replica_callbacks {
     void (*snapshot_installed)(struct replica *replica);
     /* For the core, or for a halted node. */
@@ -448,6 +461,7 @@ struct replica_callbacks {
     void (*elected)(struct replica *replica);
     void (*members_changed)(struct replica *replica);
     void (*published)(void *replica, struct bytes channel, struct bytes text);
+    struct waiter_answer (*begin_answer)(void *replica, const struct waiter_client *client);
 };
 
 struct replica {
@@ -515,6 +529,7 @@ struct replica {
     struct deferral deferral;
     struct cluster_memory memory;
     uint64_t waiting_bytes; /* of all sessions' waiting reads and replies */
+    struct client_memory client_memory;
 
     /* Leadership. */
     struct origins tail_origins; /* leader: including the uncommitted tail */

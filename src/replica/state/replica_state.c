@@ -138,6 +138,9 @@ void replica_set_storages(struct replica *replica, struct storages *storages) {
                          (struct origin_lookup){node_of_origin, &replica->origins});
     emitter_lend_relay(storages_emitter(storages),
                        (struct publish_relay){replica->callbacks->published, replica});
+    struct waiters_answers answers = {replica->callbacks->begin_answer, replica};
+    waiters_lend_answers(storages_waiters(storages), answers);
+    waiters_lend_answers(storages_followers(storages), answers);
 }
 
 uint64_t replica_halt_key(const struct replica *replica) {

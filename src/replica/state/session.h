@@ -12,6 +12,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "resp/reply.h"
 #include "resp/request.h"
 #include "storages/emitter/emitter.h"
 
@@ -63,6 +64,23 @@ struct pending {
     uint64_t name_case; /* name_case.h */
 };
 
+/* A client's part of the limit for all clients: client_memory.h. */
+struct session_memory {
+    struct reply_guard guard, pop_guard; /* of its replies */
+    struct replica *replica;
+    size_t bytes;                                  /* its charge, as last counted */
+    size_t allocated_bytes;                        /* the part of that which the replica holds */
+    size_t claimed_bytes;                          /* that it is about to allocate */
+    size_t watch_bytes, topic_bytes, prefix_bytes; /* WATCH, subscriptions, BCAST prefixes */
+    size_t waiter_bytes;                           /* of its command, while it is parked */
+    uint64_t recount_at; /* when input_bytes + output_bytes reaches this */
+    uint32_t heap_index; /* if is_evictable */
+    bool is_counted, is_evictable, is_evicted;
+    bool is_parsing;
+    bool holds_pop; /* client_memory_expect_pop() */
+    bool no_evict;  /* CLIENT NO-EVICT; the driver sets it and calls replica_client_recount() */
+};
+
 struct session {
     uint64_t id;  /* CLIENT ID: unique on this node while the process lives */
     void *owner;  /* the driver's object */
@@ -87,8 +105,10 @@ struct session {
     struct chunk *arrival;        /* (replica) what the query buffer lies in: arrival.h; or NULL */
     struct buffer output;         /* replies that may leave */
     size_t output_sent;           /* bytes at its front that the driver has sent but not removed */
-    bool has_overflowed; /* (replica) it ends in an incomplete reply: send nothing more of it */
-    bool monitors;       /* MONITOR */
+    bool has_overflowed;  /* (replica) it ends in an incomplete reply: send nothing more of it */
+    bool monitors;        /* MONITOR */
+    struct buffer answer; /* (replica) of its parked command, until the atomic unit has ended */
+    struct session_memory memory; /* (replica) */
 
     /* MULTI: (replica) */
     bool in_multi, multi_failed;

@@ -11,6 +11,10 @@ struct bytes tracked_key_name(const void *key) {
     return bytes_of(tracked->clients + tracked->capacity, tracked->size);
 }
 
+static size_t size_of(const struct tracked_key *key) {
+    return sizeof(*key) + key->capacity * sizeof(key->clients[0]) + key->size;
+}
+
 static struct tracked_key *create(struct bytes name, uint32_t capacity) {
     struct tracked_key *key =
         memory_allocate(sizeof(*key) + capacity * sizeof(key->clients[0]) + name.size);
@@ -42,6 +46,7 @@ static struct tracked_key *grow(struct tracked_keys *keys, struct tracked_key *o
     memcpy(key->clients, old->clients, old->count * sizeof(old->clients[0]));
     key->count = old->count;
     (void)table_replace(keys->table, position, key);
+    keys->bytes += size_of(key) - size_of(old);
     memory_release(old);
     return key;
 }
@@ -52,6 +57,7 @@ void tracked_keys_add(struct tracked_keys *keys, struct bytes name, uint64_t cli
     uint32_t position = table_find_hashed(keys->table, name, hash);
     if (position == TABLE_NONE) {
         position = table_add_hashed(keys->table, create(name, 1), hash);
+        keys->bytes += size_of(table_at(keys->table, position));
         if (keys->by_slot != NULL) slot_index_add(keys->by_slot, position, name);
     }
     struct tracked_key *key = table_at(keys->table, position);
@@ -76,6 +82,7 @@ static struct tracked_key *take(struct tracked_keys *keys, uint32_t position) {
     struct tracked_key *key = keys->by_slot == NULL ? table_remove(keys->table, position)
                                                     : remove_indexed(keys, position);
     keys->items -= key->count;
+    keys->bytes -= size_of(key);
     return key;
 }
 
@@ -115,7 +122,7 @@ void tracked_keys_drop(struct tracked_keys *keys) {
     keys->by_slot = NULL;
     buffer_append(&keys->dropped, &keys->table, sizeof(keys->table));
     keys->table = NULL;
-    keys->items = 0;
+    keys->items = keys->bytes = 0;
 }
 
 bool tracked_keys_free_some(struct tracked_keys *keys, uint64_t budget) {

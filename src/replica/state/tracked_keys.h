@@ -23,6 +23,7 @@ struct tracked_keys { /* zeroed, but for the seed: none */
     struct table *table;        /* of struct tracked_key; NULL: none yet */
     struct slot_index *by_slot; /* of `table`; NULL until tracked_keys_index() */
     uint64_t items;             /* of clients, over all keys */
+    uint64_t bytes;             /* of the keys in `table` */
     struct buffer dropped;      /* of struct table *: forgotten, not yet freed */
 };
 void tracked_keys_clear(struct tracked_keys *keys);

@@ -101,6 +101,7 @@ void watches_add(struct watches *watches, const struct storages *storages, struc
     watch->session = session;
     watch->next = session->watches;
     session->watches = watch;
+    session->memory.watch_bytes += memory_round_up(sizeof(*watch) + key.size);
     watches->count++;
     link_watch(watches, watch);
 }
@@ -115,6 +116,7 @@ void watches_remove(struct watches *watches, struct session *session) {
         memory_release(watch);
     }
     session->watch_is_hit = false;
+    session->memory.watch_bytes = 0;
 }
 
 /* --- the guard ----------------------------------------------------------------------------------

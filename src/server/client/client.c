@@ -202,7 +202,7 @@ static void close_now(struct client *client) {
     replica_client_close(server->replica, client->session);
     if (client->connection != NULL)
         io_connection_close(client->connection);
-    else
+    else if (client->stream.fd >= 0)
         stream_close(&client->stream);
     buffer_clear(&client->certificate_name);
     memory_release(client);
@@ -250,6 +250,38 @@ static bool has_unsent(const struct client *client) {
 
 size_t client_thread_bytes(const struct client *client) {
     return client->connection == NULL ? 0 : io_connection_unsent(client->connection);
+}
+
+/* The sizes for TLS are estimates: OpenSSL's state, and records that the socket has not taken. */
+size_t client_driver_memory(const struct session *session) {
+    enum { TLS_BYTES = 16 * 1024, BLOCKED_TLS_BYTES = 96 * 1024 };
+    const struct client *client = session->owner;
+    size_t tls_bytes = client->write_blocked ? BLOCKED_TLS_BYTES : TLS_BYTES;
+    return sizeof(*client) + client_thread_bytes(client) + (client->uses_tls ? tls_bytes : 0);
+}
+
+/* An I/O thread frees its part of the output when it closes the socket, so it does that now. */
+void client_note_evicted(struct session *session, size_t bytes) {
+    struct client *client = session->owner;
+    struct server *server = client->server;
+    char address[CLIENT_ADDRESS_SIZE];
+    client_peer_address(client, address);
+    server->statistics.evicted_clients++;
+    log_line(&server->log, LOG_LEVEL_NOTICE,
+             "Evicting client: id=%llu addr=%s needs %zu bytes, and all clients together may use "
+             "%llu (maxmemory-clients)",
+             (unsigned long long)session->id, address, bytes,
+             (unsigned long long)server->clients_memory_max);
+    if (hold_is_active(&client->hold)) {
+        hold_end(&server->client_list->holds, &client->hold);
+        stop_unused_hold_timer(server);
+    }
+    client_close_later(client);
+    if (client->connection == NULL) return;
+    io_connection_close(client->connection);
+    io_threads_publish(server->io_threads);
+    client->connection = NULL;
+    client->stream.fd = -1;
 }
 
 bool client_is_sending(struct client *client) {
@@ -931,6 +963,7 @@ void clients_cron(struct server *server) {
         struct client *client = server->client_list->cron_cursor;
         server->client_list->cron_cursor = client->next;
         look_at(client, now_us);
+        replica_client_recount(client->session);
     }
     clients_close_marked(server);
 }
@@ -960,7 +993,7 @@ void client_append_flags(const struct client *client, struct buffer *out) {
     if (session->ending == SESSION_ENDS_AFTER_OUTPUT) buffer_append_byte(out, 'c');
     if (client->closing) buffer_append_byte(out, 'A');
     if (client->door != DOOR_PORT) buffer_append_byte(out, 'U');
-    if (client->no_evict) buffer_append_byte(out, 'e');
+    if (session->memory.no_evict) buffer_append_byte(out, 'e');
     if (session->no_touch) buffer_append_byte(out, 'T');
     if (out->size == before) buffer_append_byte(out, 'N');
 }
@@ -985,9 +1018,6 @@ void client_describe(const struct client *client, struct buffer *out) {
     struct bytes user =
         storages_user_name(replica_storages(client->server->replica), session->user);
     size_t omem = unsent_bytes(client) + client_thread_bytes(client);
-    size_t total = sizeof(*client) + sizeof(*session) + session->input.capacity +
-                   session->output.capacity + session->waiting.capacity + session->multi.capacity +
-                   request_memory(&session->parser) + client_thread_bytes(client);
     buffer_append_format(out, "id=%llu addr=%s laddr=%s fd=%d name=%.*s age=%llu idle=%llu flags=",
                          (unsigned long long)session->id, peer, own, client->stream.fd,
                          (int)session->name.size, session->name.data,
@@ -1009,8 +1039,9 @@ void client_describe(const struct client *client, struct buffer *out) {
         buffer_append_format(out, " omem-shared=%llu omem-unshared=%zu",
                              (unsigned long long)client->replica_lag_bytes, omem);
     buffer_append_format(
-        out, " tot-mem=%zu events=%s%s cmd=%s user=%.*s redir=%lld resp=%u", total,
-        takes_input(client) && !client->paused ? "r" : "", client->write_blocked ? "w" : "",
+        out, " tot-mem=%zu events=%s%s cmd=%s user=%.*s redir=%lld resp=%u",
+        replica_client_memory(session), takes_input(client) && !client->paused ? "r" : "",
+        client->write_blocked ? "w" : "",
         session->last_command == NULL ? "NULL" : session->last_command->name, (int)user.size,
         user.data, session->tracking == 0 ? -1 : (long long)session->tracking_target,
         session->protocol);

@@ -37,7 +37,6 @@ struct client {
     bool input_ended;     /* the client has sent all it will: closed when it is answered */
     bool input_stopped;   /* client_stop_reading() */
     bool closing;
-    bool no_evict;
     bool had_large_output;  /* in its last send: it borrows the spare output buffer */
     bool follows_redirects; /* CLIENT CAPA redirect */
 
@@ -90,6 +89,9 @@ void client_flush(struct client *client, struct replica_moment moment);
 bool client_is_sending(struct client *client);
 /* The bytes of output that wait in its I/O thread. */
 size_t client_thread_bytes(const struct client *client);
+/* replica_config.driver_memory and replica_config.evicted */
+size_t client_driver_memory(const struct session *session);
+void client_note_evicted(struct session *session, size_t bytes);
 /* Tries again for the clients whose output release_waits() has kept back. */
 void clients_flush_waiting(struct server *server);
 /* Whether it has taken any of its replies since this was first asked, or in the last second. */

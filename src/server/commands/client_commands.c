@@ -87,9 +87,9 @@ static void set_switch(struct command_call *call, bool *setting) {
     reply_ok(call->reply);
 }
 
-/* There is no eviction of clients: the mark is shown in CLIENT LIST and protects from nothing. */
 static void run_no_evict(struct command_call *call) {
-    set_switch(call, &call_client(call)->no_evict);
+    set_switch(call, &call_session(call)->memory.no_evict);
+    replica_client_recount(call_session(call));
 }
 
 static void run_no_touch(struct command_call *call) {

@@ -76,7 +76,7 @@
     X(SOCKET_MARK_ID, "socket-mark-id", NULL, "0",                                                 \
       0, CONFIG_NOTE_SYSTEM, CONFIG_INTEGER_OF(0, UINT32_MAX))                                     \
     X(MAXMEMORY_CLIENTS, "maxmemory-clients", NULL, "0",                                           \
-      CONFIG_FIXED, "client buffers are limited per client", CONFIG_PERCENT)                       \
+      CONFIG_MUTABLE, NULL, CONFIG_PERCENT)                                                        \
     /* process */                                                                                  \
     X(DAEMONIZE, "daemonize", NULL, "no", 0, NULL, CONFIG_YES_NO)                                  \
     X(SUPERVISED, "supervised", NULL, "no", 0, NULL, CONFIG_CHOICE_OF(supervised))                 \

@@ -103,9 +103,8 @@ bool config_split(struct bytes line, struct config_words *words) {
     return true;
 }
 
-void config_print_quoted(struct buffer *out, struct bytes word) {
+void config_print_escaped(struct buffer *out, struct bytes word) {
     static const char escaped[] = "\n\r\t\a\b\"\\", letters[] = "nrtab\"\\";
-    buffer_append_byte(out, '"');
     for (size_t i = 0; i < word.size; i++) {
         char c = word.data[i];
         const char *found = c == '\0' ? NULL : strchr(escaped, c);
@@ -116,6 +115,11 @@ void config_print_quoted(struct buffer *out, struct bytes word) {
         else
             buffer_append_format(out, "\\x%02x", (unsigned char)c);
     }
+}
+
+void config_print_quoted(struct buffer *out, struct bytes word) {
+    buffer_append_byte(out, '"');
+    config_print_escaped(out, word);
     buffer_append_byte(out, '"');
 }
 

@@ -20,6 +20,8 @@ bool config_split(struct bytes line, struct config_words *words) MUST_USE;
 
 /* In double quotes, always: as MONITOR shows it. */
 void config_print_quoted(struct buffer *out, struct bytes word);
+/* The same without the quotes. */
+void config_print_escaped(struct buffer *out, struct bytes word);
 /* One word as it has to stand in a file to be read back: in double quotes when it needs them. */
 void config_quote(struct buffer *out, struct bytes word);
 

@@ -252,6 +252,7 @@ bool server_reconfigure(struct server *server, const struct config *wanted, enum
     if (i == count) {
         config_copy(&server->config, wanted);
         if (renews) credentials_use(server->credentials, &contexts);
+        server->process_memory = memory_of_process();
         server_look_at_memory(server);
         evictor_report(server->evictor);
         server_tell_unfit(server);

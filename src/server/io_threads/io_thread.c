@@ -6,11 +6,15 @@
 #include <stdio.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <time.h>
 
 #include "base/memory.h"
 #include "src/server/os/thread.h"
 
 enum { POLL_EVENTS_MAX = 256 };
+
+/* Credit limits the input of each connection, and this the input of all while the loop is busy. */
+enum { EVENTS_BYTES_MAX = 4 << 20, EVENTS_FULL_WAIT_NS = 200 * 1000 };
 
 static void report(struct io_thread *thread, struct io_connection *connection, uint32_t kind) {
     message_queue_push(&thread->events, connection, kind, (struct bytes){0});
@@ -117,9 +121,17 @@ static bool poll_for(struct io_thread *thread, struct io_connection *connection,
     return true;
 }
 
+static void count_backlog(struct io_thread *thread, struct io_socket *socket) {
+    if (LIKELY(socket->counted_capacity == socket->backlog.capacity)) return;
+    thread->backlog_bytes +=
+        memory_round_up(socket->backlog.capacity) - memory_round_up(socket->counted_capacity);
+    socket->counted_capacity = socket->backlog.capacity;
+}
+
 /* After every change to a connection. */
 static void update(struct io_thread *thread, struct io_connection *connection) {
     struct io_socket *socket = &connection->socket;
+    count_backlog(thread, socket);
     if (UNLIKELY(socket->shuts_down) && !has_unsent(socket)) {
         socket->shuts_down = false;
         socket->input_ended = true;
@@ -139,6 +151,7 @@ static void close_socket(struct io_thread *thread, struct io_connection *connect
     write_backlog(thread, connection);
     CHECK(poll_for(thread, connection, 0));
     buffer_clear(&connection->socket.backlog);
+    count_backlog(thread, &connection->socket);
     stream_close(&connection->socket.stream);
     report(thread, connection, IO_EVENT_CLOSED);
 }
@@ -181,15 +194,23 @@ static bool carry_out_requests(struct io_thread *thread) {
     return true;
 }
 
+static bool events_are_full(const struct io_thread *thread) {
+    return message_queue_memory(&thread->events) > EVENTS_BYTES_MAX;
+}
+
 /* The thread sets is_waiting and then looks at the queue. The loop publishes and then looks at
  * is_waiting. So at least one of them sees the other, and no request is left waiting. */
 static void serve_sockets(struct io_thread *thread) {
     struct epoll_event events[POLL_EVENTS_MAX];
+    if (events_are_full(thread)) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = EVENTS_FULL_WAIT_NS}, NULL);
+        return;
+    }
     atomic_store(&thread->is_waiting, true);
     int timeout_ms = message_queue_refresh(&thread->requests) ? 0 : -1;
     int count = epoll_wait(thread->epoll_fd, events, POLL_EVENTS_MAX, timeout_ms);
     atomic_store(&thread->is_waiting, false);
-    for (int i = 0; i < count; i++) {
+    for (int i = 0; i < count && !events_are_full(thread); i++) {
         struct io_connection *connection = events[i].data.ptr;
         if (connection == NULL) continue; /* wake_fd */
         if (events[i].events != EPOLLOUT) read_input(thread, connection);

@@ -31,10 +31,11 @@ struct io_socket {
     struct credit credit;
     struct buffer backlog; /* output that the socket has not taken, from backlog_sent on */
     size_t backlog_sent;
-    uint64_t written;       /* to the stream */
-    uint64_t awaited;       /* if is_awaited */
-    _Atomic uint64_t sent;  /* to the socket; the only field here that the loop reads */
-    uint32_t polled_events; /* 0: not in the epoll set */
+    size_t counted_capacity; /* of the backlog, in the thread's backlog_bytes */
+    uint64_t written;        /* to the stream */
+    uint64_t awaited;        /* if is_awaited */
+    _Atomic uint64_t sent;   /* to the socket; the only field here that the loop reads */
+    uint32_t polled_events;  /* 0: not in the epoll set */
     bool is_awaited, input_ended, shuts_down, has_failed;
 };
 
@@ -52,6 +53,7 @@ struct io_thread {
     _Atomic bool is_waiting; /* in epoll_wait(), or about to be */
     char padding_1[CACHE_LINE_BYTES];
 
+    _Atomic uint64_t backlog_bytes; /* allocated, for all of its sockets */
     pthread_t handle;
     int epoll_fd, wake_fd;
     struct ev_loop *loop;

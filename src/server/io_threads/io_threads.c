@@ -74,7 +74,7 @@ uint64_t io_threads_memory(const struct io_threads *threads) {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < io_threads_count(threads); i++)
         bytes += message_queue_memory(&threads->at[i]->requests) +
-                 message_queue_memory(&threads->at[i]->events);
+                 message_queue_memory(&threads->at[i]->events) + threads->at[i]->backlog_bytes;
     return bytes;
 }
 

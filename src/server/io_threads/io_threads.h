@@ -20,7 +20,7 @@ struct io_threads *io_threads_create(struct ev_loop *loop, uint32_t count);
 /* Requires that all connections were closed. Waits until their sockets are. NULL is allowed. */
 void io_threads_destroy(struct io_threads *threads);
 uint32_t io_threads_count(const struct io_threads *threads); /* 0 for NULL */
-/* The bytes of all queues; 0 for NULL. */
+/* The bytes of all queues and of the output that sockets have not taken; 0 for NULL. */
 uint64_t io_threads_memory(const struct io_threads *threads);
 
 /* Lets the threads see the calls made since the last time. Runs by itself before each poll. */

@@ -291,9 +291,7 @@ static uint64_t clients_memory(const struct info_facts *facts) {
     uint64_t bytes = 0;
     for (const struct client *client = facts->server->clients; client != NULL;
          client = client->next)
-        bytes += sizeof(*client) + sizeof(*client->session) + client->session->input.capacity +
-                 client->session->output.capacity + client->session->waiting.capacity +
-                 client_thread_bytes(client);
+        if (!client->is_replica) bytes += replica_client_memory(client->session);
     return bytes;
 }
 
@@ -505,6 +503,7 @@ DEFINE_NUMBER(threaded_reads, sum_of_threads(STATISTIC(thread_reads)))
 DEFINE_NUMBER(threaded_writes, sum_of_threads(STATISTIC(thread_writes)))
 DEFINE_NUMBER(writes_processed, STATISTIC(writes))
 DEFINE_NUMBER(output_closes, STATISTIC(output_limit_closes))
+DEFINE_NUMBER(evicted_clients, STATISTIC(evicted_clients))
 DEFINE_NUMBER(query_closes, STATISTIC(query_limit_closes))
 DEFINE_NUMBER(refused_logins, STATISTIC(refusals[REFUSAL_AUTH]))
 DEFINE_NUMBER(refused_commands, STATISTIC(refusals[REFUSAL_COMMAND]))
@@ -570,7 +569,7 @@ static const struct info_field stats_fields[] = {
     NUMBER("expired_subkeys_active", expired_fields_active),
     NUMBER("expired_fields", expired_fields),
     NUMBER("evicted_keys", evicted_keys),
-    CONSTANT("evicted_clients", "0", "clients are never evicted"),
+    NUMBER("evicted_clients", evicted_clients),
     NUMBER("total_eviction_exceeded_time", total_excess_ms),
     NUMBER("current_eviction_exceeded_time", present_excess_ms),
     NUMBER("keyspace_hits", keyspace_hits),

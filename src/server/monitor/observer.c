@@ -232,6 +232,30 @@ static void note_latency(struct latency_samples *samples, uint64_t took_ms) {
 /* --- MONITOR -----------------------------------------------------------------------------------
  */
 
+enum { MONITOR_HELD_MAX = 65536 }; /* bytes */
+
+static void feed_monitors(struct server *server, struct buffer *lines) {
+    for (struct client *client = server->clients; client != NULL; client = client->next)
+        if (client->session->monitors && !client->closing)
+            replica_client_push(server->replica, client->session, buffer_bytes(lines));
+    buffer_clear(lines);
+}
+
+/* A line can be four times as large as its command, so a long one goes out in pieces. Only the
+ * monitors' output holds all of it, and that is limited. True if a piece was sent. */
+static bool print_argument(struct server *server, struct bytes argument, struct buffer *line) {
+    bool is_split = false;
+    buffer_append(line, " \"", 2);
+    for (size_t at = 0; at < argument.size; at += MONITOR_HELD_MAX) {
+        config_print_escaped(line, bytes_slice(argument, at, MONITOR_HELD_MAX));
+        if (line->size <= MONITOR_HELD_MAX) continue;
+        feed_monitors(server, line);
+        is_split = true;
+    }
+    buffer_append_byte(line, '"');
+    return is_split;
+}
+
 /* +1339518083.107412 [0 127.0.0.1:60866] "set" "a" "b" */
 static void print_monitored(const struct session *session, const struct replica_observed *observed,
                             struct buffer *line) {
@@ -249,18 +273,12 @@ static void print_monitored(const struct session *session, const struct replica_
         buffer_append_format(line, "unix:%.*s]", (int)path_size, address);
     else
         buffer_append_format(line, "%s]", address);
-    for (uint32_t i = 0; i < observed->count; i++) {
-        buffer_append_byte(line, ' ');
-        config_print_quoted(line, shown_argument(client->server, observed, i));
-    }
+    bool is_split = false;
+    for (uint32_t i = 0; i < observed->count; i++)
+        is_split |=
+            print_argument(client->server, shown_argument(client->server, observed, i), line);
     buffer_append(line, "\r\n", 2);
-}
-
-static void feed_monitors(struct server *server, struct buffer *lines) {
-    for (struct client *client = server->clients; client != NULL; client = client->next)
-        if (client->session->monitors && !client->closing)
-            replica_client_push(server->replica, client->session, buffer_bytes(lines));
-    buffer_clear(lines);
+    if (is_split) feed_monitors(client->server, line);
 }
 
 /* A script is shown before the commands that it calls. They wait for its end, since one that turns
@@ -275,11 +293,10 @@ static void observer_begins(struct session *session, const struct replica_observ
 
 static void show_monitors(struct server *server, const struct session *session,
                           const struct replica_observed *observed) {
-    enum { HELD_MAX = 65536 };
     struct buffer *script = &server->observer->script, line = {0};
     if (observed->in_script) {
         print_monitored(session, observed, script);
-        if (script->size > HELD_MAX) feed_monitors(server, script);
+        if (script->size > MONITOR_HELD_MAX) feed_monitors(server, script);
     } else if ((observed->command->flags & COMMAND_SCRIPTED) != 0) {
         feed_monitors(server, script);
     } else {

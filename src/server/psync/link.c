@@ -149,6 +149,7 @@ void link_attach(struct psync_link *link, const struct link_request *request) {
     session->reply_mode = SESSION_REPLY_OFF;
     session->protocol = 2; /* Other clients cannot redirect push messages to it. */
     link->client->is_replica = true;
+    replica_client_stop_counting(session);
     link->request = *request;
     link->state = LINK_REQUESTED;
     link->written_us = link->acknowledged_us = clock_us();

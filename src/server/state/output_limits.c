@@ -1,24 +1,14 @@
 /* output_limits.c: see output_limits.h. */
 #include "src/server/state/output_limits.h"
 
-/* A small maxmemory must not make ordinary replies fail. */
-static const uint64_t implied_min_bytes = 128 << 20;
 /* A reply overflows a few bytes early. client.c checks the exact limit before it sends. */
 static const uint64_t slack_bytes = 64;
-
-/* A buffer that grows is copied, so it takes twice its size for a moment; the data need room too.
- */
-static uint64_t implied_limit(const struct config *config, uint64_t memory_bytes) {
-    uint64_t limit = memory_bytes / 4, maxmemory = (uint64_t)CONFIG_NUMBER(config, MAXMEMORY);
-    if (maxmemory == 0) return limit;
-    if (maxmemory < implied_min_bytes) maxmemory = implied_min_bytes;
-    return maxmemory < limit ? maxmemory : limit;
-}
 
 static size_t limit_of(const struct config *config, enum config_client_class client_class,
                        uint64_t memory_bytes) {
     uint64_t limit = config_output_limit(config, client_class).hard_bytes;
-    if (limit == 0) limit = implied_limit(config, memory_bytes);
+    /* A buffer that grows is copied, so it briefly takes twice its size; the data need room too. */
+    if (limit == 0) limit = memory_bytes / 4;
     return (limit < OUTPUT_LIMIT_MIN_BYTES ? OUTPUT_LIMIT_MIN_BYTES : limit) + slack_bytes;
 }
 
@@ -31,4 +21,25 @@ struct replica_output_limits output_limits_of(const struct config *config, uint6
 
 uint64_t output_limit_of_replicas(const struct config *config, uint64_t memory_bytes) {
     return limit_of(config, CONFIG_CLASS_REPLICA, memory_bytes);
+}
+
+/* As in Redis, a percentage refers to maxmemory, and a tiny limit counts as 128 KiB. */
+static uint64_t configured_total(const struct config *config, uint64_t maxmemory) {
+    const uint64_t least = 128 * 1024;
+    int64_t number = CONFIG_NUMBER(config, MAXMEMORY_CLIENTS);
+    uint64_t bytes = number < 0 ? maxmemory / 100 * (uint64_t)-number : (uint64_t)number;
+    return bytes == 0 || bytes > least ? bytes : least;
+}
+
+struct client_memory_limit client_memory_limit_of(const struct config *config,
+                                                  const struct memory_plan *plan,
+                                                  uint64_t other_bytes) {
+    /* From the plan's reserve: a node without headroom must still serve those who delete keys. */
+    uint64_t least = plan->process_bytes / 64;
+    uint64_t spare = memory_plan_for_clients(plan, other_bytes);
+    if (spare < least) spare = least;
+    uint64_t configured = configured_total(config, plan->maxmemory);
+    return (struct client_memory_limit){.total_bytes = configured != 0 ? configured : spare,
+                                        .is_configured = configured != 0,
+                                        .tracked_bytes = spare};
 }

@@ -3,8 +3,10 @@
 
 #include "base/chunk.h"
 #include "src/lua/runner.h"
+#include "src/replica/state/memory_plan.h"
 #include "src/server/io_threads/io_threads.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/state/output_limits.h"
 #include "storages/effects/effects.h"
 
 /* --- clocks -------------------------------------------------------------------------------------
@@ -92,7 +94,7 @@ uint64_t server_counted_memory(const struct server *server) {
     uint64_t reserve = image_reserve(server);
     uint64_t uncounted = LOG_UNCOUNTED_BYTES + (images < reserve ? images : reserve);
     uncounted += server_backlog_memory(server); /* Each eviction would add to it. */
-    uncounted += io_threads_memory(server->io_threads);
+    uncounted += server->threads_memory + server->clients_memory; /* They have their own limit. */
     return used > uncounted ? used - uncounted : 0;
 }
 
@@ -100,9 +102,37 @@ uint64_t server_counted_memory(const struct server *server) {
  * are not worth the system calls. */
 enum { TRIM_FROM_BYTES = 64 << 20 };
 
+/* An I/O thread's buffer may be twice the output that its client is charged for. So it also counts
+ * among the other memory here. */
+static void limit_clients(struct server *server) {
+    if (server->replica == NULL) return;
+    uint64_t used = server->used_memory, clients = server->clients_memory;
+    struct memory_plan plan = {
+        .process_bytes = server->process_memory,
+        .maxmemory = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY),
+        .lua_memory = (uint64_t)storages_settings(replica_storages(server->replica))->lua_memory,
+    };
+    struct client_memory_limit limit =
+        client_memory_limit_of(&server->config, &plan, used > clients ? used - clients : 0);
+    server->clients_memory_max = limit.total_bytes;
+    replica_set_client_memory_limit(server->replica, limit);
+}
+
+/* Freed buffers may be too small for the next ones, and still count against the process's limit. */
+void server_trim_memory(void *driver) {
+    const struct server *server = driver;
+    (void)memory_used();
+    memory_limit_free_pages((server->process_memory - memory_usable(server->process_memory)) / 4);
+}
+
 void server_look_at_memory(struct server *server) {
     uint64_t max = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY);
+    /* The threads go on meanwhile, and their buffers must not be taken for data. */
+    uint64_t threads_before = io_threads_memory(server->io_threads);
     server->used_memory = memory_used();
+    server->threads_memory = io_threads_memory(server->io_threads);
+    if (threads_before > server->threads_memory) server->threads_memory = threads_before;
+    server->clients_memory = server->replica == NULL ? 0 : replica_clients_memory(server->replica);
     if (server->used_memory > server->peak_memory) server->peak_memory = server->used_memory;
     if (max != 0 && server_counted_memory(server) > max && shorten_tail(server))
         server->used_memory = memory_used();
@@ -110,6 +140,7 @@ void server_look_at_memory(struct server *server) {
         server->used_memory = memory_used();
     if (max != 0) memory_trim(max > TRIM_FROM_BYTES ? max : TRIM_FROM_BYTES);
     server->over_memory = max != 0 && server_counted_memory(server) > max && !server->room_is_made;
+    limit_clients(server);
 }
 
 /* --- sessions of its own ------------------------------------------------------------------------

@@ -84,7 +84,7 @@ enum refusal_reason {
 struct server_statistics { /* reset by CONFIG RESETSTAT */
     uint64_t connections_received, connections_rejected;
     uint64_t input_bytes, output_bytes, reads, writes;
-    uint64_t query_limit_closes, output_limit_closes;
+    uint64_t query_limit_closes, output_limit_closes, evicted_clients;
     uint64_t full_syncs, partial_syncs, failed_partial_syncs, replica_output_bytes;
     uint64_t refusals[REFUSAL_REASONS];
     uint64_t thread_reads[IO_THREADS_MAX], thread_writes[IO_THREADS_MAX]; /* by I/O thread */
@@ -228,7 +228,9 @@ struct server {
     struct elections *elections;
     struct http *http; /* NULL without http-port */
     struct rate command_rate, input_rate, output_rate;
-    uint64_t used_memory, peak_memory; /* bytes, as of the last look */
+    uint64_t used_memory, peak_memory;       /* bytes, as of the last look */
+    uint64_t clients_memory, threads_memory; /* parts of used_memory: sessions, I/O threads */
+    uint64_t clients_memory_max;             /* the clients' limit, as of the last look */
     uint64_t startup_memory;
     uint64_t process_memory; /* the limit in bytes: process_memory.h */
     uint64_t memory_looked_us;
@@ -255,8 +257,10 @@ struct session *server_open_session(struct server *server);
 void server_ask(struct server *server, struct session *own, struct bytes requests);
 /* One command, through a new one. */
 struct session *server_propose(struct server *server, const struct bytes *args, uint32_t count);
-/* Asks the allocator; decides whether maxmemory is reached. */
+/* Asks the allocator; decides whether maxmemory is reached, and how much the clients may use. */
 void server_look_at_memory(struct server *server);
+/* replica_config.clients_grew */
+void server_trim_memory(void *driver);
 /* Of the replication stream for Redis replicas, in bytes. */
 uint64_t server_backlog_memory(const struct server *server);
 /* What counts for maxmemory, as of the last look. */

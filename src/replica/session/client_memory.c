@@ -1,0 +1,304 @@
+/* client_memory.c: see client_memory.h. The clients that may be evicted are in a binary heap with
+ * the largest one first, because one PUBLISH can evict thousands. */
+#include "src/replica/session/client_memory.h"
+
+#include "base/chunk.h"
+#include "base/memory.h"
+#include "base/table.h"
+#include "src/replica/session/arrival.h"
+#include "src/replica/session/output.h"
+
+enum {
+    SMALL_CLIENT_BYTES = 64 * 1024,
+    RECOUNT_TRAFFIC_BYTES = 2048, /* between two counts of a small client */
+    BUFFER_BYTES_MIN = 64,
+    SWEEP_INTERVAL_US = 10 * 1000,
+    LIMIT_PARTS = 8,
+    REPORTED_BYTES_MIN = 1 << 20,
+};
+
+/* --- the heap --------------------------------------------------------------------------------- */
+
+static void heap_put(struct client_memory *memory, uint32_t index, struct session *session) {
+    memory->heap[index] = session;
+    session->memory.heap_index = index;
+}
+
+/* Among clients of equal size, the one that has changed last comes first. */
+static void heap_sift(struct client_memory *memory, uint32_t index, struct session *session) {
+    struct session **heap = memory->heap;
+    size_t bytes = session->memory.bytes;
+    while (index > 0 && bytes >= heap[(index - 1) / 2]->memory.bytes) {
+        heap_put(memory, index, heap[(index - 1) / 2]);
+        index = (index - 1) / 2;
+    }
+    for (uint32_t child; (child = 2 * index + 1) < memory->heap_count; index = child) {
+        child += child + 1 < memory->heap_count &&
+                 heap[child + 1]->memory.bytes > heap[child]->memory.bytes;
+        if (heap[child]->memory.bytes <= bytes) break;
+        heap_put(memory, index, heap[child]);
+    }
+    heap_put(memory, index, session);
+}
+
+static void heap_add(struct client_memory *memory, struct session *session) {
+    if (memory->heap_count == memory->heap_capacity) {
+        memory->heap_capacity = memory->heap_capacity == 0 ? 16 : memory->heap_capacity * 2;
+        memory->heap =
+            memory_resize(memory->heap, memory->heap_capacity * sizeof(struct session *));
+    }
+    heap_sift(memory, memory->heap_count++, session);
+}
+
+static void heap_remove(struct client_memory *memory, const struct session *session) {
+    CHECK(memory->heap[session->memory.heap_index] == session);
+    struct session *last = memory->heap[--memory->heap_count];
+    if (last != session) heap_sift(memory, session->memory.heap_index, last);
+}
+
+/* --- counting --------------------------------------------------------------------------------- */
+
+static size_t session_bytes(const struct session *session) {
+    const struct session_memory *own = &session->memory;
+    const struct buffer *buffers[] = {
+        &session->input,        &session->output,         &session->answer, &session->waiting,
+        &session->multi,        &session->group_cases,    &session->own,    &session->name,
+        &session->library_name, &session->library_version};
+    size_t bytes = sizeof(*session) + session->pending_capacity * sizeof(struct pending) +
+                   request_memory(&session->parser) + own->watch_bytes + own->topic_bytes +
+                   own->prefix_bytes + (session->is_parked ? own->waiter_bytes : 0);
+    for (size_t i = 0; i < COUNT_OF(buffers); i++)
+        bytes += buffers[i]->capacity;
+    if (session->arrival != NULL) /* Its size is arbitrary, and the allocator rounds it up. */
+        bytes += memory_round_up(session->arrival->capacity) - session->input.capacity;
+    return bytes;
+}
+
+static size_t driver_bytes(const struct session *session) {
+    const struct replica_config *config = &session->memory.replica->config;
+    return config->driver_memory == NULL ? 0 : config->driver_memory(session);
+}
+
+size_t replica_client_memory(const struct session *session) {
+    return session_bytes(session) + driver_bytes(session);
+}
+
+static void set_allocated(struct session_memory *own, size_t bytes) {
+    struct client_memory *memory = &own->replica->client_memory;
+    memory->allocated_bytes = memory->allocated_bytes - own->allocated_bytes + bytes;
+    own->allocated_bytes = bytes;
+}
+
+static void set_charge(struct session *session, size_t bytes, bool is_evictable) {
+    struct session_memory *own = &session->memory;
+    struct client_memory *memory = &own->replica->client_memory;
+    if (bytes == own->bytes && is_evictable == own->is_evictable) return;
+    if (bytes > own->bytes) memory->grown_bytes += bytes - own->bytes;
+    memory->total_bytes = memory->total_bytes - own->bytes + bytes;
+    if (own->is_evictable) memory->evictable_bytes -= own->bytes;
+    if (is_evictable) memory->evictable_bytes += bytes;
+    own->bytes = bytes;
+    if (is_evictable && own->is_evictable)
+        heap_sift(memory, own->heap_index, session);
+    else if (is_evictable)
+        heap_add(memory, session);
+    else if (own->is_evictable)
+        heap_remove(memory, session);
+    own->is_evictable = is_evictable;
+}
+
+/* An evicted client has no charge, but what it holds until it is closed must not pass for data. */
+static void count(struct session *session) {
+    struct session_memory *own = &session->memory;
+    if (own->is_evicted) set_allocated(own, session_bytes(session));
+    if (!own->is_counted) return;
+    bool is_spared = own->holds_pop && own->claimed_bytes == 0;
+    set_allocated(own, session_bytes(session));
+    set_charge(session, own->allocated_bytes + driver_bytes(session) + own->claimed_bytes,
+               !own->no_evict && !is_spared);
+    own->recount_at = own->bytes > SMALL_CLIENT_BYTES || own->holds_pop
+                          ? 0
+                          : session->input_bytes + session->output_bytes + RECOUNT_TRAFFIC_BYTES;
+}
+
+static void stop_counting(struct session *session) {
+    set_allocated(&session->memory, 0);
+    set_charge(session, 0, false);
+    session->memory.is_counted = false;
+    session->memory.recount_at = UINT64_MAX;
+}
+
+/* --- evicting --------------------------------------------------------------------------------- */
+
+/* What the pending queue and the watches hold is freed when the driver closes the session. */
+static void free_buffers(struct session *session) {
+    buffer_clear(&session->output);
+    buffer_clear(&session->answer);
+    session->output_sent = 0;
+    if (session->memory.is_parsing) {
+        session->memory.recount_at = 0; /* client_memory_end_parsing() comes back for the rest. */
+        return;
+    }
+    session->input_consumed = session->input.size;
+    if (session->arrival != NULL) arrival_end(session);
+    buffer_clear(&session->input);
+    session->input_consumed = 0;
+    request_clear(&session->parser);
+    multi_forget(session);
+}
+
+static void evict(struct replica *replica, struct session *session) {
+    size_t bytes = session->memory.bytes;
+    stop_counting(session);
+    session->memory.is_evicted = true;
+    session_overflow(replica, session);
+    free_buffers(session);
+    count(session);
+    if (replica->config.evicted != NULL) replica->config.evicted(session, bytes);
+}
+
+/* Clients keep empty buffers for their next command, and a small client's charge may be old. */
+static void sweep(struct replica *replica) {
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
+        struct session *session = table_at(replica->sessions, i);
+        if (!session->memory.is_counted || session->memory.claimed_bytes > 0) continue;
+        buffer_trim(&session->output);
+        if (!session->memory.is_parsing && session->input.size == 0 && session->arrival == NULL) {
+            buffer_clear(&session->input);
+            if (!request_is_partial(&session->parser)) request_clear(&session->parser);
+        }
+        count(session);
+    }
+    replica->client_memory.swept_bytes = replica->client_memory.grown_bytes;
+    replica->client_memory.swept_us = replica->now.now_us;
+}
+
+/* The clients that cannot be evicted leave a part of the limit to the others, so that one of them
+ * does not lock everybody else out. */
+static bool is_over_limit(const struct client_memory *memory) {
+    uint64_t limit = memory->limit.total_bytes, exempt_max = limit - limit / LIMIT_PARTS;
+    uint64_t exempt = memory->total_bytes - memory->evictable_bytes;
+    return limit != 0 &&
+           memory->evictable_bytes + (exempt < exempt_max ? exempt : exempt_max) > limit;
+}
+
+static void enforce_limit(struct replica *replica) {
+    struct client_memory *memory = &replica->client_memory;
+    uint64_t part = memory->limit.total_bytes / LIMIT_PARTS;
+    if (is_over_limit(memory) && (memory->grown_bytes - memory->swept_bytes >= part ||
+                                  replica->now.now_us - memory->swept_us >= SWEEP_INTERVAL_US))
+        sweep(replica);
+    while (is_over_limit(memory)) {
+        struct session *largest = memory->heap[0];
+        count(largest);
+        if (memory->heap_count > 0 && memory->heap[0] == largest && is_over_limit(memory))
+            evict(replica, largest);
+    }
+    uint64_t unreported = memory->grown_bytes - memory->reported_bytes;
+    if (unreported < part || unreported < REPORTED_BYTES_MIN) return;
+    memory->reported_bytes = memory->grown_bytes;
+    if (replica->config.clients_grew != NULL) replica->config.clients_grew(replica->config.driver);
+}
+
+void client_memory_recount(struct session *session) {
+    if (session->memory.is_evicted) free_buffers(session);
+    count(session);
+    enforce_limit(session->memory.replica);
+}
+
+/* --- growing ---------------------------------------------------------------------------------- */
+
+bool client_memory_claim(struct session *session, size_t bytes) {
+    struct session_memory *own = &session->memory;
+    if (!own->is_counted) return !own->is_evicted;
+    own->claimed_bytes = bytes;
+    client_memory_recount(session);
+    own->claimed_bytes = 0;
+    return !own->is_evicted;
+}
+
+/* Doubles, but near the limit takes only the allocator's next size. */
+static size_t next_capacity(const struct client_memory *memory, const struct buffer *buffer,
+                            size_t more) {
+    size_t needed = buffer->size + more;
+    size_t least = memory_round_up(needed < BUFFER_BYTES_MIN ? BUFFER_BYTES_MIN : needed);
+    size_t doubled = (size_t)2 << (63 - __builtin_clzll(buffer->capacity | 1));
+    uint64_t limit = memory->limit.total_bytes;
+    return doubled > least && (limit == 0 || memory->total_bytes + doubled <= limit / 2) ? doubled
+                                                                                         : least;
+}
+
+static void resize(struct session *session, struct buffer *buffer, size_t capacity) {
+    buffer->data = memory_resize(buffer->data, capacity);
+    buffer->capacity = capacity;
+    count(session);
+}
+
+bool client_memory_grow(struct session *session, struct buffer *buffer, size_t more) {
+    struct client_memory *memory = &session->memory.replica->client_memory;
+    size_t capacity = next_capacity(memory, buffer, more);
+    bool is_charged = (uintptr_t)buffer - (uintptr_t)session < sizeof(*session); /* a field of it */
+    /* The process needs the old block and the new one while it copies. */
+    size_t claim = capacity - (is_charged && memory->limit.is_configured ? buffer->capacity : 0);
+    if (!client_memory_claim(session, claim)) return false;
+    resize(session, buffer, capacity);
+    return true;
+}
+
+static bool grow_reply(struct reply_guard *guard, struct buffer *out, size_t more) {
+    char *address = (char *)guard - offsetof(struct session, memory.guard);
+    return client_memory_grow((void *)address, out, more);
+}
+
+/* The memory only moves from the data to a client, which the driver's next limit will reflect. */
+static bool grow_pop(struct reply_guard *guard, struct buffer *out, size_t more) {
+    char *address = (char *)guard - offsetof(struct session, memory.pop_guard);
+    struct session *session = (void *)address;
+    struct client_memory *memory = &session->memory.replica->client_memory;
+    size_t capacity = next_capacity(memory, out, more);
+    if (memory->limit.total_bytes != 0) memory->limit.total_bytes += capacity - out->capacity;
+    resize(session, out, capacity);
+    return true;
+}
+
+bool client_memory_expect_pop(struct session *session, struct reply *reply) {
+    bool may_refuse = session->memory.replica->client_memory.limit.is_configured;
+    if (!may_refuse) reply->guard = &session->memory.pop_guard;
+    session->memory.holds_pop = true;
+    count(session);
+    return may_refuse;
+}
+
+/* --- sessions and the driver ------------------------------------------------------------------ */
+
+void client_memory_open(struct replica *replica, struct session *session) {
+    session->memory = (struct session_memory){.guard = {grow_reply},
+                                              .pop_guard = {grow_pop},
+                                              .replica = replica,
+                                              .is_counted = session->owner != NULL};
+}
+
+/* Batches in flight may keep the session for long. */
+void client_memory_close(struct session *session) {
+    stop_counting(session);
+    session->memory.is_evicted = false;
+    if (session->owner != NULL) free_buffers(session);
+}
+
+void replica_client_recount(struct session *session) {
+    session->memory.holds_pop = false;
+    client_memory_recount(session);
+}
+
+void replica_client_stop_counting(struct session *session) {
+    stop_counting(session);
+}
+
+uint64_t replica_clients_memory(const struct replica *replica) {
+    return replica->client_memory.allocated_bytes;
+}
+
+void replica_set_client_memory_limit(struct replica *replica, struct client_memory_limit limit) {
+    replica->client_memory.limit = limit;
+    enforce_limit(replica);
+}

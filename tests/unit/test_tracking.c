@@ -181,6 +181,17 @@ Test(tracking, a_read_that_waits_for_expiry_is_answered_first, .init = begin, .f
     box_client_close(&box, client);
 }
 
+Test(tracking, an_expiry_is_not_queued_behind_a_read_that_blocks, .init = begin, .fini = end) {
+    struct box_client *client = replica_box_client(&box, leader);
+    turn_on(client, 0);
+    replica_expire_lazily(box.replicas[leader], true);
+    exchange(writer, "SET k 1 PX 300\r\n", "+OK\r\n");
+    exchange(client, "GET k\r\n", "$1\r\n1\r\n");
+    expect_silence(client, 500 * 1000);
+    exchange(client, "XREAD BLOCK 10 STREAMS k 0\r\n", K_IS_INVALID "_\r\n");
+    box_client_close(&box, client);
+}
+
 /* --- in another one's place ---------------------------------------------------------------------
  */
 

@@ -383,8 +383,10 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     replica->statistics.error_replies += reply.errors + call.caught;
     session_mark_dirty(replica, session);
     /* What it found is stored by the log, behind which comes whatever the client sends next; there
-     * it is observed too. */
-    if (UNLIKELY(call.to_be_logged) && replica_obstacle(replica) == OBSTACLE_NONE) {
+     * it is observed too. It is only a cache, and nothing may be queued behind a blocking command.
+     */
+    if (UNLIKELY(call.to_be_logged) && replica_obstacle(replica) == OBSTACLE_NONE &&
+        session->waiting_locals == 0) {
         struct request silent = *request;
         silent.silent = true;
         session_write(replica, session, &silent);

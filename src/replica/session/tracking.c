@@ -33,8 +33,10 @@ static void tell_broken(struct replica *replica, struct session *session) {
     session_mark_dirty(replica, session);
 }
 
+/* Nothing may be queued behind a read that may block. */
 static bool has_one_read(const struct session *session) {
-    return session->pending_count == 1 && session->indexed_reads == 1;
+    return session->pending_count == 1 && session->indexed_reads == 1 &&
+           session->waiting_locals == 0;
 }
 
 /* `keys`: an array of names, as a reply has it; empty: all keys are meant. A client that speaks

@@ -335,6 +335,8 @@ uint64_t raft_base_index(const struct raft *raft);
 /* The first index in memory (last + 1: none), and the bytes held. */
 uint64_t raft_tail_first_index(const struct raft *raft);
 size_t raft_tail_bytes(const struct raft *raft);
+/* The size of the chunks that those entries hold, in bytes. */
+size_t raft_tail_memory(const struct raft *raft);
 /* Gives back what is held of entries that are done here beyond so many bytes, once: who else needs
  * them is sent them from the disk. */
 void raft_shorten_tail(struct raft *raft, size_t bytes_max);

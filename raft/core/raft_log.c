@@ -4,8 +4,47 @@
 #include "raft/core/raft_log.h"
 
 #include "base/memory.h"
+#include "base/table.h"
 
 enum { FIRST_CAPACITY = 64, FIRST_TERM_CAPACITY = 8 };
+
+/* Entries of different chunks alternate, because each peer's entries arrive in its own. */
+struct pin {
+    const struct chunk *chunk;
+    size_t entries;
+};
+
+static struct bytes pin_key(const void *pin) {
+    return bytes_of(&((const struct pin *)pin)->chunk, sizeof(struct chunk *));
+}
+
+static size_t held_bytes(struct entry entry) {
+    return entry_size(entry.image) + sizeof(struct entry);
+}
+
+static void add_entry(struct raft_log *log, struct entry entry) {
+    if (log->pins == NULL) log->pins = table_create(pin_key, 0);
+    struct pin *pin = table_get(log->pins, pin_key(&(struct pin){entry.chunk, 0}));
+    if (pin == NULL) {
+        pin = memory_allocate(sizeof(*pin));
+        *pin = (struct pin){entry.chunk, 0};
+        table_add(log->pins, pin);
+        log->pinned_bytes += entry.chunk->capacity;
+    }
+    pin->entries++;
+    log->bytes += held_bytes(entry);
+}
+
+static void release_entry(struct raft_log *log, struct entry entry) {
+    uint32_t position = table_find(log->pins, pin_key(&(struct pin){entry.chunk, 0}));
+    struct pin *pin = table_at(log->pins, position);
+    if (--pin->entries == 0) {
+        memory_release(table_remove(log->pins, position));
+        log->pinned_bytes -= entry.chunk->capacity;
+    }
+    log->bytes -= held_bytes(entry);
+    chunk_release(entry.chunk);
+}
 
 void raft_log_init(struct raft_log *log, const struct raft_log_base *base) {
     *log = (struct raft_log){
@@ -18,7 +57,8 @@ void raft_log_init(struct raft_log *log, const struct raft_log_base *base) {
 
 void raft_log_clear(struct raft_log *log) {
     for (size_t i = 0; i < log->count; i++)
-        chunk_release(log->entries[log->start + i].chunk);
+        release_entry(log, log->entries[log->start + i]);
+    table_destroy(log->pins);
     memory_release(log->entries);
     memory_release(log->terms);
     *log = (struct raft_log){0};
@@ -94,25 +134,18 @@ static void note_term(struct raft_log *log, uint64_t index, uint64_t term) {
     log->terms[log->term_count++] = (struct raft_term_start){.index = index, .term = term};
 }
 
-static size_t held_bytes(struct entry entry) {
-    return entry_size(entry.image) + sizeof(struct entry);
-}
-
 void raft_log_append(struct raft_log *log, struct entry entry) {
     CHECK(entry_index(entry.image) == raft_log_last_index(log) + 1);
     note_term(log, entry_index(entry.image), entry_term(entry.image));
     make_room(log);
     log->entries[log->start + log->count++] = entry;
-    log->bytes += held_bytes(entry);
+    add_entry(log, entry);
 }
 
 void raft_log_cut_after(struct raft_log *log, uint64_t index) {
     CHECK(index + 1 >= log->first_index);
-    while (raft_log_last_index(log) > index) {
-        struct entry entry = log->entries[log->start + --log->count];
-        log->bytes -= held_bytes(entry);
-        chunk_release(entry.chunk);
-    }
+    while (raft_log_last_index(log) > index)
+        release_entry(log, log->entries[log->start + --log->count]);
     while (log->term_count > 0 && log->terms[log->term_count - 1].index > index)
         log->term_count--;
 }
@@ -121,15 +154,18 @@ static void drop_first(struct raft_log *log) {
     struct entry entry = log->entries[log->start];
     log->before_hash = entry_hash(entry.image);
     log->before_stamp_ms = entry_stamp_ms(entry.image);
-    log->bytes -= held_bytes(entry);
     log->start++;
     log->count--;
     log->first_index++;
-    chunk_release(entry.chunk);
+    release_entry(log, entry);
+}
+
+static bool exceeds(const struct raft_log *log, size_t bytes_max) {
+    return log->bytes > bytes_max || log->pinned_bytes > bytes_max + RAFT_LOG_SLACK_BYTES;
 }
 
 void raft_log_drop(struct raft_log *log, uint64_t index, size_t bytes_max) {
-    while (log->bytes > bytes_max && log->count > 0 && log->first_index <= index)
+    while (exceeds(log, bytes_max) && log->count > 0 && log->first_index <= index)
         drop_first(log);
 }
 
@@ -169,6 +205,7 @@ void raft_log_check(const struct raft_log *log) {
     CHECK(log->first_index > log->base_index);
     CHECK(log->bytes >= log->count * (sizeof(struct entry) + ENTRY_HEADER_SIZE));
     CHECK(log->count > 0 || log->bytes == 0);
+    CHECK((log->count == 0) == (log->pinned_bytes == 0));
     CHECK(log->term_count <= log->term_capacity);
     CHECK((log->term_count == 0) == (raft_log_last_index(log) == log->base_index));
     if (log->term_count > 0) {

@@ -8,6 +8,9 @@
 
 #include "raft/types/entry.h"
 
+/* For the chunks that are still being filled. */
+enum { RAFT_LOG_SLACK_BYTES = 4 * CHUNK_SIZE };
+
 /* The entries from `index` on, up to the next row, have this term. */
 struct raft_term_start {
     uint64_t index, term;
@@ -19,6 +22,8 @@ struct raft_log {
     uint64_t first_index;                  /* of entries[start] */
     uint64_t before_hash, before_stamp_ms; /* of the entry before it */
     size_t bytes;
+    struct table *pins;  /* the chunks that the entries hold; NULL before the first entry */
+    size_t pinned_bytes; /* their capacities: a small entry may hold a large chunk */
     uint64_t base_index, base_term; /* of the entry before the whole log */
     struct raft_term_start *terms;
     size_t term_count, term_capacity;
@@ -58,7 +63,8 @@ static inline const struct entry *raft_log_at(const struct raft_log *log, uint64
 void raft_log_append(struct raft_log *log, struct entry entry);
 /* Forgets all entries above `index`, which memory has to hold. */
 void raft_log_cut_after(struct raft_log *log, uint64_t index);
-/* Drops entries from the front while more than bytes_max are held, none above `index`. */
+/* Drops entries from the front, none above `index`, while they have more than bytes_max or their
+ * chunks exceed that by more than RAFT_LOG_SLACK_BYTES. */
 void raft_log_drop(struct raft_log *log, uint64_t index, size_t bytes_max);
 
 /* The log begins behind `index` from now on: forgets the entries up to it, and their terms. */

@@ -663,6 +663,10 @@ size_t raft_tail_bytes(const struct raft *raft) {
     return raft->log.bytes;
 }
 
+size_t raft_tail_memory(const struct raft *raft) {
+    return raft->log.pinned_bytes;
+}
+
 bool raft_has_lease(const struct raft *raft, uint64_t now_us) {
     return raft_own_term_is_committed(raft) && !raft->lease_given_up &&
            now_us < raft->lease_until_us;

@@ -2,6 +2,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "raft/core/raft_internal.h"
+#include "src/replica/consensus/consensus_internal.h"
 #include "src/replica/node_internal.h"
 #include "storages/acl/users.h"
 #include "storages/scripts/scripts.h"
@@ -555,4 +557,25 @@ Test(pause, a_key_that_was_due_before_watch_does_not_count_as_touched, .init = b
     exchange(2, "WATCH a\r\n", "+OK\r\n");
     exchange(1, "CLIENT UNPAUSE\r\n", "+OK\r\n");
     exchange(2, "MULTI\r\nSET a 2\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+}
+
+/* A write that a pause meets in the open batch moves to a new chunk. */
+Test(pause, paused_writes_hold_no_more_memory_than_the_log_may_have, .init = begin, .fini = end) {
+    uint32_t leader = replica_box_leader(&box);
+    struct replica *replica = box.replicas[leader];
+    struct box_client *writer = replica_box_client(&box, leader);
+    size_t limit = 2 * CHUNK_SIZE, most = 0;
+    replica_raft(replica)->config.tail_bytes_max = limit;
+    for (int i = 0; i < 20; i++) {
+        box_client_send(&box, clients[leader], "CLIENT PAUSE 2 WRITE\r\n");
+        replica_seal(replica);
+        box_client_send(&box, writer, "SET k v\r\n");
+        cr_expect(box_client_expect(&box, clients[leader], "+OK\r\n"));
+        cr_expect(box_client_expect(&box, writer, "+OK\r\n"));
+        size_t bytes = raft_tail_memory(replica_raft(replica));
+        if (bytes > most) most = bytes;
+    }
+    cr_expect_gt(most, limit, "the writes have chunks of their own");
+    cr_expect_leq(most, limit + RAFT_LOG_SLACK_BYTES);
+    box_client_close(&box, writer);
 }

@@ -172,6 +172,39 @@ static void append(struct raft_log *log, uint64_t term) {
     raft_log_check(log);
 }
 
+/* The entry has an empty body, and is not the only one in its chunk. */
+static void append_in(struct raft_log *log, struct chunk *chunk) {
+    struct buffer image = {0};
+    append_image(&image, 1, raft_log_last_index(log) + 1, raft_log_last_hash(log), BYTES(""));
+    char *at = memcpy(chunk->data + chunk->used, image.data, image.size);
+    chunk->used += image.size;
+    buffer_clear(&image);
+    raft_log_append(log, (struct entry){.chunk = chunk_hold(chunk), .image = at});
+    raft_log_check(log);
+}
+
+Test(raft_log, counts_and_releases_the_chunks_that_small_entries_hold) {
+    struct raft_log log;
+    raft_log_init(&log, &(struct raft_log_base){0});
+    struct chunk *shared = chunk_create(CHUNK_SIZE);
+    for (size_t i = 1; i <= 20; i++) {
+        struct chunk *own = chunk_create(CHUNK_SIZE);
+        append_in(&log, shared);
+        append_in(&log, own);
+        chunk_release(own);
+        cr_expect_eq(log.pinned_bytes, (i + 1) * CHUNK_SIZE, "the shared one counts once");
+    }
+    raft_log_cut_after(&log, 38);
+    cr_expect_eq(log.pinned_bytes, (size_t)20 * CHUNK_SIZE);
+    raft_log_drop(&log, 38, CHUNK_SIZE);
+    cr_expect_eq(log.pinned_bytes, (size_t)CHUNK_SIZE + RAFT_LOG_SLACK_BYTES);
+    raft_log_compact(&log, 38);
+    cr_expect_eq(log.pinned_bytes, 0);
+    cr_expect_eq(shared->references, 1);
+    chunk_release(shared);
+    raft_log_clear(&log);
+}
+
 Test(raft_log, knows_the_terms_of_entries_it_has_dropped) {
     static const uint64_t terms[] = {1, 1, 4, 4, 4, 9, 9, 9, 9};
     struct raft_log log;

@@ -28,3 +28,7 @@ static inline struct chunk *chunk_hold(struct chunk *chunk) {
     return chunk;
 }
 void chunk_release(struct chunk *chunk); /* NULL is allowed; the last one frees. */
+
+/* Called with the allocated size of each new chunk, and with its negative when the chunk is freed.
+ * It does nothing, but its symbol is weak: the server replaces it to count that memory. */
+void chunk_note_memory(int64_t bytes);

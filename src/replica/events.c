@@ -2,13 +2,18 @@
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
 
-/* The leader reads from a source as fast as it applies, which may be faster than this node does. */
-static bool lags_behind_source(const struct replica *replica) {
+/* Entries can arrive faster than this node applies them: from a source, while it catches up, or
+ * while a snapshot holds its apply. */
+static bool lags_too_far(struct replica *replica) {
     enum { SLACK_BYTES = 16 << 20 };
-    return UNLIKELY(source_is_followed(storages_source(replica->storages))) &&
-           replica->applied_index < raft_commit_index(replica->raft) &&
-           !replica_is_halted(replica) && /* It needs the decision, which comes later in the log. */
-           raft_tail_bytes(replica->raft) > replica->config.raft.tail_bytes_max + SLACK_BYTES;
+    if (LIKELY(raft_tail_bytes(replica->raft) <= SLACK_BYTES) ||
+        replica->applied_index >= raft_commit_index(replica->raft) ||
+        replica_is_halted(replica)) /* It needs the decision, which comes later in the log. */
+        return false;
+    /* A node that is held is short of memory, so its applied entries make room. */
+    size_t tail_max = replica->is_held ? 0 : replica->config.raft.tail_bytes_max;
+    raft_shorten_tail(replica->raft, tail_max);
+    return raft_tail_bytes(replica->raft) > tail_max + SLACK_BYTES;
 }
 
 static enum error receive_raft(struct replica *replica, uint32_t from, struct bytes body,
@@ -21,7 +26,7 @@ static enum error receive_raft(struct replica *replica, uint32_t from, struct by
     /* Unapplied entries stay in memory. The leader resends the ones that are dropped here. */
     bool is_backlog_full = replica->is_unloaded &&
                            raft_tail_bytes(replica->raft) > replica->config.raft.tail_bytes_max;
-    is_backlog_full |= lags_behind_source(replica);
+    is_backlog_full |= message.entry_count > 0 && lags_too_far(replica);
     if (is_backlog_full && message.entry_count > 0) return ERROR_NONE;
     if (UNLIKELY(replica->disk_space.drops_entries) && message.entry_count > 0) return ERROR_NONE;
     replica->statistics.busy_heard += message.type == RAFT_BUSY;

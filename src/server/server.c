@@ -324,6 +324,8 @@ static void end_turn(struct server *server) {
     }
     if (note_level(server)) saver_tend(server->saver);
     verifier_tend(server->verifier);
+    server->ring_bytes =
+        saver_progress(server->saver).ring_bytes + verifier_ring_bytes(server->verifier);
     hold_if_behind(server);
     bool psync_goes_on = psync_tend(server);
     if (server->closing != NULL) clients_close_marked(server);

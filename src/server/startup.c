@@ -95,7 +95,7 @@ static void configure_raft(const struct server *server, struct raft_config *raft
     raft->unfit = server_unfit(server);
     raft->seed = random_u64();
     raft->base_hash = identity_base_hash(identity);
-    raft->tail_bytes_max = (size_t)CONFIG_NUMBER(config, RAFT_LOG_MEMORY);
+    raft->tail_bytes_max = server_transient_limits(server).log_bytes;
 }
 
 _Static_assert((int)LEVEL_NEWEST == (int)PEER_PROTOCOL_NEWEST, "a level is what all members speak");
@@ -132,12 +132,12 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.sync_shared =
         CONFIG_IS_ON(config, RAFT_FSYNC) ? JOURNAL_SYNC_ALWAYS : JOURNAL_SYNC_NEVER;
     wanted.inflight_batches_max = (size_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BATCHES);
-    wanted.inflight_bytes_max = (size_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BYTES);
+    wanted.inflight_bytes_max = server_transient_limits(server).inflight_bytes;
     wanted.unsealed_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_UNSEALED_TIMEOUT) * 1000;
     wanted.give_up_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_GIVE_UP_TIMEOUT) * 1000;
     wanted.sealed_wait_us = (uint64_t)CONFIG_NUMBER(config, RAFT_SEALED_TIMEOUT) * 1000;
     wanted.output_bytes_soft = (uint64_t)CONFIG_NUMBER(config, RAFT_OUTPUT_PAUSE);
-    wanted.output_limits = output_limits_of(config, memory_of_process());
+    wanted.output_limits = output_limits_of(config, server->process_memory);
     wanted.snapshot = server_snapshot_limits(config);
     wanted.query_buffer_limit = (size_t)CONFIG_NUMBER(config, CLIENT_QUERY_BUFFER_LIMIT);
     wanted.tracked_keys_max = (uint64_t)CONFIG_NUMBER(config, TRACKING_TABLE_MAX_KEYS);
@@ -253,7 +253,7 @@ bool server_open(struct server *server, struct buffer *error) {
     server->acl_log = acl_log_create();
     server->elections = elections_create();
     server->login_log = login_log_create();
-    server->process_memory = memory_of_process();
+    process_memory_read_limit(server);
     struct replica_config described = describe_replica(server);
     if (!described.is_unfounded && !probe_check(server, &described.foreign_script_index, error))
         return false;
@@ -287,7 +287,6 @@ bool server_open(struct server *server, struct buffer *error) {
     initial_users_begin(server);
     initial_source_begin(server);
     startup_gate_begin(server);
-    process_memory_read_limit(server);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     history_update(server->history);

@@ -87,17 +87,41 @@ static uint32_t candidates_of(const struct storages *storages, unsigned db) {
     return table_size(database->table);
 }
 
-/* One of them at random; NULL if the place was free. */
-static const struct item *draw(struct storages *storages, unsigned db) {
-    struct random *random = &storages->access.random;
+/* Positions are those of the table, where one may be free (NULL), or count the keys that expire. */
+static uint32_t positions_of(const struct storages *storages, unsigned db) {
+    return eviction_is_volatile(storages->settings.maxmemory_policy)
+               ? candidates_of(storages, db)
+               : table_span(storages->databases[db].table);
+}
+
+static const struct item *candidate_at(const struct storages *storages, unsigned db, uint32_t at) {
     const struct database *database = &storages->databases[db];
     if (!eviction_is_volatile(storages->settings.maxmemory_policy))
-        return table_at(database->table,
-                        (uint32_t)random_below(random, table_span(database->table)));
-    uint32_t at = (uint32_t)random_below(random, candidates_of(storages, db));
+        return table_at(database->table, at);
     bool is_span = at < database->spans.heap.count;
     return deadlines_at(is_span ? &database->spans : &database->dates,
                         is_span ? at : at - database->spans.heap.count);
+}
+
+static const struct item *draw(struct storages *storages, unsigned db) {
+    uint64_t at = random_below(&storages->access.random, positions_of(storages, db));
+    return candidate_at(storages, db, (uint32_t)at);
+}
+
+bool eviction_is_enabled(const struct storages *storages) {
+    return storages->settings.maxmemory_policy != EVICT_NOTHING &&
+           storages_level(storages) >= LEVEL_OF_EVICTION && !source_is_followed(&storages->source);
+}
+
+/* Only feeds and the keys of a moving slot are exempt. If there are many, they are about to leave.
+ */
+bool eviction_has_candidate(const struct storages *storages) {
+    for (unsigned db = 0; db < storages_database_count(storages); db++)
+        for (uint32_t at = 0; at < positions_of(storages, db); at++)
+            if (at == EVICTION_VICTIMS_MAX ||
+                may_go(storages, (uint8_t)db, candidate_at(storages, db, at)))
+                return true;
+    return false;
 }
 
 static void add_draws(struct eviction *eviction, struct storages *storages, unsigned db,
@@ -216,10 +240,6 @@ uint64_t eviction_choose(struct eviction *eviction, struct storages *storages, u
     }
     if (eviction->count > LEFT_OVER_MAX) eviction->count = LEFT_OVER_MAX;
     return chosen;
-}
-
-bool eviction_is_full(const struct buffer *names) {
-    return names->size >= (size_t)NAME_SIZE * EVICTION_VICTIMS_MAX;
 }
 
 /* --- what other nodes know ----------------------------------------------------------------------

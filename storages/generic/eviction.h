@@ -22,6 +22,12 @@ struct eviction {           /* zeroed: nothing is known yet */
 
 void eviction_clear(struct eviction *eviction);
 
+/* Whether the policy and the state of the cluster allow eviction at all. */
+bool eviction_is_enabled(const struct storages *storages);
+/* Whether the policy allows some key to be evicted. Unlike a choice, it depends neither on chance
+ * nor on other nodes. */
+bool eviction_has_candidate(const struct storages *storages);
+
 /* Appends the names of keys that take about so many bytes, or of as many as one entry may have;
  * returns what they take. 0: there is nothing that the policy lets go. */
 uint64_t eviction_choose(struct eviction *eviction, struct storages *storages, uint64_t bytes,
@@ -41,8 +47,5 @@ void eviction_note_answers(struct eviction *eviction);
 /* On the other node: how these keys are used there. False: such names there are none. */
 bool eviction_tell_uses(const struct storages *storages, struct bytes names, struct buffer *uses);
 bool eviction_hear_uses(struct storages *storages, struct bytes uses);
-
-/* There may be more that can go than one entry names. */
-bool eviction_is_full(const struct buffer *names);
 
 extern const struct command_family eviction_family;

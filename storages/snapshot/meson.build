@@ -8,6 +8,7 @@ storages_sources += files(
   'rdb_outline.c',
   'rdb_read.c',
   'rdb_reorder.c',
+  'rdb_transcode.c',
   'rdb_write.c',
   'view.c',
 )

@@ -10,7 +10,6 @@
 #include "storages/rdb/rdb_dump.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_file.h"
-#include "storages/snapshot/rdb_outline.h"
 #include "storages/snapshot/rdb_read.h"
 
 struct rdb_converter {
@@ -138,8 +137,6 @@ void rdb_converter_destroy(struct rdb_converter *converter) {
 static void put_header(struct rdb_converter *converter) {
     bool is_valkey = converter->options.target == RDB_FOR_VALKEY;
     rdb_put_header(converter->output, is_valkey ? RDB_VERSION_VALKEY : RDB_VERSION);
-    if (converter->options.stream != NULL)
-        rdb_put_stream_position(converter->output, converter->options.stream);
     converter->has_header = true;
 }
 

@@ -9,7 +9,6 @@
 
 #include "base/buffer.h"
 
-struct effects_state;
 struct storages;
 
 enum rdb_target { RDB_FOR_VALKEY, RDB_FOR_REDIS_7_0 };
@@ -18,8 +17,6 @@ struct rdb_convert_options {
     enum rdb_target target;
     int64_t now_ms;            /* wall time: keys and fields that expired by then are left out */
     struct storages *storages; /* empty; scratch space, lent until rdb_converter_destroy() */
-    /* For a replica: where the replication stream continues. Lent likewise; may be NULL. */
-    const struct effects_state *stream;
 };
 
 struct rdb_converter; /* Opaque. */

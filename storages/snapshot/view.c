@@ -17,8 +17,8 @@
 
 /* Values with more than so many elements, or blocks, are large. */
 enum { SMALL_ELEMENTS = 128, SMALL_BLOCKS = 8 };
-/* Strings above so many bytes are, too: their blocks are chunks. */
-enum { SMALL_TEXT = 1 << 20, TEXT_CHUNK = 64 << 10 };
+/* Values above so many bytes are, too. The blocks of a string are chunks. */
+enum { SMALL_BYTES = 1 << 20, TEXT_CHUNK = 64 << 10 };
 
 struct database_view {
     struct table_view table; /* first */
@@ -28,6 +28,8 @@ struct database_view {
     uint8_t db; /* as it was called at the beginning */
     bool is_kept;
     struct garbage kept; /* it was flushed */
+    uint32_t measured;   /* positions of the flushed table */
+    uint64_t kept_bytes; /* of their keys and values */
 };
 
 /* A large value. */
@@ -47,6 +49,7 @@ struct value_view {
     struct buffer tail;      /* what follows the blocks, recorded */
     struct rdb_map_head map; /* what the shell of a hash said */
     bool is_kept;            /* no command can reach it any more */
+    uint64_t kept_bytes;
 };
 
 /* Something about a key that was touched, until its turn. */
@@ -73,6 +76,7 @@ struct view {
     struct buffer texts;        /* of struct value_view *: strings among the values */
     struct value_view *present; /* whose elements are being read */
     struct view_figures figures;
+    uint64_t kept_bytes, shell_bytes; /* of all large values; the latter with their tails */
 };
 
 /* --- what is due ------------------------------------------------------------------------------ */
@@ -151,11 +155,29 @@ static const struct table *elements_of(const struct view *view, const struct ite
 
 static bool is_large(const struct view *view, const struct item *item) {
     if (item_type_of(item) == ITEM_RECORD)
-        return !(item->flags & ITEM_INTEGER) && item_text(item).size > SMALL_TEXT;
+        return !(item->flags & ITEM_INTEGER) && item_text(item).size > SMALL_BYTES;
     const struct item_class *class = storages_class(view->storages, item_type_of(item));
-    if (class->view_blocks != NULL) return class->effort(item_value(item)) > SMALL_BLOCKS;
     const struct table *elements = elements_of(view, item);
-    return elements != NULL && table_size(elements) > SMALL_ELEMENTS;
+    if (class->view_blocks == NULL && elements == NULL) return false;
+    if (class->logical_size(item_value(item)) > SMALL_BYTES) return true;
+    if (class->view_blocks != NULL) return class->effort(item_value(item)) > SMALL_BLOCKS;
+    return table_size(elements) > SMALL_ELEMENTS;
+}
+
+/* memory() samples the elements of a table, and may miss the large ones. */
+static uint64_t memory_of_value(const struct item_class *class, const void *value) {
+    uint64_t sampled = class->memory(value), logical = class->logical_size(value);
+    return sampled > logical ? sampled : logical;
+}
+
+static void keep_value(struct value_view *value, uint64_t bytes) {
+    value->is_kept = true;
+    value->kept_bytes = bytes;
+    value->owner->kept_bytes += bytes;
+}
+
+static uint64_t shell_bytes(const struct value_view *value) {
+    return sizeof(*value) + value->shell.capacity + value->tail.capacity;
 }
 
 /* An element by its position, as codecs count them, or a block. */
@@ -228,8 +250,9 @@ static void view_keep_text(struct view *view, struct item *item) {
     if (item_type_of(item) != ITEM_RECORD || item->flags & ITEM_INTEGER) return;
     struct value_view *value = viewed_text(view, item_text(item).data);
     if (value == NULL) return;
-    value->is_kept = item_give_text(item) != NULL;
-    CHECK(value->is_kept);
+    const char *text = item_give_text(item);
+    CHECK(text != NULL);
+    keep_value(value, memory_usable_size(text));
 }
 
 static void view_move_text(struct view *view, const char *from, char *to) {
@@ -263,6 +286,7 @@ static struct value_view *open_value(struct view *view, uint64_t key, const stru
         rdb_put_key(view->storages, view->output, item);
         open_text(value, item);
         view->output->out = &view->piece;
+        view->shell_bytes += shell_bytes(value);
         return value;
     }
     value->class = storages_class(view->storages, item_type_of(item));
@@ -279,6 +303,7 @@ static struct value_view *open_value(struct view *view, uint64_t key, const stru
     while (walk.at != 0 && !codec->write(view->output, value->value, &walk))
         continue;
     view->output->out = &view->piece;
+    view->shell_bytes += shell_bytes(value);
     if (value->class->view_blocks != NULL) {
         value->of.blocks.keep = keep_block;
         value->class->view_blocks(value->value, &value->of.blocks);
@@ -301,6 +326,8 @@ static void close_value(struct value_view *value) {
         struct garbage garbage = {.class = value->class, .value = value->value};
         storages_add_garbage(value->owner->storages, &garbage);
     }
+    value->owner->kept_bytes -= value->kept_bytes;
+    value->owner->shell_bytes -= shell_bytes(value);
     buffer_clear(&value->shell);
     buffer_clear(&value->tail);
     memory_release(value);
@@ -519,7 +546,7 @@ static bool view_keeps_value(const struct item_class *class, void *value) {
     else if (class->viewed_blocks != NULL)
         viewed = (struct value_view *)(void *)class->viewed_blocks(value);
     if (viewed == NULL) return false;
-    viewed->is_kept = true;
+    keep_value(viewed, memory_of_value(class, value));
     return true;
 }
 
@@ -529,6 +556,7 @@ static bool view_keeps_database(const struct garbage *garbage) {
     struct database_view *database = (struct database_view *)(void *)table;
     database->is_kept = true;
     database->kept = *garbage;
+    database->kept_bytes = table_memory(database->of);
     return true;
 }
 
@@ -623,4 +651,33 @@ struct view_figures view_figures(const struct view *view) {
         if (view->databases[db].of != NULL && view->databases[db].is_kept)
             figures.kept_keys += view->databases[db].table.size;
     return figures;
+}
+
+/* Returns false if the budget of keys was used up before the end. */
+static bool measure_flushed(struct database_view *database, uint32_t *budget) {
+    const struct storages *storages = database->owner->storages;
+    for (; database->measured < table_span(database->of); database->measured++, (*budget)--) {
+        if (*budget == 0) return false;
+        const struct item *item = table_at(database->of, database->measured);
+        if (item == NULL) continue;
+        database->kept_bytes += item_memory(item);
+        if (item_type_of(item) != ITEM_RECORD)
+            database->kept_bytes +=
+                memory_of_value(storages_class(storages, item_type_of(item)), item_value(item));
+    }
+    return true;
+}
+
+struct view_memory view_measure_memory(struct storages *storages) {
+    struct view *view = storages->view;
+    if (view == NULL) return (struct view_memory){0};
+    struct view_memory memory = {view->piece.capacity + view->shell_bytes, view->kept_bytes, false};
+    uint32_t budget = 8192; /* less than a millisecond */
+    for (unsigned db = 0; db < view->database_count; db++) {
+        struct database_view *database = &view->databases[db];
+        if (database->of == NULL || !database->is_kept) continue;
+        memory.is_partial |= !measure_flushed(database, &budget);
+        memory.kept += database->kept_bytes;
+    }
+    return memory;
 }

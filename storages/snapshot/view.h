@@ -34,6 +34,14 @@ struct view_figures {
 };
 struct view_figures view_figures(const struct view *view);
 
+/* What the open view of these storages holds besides the state; all 0 without one. Bytes. */
+struct view_memory {
+    uint64_t copied; /* recorded and not taken yet */
+    uint64_t kept;   /* deleted values and flushed databases that it has yet to read */
+    bool is_partial; /* `kept` lacks some flushed keys: each call measures a few thousand more */
+};
+struct view_memory view_measure_memory(struct storages *storages);
+
 /* The storages are about to go, or to be replaced: nothing more will come. The view stays its
  * owner's, who notices by view_is_lost(). */
 void view_lose(struct view *view);

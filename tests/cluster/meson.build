@@ -100,6 +100,7 @@ if get_option('b_sanitize') == 'none'
     args: [hamok_server])
   test('memory_limit_long', find_program('test-memory-limit'), suite: ['cluster', 'once', 'long'], timeout: 1800,
     args: [hamok_server, '--long'])
+  test('cache', find_program('test-cache'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 endif
 
 # What people use, while the leader is killed and comes back. Skipped, loudly, without npm. Its own suite, too: it

@@ -79,6 +79,32 @@ Test(eviction, volatile_policies_spare_keys_without_a_deadline) {
     }
 }
 
+Test(eviction, a_candidate_is_any_key_that_may_be_evicted) {
+    static const struct {
+        const char *line;
+        bool has_candidate;
+    } steps[] = {
+        {"raft set maxmemory-policy 4", false}, /* allkeys-lru */
+        {"raft feed create feed match * maxlen 10", false},
+        {"set k v", true},
+        {"raft set maxmemory-policy 0", false}, /* volatile-lru */
+        {"expire k 100", true},
+        {"raft set maxmemory-policy 6", true}, /* allkeys-random */
+        {"del k", false},                      /* The feed is left. */
+    };
+    struct fixture *fixture = fixture_create();
+    (void)fixture_format(fixture, "%%level %d", LEVEL_NEWEST);
+    cr_expect_not(eviction_is_enabled(fixture_storages(fixture)));
+    for (size_t i = 0; i < COUNT_OF(steps); i++) {
+        cr_assert_neq(fixture_run(fixture, steps[i].line)[0], '-', "%s", steps[i].line);
+        cr_expect(eviction_is_enabled(fixture_storages(fixture)));
+        cr_expect_eq(eviction_has_candidate(fixture_storages(fixture)), steps[i].has_candidate,
+                     "%s", steps[i].line);
+    }
+    cr_expect_str_eq(fixture_run(fixture, "dbsize"), ":1");
+    fixture_destroy(fixture);
+}
+
 Test(eviction, all_keys_may_go_at_random) {
     struct fixture *fixture = fixture_with_keys("6");
     struct eviction eviction = {0};

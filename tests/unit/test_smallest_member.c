@@ -77,6 +77,16 @@ Test(smallest_member, counts_what_only_a_connected_member_holds) {
     end();
 }
 
+Test(smallest_member, leaves_room_for_arguments_that_another_member_reads) {
+    begin(80);
+    struct replica_process process = {2000 * MB, LARGE_MB * MB, .arriving_bytes = 200 * MB};
+    replica_report_process(box.replicas[other], &process, replica_box_moment(&box, other));
+    replica_box_run(&box, 300 * MS);
+    cr_expect_eq(meter_of(other)->limit.node, small);
+    cr_expect_eq(meter_member_room(meter_of(other)), 0);
+    end();
+}
+
 Test(smallest_member, stays_in_force_while_that_member_is_down) {
     begin(80);
     cr_assert(replica_box_snapshot(&box, leader));
@@ -154,7 +164,7 @@ Test(smallest_member, limits_commands_and_scripts) {
 
 Test(smallest_member, refuses_malformed_reports) {
     begin(80);
-    static const char zeros[25] = {(char)PACKET_CAPACITY};
+    static const char zeros[33] = {(char)PACKET_CAPACITY};
     for (size_t size = sizeof(zeros) - 1; size <= sizeof(zeros); size++)
         cr_expect_eq(replica_peer_packet(box.replicas[leader], small, bytes_of(zeros, size), NULL,
                                          replica_box_moment(&box, leader)),

@@ -303,3 +303,55 @@ Test(view, a_large_value_is_not_copied_for_a_small_change) {
         fixture_destroy(fixture);
     }
 }
+
+Test(view, a_value_of_few_large_elements_is_kept_and_measured_instead_of_copied) {
+    enum { ELEMENTS = 6, SIZE = 300000 };
+    static const struct {
+        const char *add, *remove;
+    } cases[] = {
+        {"HSET large f%d %0*d", "DEL large"},  {"SADD large %d%0*d", "DEL large"},
+        {"ZADD large 1 %d%0*d", "DEL large"},  {"RPUSH large %d%0*d", "DEL large"},
+        {"XADD large * %d %0*d", "DEL large"}, {"APPEND large %d%0*d", "SET large x"},
+        {"HSET large f%d %0*d", "FLUSHALL"},   {"SET k%d %0*d", "FLUSHDB"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct fixture *fixture = fixture_create();
+        fixture_set_checks(fixture, false);
+        struct storages *storages = fixture_storages(fixture);
+        for (int k = 0; k < ELEMENTS; k++) {
+            struct buffer line = {0};
+            buffer_append_format(&line, cases[i].add, k, SIZE, k);
+            buffer_append_byte(&line, 0);
+            fixture_run(fixture, line.data);
+            buffer_clear(&line);
+        }
+        struct view_box *box = view_box_begin(storages, false, 0);
+        cr_expect_eq(view_measure_memory(storages).kept, 0);
+        fixture_run(fixture, cases[i].remove);
+        struct view_memory memory = view_measure_memory(storages);
+        cr_expect_lt(memory.copied, SIZE, "case %zu", i);
+        cr_expect_geq(memory.kept, ELEMENTS * SIZE, "case %zu", i);
+        cr_expect_lt(memory.kept, 3 * ELEMENTS * SIZE, "case %zu", i);
+        while (!view_box_step(box, 10000))
+            continue;
+        cr_expect_eq(view_measure_memory(storages).kept, 0);
+        view_box_destroy(box);
+        fixture_destroy(fixture);
+    }
+}
+
+Test(view, a_large_flushed_database_is_measured_in_steps) {
+    enum { KEYS = 10000 };
+    struct fixture *fixture = fixture_create();
+    fixture_set_checks(fixture, false);
+    for (int i = 0; i < KEYS; i++)
+        fixture_format(fixture, "SET k%d %0100d", i, i);
+    struct view_box *box = view_box_begin(fixture_storages(fixture), false, 0);
+    fixture_run(fixture, "FLUSHALL");
+    cr_expect(view_measure_memory(fixture_storages(fixture)).is_partial);
+    struct view_memory memory = view_measure_memory(fixture_storages(fixture));
+    cr_expect_not(memory.is_partial);
+    cr_expect(memory.kept > KEYS * 100 && memory.kept < KEYS * 200);
+    view_box_destroy(box);
+    fixture_destroy(fixture);
+}

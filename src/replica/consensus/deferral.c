@@ -15,10 +15,7 @@ void replica_report_memory(struct replica *replica, const struct replica_memory 
     struct deferral *deferral = &replica->deferral;
     deferral->is_limited = memory != NULL && replica->state == REPLICA_RUNNING;
     if (!deferral->is_limited) return;
-    /* Commands on their way count when they are applied, and must not count twice. */
-    size_t in_flight = replica->window_bytes;
-    if (replica->open != NULL) in_flight += replica->open->body_size;
-    __int128 room = (__int128)memory->room_bytes + in_flight;
+    __int128 room = memory->room_bytes;
     deferral->ceiling = allowance_clamp(storages_meter(replica->storages)->growth + room);
     deferral->overshoot = allowance_clamp(memory->overshoot_bytes);
     deferral->import_reserve = allowance_clamp(memory->import_reserve_bytes);

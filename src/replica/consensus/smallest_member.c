@@ -6,7 +6,7 @@
 #include "src/replica/consensus/consensus_internal.h"
 #include "storages/keyspace/allowance.h"
 
-enum { CAPACITY_BODY_SIZE = 24, TOLERANCE_MIN_BYTES = 1 << 20, TOLERANCE_SHARE = 8 };
+enum { CAPACITY_BODY_SIZE = 32, TOLERANCE_MIN_BYTES = 1 << 20, TOLERANCE_SHARE = 8 };
 
 /* Whether two amounts of free memory differ by enough to be worth a packet or an entry. */
 static bool differs(int64_t known, int64_t present) {
@@ -19,8 +19,9 @@ static int64_t room_within(const struct replica *replica, uint64_t capacity) {
     return (int64_t)capacity - (int64_t)replica->memory.data_bytes;
 }
 
-static uint64_t free_capacity(struct member_memory member) {
-    return member.capacity > member.local_bytes ? member.capacity - member.local_bytes : 0;
+static uint64_t free_capacity(struct member_memory member, uint64_t arriving_bytes) {
+    uint64_t taken = member.local_bytes + arriving_bytes;
+    return member.capacity > taken ? member.capacity - taken : 0;
 }
 
 /* --- capacities ------------------------------------------------------------------------------- */
@@ -32,6 +33,7 @@ void smallest_member_send_capacity(struct replica *replica, uint32_t to) {
     buffer_append_u64(&packet->head, own->process_bytes);
     buffer_append_u64(&packet->head, own->capacity);
     buffer_append_u64(&packet->head, own->local_bytes);
+    buffer_append_u64(&packet->head, own->arriving_bytes);
     replica_send(replica, packet, 0);
 }
 
@@ -39,7 +41,7 @@ enum error smallest_member_receive_capacity(struct replica *replica, uint32_t fr
                                             struct bytes body) {
     if (body.size != CAPACITY_BODY_SIZE) return ERROR_MALFORMED;
     struct member_memory member = {load_u64(body.data), load_u64(body.data + 8),
-                                   load_u64(body.data + 16)};
+                                   load_u64(body.data + 16), load_u64(body.data + 24)};
     if (member.process_bytes == 0 || member.capacity > (uint64_t)ALLOWANCE_BYTES_MAX)
         return ERROR_MALFORMED;
     replica->memory.members[from] = member;
@@ -64,11 +66,12 @@ void replica_report_process(struct replica *replica, const struct replica_proces
     if (replica->state != REPLICA_RUNNING || replica->is_unloaded) return;
     replica_begin_event(replica, moment);
     struct cluster_memory *memory = &replica->memory;
-    struct member_memory own = {process->process_bytes, process->capacity, process->local_bytes};
+    struct member_memory own = {process->process_bytes, process->capacity, process->local_bytes,
+                                process->arriving_bytes};
     memory->members[replica->config.raft.id] = own;
     memory->data_bytes = process->data_bytes;
     memory->growth = storages_meter(replica->storages)->growth;
-    announce_capacity(replica, free_capacity(own));
+    announce_capacity(replica, free_capacity(own, own.arriving_bytes));
     smallest_member_update_log(replica);
 }
 
@@ -80,9 +83,10 @@ void replica_report_process(struct replica *replica, const struct replica_proces
 static struct member_memory memory_of(const struct replica *replica, uint32_t node) {
     const struct memory_limit *logged = &storages_meter(replica->storages)->limit;
     struct member_memory reported = replica->memory.members[node];
-    if (node != replica->config.raft.id && !replica->link_up[node]) reported.local_bytes = 0;
+    if (node != replica->config.raft.id && !replica->link_up[node])
+        reported.local_bytes = reported.arriving_bytes = 0;
     if (reported.process_bytes != 0 || node != logged->node) return reported;
-    return (struct member_memory){logged->process_bytes, logged->capacity, 0};
+    return (struct member_memory){logged->process_bytes, logged->capacity};
 }
 
 /* Zeroed until this node has measured its memory. */
@@ -90,10 +94,14 @@ static struct memory_limit present_limit(const struct replica *replica) {
     struct memory_limit limit = {0};
     if (replica->memory.members[replica->config.raft.id].process_bytes == 0) return limit;
     const struct members *members = raft_members(replica->raft);
+    uint64_t arriving_bytes = 0;
+    for (uint32_t i = 0; i < members->count; i++)
+        arriving_bytes += memory_of(replica, members->at[i].id).arriving_bytes;
     for (uint32_t i = 0; i < members->count; i++) {
         uint32_t node = members->at[i].id;
         struct member_memory member = memory_of(replica, node);
-        int64_t growth = replica->memory.growth + room_within(replica, free_capacity(member));
+        int64_t growth =
+            replica->memory.growth + room_within(replica, free_capacity(member, arriving_bytes));
         if (member.process_bytes == 0 || (limit.node != 0 && growth >= limit.growth)) continue;
         limit = (struct memory_limit){node, member.process_bytes, member.capacity,
                                       allowance_clamp(growth)};

@@ -58,6 +58,11 @@ static void heap_remove(struct client_memory *memory, const struct session *sess
 
 /* --- counting --------------------------------------------------------------------------------- */
 
+/* The chunk's size is arbitrary, and the allocator rounds it up. */
+static size_t arriving_bytes(const struct session *session) {
+    return session->arrival == NULL ? 0 : memory_round_up(session->arrival->capacity);
+}
+
 static size_t session_bytes(const struct session *session) {
     const struct session_memory *own = &session->memory;
     const struct buffer *buffers[] = {
@@ -69,8 +74,7 @@ static size_t session_bytes(const struct session *session) {
                    own->prefix_bytes + (session->is_parked ? own->waiter_bytes : 0);
     for (size_t i = 0; i < COUNT_OF(buffers); i++)
         bytes += buffers[i]->capacity;
-    if (session->arrival != NULL) /* Its size is arbitrary, and the allocator rounds it up. */
-        bytes += memory_round_up(session->arrival->capacity) - session->input.capacity;
+    if (session->arrival != NULL) bytes += arriving_bytes(session) - session->input.capacity;
     return bytes;
 }
 
@@ -83,10 +87,12 @@ size_t replica_client_memory(const struct session *session) {
     return session_bytes(session) + driver_bytes(session);
 }
 
-static void set_allocated(struct session_memory *own, size_t bytes) {
+static void set_allocated(struct session_memory *own, size_t bytes, size_t arriving) {
     struct client_memory *memory = &own->replica->client_memory;
     memory->allocated_bytes = memory->allocated_bytes - own->allocated_bytes + bytes;
     own->allocated_bytes = bytes;
+    memory->arriving_bytes = memory->arriving_bytes - own->arriving_bytes + arriving;
+    own->arriving_bytes = arriving;
 }
 
 static void set_charge(struct session *session, size_t bytes, bool is_evictable) {
@@ -110,10 +116,10 @@ static void set_charge(struct session *session, size_t bytes, bool is_evictable)
 /* An evicted client has no charge, but what it holds until it is closed must not pass for data. */
 static void count(struct session *session) {
     struct session_memory *own = &session->memory;
-    if (own->is_evicted) set_allocated(own, session_bytes(session));
+    if (own->is_evicted) set_allocated(own, session_bytes(session), arriving_bytes(session));
     if (!own->is_counted) return;
     bool is_spared = own->holds_pop && own->claimed_bytes == 0;
-    set_allocated(own, session_bytes(session));
+    set_allocated(own, session_bytes(session), arriving_bytes(session));
     set_charge(session, own->allocated_bytes + driver_bytes(session) + own->claimed_bytes,
                !own->no_evict && !is_spared);
     own->recount_at = own->bytes > SMALL_CLIENT_BYTES || own->holds_pop
@@ -122,7 +128,7 @@ static void count(struct session *session) {
 }
 
 static void stop_counting(struct session *session) {
-    set_allocated(&session->memory, 0);
+    set_allocated(&session->memory, 0, 0);
     set_charge(session, 0, false);
     session->memory.is_counted = false;
     session->memory.recount_at = UINT64_MAX;
@@ -296,6 +302,10 @@ void replica_client_stop_counting(struct session *session) {
 
 uint64_t replica_clients_memory(const struct replica *replica) {
     return replica->client_memory.allocated_bytes;
+}
+
+uint64_t replica_arriving_memory(const struct replica *replica) {
+    return replica->client_memory.arriving_bytes;
 }
 
 void replica_set_client_memory_limit(struct replica *replica, struct client_memory_limit limit) {

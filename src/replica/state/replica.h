@@ -257,6 +257,8 @@ void replica_set_client_memory_limit(struct replica *replica, struct client_memo
 size_t replica_client_memory(const struct session *session);
 /* Those of all clients when they were last counted, without driver_memory(). */
 uint64_t replica_clients_memory(const struct replica *replica);
+/* The part of them that is in the chunks of large arguments (session/arrival.h). */
+uint64_t replica_arriving_memory(const struct replica *replica);
 /* Counts a client's memory again, which may evict clients. Call it about once a second. */
 void replica_client_recount(struct session *session);
 /* The session is a Redis replica from now on: it is neither counted nor evicted. */
@@ -586,17 +588,18 @@ struct replica_memory {
     int64_t overshoot_bytes; /* how far one command, transaction or script may go beyond that */
     bool evicts;             /* eviction will make room, so writes wait instead of being refused */
     bool has_eviction;       /* this node has sent RAFT EVICT and awaits the reply */
-    int64_t import_reserve_bytes; /* of the room, what arriving slots leave free; may be negative */
+    int64_t import_reserve_bytes; /* of the room, what arriving slots leave free */
 };
 /* NULL: there is no limit. With one, report again every millisecond while the replica is busy. */
 void replica_report_memory(struct replica *replica, const struct replica_memory *memory);
 
 /* The memory of this node's process as the driver has just measured it (smallest_member.h). */
 struct replica_process {
-    uint64_t process_bytes; /* the limit of the machine, the control group or the process */
-    uint64_t capacity;      /* what the data and one entry may take of it (memory_plan.h) */
-    uint64_t data_bytes;    /* in use for what every member holds */
-    uint64_t local_bytes;   /* of the capacity, in use for what only this node holds */
+    uint64_t process_bytes;  /* the limit of the machine, the control group or the process */
+    uint64_t capacity;       /* what the data and one entry may take of it (memory_plan.h) */
+    uint64_t data_bytes;     /* in use for what every member holds */
+    uint64_t local_bytes;    /* of the capacity, in use for what only this node holds */
+    uint64_t arriving_bytes; /* likewise, for large arguments that every member will get */
 };
 /* Report regularly. Without any report, the log gets no memory limit from this node. */
 void replica_report_process(struct replica *replica, const struct replica_process *process,

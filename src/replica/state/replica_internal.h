@@ -327,6 +327,7 @@ struct client_memory {
     struct client_memory_limit limit;
     uint64_t total_bytes, evictable_bytes; /* of all charges, and of those in the heap */
     uint64_t allocated_bytes;              /* the part of the total that the replica holds */
+    uint64_t arriving_bytes;               /* the part of that which is in chunks */
     struct session **heap;
     uint32_t heap_count, heap_capacity;
     uint64_t grown_bytes;           /* the sum of all increases of charges */
@@ -359,7 +360,7 @@ struct deferral {
 
 /* As in struct replica_process. Zeroed: not reported. */
 struct member_memory {
-    uint64_t process_bytes, capacity, local_bytes;
+    uint64_t process_bytes, capacity, local_bytes, arriving_bytes;
 };
 
 /* What this node knows about the members' memory (smallest_member.h); not replicated. */

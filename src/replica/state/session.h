@@ -70,6 +70,7 @@ struct session_memory {
     struct replica *replica;
     size_t bytes;                                  /* its charge, as last counted */
     size_t allocated_bytes;                        /* the part of that which the replica holds */
+    size_t arriving_bytes;                         /* the part of that which is in `arrival` */
     size_t claimed_bytes;                          /* that it is about to allocate */
     size_t watch_bytes, topic_bytes, prefix_bytes; /* WATCH, subscriptions, BCAST prefixes */
     size_t waiter_bytes;                           /* of its command, while it is parked */

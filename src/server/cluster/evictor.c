@@ -2,7 +2,6 @@
 #include "src/server/cluster/evictor.h"
 
 #include "base/memory.h"
-#include "src/server/persistence/saver.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/server_state.h"
 #include "storages/generic/eviction.h"
@@ -10,10 +9,10 @@
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/storages.h"
 
-/* After a round that found too little, and on nodes that only judge. */
-static const uint64_t look_again_us = 100 * 1000;
-
 enum { FREE_FIRST = 16384 }; /* elements at a look: less than a millisecond */
+
+/* Of one RAFT EVICT. An open snapshot copies the keys that it has not read yet. */
+static const uint64_t round_bytes_max = 4 << 20;
 
 /* Bytes, at least: how far writes may run ahead of eviction (otherwise an eighth of maxmemory), and
  * how far one command or script may exceed that (otherwise maxmemory once more). */
@@ -26,7 +25,6 @@ struct evictor {
     struct server *server;
     struct eviction eviction;
     struct session *asks;            /* through which RAFT EVICT is under way; NULL: none is */
-    uint64_t rests_until_us;         /* it does not look for keys before that */
     uint64_t full_since_us, full_us; /* since when; 0: not now. Before that, in all */
     int64_t tolerated;               /* bytes above maxmemory that eviction did not remove */
     int64_t least_surplus;           /* since writes began to wait */
@@ -50,47 +48,29 @@ static bool leads(const struct server *server) {
            raft_role(replica_raft(server->replica)) == RAFT_LEADER;
 }
 
-static bool policy_evicts(const struct server *server) {
-    struct storages *storages = replica_storages(server->replica);
-    return storages_settings(storages)->maxmemory_policy != EVICT_NOTHING &&
-           storages_level(storages) >= LEVEL_OF_EVICTION &&
-           !source_is_followed(storages_source(storages));
-}
-
 /* The next to go are asked about ahead of need, since each answer takes a moment. */
 static void ask_others(struct evictor *evictor, uint64_t now_us) {
     struct eviction *eviction = &evictor->eviction;
     struct replica *replica = evictor->server->replica;
     struct buffer names = {0};
-    if (!leads(evictor->server) || replica_awaits_key_usage(replica, now_us)) return;
+    if (replica_awaits_key_usage(replica, now_us)) return;
     eviction_note_answers(eviction);
     if (eviction_ask(eviction, &names))
         eviction->asks_others = replica_poll_key_usage(replica, buffer_bytes(&names));
     buffer_clear(&names);
 }
 
-/* Whether that makes room is judged by each node, for its own clients; the leader alone evicts. */
+/* A round may find nothing, for example while it waits for the other nodes' answers. */
 static void choose(struct evictor *evictor, uint64_t surplus, uint64_t now_us) {
     struct server *server = evictor->server;
     struct buffer names = {0};
+    if (surplus > round_bytes_max) surplus = round_bytes_max;
     uint64_t chosen =
         eviction_choose(&evictor->eviction, replica_storages(server->replica), surplus, &names);
     ask_others(evictor, now_us);
-    /* A few keys that may go make no room for all those that may not: else these grow for ever. */
-    bool waits_for_answers =
-        evictor->eviction.asks_others && replica_awaits_key_usage(server->replica, now_us);
-    server->room_is_made = chosen >= surplus || eviction_is_full(&names) || waits_for_answers;
-    evictor->rests_until_us = server->room_is_made && leads(server) ? 0 : now_us + look_again_us;
     const struct bytes args[] = {BYTES("raft"), BYTES("evict"), buffer_bytes(&names)};
-    if (chosen > 0 && leads(server)) evictor->asks = server_propose(server, args, COUNT_OF(args));
+    if (chosen > 0) evictor->asks = server_propose(server, args, COUNT_OF(args));
     buffer_clear(&names);
-}
-
-/* A snapshot under way takes up what is evicted before it has read it: that is no reason to evict
- * still more. */
-static uint64_t counted_memory(const struct server *server) {
-    uint64_t held = saver_progress(server->saver).memory, counted = server_counted_memory(server);
-    return counted > held ? counted - held : 0;
 }
 
 static void note_excess(struct evictor *evictor, bool is_full, uint64_t now_us) {
@@ -135,29 +115,23 @@ void evictor_report(struct evictor *evictor) {
     struct replica_memory memory = {
         .room_bytes = max - (int64_t)server_counted_memory(server),
         .overshoot_bytes = max > overshoot_min ? max : overshoot_min,
-        .import_reserve_bytes = max / 10 - (int64_t)server_spare_tail_memory(server),
+        .import_reserve_bytes = max / 10,
         .evicts = server->room_is_made,
         .has_eviction = evictor->asks != NULL,
     };
-    if (memory.evicts)
-        memory.room_bytes = room_with_eviction(evictor, max, (int64_t)counted_memory(server) - max);
+    if (memory.evicts) memory.room_bytes = room_with_eviction(evictor, max, -memory.room_bytes);
     replica_report_memory(server->replica, &memory);
 }
 
 static void make_room(struct evictor *evictor) {
     struct server *server = evictor->server;
     uint64_t max = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY), now_us = clock_us();
-    uint64_t used = counted_memory(server);
+    uint64_t used = server_counted_memory(server);
     bool is_full = max != 0 && used > max;
     note_excess(evictor, is_full, now_us);
-    if (!is_full || !policy_evicts(server)) {
-        server->room_is_made = policy_evicts(server);
-        evictor->rests_until_us = 0;
-        return;
-    }
-    if (evictor->asks != NULL || now_us < evictor->rests_until_us) return;
+    if (!is_full || !server->room_is_made || evictor->asks != NULL) return;
     /* What is deleted and takes long to free comes first: that may be enough. */
-    if (!storages_free_some(replica_storages(server->replica), FREE_FIRST))
+    if (!storages_free_some(replica_storages(server->replica), FREE_FIRST) && leads(server))
         choose(evictor, used - max, now_us);
 }
 

@@ -1,7 +1,7 @@
 /* evictor.h: keeps the leader's memory below maxmemory by what storages/generic/eviction.h chooses.
  *
  * One RAFT EVICT is under way at a time. Writes go on meanwhile, up to a margin above maxmemory;
- * then they wait. Each node refuses those of its clients if the policy lets too little go. */
+ * then they wait. Each node refuses those of its clients only if no key may be evicted. */
 #pragma once
 
 #include <stdbool.h>
@@ -15,7 +15,7 @@ struct evictor; /* Opaque. */
 struct evictor *evictor_create(struct server *server);
 void evictor_destroy(struct evictor *evictor); /* NULL is allowed. */
 
-/* The allocator was asked. Says whether room is made (server->room_is_made), and makes it. To be
+/* The allocator was asked. Evicts if that is needed and possible (server->room_is_made). To be
  * called outside of the replica's work. */
 void evictor_look(struct evictor *evictor);
 /* The allocator was asked: tells the replica how much room its next batches have. Part of

@@ -8,6 +8,7 @@
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/startup_gate.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/state/process_memory.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/shards/shard_commands.h"

@@ -15,6 +15,7 @@
 #include "src/server/os/crash.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/state/output_limits.h"
+#include "src/server/state/process_memory.h"
 
 uint32_t server_unfit(const struct server *server) {
     uint32_t unfit = server->is_leaving ? RAFT_UNFIT_STOPS : 0;
@@ -252,7 +253,7 @@ bool server_reconfigure(struct server *server, const struct config *wanted, enum
     if (i == count) {
         config_copy(&server->config, wanted);
         if (renews) credentials_use(server->credentials, &contexts);
-        server->process_memory = memory_of_process();
+        process_memory_read_limit(server);
         server_look_at_memory(server);
         evictor_report(server->evictor);
         server_tell_unfit(server);

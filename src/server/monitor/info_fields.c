@@ -31,6 +31,7 @@
 #include "src/server/psync/link.h"
 #include "src/server/psync/psync.h"
 #include "src/server/replication/source.h"
+#include "src/server/state/process_memory.h"
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/compatibility.h"
@@ -192,9 +193,7 @@ static struct storages *storages_of(const struct info_facts *facts) {
     return replica_storages(facts->server->replica);
 }
 DEFINE_NUMBER(used_memory_lua, runner_look(storages_of(facts)).size)
-DEFINE_NUMBER(memory_not_counted, facts->server->used_memory -
-                                      server_counted_memory(facts->server) +
-                                      saver_progress(facts->server->saver).memory)
+DEFINE_NUMBER(memory_not_counted, facts->server->used_memory - server_counted_memory(facts->server))
 DEFINE_NUMBER(garbage, storages_garbage(replica_storages(facts->server->replica)))
 DEFINE_NUMBER(freed_later,
               storages_statistics(replica_storages(facts->server->replica))->freed_later)
@@ -218,7 +217,7 @@ static void print_scripts_human(const struct info_facts *facts, struct buffer *o
 DEFINE_NUMBER(maxmemory, CONFIG_NUMBER(facts->config, MAXMEMORY))
 DEFINE_NUMBER(inflight_bytes, replica_inflight_bytes(facts->server->replica))
 DEFINE_NUMBER(inflight_batches, replica_inflight_batches(facts->server->replica))
-DEFINE_NUMBER(log_memory, facts->raft == NULL ? 0 : raft_tail_bytes(facts->raft))
+DEFINE_NUMBER(log_memory, facts->raft == NULL ? 0 : raft_tail_memory(facts->raft))
 
 static uint64_t used_memory_dataset(const struct info_facts *facts) {
     uint64_t overhead = facts->server->startup_memory;

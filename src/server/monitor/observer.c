@@ -334,8 +334,10 @@ static void observer_ran(struct session *session, const struct replica_observed 
     figures->time_ns += observed->took_ns;
     figures->failed += observed->errors > 0;
     if (CONFIG_IS_ON(&server->config, LATENCY_TRACKING)) {
-        if (UNLIKELY(figures->latencies == NULL))
+        if (UNLIKELY(figures->latencies == NULL)) {
             figures->latencies = memory_allocate_zeroed(sizeof(*figures->latencies));
+            server->statistics.histogram_bytes += memory_usable_size(figures->latencies);
+        }
         histogram_add(figures->latencies, observed->took_ns);
     }
     uint64_t slower_us = (uint64_t)CONFIG_NUMBER(&server->config, SLOWLOG_LOG_SLOWER_THAN);

@@ -2,10 +2,19 @@
 #include "src/server/os/memory_usage.h"
 
 #include <limits.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
+
+#include "base/chunk.h"
+
+static _Atomic int64_t chunk_bytes;
+
+void chunk_note_memory(int64_t bytes) {
+    atomic_fetch_add_explicit(&chunk_bytes, bytes, memory_order_relaxed);
+}
 
 static uint64_t read_resident_set(void) {
     unsigned long pages = 0;
@@ -19,6 +28,7 @@ static uint64_t read_resident_set(void) {
 
 #ifdef HAMOK_JEMALLOC
 #include <jemalloc/jemalloc.h>
+#include <pthread.h>
 
 #include "src/server/os/slabs.h"
 
@@ -67,6 +77,33 @@ uint64_t memory_used(void) {
 
 uint64_t memory_unused_in_slabs(void) {
     return slabs_unused_bytes();
+}
+
+/* Shared by the transient threads. 0, the event loop's arena, until the first of them starts. */
+static _Atomic unsigned transient_arena;
+
+static void create_transient_arena(void) {
+    unsigned arena;
+    size_t size = sizeof(arena);
+    if (mallctl("arenas.create", &arena, &size, NULL, 0) == 0) transient_arena = arena;
+}
+
+void memory_mark_thread_transient(void) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, create_transient_arena);
+    unsigned arena = transient_arena;
+    if (arena != 0) mallctl("thread.arena", NULL, NULL, &arena, sizeof(arena));
+}
+
+static uint64_t allocated_in(unsigned arena, const char *size_class) {
+    char name[64];
+    snprintf(name, sizeof(name), "stats.arenas.%u.%s.allocated", arena, size_class);
+    return jemalloc_figure(name);
+}
+
+static uint64_t memory_of_transient_threads(void) {
+    unsigned arena = transient_arena;
+    return arena == 0 ? 0 : allocated_in(arena, "small") + allocated_in(arena, "large");
 }
 
 static void read_allocator(struct memory_usage *usage) {
@@ -122,6 +159,12 @@ void memory_trim(uint64_t expected_bytes) {
     (void)expected_bytes;
 }
 
+void memory_mark_thread_transient(void) {}
+
+static uint64_t memory_of_transient_threads(void) {
+    return 0;
+}
+
 uint64_t memory_used(void) {
     return read_resident_set();
 }
@@ -152,6 +195,10 @@ const char *memory_allocator(void) {
     return "libc";
 }
 #endif
+
+uint64_t memory_transient(void) {
+    return (uint64_t)chunk_bytes + memory_of_transient_threads();
+}
 
 void memory_usage_read(struct memory_usage *usage) {
     read_allocator(usage);

@@ -13,6 +13,11 @@ struct memory_usage {
 
 uint64_t memory_used(void);            /* allocated, as cheaply as it can be had */
 uint64_t memory_unused_in_slabs(void); /* see slabs.h; not part of memory_used() */
+/* Call after memory_used(). The part of it that is in chunks (base/chunk.h), or was allocated by a
+ * thread that has called memory_mark_thread_transient(). */
+uint64_t memory_transient(void);
+/* Nothing that this thread allocates from now on is data. */
+void memory_mark_thread_transient(void);
 /* Call after memory_used(). Returns freed pages to the system at once, instead of within ten
  * seconds, if they raise the resident size far above `expected_bytes`. */
 void memory_trim(uint64_t expected_bytes);

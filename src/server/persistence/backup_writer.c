@@ -16,6 +16,7 @@
 #include "src/server/disk/known_dumps.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/disk/paced_writer.h"
+#include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/shrink.h"
 #include "src/server/os/thread.h"
@@ -200,6 +201,7 @@ static void tell_failure(struct backup_writer *backup) {
 
 static void *run(void *argument) {
     struct backup_writer *backup = argument;
+    memory_mark_thread_transient();
     if (!write_dump(backup)) tell_failure(backup);
     ev_async_send(backup->server->loop, &backup->watcher);
     return NULL;

@@ -12,6 +12,7 @@
 #include "src/server/os/thread.h"
 #include "src/server/os/version.h"
 #include "src/server/persistence/backup_writer.h"
+#include "src/server/state/process_memory.h"
 
 struct saver {
     struct server *server;
@@ -85,7 +86,7 @@ static void begin(struct saver *saver) {
         .name = saver->name,
         .compress = options.compress,
         .disk = server->disk,
-        .memory_max = (size_t)CONFIG_NUMBER(&server->config, RAFT_SNAPSHOT_MEMORY),
+        .memory_max = server_transient_limits(server).snapshot_bytes,
         .loop = server->loop,
         .watcher = &saver->watcher,
     };
@@ -180,6 +181,7 @@ static void put_off(struct saver *saver) {
  * another snapshot takes less: it has nothing of it. */
 static bool holds_too_much(const struct saver *saver) {
     struct snapshot_thread_progress progress = snapshot_thread_progress(saver->scribe);
+    if (saver->server->keeps_too_much) return true;
     if (progress.kept_keys == 0) return false;
     double share = (double)progress.kept_keys / (double)progress.keys;
     return share * (double)saver->used_memory >
@@ -210,7 +212,8 @@ void saver_hurry(struct saver *saver) {
 }
 
 bool saver_is_behind(const struct saver *saver) {
-    return saver->scribe != NULL && snapshot_thread_is_behind(saver->scribe);
+    return saver->scribe != NULL &&
+           snapshot_thread_is_behind(saver->scribe, saver->server->keeps_too_much);
 }
 
 bool saver_is_busy(const struct saver *saver) {

@@ -12,6 +12,7 @@
 
 #include "base/memory.h"
 #include "src/server/disk/paced_writer.h"
+#include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/priority.h"
 #include "src/server/os/thread.h"
@@ -191,6 +192,7 @@ static void work(struct snapshot_thread *snapshot) {
 static void *run(void *argument) {
     struct snapshot_thread *snapshot = argument;
     snapshot->began_us = clock_us();
+    memory_mark_thread_transient();
     take_leftover_time(snapshot);
     work(snapshot);
     if (snapshot->file.room != NULL) close(snapshot->file.fd);
@@ -239,10 +241,17 @@ static bool has_room(const struct snapshot_thread *snapshot) {
 }
 
 /* A buffer that has had to hold much is not kept so large. */
+static void trim_free_pieces(struct snapshot_thread *snapshot) {
+    uint32_t end = atomic_load(&snapshot->taken) + PIECES;
+    for (uint32_t at = atomic_load(&snapshot->sent); at != end; at++)
+        if (snapshot->pieces[at % PIECES].capacity > PIECE_KEPT)
+            buffer_clear(&snapshot->pieces[at % PIECES]);
+}
+
 static void send_piece(struct snapshot_thread *snapshot) {
     uint32_t sent = atomic_load(&snapshot->sent);
     struct buffer *piece = &snapshot->pieces[sent % PIECES];
-    if (piece->capacity > PIECE_KEPT) buffer_clear(piece);
+    trim_free_pieces(snapshot);
     bool is_last = snapshot_writer_take(snapshot->writer, PIECE_SIZE, piece);
     snapshot->is_last[sent % PIECES] = is_last;
     atomic_store(&snapshot->sent, sent + 1);
@@ -295,8 +304,9 @@ void snapshot_thread_hurry(struct snapshot_thread *snapshot) {
     give_share(snapshot, snapshot->share_nice);
 }
 
-bool snapshot_thread_is_behind(struct snapshot_thread *snapshot) {
-    if (!snapshot->reads || bytes_ahead(snapshot) <= snapshot->options.memory_max / 2) return false;
+bool snapshot_thread_is_behind(struct snapshot_thread *snapshot, bool keeps_too_much) {
+    if (!snapshot->reads) return false;
+    if (!keeps_too_much && bytes_ahead(snapshot) <= snapshot->options.memory_max / 2) return false;
     snapshot_thread_hurry(snapshot);
     give_share(snapshot, snapshot->loop_nice); /* It waits for the thread. */
     return true;
@@ -333,9 +343,9 @@ struct snapshot_thread_progress snapshot_thread_progress(const struct snapshot_t
                                                 .keys_taken = figures.keys_taken,
                                                 .kept_keys = figures.kept_keys,
                                                 .early_bytes = figures.early_bytes,
-                                                .written = atomic_load(&snapshot->written),
-                                                .memory = figures.waiting_bytes};
+                                                .written = atomic_load(&snapshot->written)};
     for (uint32_t i = 0; i < PIECES; i++)
-        progress.memory += snapshot->pieces[i].capacity;
+        progress.ring_bytes += snapshot->pieces[i].capacity;
+    progress.memory = progress.ring_bytes + figures.waiting_bytes;
     return progress;
 }

@@ -38,9 +38,9 @@ struct snapshot_thread_report {
 /* Once a turn: hands over what there is room for. True when the thread has ended: then the report
  * is there, and the snapshot thread is to be destroyed. */
 bool snapshot_thread_tend(struct snapshot_thread *snapshot, struct snapshot_thread_report *report);
-/* More has changed before its turn than memory is meant for, and the thread is behind: nothing
- * should be applied for the time being. */
-bool snapshot_thread_is_behind(struct snapshot_thread *snapshot);
+/* More has changed before its turn than memory is meant for, and the thread is behind; or
+ * `keeps_too_much`, as in struct server. Nothing should be applied for the time being. */
+bool snapshot_thread_is_behind(struct snapshot_thread *snapshot, bool keeps_too_much);
 /* Its end is awaited from now on: it takes a share of processor and disk, the loop a larger one. */
 void snapshot_thread_hurry(struct snapshot_thread *snapshot);
 /* The state is still being read, so that no other reading can begin. */
@@ -55,6 +55,7 @@ struct snapshot_thread_progress {
     uint64_t kept_keys;   /* of these, flushed and still held */
     uint64_t early_bytes; /* copied because they were about to change */
     uint64_t written;     /* bytes of the file */
-    uint64_t memory;      /* of the buffers, and of what the view holds beside the state; bytes */
+    uint64_t ring_bytes;  /* of the buffers between the loop and the thread */
+    uint64_t memory;      /* that, and the copies that wait in the view; bytes */
 };
 struct snapshot_thread_progress snapshot_thread_progress(const struct snapshot_thread *snapshot);

@@ -5,6 +5,7 @@
 #include "src/server/os/thread.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/snapshot_thread.h"
+#include "src/server/state/process_memory.h"
 
 struct verifier {
     struct server *server;
@@ -37,7 +38,7 @@ static void begin(struct verifier *verifier) {
         return;
     }
     struct snapshot_thread_options options = {
-        .memory_max = (size_t)CONFIG_NUMBER(&server->config, RAFT_SNAPSHOT_MEMORY),
+        .memory_max = server_transient_limits(server).snapshot_bytes,
         .loop = server->loop,
         .watcher = &verifier->watcher,
     };
@@ -54,7 +55,12 @@ void verifier_tend(struct verifier *verifier) {
 }
 
 bool verifier_is_behind(const struct verifier *verifier) {
-    return verifier->scribe != NULL && snapshot_thread_is_behind(verifier->scribe);
+    return verifier->scribe != NULL &&
+           snapshot_thread_is_behind(verifier->scribe, verifier->server->keeps_too_much);
+}
+
+uint64_t verifier_ring_bytes(const struct verifier *verifier) {
+    return verifier->scribe == NULL ? 0 : snapshot_thread_progress(verifier->scribe).ring_bytes;
 }
 
 /* That there is a turn is all that is wanted of it. */

@@ -10,3 +10,5 @@ void verifier_destroy(struct verifier *verifier); /* NULL is allowed. */
 void verifier_tend(struct verifier *verifier);
 /* snapshot_thread_is_behind() */
 bool verifier_is_behind(const struct verifier *verifier);
+/* See struct snapshot_thread_progress. */
+uint64_t verifier_ring_bytes(const struct verifier *verifier);

@@ -10,6 +10,7 @@
 #include "src/server/psync/rdb_transfer.h"
 #include "src/server/replication/source.h"
 #include "src/server/state/output_limits.h"
+#include "src/server/state/process_memory.h"
 #include "storages/rdb/rdb_codec.h"
 
 enum {
@@ -187,8 +188,12 @@ void link_enable_effects(struct server *server, struct own_command *command) {
 
 /* --- partial and full sync -------------------------------------------------------------------- */
 
+/* The backlog gets at most a third of the memory that the data leave. */
 uint64_t link_lag_max(const struct server *server) {
-    return output_limit_of_replicas(&server->config, server->psync_links->process_memory);
+    uint64_t limit = output_limit_of_replicas(&server->config, server->process_memory);
+    uint64_t data = server_counted_memory(server), usable = memory_usable(server->process_memory);
+    uint64_t share = 1 + (usable > data ? usable - data : 0) / 3; /* 0 would be no limit */
+    return share < limit ? share : limit;
 }
 
 static void open_cursor(struct psync_link *link, uint64_t offset) {

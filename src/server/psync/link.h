@@ -78,7 +78,6 @@ struct psync_links {
     uint32_t transfer_count; /* links that have a transfer */
     struct fork_guard fork_guard;
     struct link_failure last_failure;
-    uint64_t process_memory; /* bytes; the default output limit follows from it */
 };
 
 /* Creates it if necessary. */

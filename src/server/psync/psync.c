@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "base/printable.h"
 #include "src/replica/state/halt_status.h"
-#include "src/server/os/memory_usage.h"
 #include "src/server/psync/handover.h"
 #include "src/server/psync/link.h"
 #include "storages/structures/pause.h"
@@ -31,7 +30,6 @@ struct psync {
 void psync_open(struct server *server) {
     server->psync = memory_allocate_zeroed(sizeof(*server->psync));
     server->psync_links = memory_allocate_zeroed(sizeof(*server->psync_links));
-    server->psync_links->process_memory = memory_of_process();
     fork_guard_init(&server->psync_links->fork_guard);
     server->handover = handover_create(server);
 }

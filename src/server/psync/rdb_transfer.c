@@ -12,12 +12,12 @@
 #include "base/crc64.h"
 #include "base/memory.h"
 #include "src/replica/state/snapshot.h"
+#include "src/server/os/memory_usage.h"
 #include "src/server/os/priority.h"
 #include "src/server/os/thread.h"
 #include "src/server/peer/identity.h"
-#include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_format.h"
-#include "storages/snapshot/rdb_convert.h"
+#include "storages/snapshot/rdb_transcode.h"
 
 enum { PIECE_SIZE = 256 << 10, EOF_MARK_SIZE = 40, NICE = 10 };
 
@@ -37,8 +37,8 @@ struct rdb_transfer {
 
     /* The thread's. */
     int file;
-    uint64_t file_size;
-    char piece[PIECE_SIZE];
+    uint64_t file_size, offset; /* offset: of the transcoder's next piece */
+    char *piece;                /* PIECE_SIZE bytes */
 };
 
 static void release(struct rdb_transfer *transfer) {
@@ -136,41 +136,30 @@ static bool send_data_only(struct rdb_transfer *transfer) {
     return is_sent;
 }
 
-static bool send_converter_output(struct rdb_transfer *transfer, struct rdb_converter *converter,
-                                  struct buffer *out) {
-    struct bytes piece;
-    for (uint64_t offset = 0; offset < transfer->file_size; offset += piece.size) {
-        if (!read_piece(transfer, offset, transfer->file_size, &piece)) return false;
-        if (!rdb_converter_feed(converter, piece, out))
-            return fail(transfer, rdb_converter_error(converter));
-        if (!send_bytes(transfer, buffer_bytes(out))) return false;
-        out->size = 0;
-    }
-    if (!rdb_converter_end(converter, out)) return fail(transfer, rdb_converter_error(converter));
-    return send_bytes(transfer, buffer_bytes(out));
+static bool read_next_piece(void *context, struct bytes *piece) {
+    struct rdb_transfer *transfer = context;
+    if (!read_piece(transfer, transfer->offset, transfer->file_size, piece)) return false;
+    transfer->offset += piece->size;
+    return true;
 }
 
-/* The length is not known in advance, so a random mark ends the payload. Expired keys and fields
- * are kept, because the stream deletes them. */
-static bool send_converted(struct rdb_transfer *transfer) {
-    char random[EOF_MARK_SIZE / 2], mark[EOF_MARK_SIZE + 1];
-    uint64_t hash_seed;
-    entropy_fill(random, sizeof(random));
-    entropy_fill(&hash_seed, sizeof(hash_seed));
-    identity_print_id(random, sizeof(random), mark);
+static bool send_piece(void *transfer, struct bytes piece) {
+    return send_bytes(transfer, piece);
+}
 
-    struct rdb_convert_options options = {.target = RDB_FOR_VALKEY,
-                                          .storages = storages_create(hash_seed),
-                                          .stream = &transfer->outline.effects};
-    struct rdb_converter *converter = rdb_converter_create(&options);
-    struct buffer out = {0};
-    buffer_append_format(&out, "$EOF:%s\r\n", mark);
-    bool is_sent = send_converter_output(transfer, converter, &out) &&
-                   send_bytes(transfer, bytes_of_text(mark));
-    buffer_clear(&out);
-    rdb_converter_destroy(converter);
-    storages_destroy(options.storages);
-    return is_sent;
+/* The length is not known in advance, so a random mark ends the payload. */
+static bool send_converted(struct rdb_transfer *transfer) {
+    char random[EOF_MARK_SIZE / 2], mark[EOF_MARK_SIZE + 1], line[EOF_MARK_SIZE + 8];
+    entropy_fill(random, sizeof(random));
+    identity_print_id(random, sizeof(random), mark);
+    (void)snprintf(line, sizeof(line), "$EOF:%s\r\n", mark);
+    if (!send_bytes(transfer, bytes_of_text(line))) return false;
+
+    struct rdb_pipe pipe = {read_next_piece, send_piece, transfer};
+    enum error error = rdb_transcode_for_valkey(&pipe, &transfer->outline.effects);
+    if (error == ERROR_CHECKSUM) return fail(transfer, "its checksum is wrong");
+    if (error == ERROR_MALFORMED) return fail(transfer, "the file is corrupt");
+    return error == ERROR_NONE && send_bytes(transfer, bytes_of_text(mark));
 }
 
 static bool send_payload(struct rdb_transfer *transfer) {
@@ -185,11 +174,14 @@ static bool send_payload(struct rdb_transfer *transfer) {
 static void *run(void *argument) {
     struct rdb_transfer *transfer = argument;
     priority_lower(NICE);
+    memory_mark_thread_transient();
+    transfer->piece = memory_allocate(PIECE_SIZE);
     bool is_sent = open_snapshot(transfer) && send_payload(transfer);
     if (!is_sent && transfer->error[0] == '\0') (void)fail(transfer, strerror(errno));
     atomic_store(&transfer->stage, STAGE_ENDED);
     close(transfer->thread_fd);
     if (transfer->file >= 0) close(transfer->file);
+    memory_release(transfer->piece);
     release(transfer);
     return NULL;
 }

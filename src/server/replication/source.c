@@ -4,8 +4,8 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "src/server/persistence/saver.h"
 #include "src/server/replication/source_socket.h"
+#include "src/server/state/process_memory.h"
 
 struct source_driver {
     struct source_link *link;
@@ -85,10 +85,9 @@ static void log_changes(struct server *server) {
 
 /* --- the link --------------------------------------------------------------------------------- */
 
-/* The copies that a snapshot in progress holds are freed again. */
 static bool is_out_of_memory(const struct server *server) {
     uint64_t max = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY);
-    return max != 0 && server_counted_memory(server) > max + saver_progress(server->saver).memory;
+    return max != 0 && server_counted_memory(server) > max;
 }
 
 static struct source_settings settings_of(const struct server *server) {

@@ -1,37 +1,185 @@
 /* process_memory.c: see process_memory.h. */
 #include "src/server/state/process_memory.h"
 
+#include "src/lua/runner.h"
+#include "src/server/io_threads/io_threads.h"
 #include "src/server/os/memory_usage.h"
+#include "src/server/state/output_limits.h"
 #include "src/server/state/server_state.h"
+#include "storages/effects/effects.h"
+#include "storages/generic/eviction.h"
+#include "storages/snapshot/view.h"
 
 static uint64_t difference(uint64_t from, uint64_t amount) {
     return from > amount ? from - amount : 0;
 }
 
+static uint64_t smaller(uint64_t one, uint64_t other) {
+    return one < other ? one : other;
+}
+
+/* --- limits ----------------------------------------------------------------------------------- */
+
 void process_memory_read_limit(struct server *server) {
     server->process_memory = memory_within_data_limit(server->config.system_memory);
 }
 
+static uint64_t maxmemory_of(const struct server *server) {
+    return (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY);
+}
+
 struct memory_plan process_memory_plan(const struct server *server) {
     const struct storages_settings *settings = storages_settings(replica_storages(server->replica));
-    return (struct memory_plan){
-        .process_bytes = server->process_memory,
-        .maxmemory = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY),
-        .lua_memory = (uint64_t)settings->lua_memory,
+    return (struct memory_plan){server->process_memory, maxmemory_of(server),
+                                (uint64_t)settings->lua_memory};
+}
+
+struct transient_limits server_transient_limits(const struct server *server) {
+    const struct config *config = &server->config;
+    uint64_t usable = memory_usable(server->process_memory);
+    return (struct transient_limits){
+        .log_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_LOG_MEMORY), usable / 16),
+        .inflight_bytes =
+            smaller((uint64_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BYTES), usable / 64),
+        .snapshot_bytes =
+            smaller((uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_MEMORY), usable / 64),
     };
+}
+
+/* From here on, memory that is not data must stop growing. The rest is for writes under way. */
+static bool is_short_of_memory(const struct server *server) {
+    const uint64_t rest_max = 64 << 20, usable = memory_usable(server->process_memory);
+    return server->footprint > usable - smaller(usable / 8, rest_max);
+}
+
+/* --- measuring -------------------------------------------------------------------------------- */
+
+/* The most recently used compiled scripts are not counted. A cache is always full, and would
+ * otherwise compile its scripts for every call. */
+static uint64_t image_reserve(const struct server *server) {
+    enum { RESERVE_MIN_BYTES = 1 << 20, SHARE_OF_MAXMEMORY = 32 };
+    uint64_t share = maxmemory_of(server) / SHARE_OF_MAXMEMORY;
+    return share > RESERVE_MIN_BYTES ? share : RESERVE_MIN_BYTES;
+}
+
+static uint64_t images_size(const struct server *server) {
+    return server->replica == NULL ? 0 : runner_images_size(replica_storages(server->replica));
+}
+
+uint64_t server_backlog_memory(const struct server *server) {
+    if (server->replica == NULL) return 0;
+    const struct backlog *backlog =
+        effects_backlog(storages_effects(replica_storages(server->replica)));
+    return backlog == NULL ? 0 : backlog_memory(backlog);
+}
+
+/* What every member holds. The other parts of used_memory have limits of their own. */
+static uint64_t data_memory(const struct server *server) {
+    uint64_t others = server->transient_memory + server->clients_memory + server->threads_memory +
+                      server->statistics.histogram_bytes;
+    return difference(server->used_memory + server->arriving_memory, others);
+}
+
+uint64_t server_counted_memory(const struct server *server) {
+    return difference(data_memory(server), smaller(images_size(server), image_reserve(server)));
+}
+
+static void measure_memory(struct server *server) {
+    struct view_memory view = {0};
+    if (server->replica != NULL) {
+        view = view_measure_memory(replica_storages(server->replica));
+        server->clients_memory = replica_clients_memory(server->replica);
+        server->arriving_memory = replica_arriving_memory(server->replica);
+    }
+    /* The I/O threads go on meanwhile, and their buffers must not be taken for data. */
+    uint64_t threads_before = io_threads_memory(server->io_threads);
+    server->used_memory = memory_used();
+    server->threads_memory = io_threads_memory(server->io_threads);
+    if (threads_before > server->threads_memory) server->threads_memory = threads_before;
+    if (server->used_memory > server->peak_memory) server->peak_memory = server->used_memory;
+    server->footprint = memory_footprint();
+    if (server->footprint < server->used_memory) server->footprint = server->used_memory;
+    /* Until a flushed database has been measured, it is assumed to be all there is. Otherwise the
+     * keys that replace it would be evicted. */
+    if (view.is_partial) view.kept = server->used_memory;
+    server->transient_memory = memory_transient() + server->ring_bytes + view.copied + view.kept;
+    uint64_t kept_max = server_transient_limits(server).snapshot_bytes;
+    server->keeps_too_much = view.kept > kept_max && is_short_of_memory(server);
+}
+
+/* --- releasing -------------------------------------------------------------------------------- */
+
+/* The log's tail is there for nodes that lag a little, and only uses what the data leaves of
+ * maxmemory. Returns whether memory was freed. */
+static bool shorten_tail(const struct server *server, uint64_t max) {
+    enum { SHORT_TAIL_BYTES = 1 << 20 };
+    struct raft *raft = server->replica == NULL ? NULL : replica_raft(server->replica);
+    if (raft == NULL) return false;
+    size_t before = raft_tail_memory(raft);
+    if (server_counted_memory(server) + before > max || is_short_of_memory(server))
+        raft_shorten_tail(raft, SHORT_TAIL_BYTES);
+    return raft_tail_memory(raft) < before;
+}
+
+static bool shrink_images(const struct server *server) {
+    if (images_size(server) <= image_reserve(server)) return false;
+    runner_shrink_images(replica_storages(server->replica), image_reserve(server));
+    return true;
+}
+
+/* Freed pages count against the limit of the process. Scripts cannot reuse them, and they may be
+ * too small for the next buffer. Call after memory_used(). */
+static void return_free_pages(const struct server *server) {
+    const uint64_t trim_from = 64 << 20; /* Less is not worth the system calls. */
+    uint64_t max = maxmemory_of(server);
+    /* Nor may those of one overshoot of maxmemory add to the next one. */
+    if (max != 0) memory_trim(max > trim_from ? max : trim_from);
+    memory_limit_free_pages((server->process_memory - memory_usable(server->process_memory)) / 4);
+}
+
+void server_trim_memory(void *driver) {
+    (void)memory_used();
+    return_free_pages(driver);
+}
+
+/* --- deciding --------------------------------------------------------------------------------- */
+
+/* An I/O thread's buffer may be twice the output that its client is charged for. So it also counts
+ * among the other memory here. */
+static void limit_clients(struct server *server) {
+    struct memory_plan plan = process_memory_plan(server);
+    struct client_memory_limit limit = client_memory_limit_of(
+        &server->config, &plan, difference(server->footprint, server->clients_memory));
+    server->clients_memory_max = limit.total_bytes;
+    replica_set_client_memory_limit(server->replica, limit);
+}
+
+void server_look_at_memory(struct server *server) {
+    uint64_t max = maxmemory_of(server);
+    measure_memory(server);
+    if (server->replica == NULL) return;
+    if (max != 0 && shorten_tail(server, max)) measure_memory(server);
+    if (max != 0 && server_counted_memory(server) > max && shrink_images(server))
+        measure_memory(server);
+    return_free_pages(server);
+    bool is_full = max != 0 && server_counted_memory(server) > max;
+    const struct storages *storages = replica_storages(server->replica);
+    server->room_is_made =
+        eviction_is_enabled(storages) && (!is_full || eviction_has_candidate(storages));
+    server->over_memory = is_full && !server->room_is_made;
+    limit_clients(server);
 }
 
 void process_memory_report(struct server *server) {
     struct memory_plan plan = process_memory_plan(server);
-    /* Scripts get their memory from the system, so they cannot reuse the allocator's free pages. */
-    uint64_t reserve = plan.process_bytes - memory_usable(plan.process_bytes);
-    memory_limit_free_pages(reserve / 4);
-    uint64_t fragmentation = difference(memory_footprint(), server->used_memory);
-    struct replica_process process = {
-        .process_bytes = plan.process_bytes,
-        .capacity = memory_plan_capacity(&plan),
-        .data_bytes = server->used_memory,
-        .local_bytes = fragmentation,
-    };
+    struct replica_process process = {.process_bytes = plan.process_bytes,
+                                      .capacity = memory_plan_capacity(&plan),
+                                      .data_bytes = data_memory(server),
+                                      .arriving_bytes = server->arriving_memory};
+    uint64_t clients_share = memory_usable(plan.process_bytes) - process.capacity;
+    uint64_t clients = difference(server->clients_memory, server->arriving_memory);
+    process.local_bytes =
+        difference(server->footprint,
+                   process.data_bytes + process.arriving_bytes + smaller(clients, clients_share));
     replica_report_process(server->replica, &process, server_moment(server));
 }

@@ -1,6 +1,8 @@
-/* process_memory.h: measures this process against its memory limit, and reports the result to the
- * replica (src/replica/consensus/smallest_member.h). */
+/* process_memory.h: measures the memory of this process, and derives every limit that follows from
+ * it (docs/internals/memory.md). Sizes are in bytes. */
 #pragma once
+
+#include <stddef.h>
 
 #include "src/replica/state/memory_plan.h"
 
@@ -9,5 +11,23 @@ struct server;
 /* Reads the limit again. RLIMIT_DATA may be changed while the process runs. */
 void process_memory_read_limit(struct server *server);
 struct memory_plan process_memory_plan(const struct server *server);
-/* Call after server_look_at_memory(), and outside the replica's work. */
+
+/* raft-log-memory, raft-inflight-bytes and raft-snapshot-memory, lowered for a small process. */
+struct transient_limits {
+    size_t log_bytes, inflight_bytes, snapshot_bytes;
+};
+struct transient_limits server_transient_limits(const struct server *server);
+
+/* Asks the allocator. Decides whether maxmemory is reached, whether eviction can make room, and how
+ * much the clients may use. */
+void server_look_at_memory(struct server *server);
+/* What counts for maxmemory, as of the last look. */
+uint64_t server_counted_memory(const struct server *server);
+/* Of the replication stream for Redis replicas. */
+uint64_t server_backlog_memory(const struct server *server);
+
+/* Passes the last look on to the replica (src/replica/consensus/smallest_member.h). Call it outside
+ * the replica's work. */
 void process_memory_report(struct server *server);
+/* replica_config.clients_grew */
+void server_trim_memory(void *driver);

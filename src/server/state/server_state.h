@@ -87,6 +87,7 @@ struct server_statistics { /* reset by CONFIG RESETSTAT */
     uint64_t query_limit_closes, output_limit_closes, evicted_clients;
     uint64_t full_syncs, partial_syncs, failed_partial_syncs, replica_output_bytes;
     uint64_t refusals[REFUSAL_REASONS];
+    uint64_t histogram_bytes; /* of latency-tracking: 32 KB for each command that has run */
     uint64_t thread_reads[IO_THREADS_MAX], thread_writes[IO_THREADS_MAX]; /* by I/O thread */
 };
 
@@ -228,11 +229,17 @@ struct server {
     struct elections *elections;
     struct http *http; /* NULL without http-port */
     struct rate command_rate, input_rate, output_rate;
-    uint64_t used_memory, peak_memory;       /* bytes, as of the last look */
-    uint64_t clients_memory, threads_memory; /* parts of used_memory: sessions, I/O threads */
-    uint64_t clients_memory_max;             /* the clients' limit, as of the last look */
+    /* process_memory.h. Bytes, as of the last look: */
+    uint64_t used_memory, peak_memory;
+    uint64_t footprint;        /* used_memory with the allocator's overhead */
+    uint64_t transient_memory; /* of used_memory: the log, the backlog, snapshots and full syncs */
+    uint64_t clients_memory, threads_memory; /* likewise: sessions, and I/O threads */
+    uint64_t arriving_memory; /* in both the log's and the clients': large arguments being read */
+    uint64_t clients_memory_max;
+    uint64_t ring_bytes; /* of snapshot threads, as of the end of the last iteration */
+    bool keeps_too_much; /* a snapshot keeps deleted data, and the process has no memory for that */
     uint64_t startup_memory;
-    uint64_t process_memory; /* the limit in bytes: process_memory.h */
+    uint64_t process_memory; /* the limit of the process */
     uint64_t memory_looked_us;
     struct defragmenter defragmenter;
     uint64_t errors_before; /* error replies before the last reset of the statistics */
@@ -257,16 +264,6 @@ struct session *server_open_session(struct server *server);
 void server_ask(struct server *server, struct session *own, struct bytes requests);
 /* One command, through a new one. */
 struct session *server_propose(struct server *server, const struct bytes *args, uint32_t count);
-/* Asks the allocator; decides whether maxmemory is reached, and how much the clients may use. */
-void server_look_at_memory(struct server *server);
-/* replica_config.clients_grew */
-void server_trim_memory(void *driver);
-/* Of the replication stream for Redis replicas, in bytes. */
-uint64_t server_backlog_memory(const struct server *server);
-/* What counts for maxmemory, as of the last look. */
-uint64_t server_counted_memory(const struct server *server);
-/* The part of it that the log's tail releases when maxmemory is reached. */
-uint64_t server_spare_tail_memory(const struct server *server);
 
 static inline bool server_guards_peers(const struct server *server) {
     return config_guards_peers(&server->config);

@@ -1,0 +1,267 @@
+/* rdb_transcode.c: see rdb_transcode.h. The pass_…() functions read one part of the file and copy
+ * it to the output, unless `drops` is set. After an error they do nothing and return 0. */
+#include "storages/snapshot/rdb_transcode.h"
+
+#include "storages/rdb/rdb_dump.h"
+#include "storages/rdb/rdb_format.h"
+#include "storages/snapshot/rdb_file.h"
+#include "storages/snapshot/rdb_outline.h"
+
+enum { STREAM_ID_SIZE = 16, TIME_SIZE = 8, SCORE_SIZE = 8 };
+
+struct transcoder {
+    const struct rdb_pipe *pipe;
+    struct bytes unread;  /* of the present piece */
+    const char *unsummed; /* where the bytes that were read and are not in `crc` begin */
+    struct crc64 crc;     /* of the input */
+    struct rdb_output *output;
+    struct buffer out;
+    bool drops;
+    enum error error;
+};
+
+/* --- bytes ------------------------------------------------------------------------------------ */
+
+static bool is_good(const struct transcoder *coder) {
+    return coder->error == ERROR_NONE;
+}
+
+static void fail(struct transcoder *coder, enum error error) {
+    if (is_good(coder)) coder->error = error;
+}
+
+static void sum_input(struct transcoder *coder) {
+    if (coder->unsummed == coder->unread.data) return;
+    crc64_add(&coder->crc,
+              bytes_of(coder->unsummed, (size_t)(coder->unread.data - coder->unsummed)));
+    coder->unsummed = coder->unread.data;
+}
+
+static void flush(struct transcoder *coder) {
+    rdb_end_piece(coder->output);
+    if (is_good(coder) && !coder->pipe->write(coder->pipe->context, buffer_bytes(&coder->out)))
+        fail(coder, ERROR_IO);
+    coder->out.size = 0;
+    rdb_begin_piece(coder->output, &coder->out);
+}
+
+static void read_piece(struct transcoder *coder) {
+    sum_input(coder);
+    flush(coder);
+    if (is_good(coder) && !coder->pipe->read(coder->pipe->context, &coder->unread))
+        fail(coder, ERROR_IO);
+    coder->unsummed = coder->unread.data;
+}
+
+/* Also copies them to `into`, unless that is NULL. */
+static void pass_bytes(struct transcoder *coder, uint64_t size, uint8_t *into) {
+    for (uint64_t done = 0; done < size;) {
+        if (coder->unread.size == 0) read_piece(coder);
+        if (!is_good(coder)) return;
+        struct bytes part = bytes_slice(coder->unread, 0, size - done);
+        coder->unread = bytes_slice(coder->unread, part.size, SIZE_MAX);
+        if (into != NULL) memcpy(into + done, part.data, part.size);
+        if (!coder->drops) buffer_append_bytes(&coder->out, part);
+        done += part.size;
+    }
+}
+
+/* Little-endian. */
+static uint64_t pass_fixed(struct transcoder *coder, unsigned size) {
+    uint8_t bytes[sizeof(uint64_t)] = {0};
+    pass_bytes(coder, size, bytes);
+    return load_u64((const char *)bytes);
+}
+
+/* --- lengths and strings ---------------------------------------------------------------------- */
+
+static uint64_t pass_rest_of_length(struct transcoder *coder, uint64_t first) {
+    if (first >> 6 == RDB_LENGTH_6) return first;
+    if (first >> 6 == RDB_LENGTH_14) return (first & 0x3f) << 8 | pass_fixed(coder, 1);
+    if (first == RDB_LENGTH_32_BYTE) return __builtin_bswap32((uint32_t)pass_fixed(coder, 4));
+    if (first == RDB_LENGTH_64_BYTE) return __builtin_bswap64(pass_fixed(coder, 8));
+    fail(coder, ERROR_MALFORMED);
+    return 0;
+}
+
+static uint64_t pass_length(struct transcoder *coder) {
+    return pass_rest_of_length(coder, pass_fixed(coder, 1));
+}
+
+static void pass_lengths(struct transcoder *coder, unsigned count) {
+    for (unsigned i = 0; i < count; i++)
+        pass_length(coder);
+}
+
+static void pass_string(struct transcoder *coder) {
+    uint64_t first = pass_fixed(coder, 1), form = first & 0x3f, size;
+    if (first >> 6 != RDB_LENGTH_SPECIAL || form > RDB_STRING_LZF) {
+        size = pass_rest_of_length(coder, first);
+    } else if (form == RDB_STRING_LZF) {
+        size = pass_length(coder);
+        pass_length(coder); /* uncompressed */
+    } else {
+        size = 1u << form; /* an integer */
+    }
+    pass_bytes(coder, size, NULL);
+}
+
+/* --- values ----------------------------------------------------------------------------------- */
+
+/* A count, and that many elements. */
+static void pass_each(struct transcoder *coder, void (*pass_element)(struct transcoder *)) {
+    for (uint64_t left = pass_length(coder); left > 0 && is_good(coder); left--)
+        pass_element(coder);
+}
+
+static void pass_pair(struct transcoder *coder) {
+    pass_string(coder);
+    pass_string(coder);
+}
+
+static void pass_scored_member(struct transcoder *coder) {
+    pass_string(coder);
+    pass_bytes(coder, SCORE_SIZE, NULL);
+}
+
+static void pass_list_node(struct transcoder *coder) {
+    pass_length(coder); /* enum rdb_node */
+    pass_string(coder);
+}
+
+static void pass_stream_id(struct transcoder *coder) {
+    pass_bytes(coder, STREAM_ID_SIZE, NULL);
+}
+
+static void pass_pending_entry(struct transcoder *coder) {
+    pass_bytes(coder, STREAM_ID_SIZE + TIME_SIZE, NULL);
+    pass_length(coder); /* deliveries */
+}
+
+static void pass_consumer(struct transcoder *coder) {
+    pass_string(coder);
+    pass_bytes(coder, TIME_SIZE, NULL);
+    pass_each(coder, pass_stream_id);
+}
+
+static void pass_group(struct transcoder *coder) {
+    pass_string(coder);
+    pass_lengths(coder, 3); /* the last delivered ID, entries read */
+    pass_each(coder, pass_pending_entry);
+    pass_each(coder, pass_consumer);
+}
+
+static void pass_stream(struct transcoder *coder) {
+    pass_each(coder, pass_pair); /* blocks */
+    pass_lengths(coder, 8);      /* length; last, first and highest deleted ID; entries added */
+    pass_each(coder, pass_group);
+}
+
+/* Redis has the expiry before a field: 0 for none, else 1 + its distance from the earliest one.
+ * Valkey has it after the value: -1 for none. */
+static void rewrite_expiring_hash(struct transcoder *coder) {
+    coder->drops = true;
+    uint64_t earliest_ms = pass_fixed(coder, TIME_SIZE);
+    coder->drops = false;
+    for (uint64_t left = pass_length(coder); left > 0 && is_good(coder); left--) {
+        coder->drops = true;
+        uint64_t stored = pass_length(coder);
+        coder->drops = false;
+        pass_pair(coder);
+        int64_t expiry_ms = (int64_t)(earliest_ms + stored - 1);
+        if (expiry_ms < 1) expiry_ms = 1;
+        buffer_append_u64(&coder->out, stored == 0 ? UINT64_MAX : (uint64_t)expiry_ms);
+    }
+}
+
+static void pass_key(struct transcoder *coder, uint8_t type) {
+    pass_string(coder);
+    switch (type) {
+    case RDB_RECORD:
+    case RDB_SET_INTSET:
+    case RDB_HASH_LISTPACK:
+    case RDB_ZSET_LISTPACK:
+        pass_string(coder);
+        break;
+    case RDB_SET:
+        pass_each(coder, pass_string);
+        break;
+    case RDB_HASH:
+        pass_each(coder, pass_pair);
+        break;
+    case RDB_ZSET:
+        pass_each(coder, pass_scored_member);
+        break;
+    case RDB_LIST_QUICKLIST_2:
+        pass_each(coder, pass_list_node);
+        break;
+    case RDB_STREAM_2:
+        pass_stream(coder);
+        break;
+    case RDB_HASH_DEADLINES:
+        rewrite_expiring_hash(coder);
+        break;
+    default:
+        fail(coder, ERROR_MALFORMED);
+    }
+}
+
+/* --- the file --------------------------------------------------------------------------------- */
+
+/* An opcode with its arguments, or a key with its value. Returns false after the last one. */
+static bool pass_next(struct transcoder *coder) {
+    coder->drops = true;
+    uint8_t opcode = (uint8_t)pass_fixed(coder, 1);
+    coder->drops = opcode == RDB_AUX;
+    if (!coder->drops)
+        rdb_put_byte(coder->output,
+                     opcode == RDB_HASH_DEADLINES ? RDB_VALKEY_HASH_DEADLINES : opcode);
+    switch (opcode) {
+    case RDB_EOF:
+        return false;
+    case RDB_AUX:
+        pass_pair(coder);
+        break;
+    case RDB_FUNCTION_LIBRARY:
+        pass_string(coder);
+        break;
+    case RDB_SELECT:
+        pass_length(coder);
+        break;
+    case RDB_RESIZE:
+        pass_lengths(coder, 2);
+        break;
+    case RDB_DEADLINE_MS:
+        pass_bytes(coder, TIME_SIZE, NULL);
+        break;
+    default:
+        pass_key(coder, opcode);
+    }
+    return is_good(coder);
+}
+
+static void replace_checksum(struct transcoder *coder) {
+    sum_input(coder);
+    uint64_t expected = coder->crc.sum;
+    coder->drops = true;
+    if (pass_fixed(coder, RDB_CRC_SIZE) != expected) fail(coder, ERROR_CHECKSUM);
+    flush(coder);
+    buffer_append_u64(&coder->out, coder->output->crc.sum);
+    flush(coder);
+}
+
+enum error rdb_transcode_for_valkey(const struct rdb_pipe *pipe,
+                                    const struct effects_state *effects) {
+    struct transcoder coder = {.pipe = pipe, .output = rdb_output_create(false), .drops = true};
+    crc64_init(&coder.crc);
+    rdb_begin_piece(coder.output, &coder.out);
+    rdb_put_header(coder.output, RDB_VERSION_VALKEY);
+    rdb_put_stream_position(coder.output, effects);
+    pass_bytes(&coder, RDB_HEADER_SIZE, NULL);
+    while (pass_next(&coder))
+        continue;
+    replace_checksum(&coder);
+    rdb_output_destroy(coder.output);
+    buffer_clear(&coder.out);
+    return coder.error;
+}

@@ -16,7 +16,13 @@
 #include "tests/generator/twins.h"
 #include "tests/unit/shadow.h"
 
-enum { STEP_UNITS_MAX = 6, EPISODE_UNITS = 50, KEYS_MAX = 200, UNPAUSES_MAX = 100, KEY_SIZE = 16 };
+enum {
+    STEP_UNITS_MAX = 6,
+    EPISODE_UNITS = 50,
+    KEYS_MAX = 200,
+    INTERVENTIONS_MAX = 1000,
+    KEY_SIZE = 16
+};
 
 /* For all four replicas together. Strings are limited to 1.2 MB here. */
 static const struct usage step_limits = {.bytes = 256 << 20, .cpu_us = 60 * 1000 * 1000};
@@ -54,6 +60,10 @@ static const char trackings[] = "raft effects on 0 1000|raft effects on 600000 1
                                 "raft feed drop k1|raft feed drop k1;raft feed drop feed|"
                                 "raft feed drop k1;raft feed drop feed;raft effects off";
 
+/* Policy 4 is allkeys-lru. */
+static const char cache_setup[] = "raft set maxmemory-policy 4;"
+                                  "raft effects on 0 5000;raft feed create feed match * maxlen 20";
+
 /* A unit that has been sent in this step, and whose call under test has not run yet. */
 struct sent {
     struct unit_plan plan;
@@ -74,6 +84,8 @@ struct run {
     struct twins twins;
     struct shadow *shadow; /* of node 1; NULL while effects are off */
     uint64_t steps, followed_steps, cluster_steps;
+    uint64_t evictions_awaited; /* by writes to a cache with a feed and a shadow */
+    uint64_t empty_bytes;       /* twins_data_bytes() at the start */
     uint64_t random_units;
     uint32_t episode_sample;
     bool needs_setup;
@@ -273,14 +285,47 @@ static struct twin_session choose_session(struct run *run, bool needs_user) {
     return session;
 }
 
-static void send_as_operator(struct run *run, struct unit *unit) {
-    send_unit(run, find_client(run, any_node(run)), (struct twin_session){2, 0, USER_OPERATOR},
-              unit);
+static struct twin_client *send_as_operator(struct run *run, struct unit *unit) {
+    struct twin_client *client = find_client(run, any_node(run));
+    send_unit(run, client, (struct twin_session){2, 0, USER_OPERATOR}, unit);
+    return client;
+}
+
+/* Victims are named by position, so only the real chooser produces names that hit. */
+static struct twin_client *send_eviction(struct run *run, uint64_t bytes) {
+    struct eviction eviction = {0};
+    struct buffer names = {0};
+    eviction_choose(&eviction, twins_storages(&run->twins, any_node(run)), bytes, &names);
+    struct words words = {0};
+    template_words(run->generator, "raft evict", &words);
+    words_add(&words, buffer_bytes(&names));
+    struct unit unit = {0};
+    words_write(&words, &unit.requests);
+    words_clear(&words);
+    buffer_clear(&names);
+    eviction_clear(&eviction);
+    return send_as_operator(run, &unit);
+}
+
+/* Does the work of a server's evictor. The eviction must overtake the writes that wait for it. */
+static void make_room(struct run *run) {
+    enum { ROUNDS_MAX = 1000, ROUND_US = 1000 };
+    struct twins *twins = &run->twins;
+    const struct twin_client *evictor = send_eviction(run, twins_surplus_bytes(twins));
+    for (int round = 0; !twins_is_idle(evictor); round++) {
+        if (storages_pause(twins_storages(twins, 1))->mode != PAUSE_NONE) break;
+        if (round == ROUNDS_MAX) fail("an eviction waits behind deferred writes");
+        twins_run(twins, ROUND_US);
+    }
+    twins_limit_memory(twins, 0, twins->overshoot_bytes);
+    run->evictions_awaited += run->shadow != NULL && twins_storages(twins, 1)->feeds.count > 0;
 }
 
 static void finish_requests(struct run *run) {
     for (int attempts = 0; !twins_finish_requests(&run->twins); attempts++) {
-        if (attempts == UNPAUSES_MAX) fail("CLIENT UNPAUSE does not end the pause");
+        if (attempts == INTERVENTIONS_MAX) fail("neither CLIENT UNPAUSE nor eviction ends a wait");
+        if (twins_surplus_bytes(&run->twins) > 0) make_room(run);
+        if (storages_pause(twins_storages(&run->twins, 1))->mode == PAUSE_NONE) continue;
         struct unit unit = unit_of_template(run->generator, "client unpause");
         send_as_operator(run, &unit);
     }
@@ -295,22 +340,9 @@ static void set_up(struct run *run) {
     run->needs_setup = false;
 }
 
-/* Victims are named by position, so only the real chooser produces names that hit. */
 static void evict(struct run *run) {
-    struct eviction eviction = {0};
-    struct buffer names = {0};
-    eviction_choose(&eviction, twins_storages(&run->twins, any_node(run)),
-                    generator_below(run->generator, 2000), &names);
-    struct words words = {0};
-    template_words(run->generator, "raft evict", &words);
-    words_add(&words, buffer_bytes(&names));
-    struct unit unit = {0};
-    words_write(&words, &unit.requests);
-    send_as_operator(run, &unit);
+    send_eviction(run, generator_below(run->generator, 2000));
     finish_requests(run);
-    words_clear(&words);
-    buffer_clear(&names);
-    eviction_clear(&eviction);
 }
 
 static void block_client(struct run *run, uint32_t sample) {
@@ -406,6 +438,40 @@ static void send_under_maxmemory(struct run *run, const struct unit_plan *plans,
              (long long)grown, (long long)allowed);
 }
 
+/* Generated commands also turn effects off, and restarts end a node's backlog. */
+static void follow_effects(struct run *run) {
+    struct storages *leader = twins_storages(&run->twins, 1);
+    if (run->shadow != NULL && shadow_can_follow(run->shadow, leader)) {
+        const char *failure = shadow_follow(run->shadow, leader);
+        if (failure != NULL) fail("%s", failure);
+        return;
+    }
+    shadow_destroy(run->shadow);
+    run->shadow =
+        storages_effects_state(leader)->is_on ? shadow_create(run->registry, leader) : NULL;
+}
+
+/* A full cache with a feed and a replica. Whatever the units add has to be evicted. */
+static void send_to_cache(struct run *run, const struct unit_plan *plans,
+                          const uint32_t *conditions, uint32_t count) {
+    enum { OVERSHOOT = 128 << 10 };
+    struct unit unit = unit_of_template(run->generator, cache_setup);
+    send_as_operator(run, &unit);
+    finish_requests(run);
+    twins_synchronize(&run->twins);
+    follow_effects(run);
+    record(run, "this batch goes to a full cache", (struct bytes){0});
+    run->twins.is_cache = true;
+    twins_limit_memory(&run->twins, generator_below(run->generator, 100), OVERSHOOT);
+    send_plans(run, plans, conditions, count);
+    unit = unit_of_template(run->generator, "set cached 1;set cached 22;del cached");
+    send_unit(run, find_client(run, any_node(run)), (struct twin_session){2, 0, USER_DEFAULT},
+              &unit);
+    finish_requests(run);
+    run->twins.is_cache = false;
+    twins_unlimit_memory(&run->twins);
+}
+
 /* False if there was nothing left to send. */
 static bool step(struct run *run) {
     struct unit_plan plans[STEP_UNITS_MAX];
@@ -420,7 +486,9 @@ static bool step(struct run *run) {
     bool is_greedy = false;
     for (uint32_t i = 0; i < count; i++)
         is_greedy |= plans[i].is_greedy;
-    if (generator_one_in(run->generator, is_greedy ? 2 : 8))
+    if (run->random_units > 0 && generator_one_in(run->generator, 6))
+        send_to_cache(run, plans, conditions, count);
+    else if (generator_one_in(run->generator, is_greedy ? 2 : 8))
         send_under_maxmemory(run, plans, conditions, count);
     else
         send_plans(run, plans, conditions, count);
@@ -441,31 +509,34 @@ static uint64_t key_count(struct run *run) {
     return count;
 }
 
+/* After FLUSHALL only the feeds are left, each with an entry for every database. */
+static void expect_baseline(struct run *run) {
+    enum { ROUNDS_MAX = 1000, ROUND_US = 1000, REST_BYTES = 64 << 10 };
+    twins_synchronize(&run->twins);
+    for (uint32_t node = 1; node <= TWIN_NODES; node++) {
+        for (int round = 0; storages_garbage(twins_storages(&run->twins, node)) > 0; round++) {
+            if (round == ROUNDS_MAX) fail("node %u does not free the flushed keys", node);
+            twins_run(&run->twins, ROUND_US);
+        }
+        uint64_t bytes = twins_data_bytes(&run->twins, node);
+        if (bytes > run->empty_bytes + REST_BYTES)
+            fail("node %u has %llu bytes of data after FLUSHALL", node, (unsigned long long)bytes);
+    }
+}
+
 /* Greedy units leave many keys behind, which would slow down every comparison. */
 static void flush_keys(struct run *run) {
     twins_compare_states(&run->twins);
     struct unit unit = unit_of_template(run->generator, "flushall");
     send_as_operator(run, &unit);
     finish_requests(run);
+    expect_baseline(run);
 }
 
 static void switch_compatibility(struct run *run) {
     struct unit unit = unit_of_template(run->generator, compatibilities);
     send_as_operator(run, &unit);
     finish_requests(run);
-}
-
-/* Generated commands also turn effects off, and restarts end a node's backlog. */
-static void follow_effects(struct run *run) {
-    struct storages *leader = twins_storages(&run->twins, 1);
-    if (run->shadow != NULL && shadow_can_follow(run->shadow, leader)) {
-        const char *failure = shadow_follow(run->shadow, leader);
-        if (failure != NULL) fail("%s", failure);
-        return;
-    }
-    shadow_destroy(run->shadow);
-    run->shadow =
-        storages_effects_state(leader)->is_on ? shadow_create(run->registry, leader) : NULL;
 }
 
 static void switch_tracking(struct run *run) {
@@ -556,16 +627,19 @@ void run_seed(const struct run_options *options, struct run_report *report) {
     run->coverage = coverage_create(run->generator);
     report->goals = coverage_goal_count(run->coverage);
     set_up(run);
+    run->empty_bytes = twins_data_bytes(&run->twins, 1);
     while (limited_step(run))
         continue;
     finish_snapshot(run);
-    twins_compare_states(&run->twins);
+    flush_keys(run);
     uint32_t missing = coverage_print_missing(run->coverage, stderr);
     if (missing > 0) fail("%u coverage goals were not met", missing);
 
     if (run->followed_steps < run->steps / 2) fail("the shadow has checked too few steps");
     if (run->random_units >= 5 * EPISODE_UNITS && run->cluster_steps == 0)
         fail("no step has run in cluster mode");
+    if (run->random_units >= 5 * EPISODE_UNITS && run->evictions_awaited == 0)
+        fail("no write has waited for eviction");
     shadow_destroy(run->shadow);
     twins_stop(&run->twins);
     coverage_destroy(run->coverage);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "raft/core/raft_log.h"
 #include "resp/parse_reply.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/state.h"
@@ -112,7 +113,9 @@ static void report_memory(struct twins *twins) {
         struct replica *replica = twins->boxes[i / TWIN_NODES].replicas[1 + i % TWIN_NODES];
         struct replica_memory memory = {
             .room_bytes = twins->growth_max - storages_meter(replica_storages(replica))->growth,
-            .overshoot_bytes = twins->overshoot_bytes};
+            .overshoot_bytes = twins->overshoot_bytes,
+            .evicts = twins->is_cache,
+            .has_eviction = twins->is_cache};
         replica_report_memory(replica, twins->has_memory_limit ? &memory : NULL);
     }
 }
@@ -127,6 +130,11 @@ void twins_limit_memory(struct twins *twins, int64_t room_bytes, int64_t oversho
 void twins_unlimit_memory(struct twins *twins) {
     twins->has_memory_limit = false;
     report_memory(twins);
+}
+
+uint64_t twins_surplus_bytes(struct twins *twins) {
+    int64_t surplus = storages_meter(twins_storages(twins, 1))->growth - twins->growth_max;
+    return twins->is_cache && surplus > 0 ? (uint64_t)surplus : 0;
 }
 
 uint64_t twins_data_bytes(struct twins *twins, uint32_t node) {
@@ -184,6 +192,9 @@ static void compare_replies(struct twins *twins, int index) {
         print_bytes("second:", bytes_slice(second, at, SIZE_MAX), stderr);
         fail("client %d has received different replies from the two clusters", index);
     }
+    if (twins->is_cache && first.size > 0 &&
+        memmem(first.data, first.size, REPLY_NO_MEMORY, strlen(REPLY_NO_MEMORY)) != NULL)
+        fail("a cache has refused a write of client %d", index);
     /* The server sends nothing of an output that has exceeded its limit. */
     if (!client->sides[0]->session->has_overflowed) check_syntax(first, index);
     client->is_of_node &= has_requests(client->sides[0]->session);
@@ -243,7 +254,7 @@ bool twins_finish_requests(struct twins *twins) {
             waits |= is_waiting(&twins->clients[i]);
         if (!waits) return true;
         bool is_paused = storages_pause(twins_storages(twins, 1))->mode != PAUSE_NONE;
-        if (is_paused && round >= PAUSED_ROUNDS) return false;
+        if ((is_paused || twins_surplus_bytes(twins) > 0) && round >= PAUSED_ROUNDS) return false;
     }
     fail("a client that is not blocked gets no reply");
 }
@@ -260,8 +271,14 @@ void twins_synchronize(struct twins *twins) {
 void twins_compare_states(struct twins *twins) {
     twins_synchronize(twins);
     compare_digests(twins, replica_full_digest, "full");
-    for (uint32_t node = 1; node <= TWIN_NODES; node++)
+    for (uint32_t node = 1; node <= TWIN_NODES; node++) {
         storages_check(twins_storages(twins, node));
+        struct replica *replica = twins->boxes[0].replicas[node];
+        const struct raft *raft = replica_raft(replica);
+        if (raft_tail_first_index(raft) < replica_applied_index(replica) &&
+            raft_tail_memory(raft) > TAIL_SIZE + RAFT_LOG_SLACK_BYTES)
+            fail("the log of node %u holds %zu bytes", node, raft_tail_memory(raft));
+    }
 }
 
 /* --- snapshots and restarts ------------------------------------------------------------------- */

@@ -30,6 +30,7 @@ struct twins {
     struct twin_client clients[TWIN_CLIENTS];
     struct twin_snapshot snapshot;
     bool has_memory_limit;
+    bool is_cache; /* at that limit, writes wait for eviction and must not be refused */
     int64_t growth_max, overshoot_bytes; /* of that limit: storages/keyspace/allowance.h */
     bool prints_replies;
 };
@@ -56,20 +57,22 @@ bool twins_is_first(const struct twins *twins, const struct session *session);
 void twins_send(struct twins *twins, struct twin_client *client, struct twin_session session,
                 struct bytes requests);
 
-/* Gives all nodes a maxmemory without eviction, `room_bytes` above their present data. */
+/* Gives all nodes a maxmemory, `room_bytes` above their present data. */
 void twins_limit_memory(struct twins *twins, int64_t room_bytes, int64_t overshoot_bytes);
 void twins_unlimit_memory(struct twins *twins);
+/* How many bytes a cache has to evict before writes continue. */
+uint64_t twins_surplus_bytes(struct twins *twins);
 /* The bytes that are really allocated for the keys and values of a node of the first cluster. */
 uint64_t twins_data_bytes(struct twins *twins, uint32_t node);
 
 /* Lets virtual time pass, then compares the replies and the rolling digests. */
 void twins_run(struct twins *twins, uint64_t us);
 /* Runs until only blocked clients are waiting for replies. False if it stopped earlier, because
- * clients wait and CLIENT PAUSE is in force. */
+ * clients wait while CLIENT PAUSE is in force or a cache has a surplus. */
 bool twins_finish_requests(struct twins *twins);
 /* Runs until all nodes have applied the same entries. */
 void twins_synchronize(struct twins *twins);
-/* The same; then compares full digests and checks invariants. */
+/* The same; then compares full digests and checks invariants and the memory of the log. */
 void twins_compare_states(struct twins *twins);
 
 /* Does nothing if the node cannot begin one now. */

@@ -9,6 +9,7 @@ if get_option('b_sanitize') == 'none'
       'lab.c',
       'ledger.c',
       'mix.c',
+      'mix_cache.c',
       'mix_clients.c',
       'news.c',
       'nodes.c',

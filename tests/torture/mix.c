@@ -1,10 +1,11 @@
 /* mix.c: see mix.h. A run is a sequence of cycles. Each stops one node under load, starts it again,
- * and ends with RAFT VERIFY. */
+ * and ends with RAFT VERIFY and the checks of mix_cache.h, which leave the cache full. */
 #include "tests/torture/mix.h"
 
 #include <stdlib.h>
 
 #include "base/random.h"
+#include "tests/torture/mix_cache.h"
 #include "tests/torture/mix_clients.h"
 #include "tests/torture/wire.h"
 
@@ -26,7 +27,7 @@ static const char *const options[] = {
     "--raft-log-retain", "0",
     "--proto-max-bulk-len", "1mb",
     "--lua-budget", "2000000",
-    "--maxmemory", "200mb",
+    "--maxmemory", MIX_MAXMEMORY,
     "--admin-socket", "yes",
     NULL,
 };
@@ -35,6 +36,7 @@ static const char *const options[] = {
 struct mix {
     struct nodes *nodes;
     struct mix_clients *clients;
+    struct mix_cache *cache;
     struct random random;
     uint32_t cycles, installs;
     char problem[PROBLEM_SIZE];
@@ -123,6 +125,12 @@ static bool try_verify(struct mix *mix) {
     return agree || differ;
 }
 
+static bool check_cache(struct mix *mix) {
+    mix_clients_set_up(mix->clients);
+    const char *problem = mix_cache_check(mix->cache);
+    return none_has_crashed(mix) && (problem == NULL || fail(mix, "%s", problem));
+}
+
 static bool run_cycle(struct mix *mix) {
     enum restart restart = mix->cycles++ % RESTART_KINDS;
     int node = (int)random_below(&mix->random, NODES);
@@ -145,12 +153,12 @@ static bool run_cycle(struct mix *mix) {
     mix->installs += has_installed;
     if (restart == RESTART_FROM_PEER_SNAPSHOT && !has_installed)
         return fail(mix, "node %d has caught up without a snapshot", node + 1);
-    return none_has_crashed(mix);
+    return check_cache(mix);
 }
 
 static bool run_cycles(struct mix *mix, uint64_t length_us) {
     uint64_t until_us = clock_us() + length_us;
-    if (!await_serving(mix)) return false;
+    if (!await_serving(mix) || !check_cache(mix)) return false;
     while (mix->cycles < RESTART_KINDS || clock_us() < until_us)
         if (!run_cycle(mix)) return false;
     struct mix_figures figures = mix_clients_figures(mix->clients);
@@ -189,9 +197,11 @@ bool mix_run(struct lab *lab, uint64_t seed, uint64_t length_us) {
     struct wire *wire = wire_create(hosts, NODES, seed);
     for (int node = 0; node < NODES; node++)
         node_start(mix.nodes, node);
+    mix.cache = mix_cache_create(mix.nodes);
     bool passed = run_cycles(&mix, length_us);
     lab->keep |= !passed;
     report(&mix, seed, passed);
+    mix_cache_destroy(mix.cache);
     mix_clients_destroy(mix.clients);
     wire_destroy(wire);
     nodes_destroy(mix.nodes);

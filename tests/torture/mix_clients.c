@@ -26,7 +26,9 @@ static const char setup_commands[] =
     "client unpause;acl setuser default reset on nopass ~* &* +@all;"
     "acl setuser u0 reset on nopass ~* &* +@all -shutdown;"
     "acl setuser u1 reset on nopass ~k? %R~k1* &c0 +@all -@{category};"
-    "config set maxmemory 200mb;config set hash-max-listpack-entries 512 hash-max-listpack-value "
+    "config set maxmemory " MIX_MAXMEMORY " maxmemory-policy allkeys-lru;"
+    "raft feed create feed match * maxlen 20;config set hash-max-listpack-entries 512 "
+    "hash-max-listpack-value "
     "64 "
     "set-max-intset-entries 512 zset-max-listpack-entries 128 zset-max-listpack-value 64";
 

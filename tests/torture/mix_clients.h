@@ -8,6 +8,8 @@
 #include "tests/generator/history.h"
 #include "tests/torture/nodes.h"
 
+#define MIX_MAXMEMORY "8mb"
+
 struct mix_figures {
     uint64_t requests, replies, errors; /* errors: replies that are errors */
     uint32_t passes;                    /* how often each command has been the call under test */

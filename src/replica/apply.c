@@ -283,7 +283,7 @@ static void apply_in_group(struct apply *apply, const struct command_record *rec
         bool plans_now = apply->group_is_guarded && apply->group_session != NULL &&
                          (command->flags & COMMAND_PUBSUB) != 0;
         if (plans_now) plan_in_group(apply, command, record);
-        if (command->place == COMMAND_LOG || reply->out != NULL) {
+        if (command->place == COMMAND_LOG || reply->out != NULL || apply->group_session != NULL) {
             reply->protocol = protocol_in_group(apply, record);
             bool is_silent = reply->out == NULL && apply->group_session != NULL;
             if (is_silent && (command->flags & COMMAND_SUBSCRIBES) != 0)

@@ -2,18 +2,18 @@
 #include "src/replica/consensus/smallest_member.h"
 #include "src/replica/node_internal.h"
 
-/* Entries can arrive faster than this node applies them: from a source, while it catches up, or
- * while a snapshot holds its apply. */
+/* Committed entries can arrive faster than this node stores or applies them: from a source, while
+ * it catches up, or while a snapshot holds its apply. */
 static bool lags_too_far(struct replica *replica) {
     enum { SLACK_BYTES = 16 << 20 };
-    if (LIKELY(raft_tail_bytes(replica->raft) <= SLACK_BYTES) ||
-        replica->applied_index >= raft_commit_index(replica->raft) ||
-        replica_is_halted(replica)) /* It needs the decision, which comes later in the log. */
-        return false;
+    struct raft *raft = replica->raft;
+    if (LIKELY(raft_tail_bytes(raft) <= SLACK_BYTES)) return false;
+    if (replica_is_halted(replica)) return false; /* It needs the decision, which comes later. */
     /* A node that is held is short of memory, so its applied entries make room. */
     size_t tail_max = replica->is_held ? 0 : replica->config.raft.tail_bytes_max;
-    raft_shorten_tail(replica->raft, tail_max);
-    return raft_tail_bytes(replica->raft) > tail_max + SLACK_BYTES;
+    raft_shorten_tail(raft, tail_max);
+    return raft_tail_bytes(raft) > tail_max + SLACK_BYTES &&
+           raft_tail_first_index(raft) <= raft_commit_index(raft);
 }
 
 static enum error receive_raft(struct replica *replica, uint32_t from, struct bytes body,

@@ -38,7 +38,7 @@ struct transient_limits server_transient_limits(const struct server *server) {
     const struct config *config = &server->config;
     uint64_t usable = memory_usable(server->process_memory);
     return (struct transient_limits){
-        .log_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_LOG_MEMORY), usable / 16),
+        .log_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_LOG_MEMORY), usable / 32),
         .inflight_bytes =
             smaller((uint64_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BYTES), usable / 64),
         .snapshot_bytes =

@@ -33,6 +33,7 @@ fuzz_targets = {
     'storages/record/rdb_record.c', 'storages/set/rdb_set.c', 'storages/sorted_set/rdb_sorted_set.c',
     'storages/stream/rdb_stream_extras.c', 'storages/stream/idmp.c', 'storages/snapshot/rdb_convert.c',
     'storages/stream/rdb_stream.c', 'storages/rdb/rdb_validate.c', 'storages/stream/stream_block.c']],
+  'rdb_transcode': [storages, ['storages/snapshot/rdb_transcode.c']],
   'reply': [resp, ['resp/parse_reply.c']],
   'request': [resp, ['resp/request.c']],
   'script': [engine, ['src/lua/engine.c', 'src/lua/loading.c', 'src/lua/vm/current_run.c',

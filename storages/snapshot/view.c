@@ -77,6 +77,7 @@ struct view {
     struct value_view *present; /* whose elements are being read */
     struct view_figures figures;
     uint64_t kept_bytes, shell_bytes; /* of all large values; the latter with their tails */
+    uint64_t waiting_max;             /* view_limit_copies() */
 };
 
 /* --- what is due ------------------------------------------------------------------------------ */
@@ -137,6 +138,11 @@ static void close_early(struct view *view, size_t at) {
     close_fragment(view, at);
     view->figures.early_bytes += view->piece.size - at;
     view->figures.waiting_bytes += view->piece.size - at;
+    if (LIKELY(view->figures.waiting_bytes <= view->waiting_max)) return;
+    /* It is inside a command, so the tables stay open until its owner ends it. */
+    view->figures.has_overflowed = true;
+    view->figures.waiting_bytes = 0;
+    buffer_clear(&view->piece);
 }
 
 /* The next `count` were recorded early. */
@@ -200,6 +206,7 @@ static void put_element(const struct value_view *value, uint32_t position, const
 static void keep_element(struct table_view *table, uint32_t position, const void *entry) {
     (void)entry;
     struct value_view *value = (struct value_view *)(void *)table;
+    if (value->owner->figures.has_overflowed) return;
     size_t at = open_early(value->owner, value->key, 1 + (uint64_t)position);
     put_element(value, position, NULL);
     close_early(value->owner, at);
@@ -207,6 +214,7 @@ static void keep_element(struct table_view *table, uint32_t position, const void
 
 static void keep_block(struct block_view *blocks, uint32_t place, const void *block) {
     struct value_view *value = (struct value_view *)(void *)blocks;
+    if (value->owner->figures.has_overflowed) return;
     size_t at = open_early(value->owner, value->key, 1 + (uint64_t)place);
     put_element(value, place, block);
     close_early(value->owner, at);
@@ -399,6 +407,7 @@ static void put_item(struct view *view, const struct item *item) {
 static void keep_item(struct table_view *table, uint32_t position, const void *entry) {
     struct database_view *database = (struct database_view *)(void *)table;
     struct view *view = database->owner;
+    if (view->figures.has_overflowed) return;
     uint64_t key = key_of(database, position);
     char letter = rdb_form_letter(entry);
     bool is_told = database->db == view->db && position < view->forms_next;
@@ -573,6 +582,7 @@ struct view *view_begin(struct storages *storages, const struct rdb_write_option
     CHECK(storages->view == NULL && database_set_is_empty(&storages->unit_databases));
     struct view *view = memory_allocate_zeroed(sizeof(*view));
     view->storages = storages;
+    view->waiting_max = UINT64_MAX;
     storages->view_hooks = &hooks;
     view->output = rdb_output_create(false);
     view->output->records = true;
@@ -610,7 +620,11 @@ void view_lose(struct view *view) {
 }
 
 bool view_is_lost(const struct view *view) {
-    return view->storages == NULL;
+    return view->storages == NULL || view->figures.has_overflowed;
+}
+
+void view_limit_copies(struct storages *storages, uint64_t bytes) {
+    if (storages->view != NULL) storages->view->waiting_max = bytes;
 }
 
 void view_end(struct view *view) {

@@ -31,6 +31,7 @@ struct view_figures {
     uint64_t early_bytes; /* so far */
     size_t waiting_bytes; /* early ones that were not taken yet */
     uint64_t kept_keys;   /* flushed, and still held for the view */
+    bool has_overflowed;  /* view_limit_copies() */
 };
 struct view_figures view_figures(const struct view *view);
 
@@ -41,6 +42,10 @@ struct view_memory {
     bool is_partial; /* `kept` lacks some flushed keys: each call measures a few thousand more */
 };
 struct view_memory view_measure_memory(struct storages *storages);
+
+/* One log entry can touch any number of keys. If their copies exceed `bytes` before they are taken,
+ * the open view drops them and is lost. A new view has no limit. */
+void view_limit_copies(struct storages *storages, uint64_t bytes);
 
 /* The storages are about to go, or to be replaced: nothing more will come. The view stays its
  * owner's, who notices by view_is_lost(). */

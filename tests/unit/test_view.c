@@ -355,3 +355,27 @@ Test(view, a_large_flushed_database_is_measured_in_steps) {
     view_box_destroy(box);
     fixture_destroy(fixture);
 }
+
+Test(view, is_lost_when_one_command_makes_too_many_copies) {
+    static const char *const cases[][2] = {
+        {"SET k%d %05000d", "MSET k1 v k2 v k3 v k4 v k5 v k6 v"},
+        /* The last keys move into the places of the deleted ones. */
+        {"SET k%d %0*d", "DEL k0 k1 k2 k3 k4 k5"},
+        {"HSET k f%d %05000d", "HDEL k f1 f2 f3 f4 f5 f6"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct fixture *fixture = fixture_create();
+        struct storages *storages = fixture_storages(fixture);
+        fixture_set_checks(fixture, false);
+        for (int n = 0; n < 200; n++)
+            fixture_format(fixture, cases[i][0], n, n < 100 ? 1 : 5000, 0);
+        struct view *view = view_begin(storages, &(struct rdb_write_options){0});
+        view_limit_copies(storages, 12000);
+        cr_expect_neq(fixture_run(fixture, cases[i][1])[0], '-');
+        cr_expect(view_is_lost(view), "%s", cases[i][1]);
+        cr_expect_lt(view_measure_memory(storages).copied, 5000);
+        fixture_run(fixture, "FLUSHALL");
+        view_end(view);
+        fixture_destroy(fixture);
+    }
+}

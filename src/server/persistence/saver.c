@@ -45,6 +45,9 @@ struct saver {
 static void end_writing(struct saver *saver) {
     struct server *server = saver->server;
     const struct snapshot_thread_report *report = &saver->report;
+    if (snapshot_thread_progress(saver->scribe).has_overflowed)
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Background saving stopped: too little memory for the data that changed");
     snapshot_thread_destroy(saver->scribe);
     saver->scribe = NULL;
     if (saver->is_abandoned) {
@@ -82,6 +85,7 @@ static void begin(struct saver *saver) {
     saver->began_us = clock_us();
     saver->figures.began_ms = wall_clock_ms();
     struct snapshot_writer *writer = replica_snapshot_begin(server->replica, &options, saver->name);
+    server_limit_snapshot(server);
     struct snapshot_thread_options scribe = {
         .name = saver->name,
         .compress = options.compress,
@@ -181,7 +185,7 @@ static void put_off(struct saver *saver) {
  * another snapshot takes less: it has nothing of it. */
 static bool holds_too_much(const struct saver *saver) {
     struct snapshot_thread_progress progress = snapshot_thread_progress(saver->scribe);
-    if (saver->server->keeps_too_much) return true;
+    if (saver->server->keeps_too_much || progress.has_overflowed) return true;
     if (progress.kept_keys == 0) return false;
     double share = (double)progress.kept_keys / (double)progress.keys;
     return share * (double)saver->used_memory >

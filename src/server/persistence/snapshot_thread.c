@@ -343,6 +343,7 @@ struct snapshot_thread_progress snapshot_thread_progress(const struct snapshot_t
                                                 .keys_taken = figures.keys_taken,
                                                 .kept_keys = figures.kept_keys,
                                                 .early_bytes = figures.early_bytes,
+                                                .has_overflowed = figures.has_overflowed,
                                                 .written = atomic_load(&snapshot->written)};
     for (uint32_t i = 0; i < PIECES; i++)
         progress.ring_bytes += snapshot->pieces[i].capacity;

@@ -57,5 +57,6 @@ struct snapshot_thread_progress {
     uint64_t written;     /* bytes of the file */
     uint64_t ring_bytes;  /* of the buffers between the loop and the thread */
     uint64_t memory;      /* that, and the copies that wait in the view; bytes */
+    bool has_overflowed;  /* as in struct view_figures */
 };
 struct snapshot_thread_progress snapshot_thread_progress(const struct snapshot_thread *snapshot);

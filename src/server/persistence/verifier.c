@@ -43,6 +43,7 @@ static void begin(struct verifier *verifier) {
         .watcher = &verifier->watcher,
     };
     verifier->scribe = snapshot_thread_start(replica_read_state(server->replica), &options);
+    server_limit_snapshot(server);
     if (verifier->scribe == NULL)
         end(verifier, &(struct snapshot_thread_report){.error = ERROR_IO});
 }

@@ -154,6 +154,13 @@ static void limit_clients(struct server *server) {
     replica_set_client_memory_limit(server->replica, limit);
 }
 
+/* The buffer of the copies doubles, and the entry that causes them needs memory too. */
+void server_limit_snapshot(const struct server *server) {
+    uint64_t share = difference(memory_usable(server->process_memory), server->footprint) / 4;
+    uint64_t least = memory_usable(server->process_memory) / 64;
+    view_limit_copies(replica_storages(server->replica), share > least ? share : least);
+}
+
 void server_look_at_memory(struct server *server) {
     uint64_t max = maxmemory_of(server);
     measure_memory(server);
@@ -168,6 +175,7 @@ void server_look_at_memory(struct server *server) {
         eviction_is_enabled(storages) && (!is_full || eviction_has_candidate(storages));
     server->over_memory = is_full && !server->room_is_made;
     limit_clients(server);
+    server_limit_snapshot(server);
 }
 
 void process_memory_report(struct server *server) {

@@ -21,6 +21,8 @@ struct transient_limits server_transient_limits(const struct server *server);
 /* Asks the allocator. Decides whether maxmemory is reached, whether eviction can make room, and how
  * much the clients may use. */
 void server_look_at_memory(struct server *server);
+/* Part of that. Call it also when a snapshot or a digest has begun to read the state. */
+void server_limit_snapshot(const struct server *server);
 /* What counts for maxmemory, as of the last look. */
 uint64_t server_counted_memory(const struct server *server);
 /* Of the replication stream for Redis replicas. */

@@ -1,7 +1,7 @@
 /* memory_plan.c: see memory_plan.h. */
 #include "src/replica/state/memory_plan.h"
 
-static const uint64_t reserve_min = 24 << 20, reserve_share = 32, overshoot_min = 64 << 20;
+static const uint64_t reserve_min = 32 << 20, reserve_share = 32, overshoot_min = 64 << 20;
 
 static uint64_t larger(uint64_t one, uint64_t other) {
     return one > other ? one : other;

@@ -88,9 +88,9 @@ struct evictor_excess evictor_excess(const struct evictor *evictor, uint64_t now
  * buffers for example, would wait forever: so it accepts a surplus that does not fall. */
 static int64_t room_with_eviction(struct evictor *evictor, int64_t max, int64_t surplus) {
     struct memory_plan plan = process_memory_plan(evictor->server);
-    int64_t affordable = ((int64_t)memory_plan_capacity(&plan) - max) / 4;
+    int64_t affordable = ((int64_t)memory_plan_capacity(&plan) - max) / 8;
     int64_t margin = max / 8 < affordable ? max / 8 : affordable;
-    if (margin < margin_min) margin = margin_min;
+    if (margin < margin_min || server_is_short_of_memory(evictor->server)) margin = margin_min;
     uint64_t now_us = clock_us();
     if (surplus < evictor->tolerated) evictor->tolerated = surplus > 0 ? surplus : 0;
     if (surplus <= evictor->tolerated + margin) {

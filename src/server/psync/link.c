@@ -188,11 +188,9 @@ void link_enable_effects(struct server *server, struct own_command *command) {
 
 /* --- partial and full sync -------------------------------------------------------------------- */
 
-/* The backlog gets at most a third of the memory that the data leave. */
 uint64_t link_lag_max(const struct server *server) {
     uint64_t limit = output_limit_of_replicas(&server->config, server->process_memory);
-    uint64_t data = server_counted_memory(server), usable = memory_usable(server->process_memory);
-    uint64_t share = 1 + (usable > data ? usable - data : 0) / 3; /* 0 would be no limit */
+    uint64_t share = server_backlog_share(server);
     return share < limit ? share : limit;
 }
 

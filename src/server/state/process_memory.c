@@ -1,6 +1,7 @@
 /* process_memory.c: see process_memory.h. */
 #include "src/server/state/process_memory.h"
 
+#include "base/chunk.h"
 #include "src/lua/runner.h"
 #include "src/server/io_threads/io_threads.h"
 #include "src/server/os/memory_usage.h"
@@ -37,17 +38,17 @@ struct memory_plan process_memory_plan(const struct server *server) {
 struct transient_limits server_transient_limits(const struct server *server) {
     const struct config *config = &server->config;
     uint64_t usable = memory_usable(server->process_memory);
+    /* Deferred writes are in memory several times: sealed, in the log, and in the next batch. */
+    uint64_t inflight = usable / 256 > CHUNK_SIZE ? usable / 256 : CHUNK_SIZE;
     return (struct transient_limits){
         .log_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_LOG_MEMORY), usable / 32),
-        .inflight_bytes =
-            smaller((uint64_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BYTES), usable / 64),
+        .inflight_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BYTES), inflight),
         .snapshot_bytes =
             smaller((uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_MEMORY), usable / 64),
     };
 }
 
-/* From here on, memory that is not data must stop growing. The rest is for writes under way. */
-static bool is_short_of_memory(const struct server *server) {
+bool server_is_short_of_memory(const struct server *server) {
     const uint64_t rest_max = 64 << 20, usable = memory_usable(server->process_memory);
     return server->footprint > usable - smaller(usable / 8, rest_max);
 }
@@ -71,6 +72,13 @@ uint64_t server_backlog_memory(const struct server *server) {
     const struct backlog *backlog =
         effects_backlog(storages_effects(replica_storages(server->replica)));
     return backlog == NULL ? 0 : backlog_memory(backlog);
+}
+
+/* A third of what is free. Clients are left out, so that they cannot disconnect a replica. */
+uint64_t server_backlog_share(const struct server *server) {
+    uint64_t others =
+        difference(server->footprint, server_backlog_memory(server) + server->clients_memory);
+    return 1 + difference(memory_usable(server->process_memory), others) / 3;
 }
 
 /* What every member holds. The other parts of used_memory have limits of their own. */
@@ -104,7 +112,7 @@ static void measure_memory(struct server *server) {
     if (view.is_partial) view.kept = server->used_memory;
     server->transient_memory = memory_transient() + server->ring_bytes + view.copied + view.kept;
     uint64_t kept_max = server_transient_limits(server).snapshot_bytes;
-    server->keeps_too_much = view.kept > kept_max && is_short_of_memory(server);
+    server->keeps_too_much = view.kept > kept_max && server_is_short_of_memory(server);
 }
 
 /* --- releasing -------------------------------------------------------------------------------- */
@@ -116,7 +124,7 @@ static bool shorten_tail(const struct server *server, uint64_t max) {
     struct raft *raft = server->replica == NULL ? NULL : replica_raft(server->replica);
     if (raft == NULL) return false;
     size_t before = raft_tail_memory(raft);
-    if (server_counted_memory(server) + before > max || is_short_of_memory(server))
+    if (server_counted_memory(server) + before > max || server_is_short_of_memory(server))
         raft_shorten_tail(raft, SHORT_TAIL_BYTES);
     return raft_tail_memory(raft) < before;
 }

@@ -2,6 +2,7 @@
  * it (docs/internals/memory.md). Sizes are in bytes. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "src/replica/state/memory_plan.h"
@@ -23,10 +24,14 @@ struct transient_limits server_transient_limits(const struct server *server);
 void server_look_at_memory(struct server *server);
 /* Part of that. Call it also when a snapshot or a digest has begun to read the state. */
 void server_limit_snapshot(const struct server *server);
+/* True if memory that is not data must stop growing. The rest is for writes under way. */
+bool server_is_short_of_memory(const struct server *server);
 /* What counts for maxmemory, as of the last look. */
 uint64_t server_counted_memory(const struct server *server);
 /* Of the replication stream for Redis replicas. */
 uint64_t server_backlog_memory(const struct server *server);
+/* How far that may grow for replicas that lag; never 0. */
+uint64_t server_backlog_share(const struct server *server);
 
 /* Passes the last look on to the replica (src/replica/consensus/smallest_member.h). Call it outside
  * the replica's work. */

@@ -8,10 +8,9 @@
  * the smallest member alone, and are forecast one key at a time. */
 #include "storages/keyspace/forecast.h"
 
-#include <stdlib.h>
-
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/sort.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -335,7 +334,7 @@ static int compare_writes(const void *one, const void *other) {
 static uint64_t try_alone(struct storages *storages, const struct forecast_command **tried,
                           uint32_t count, uint64_t room) {
     if (count == 0) return 0;
-    qsort(tried, count, sizeof(*tried), compare_writes);
+    sort_least(tried, count, sizeof(*tried), count, compare_writes);
     struct dry_run run = {.original = storages};
     run.scratch = create_scratch(&run);
     struct meter *meter = &run.scratch->meter;

@@ -24,6 +24,11 @@ static const struct meter *meter_of(uint32_t node) {
     return storages_meter(replica_storages(box.replicas[node]));
 }
 
+/* The log has three quarters of the free memory. */
+static uint64_t logged_room(void) {
+    return meter_member_room(meter_of(other)) / 3 * 4;
+}
+
 /* The smallest member is a follower, and has `room_mb` left. */
 static void begin(uint64_t room_mb) {
     leader = replica_box_begin(&box, 3);
@@ -35,7 +40,7 @@ static void begin(uint64_t room_mb) {
     report(small, SMALL_MB, 0);
     report(leader, LARGE_MB, SMALL_MB - room_mb);
     cr_assert_eq(meter_of(other)->limit.node, small);
-    cr_assert_eq(meter_member_room(meter_of(other)), room_mb * MB);
+    cr_assert_eq(logged_room(), room_mb * MB);
 }
 
 static void end(void) {
@@ -56,9 +61,9 @@ Test(smallest_member, logs_only_large_changes) {
     cr_expect_eq(replica_applied_index(box.replicas[leader]), index);
     cr_expect_eq(replica_entry_room(box.replicas[leader]), 75ull * MB);
     report(leader, LARGE_MB, 40);
-    cr_expect_eq(meter_member_room(meter_of(other)), 60ull * MB);
+    cr_expect_eq(logged_room(), 60ull * MB);
     report(small, 50, 0);
-    cr_expect_eq(meter_member_room(meter_of(other)), 10ull * MB);
+    cr_expect_eq(logged_room(), 10ull * MB);
     report(leader, LARGE_MB, 70);
     cr_expect_eq(replica_entry_room(box.replicas[leader]), 0);
     end();
@@ -69,11 +74,11 @@ Test(smallest_member, counts_what_only_a_connected_member_holds) {
     struct replica_process process = {200 * MB, 100 * MB, .local_bytes = 70 * MB};
     replica_report_process(box.replicas[small], &process, replica_box_moment(&box, small));
     replica_box_run(&box, 300 * MS);
-    cr_expect_eq(meter_member_room(meter_of(other)), 10ull * MB);
+    cr_expect_eq(logged_room(), 10ull * MB);
     replica_box_kill(&box, small);
     replica_peer_link(box.replicas[leader], small, false, replica_box_moment(&box, leader));
     report(leader, LARGE_MB, 20);
-    cr_expect_eq(meter_member_room(meter_of(other)), 80ull * MB);
+    cr_expect_eq(logged_room(), 80ull * MB);
     end();
 }
 
@@ -83,7 +88,7 @@ Test(smallest_member, leaves_room_for_arguments_that_another_member_reads) {
     replica_report_process(box.replicas[other], &process, replica_box_moment(&box, other));
     replica_box_run(&box, 300 * MS);
     cr_expect_eq(meter_of(other)->limit.node, small);
-    cr_expect_eq(meter_member_room(meter_of(other)), 0);
+    cr_expect_eq(logged_room(), 0);
     end();
 }
 
@@ -99,12 +104,12 @@ Test(smallest_member, stays_in_force_while_that_member_is_down) {
     report(leader, LARGE_MB, 60);
     report(other, LARGE_MB, 60);
     cr_expect_eq(meter_of(other)->limit.node, small);
-    cr_expect_eq(meter_member_room(meter_of(other)), 40ull * MB);
+    cr_expect_eq(logged_room(), 40ull * MB);
 
     struct replica_change removal = {.kind = REPLICA_REMOVE, .id = small};
     (void)replica_box_change(&box, other, &removal);
     report(replica_box_leader(&box), LARGE_MB, 60);
-    cr_expect_eq(meter_member_room(meter_of(other)), (LARGE_MB - 60ull) * MB);
+    cr_expect_eq(logged_room(), (LARGE_MB - 60ull) * MB);
     end();
 }
 
@@ -125,7 +130,7 @@ Test(smallest_member, is_not_logged_below_its_level) {
 #define DISCARDED "-EXECABORT Transaction discarded because of: " TOO_LARGE
 
 static const struct {
-    const char *requests, *replies; /* with 8 MB left */
+    const char *requests, *replies; /* with about 8 MB in the log */
 } cases[] = {
     {"SETRANGE k 5999999 x\r\n", ":6000000\r\n"},
     {"SETRANGE k 9999999 x\r\nEXISTS k\r\n", "-" TOO_LARGE ":0\r\n"},
@@ -144,14 +149,14 @@ static const struct {
      STOPPED},
     {"FUNCTION LOAD \"#!lua name=l\\nlocal s = 'x' while true do s = s .. s end\"\r\n",
      "-OOM loading the library would exceed " LIMIT "\r\n"},
-    {"SADD a x\r\nSADD b 1\r\nSETRANGE k 7999999 x\r\nSETRANGE l 999999 x\r\nSMOVE a b x\r\n"
+    {"SADD a x\r\nSADD b 1\r\nSETRANGE k 8499999 x\r\nSETRANGE l 999999 x\r\nSMOVE a b x\r\n"
      "SMOVE a c x\r\n",
-     ":1\r\n:1\r\n:8000000\r\n:1000000\r\n-" TOO_LARGE ":1\r\n"},
+     ":1\r\n:1\r\n:8500000\r\n:1000000\r\n-" TOO_LARGE ":1\r\n"},
 };
 
 Test(smallest_member, limits_commands_and_scripts) {
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        begin(8);
+        begin(11);
         struct box_client *client = replica_box_client(&box, other);
         char replies[512];
         (void)snprintf(replies, sizeof(replies), cases[i].replies, small);

@@ -116,6 +116,14 @@ uint64_t replica_entry_room(const struct replica *replica) {
     return room > 0 ? (uint64_t)room : 0;
 }
 
+/* Growth is counted in logical sizes, and the allocator rounds a value up by as much as a third. */
+static struct memory_limit limit_for_log(const struct replica *replica) {
+    struct memory_limit limit = present_limit(replica);
+    if (limit.growth > replica->memory.growth)
+        limit.growth -= (limit.growth - replica->memory.growth) / 4;
+    return limit;
+}
+
 static bool is_outdated(const struct replica *replica, const struct memory_limit *present) {
     const struct meter *meter = storages_meter(replica->storages);
     /* Errors name the node, so it has to be a member of that size. */
@@ -132,7 +140,7 @@ void smallest_member_update_log(struct replica *replica) {
         replica->memory.entry_index > replica->applied_index || journal_is_full(replica->journal) ||
         replica_is_handing_over(replica))
         return;
-    struct memory_limit limit = present_limit(replica);
+    struct memory_limit limit = limit_for_log(replica);
     if (limit.node == 0 || !is_outdated(replica, &limit)) return;
     struct buffer body = {0};
     memory_limit_save(&limit, &body);

@@ -223,7 +223,8 @@ static bool restore_all(struct restoring *restoring, struct bytes dump, struct r
         good = restore_library(restoring, text, reply);
     const struct meter *meter = storages_meter(restoring->storages);
     if (reader.input.error == ERROR_FULL)
-        meter_reply_too_large(meter, meter_is_bound_by_member(meter), "", reply);
+        meter_reply_too_large(meter, !meter->is_active || meter_is_bound_by_member(meter), "",
+                              reply);
     else if (good && reader.wrong != NULL)
         reply_error_format(reply, "ERR %s", reader.wrong);
     good = good && reader.wrong == NULL;

@@ -20,6 +20,8 @@ static void run_dump(struct command_call *call) {
         return;
     }
     if (!work_try(call, cost_of_dump(call->storages, item))) return;
+    /* Its buffer doubles as it grows. */
+    if (!allowance_require_scratch(call, 2 * keyspace_logical_size(call->storages, item))) return;
     struct buffer dump = {0};
     rdb_write_value(call->storages, item, &dump);
     dump_seal(&dump);

@@ -30,9 +30,8 @@ void meter_reply_too_large(const struct meter *meter, bool exceeds_member, const
 /* --- admitting -------------------------------------------------------------------------------- */
 
 static void set_member_limit(struct meter *meter) {
-    uint64_t room = meter_member_room(meter);
-    if (room < MEMBER_MINIMUM_BYTES) room = MEMBER_MINIMUM_BYTES;
-    meter->member_limit = meter->limit.node == 0 ? INT64_MAX / 2 : meter->growth + (int64_t)room;
+    meter->member_limit =
+        meter->limit.node == 0 ? INT64_MAX / 2 : meter->growth + (int64_t)meter_unit_room(meter);
 }
 
 void allowance_begin(struct storages *storages, const struct allowance *allowance) {
@@ -158,13 +157,31 @@ void meter_run_measured(struct command_call *call) {
 
 /* --- limiting --------------------------------------------------------------------------------- */
 
+/* A client's reads may run between the commands of an entry, on its own node only. */
+static bool is_measured(const struct command_call *call) {
+    return call->storages->meter.is_active && !call->only_reads &&
+           (call->command->place == COMMAND_LOG || call->in_script);
+}
+
+static uint64_t scratch_room(const struct meter *meter) {
+    if (meter->limit.node == 0) return UINT64_MAX;
+    uint64_t room = meter_unit_room(meter);
+    return room > meter->scratch_bytes ? room - meter->scratch_bytes : 0;
+}
+
 uint64_t allowance_room(const struct command_call *call) {
     const struct meter *meter = &call->storages->meter;
-    /* A client's reads may run between the commands of an entry, on its own node only. */
-    bool is_applied = !call->only_reads && (call->command->place == COMMAND_LOG || call->in_script);
-    if (LIKELY(!meter->is_active) || !is_applied) return UINT64_MAX;
+    if (LIKELY(!is_measured(call))) return scratch_room(meter);
     int64_t limit = meter_unit_limit(meter);
     return meter->growth < limit ? (uint64_t)(limit - meter->growth) : 0;
+}
+
+bool allowance_require_scratch(struct command_call *call, uint64_t bytes) {
+    struct meter *meter = &call->storages->meter;
+    if (LIKELY(bytes <= ALLOWANCE_MINIMUM_BYTES) || bytes <= scratch_room(meter)) return true;
+    meter->has_refused = true;
+    meter_reply_too_large(meter, true, "", call->reply);
+    return false;
 }
 
 bool allowance_require(struct command_call *call, uint64_t bytes) {
@@ -174,14 +191,15 @@ bool allowance_require(struct command_call *call, uint64_t bytes) {
         allowance_refuse(call);
         return false;
     }
-    free_garbage_for(call->storages, bytes);
+    if (is_measured(call)) free_garbage_for(call->storages, bytes);
     return true;
 }
 
 void allowance_refuse(struct command_call *call) {
     struct meter *meter = &call->storages->meter;
     meter->has_refused = true;
-    meter_reply_too_large(meter, meter_is_bound_by_member(meter), "", call->reply);
+    meter_reply_too_large(meter, !is_measured(call) || meter_is_bound_by_member(meter), "",
+                          call->reply);
 }
 
 /* A transaction has passed its forecast, and a script has its own limit. */
@@ -193,7 +211,7 @@ bool allowance_permits_conversion(struct command_call *call) {
 }
 
 void allowance_charge(struct command_call *call, uint64_t bytes) {
-    if (allowance_room(call) != UINT64_MAX) call->storages->meter.growth += (int64_t)bytes;
+    if (is_measured(call)) call->storages->meter.growth += (int64_t)bytes;
 }
 
 bool allowance_run_in_script(struct command_call *call) {

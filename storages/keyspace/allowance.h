@@ -11,11 +11,11 @@
  *             storages_run() each of its commands;
  *     allowance_end(storages);
  *
- * Without an allowance no command is measured or limited.
+ * Without an allowance no command is measured.
  *
  * From LEVEL_OF_MEMORY on, the state also names the growth at which the smallest member runs out of
- * memory (memory_limit.h). That caps the overshoot. It limits scripts' values and change feeds even
- * without an allowance. */
+ * memory (memory_limit.h). That caps the overshoot. It limits single large results, scripts' values
+ * and change feeds even without an allowance. */
 #pragma once
 
 #include "storages/command/command.h"
@@ -40,6 +40,14 @@ static inline uint64_t meter_member_room(const struct meter *meter) {
     if (meter->limit.node == 0) return (uint64_t)ALLOWANCE_BYTES_MAX;
     return meter->growth < meter->limit.growth ? (uint64_t)(meter->limit.growth - meter->growth)
                                                : 0;
+}
+
+/* What one command, transaction or script may take there. If less is left, it gets a part of the
+ * reserve of that process. */
+static inline uint64_t meter_unit_room(const struct meter *meter) {
+    uint64_t room = meter_member_room(meter), least = meter->limit.process_bytes / 64;
+    if (least < MEMBER_MINIMUM_BYTES) least = MEMBER_MINIMUM_BYTES;
+    return room > least ? room : least;
 }
 
 /* Under an allowance: the growth that the running command or transaction may reach. */
@@ -100,11 +108,21 @@ static inline void meter_run(const struct meter *meter, struct command_call *cal
 
 /* --- for commands whose result can be much larger than their arguments ------------------------ */
 
-/* How many more bytes the command may allocate; UINT64_MAX without an allowance. */
+/* How many more bytes the command may allocate; UINT64_MAX if nothing limits it. A read, and a
+ * command without an allowance, is limited only by the smallest member's memory. */
 uint64_t allowance_room(const struct command_call *call);
 /* Call before changing anything. False after an -OOM reply. */
 bool allowance_require(struct command_call *call, uint64_t bytes) MUST_USE;
-/* That reply alone. */
+/* The same for memory that the command releases before it ends. Only the smallest member's memory
+ * limits that. */
+bool allowance_require_scratch(struct command_call *call, uint64_t bytes) MUST_USE;
+/* Both, for a string that grows. It may be moved, and is then in memory twice. */
+static inline MUST_USE bool allowance_require_string(struct command_call *call, uint64_t old_size,
+                                                     uint64_t size) {
+    return allowance_require(call, size - old_size) &&
+           (size == old_size || allowance_require_scratch(call, size));
+}
+/* The reply of allowance_require() alone. */
 void allowance_refuse(struct command_call *call);
 /* For a command that runs above maxmemory too, before it converts a value to a much larger
  * encoding. False after an -OOM reply: the smallest member has no memory left. */

@@ -35,7 +35,7 @@ static bool open_text(struct command_call *call, size_t size, size_t from, struc
     char scratch[RECORD_SCRATCH_SIZE];
     size_t old_size = item == NULL ? 0 : record_bytes(item, scratch).size;
     *grew = size > old_size;
-    if (*grew && !allowance_require(call, size - old_size)) return false;
+    if (*grew && !allowance_require_string(call, old_size, size)) return false;
     if (item == NULL) item = keyspace_put_record(call, call->args[1], BYTES(""), false);
     char *data;
     struct text_range range = {from, size - from};

@@ -319,6 +319,7 @@ static void run_append(struct command_call *call) {
         keyspace_put_record(call, key, tail, false);
     } else {
         if (!size_is_allowed(call, size)) return;
+        if (tail.size > 0 && !allowance_require_scratch(call, size)) return; /* It may be moved. */
         char *text;
         keyspace_edit_text(call, item, size, (struct text_range){old_size, 0}, &text);
         if (tail.size > 0) memcpy(text + old_size, tail.data, tail.size);
@@ -373,7 +374,7 @@ static void run_setrange(struct command_call *call) {
     }
     if (!size_is_allowed(call, (uint64_t)offset + part.size)) return;
     size_t end = (size_t)offset + part.size, size = end > old_size ? end : old_size;
-    if (!allowance_require(call, size - old_size)) return;
+    if (!allowance_require_string(call, old_size, size)) return;
     if (item == NULL) item = keyspace_put_record(call, key, BYTES(""), false);
     char *text;
     keyspace_edit_text(call, item, size, (struct text_range){(size_t)offset, part.size}, &text);

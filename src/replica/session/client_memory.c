@@ -184,8 +184,10 @@ static void sweep(struct replica *replica) {
 static bool is_over_limit(const struct client_memory *memory) {
     uint64_t limit = memory->limit.total_bytes, exempt_max = limit - limit / LIMIT_PARTS;
     uint64_t exempt = memory->total_bytes - memory->evictable_bytes;
+    uint64_t largest = memory->heap_count == 0 ? 0 : memory->heap[0]->memory.bytes;
+    if (largest > memory->limit.largest_bytes) largest = memory->limit.largest_bytes;
     return limit != 0 &&
-           memory->evictable_bytes + (exempt < exempt_max ? exempt : exempt_max) > limit;
+           memory->evictable_bytes + (exempt < exempt_max ? exempt : exempt_max) > limit + largest;
 }
 
 static void enforce_limit(struct replica *replica) {

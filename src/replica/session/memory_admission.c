@@ -82,7 +82,7 @@ static enum forecast forecast_unit(struct replica *replica, const struct batch_u
         return is_small && !unit->needs_forecast ? FORECAST_FITS : forecast_group(replica, unit);
     }
     bool fits = LIKELY(unit->stored_bytes <= MEMBER_MINIMUM_BYTES) ||
-                unit->stored_bytes <= meter_member_room(storages_meter(replica->storages));
+                unit->stored_bytes <= meter_unit_room(storages_meter(replica->storages));
     return fits ? FORECAST_FITS : FORECAST_EXCEEDS_MEMBER;
 }
 

@@ -130,6 +130,8 @@ struct client_memory_limit {
     uint64_t total_bytes;   /* 0: no limit */
     bool is_configured;     /* by the operator; otherwise it is what the process can spare */
     uint64_t tracked_bytes; /* of the table of tracked keys, which clients share; 0: no limit */
+    uint64_t
+        largest_bytes; /* of the largest client's charge, which do not count toward the total */
 };
 
 struct replica_config {

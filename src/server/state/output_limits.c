@@ -39,7 +39,12 @@ struct client_memory_limit client_memory_limit_of(const struct config *config,
     uint64_t spare = memory_plan_for_clients(plan, other_bytes);
     if (spare < least) spare = least;
     uint64_t configured = configured_total(config, plan->maxmemory);
-    return (struct client_memory_limit){.total_bytes = configured != 0 ? configured : spare,
+    /* One large reply may borrow what is kept free for entries. The room in the log then falls. */
+    uint64_t usable = memory_usable(plan->process_bytes);
+    uint64_t loan =
+        configured == 0 && usable > other_bytes + spare ? usable - other_bytes - spare : 0;
+    return (struct client_memory_limit){.largest_bytes = loan,
+                                        .total_bytes = configured != 0 ? configured : spare,
                                         .is_configured = configured != 0,
                                         .tracked_bytes = spare};
 }

@@ -164,7 +164,7 @@ static void limit_clients(struct server *server) {
 
 /* The buffer of the copies doubles, and the entry that causes them needs memory too. */
 void server_limit_snapshot(const struct server *server) {
-    uint64_t share = difference(memory_usable(server->process_memory), server->footprint) / 4;
+    uint64_t share = difference(memory_usable(server->process_memory), server->footprint) / 8;
     uint64_t least = memory_usable(server->process_memory) / 64;
     view_limit_copies(replica_storages(server->replica), share > least ? share : least);
 }

@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "src/replica/shards/shards_internal.h"
+#include "storages/generic/eviction.h"
+#include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/storages.h"
 #include "tests/unit/shard_box.h"
 #include "tests/unit/shard_expect.h"
@@ -209,6 +211,25 @@ Test(shard_imports, a_lost_source_leaves_no_part_of_a_slot, .init = begin, .fini
     start(moving);
     AWAIT(import_of(B)->taken_size > 0);
     force_apart(B);
+}
+
+/* The victims are chosen before the step, and their entry is applied after GIVE. */
+Test(shard_imports, a_key_that_was_given_is_not_evicted, .init = begin, .fini = end) {
+    struct replica *source = shard_box_replica(&box, A);
+    char command[64];
+    (void)snprintf(command, sizeof(command), "RAFT SET maxmemory-policy %d", EVICT_ALL_RANDOM);
+    EXPECT(call(A, command), "+OK");
+    struct eviction eviction = {0};
+    struct buffer names = {0};
+    cr_assert_gt(eviction_choose(&eviction, source->storages, 10 * PORTION_BYTES, &names), 0);
+    start(moving);
+    AWAIT(shard_box_state(&box, A)->step.has_leftovers);
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("EVICT"), buffer_bytes(&names)), ":0");
+    cr_assert(shard_box_state(&box, A)->step.has_leftovers);
+    cr_expect_eq(eviction_choose(&eviction, source->storages, PORTION_BYTES, &names), 0);
+    expect_moved();
+    buffer_clear(&names);
+    eviction_clear(&eviction);
 }
 
 Test(shard_imports, slots_move_between_levels_in_both_directions, .fini = end) {

@@ -994,6 +994,15 @@ static bool find_shard(struct client *client, uint32_t index) {
     return true;
 }
 
+/* In one seed out of six, clients often disconnect right after a request that may block, so that it
+ * is applied for a client that is gone. Other seeds draw no random number here. */
+static bool leaves_at_once(struct world *world, struct client *client) {
+    if (random_mix(world->options->seed ^ 0x9e3e) % 6 != 0) return false;
+    if (world->coordinator != NULL || world->healed || client->waiting_count == 0) return false;
+    enum waiting_for last = waiting_at(client, client->waiting_count - 1)->what;
+    return (last == WAITING_JOB || last == WAITING_STREAM) && world_chance(world, 500);
+}
+
 void clients_act(struct world *world, uint32_t index) {
     struct clients *clients = world->clients;
     struct client *client = &clients->at[index];
@@ -1023,8 +1032,13 @@ void clients_act(struct world *world, uint32_t index) {
         }
     }
     bool is_lull = world->now_us < world->lull_until_us && !world->healed;
-    if (client->connection != NULL && !is_lull && wants_to_ask(world, client))
+    if (client->connection != NULL && !is_lull && wants_to_ask(world, client)) {
         pipeline(world, index);
+        if (leaves_at_once(world, client)) {
+            disconnect(world, index);
+            return;
+        }
+    }
     uint64_t think_us = world->healed && client->think_us > 20000 ? 20000 : client->think_us;
     plan(world, index, world_between(world, think_us / 2, think_us * 3 / 2));
 }

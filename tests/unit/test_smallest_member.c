@@ -24,9 +24,9 @@ static const struct meter *meter_of(uint32_t node) {
     return storages_meter(replica_storages(box.replicas[node]));
 }
 
-/* The log has three quarters of the free memory. */
+/* The log has two thirds of the free memory. Rounded to whole MB. */
 static uint64_t logged_room(void) {
-    return meter_member_room(meter_of(other)) / 3 * 4;
+    return (meter_member_room(meter_of(other)) / 2 * 3 + MB / 2) / MB * MB;
 }
 
 /* The smallest member is a follower, and has `room_mb` left. */
@@ -130,7 +130,7 @@ Test(smallest_member, is_not_logged_below_its_level) {
 #define DISCARDED "-EXECABORT Transaction discarded because of: " TOO_LARGE
 
 static const struct {
-    const char *requests, *replies; /* with about 8 MB in the log */
+    const char *requests, *replies; /* with 8 MB in the log */
 } cases[] = {
     {"SETRANGE k 5999999 x\r\n", ":6000000\r\n"},
     {"SETRANGE k 9999999 x\r\nEXISTS k\r\n", "-" TOO_LARGE ":0\r\n"},
@@ -149,14 +149,14 @@ static const struct {
      STOPPED},
     {"FUNCTION LOAD \"#!lua name=l\\nlocal s = 'x' while true do s = s .. s end\"\r\n",
      "-OOM loading the library would exceed " LIMIT "\r\n"},
-    {"SADD a x\r\nSADD b 1\r\nSETRANGE k 8499999 x\r\nSETRANGE l 999999 x\r\nSMOVE a b x\r\n"
+    {"SADD a x\r\nSADD b 1\r\nSETRANGE k 7999999 x\r\nSETRANGE l 999999 x\r\nSMOVE a b x\r\n"
      "SMOVE a c x\r\n",
-     ":1\r\n:1\r\n:8500000\r\n:1000000\r\n-" TOO_LARGE ":1\r\n"},
+     ":1\r\n:1\r\n:8000000\r\n:1000000\r\n-" TOO_LARGE ":1\r\n"},
 };
 
 Test(smallest_member, limits_commands_and_scripts) {
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        begin(11);
+        begin(12);
         struct box_client *client = replica_box_client(&box, other);
         char replies[512];
         (void)snprintf(replies, sizeof(replies), cases[i].replies, small);

@@ -116,11 +116,11 @@ uint64_t replica_entry_room(const struct replica *replica) {
     return room > 0 ? (uint64_t)room : 0;
 }
 
-/* Growth is counted in logical sizes, and the allocator rounds a value up by as much as a third. */
+/* Growth is counted in logical sizes, and a value can take almost half as much again. */
 static struct memory_limit limit_for_log(const struct replica *replica) {
     struct memory_limit limit = present_limit(replica);
     if (limit.growth > replica->memory.growth)
-        limit.growth -= (limit.growth - replica->memory.growth) / 4;
+        limit.growth -= (limit.growth - replica->memory.growth) / 3;
     return limit;
 }
 

@@ -23,8 +23,12 @@ void *memory_allocate_zeroed(size_t size) {
     return memory;
 }
 
+void *memory_try_resize(void *memory, size_t size) {
+    return realloc(memory, size == 0 ? 1 : size);
+}
+
 void *memory_resize(void *memory, size_t size) {
-    void *resized = realloc(memory, size == 0 ? 1 : size);
+    void *resized = memory_try_resize(memory, size);
     if (UNLIKELY(resized == NULL)) memory_exhausted(size);
     return resized;
 }

@@ -13,6 +13,8 @@ __attribute__((malloc, alloc_size(1), returns_nonnull)) void *memory_allocate(si
 __attribute__((malloc, alloc_size(1), returns_nonnull)) void *memory_allocate_zeroed(size_t size);
 /* Like realloc: the old pointer is dead afterwards; NULL allocates. */
 __attribute__((alloc_size(2), returns_nonnull)) void *memory_resize(void *memory, size_t size);
+/* The one exception: NULL if the system refuses, and then the old block is unchanged. */
+__attribute__((alloc_size(2))) void *memory_try_resize(void *memory, size_t size);
 void memory_release(void *memory); /* NULL is allowed. */
 
 /* A block whose address is a multiple of its size, which is a power of two. */

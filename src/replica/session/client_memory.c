@@ -236,8 +236,8 @@ static size_t next_capacity(const struct client_memory *memory, const struct buf
                                                                                          : least;
 }
 
-static void resize(struct session *session, struct buffer *buffer, size_t capacity) {
-    buffer->data = memory_resize(buffer->data, capacity);
+static void adopt(struct session *session, struct buffer *buffer, void *data, size_t capacity) {
+    buffer->data = data;
     buffer->capacity = capacity;
     count(session);
 }
@@ -249,7 +249,15 @@ bool client_memory_grow(struct session *session, struct buffer *buffer, size_t m
     /* The process needs the old block and the new one while it copies. */
     size_t claim = capacity - (is_charged && memory->limit.is_configured ? buffer->capacity : 0);
     if (!client_memory_claim(session, claim)) return false;
-    resize(session, buffer, capacity);
+    /* The limit rests on a measurement that may be old, or an operator has set it too high. */
+    bool may_evict = session->memory.is_counted && !session->memory.no_evict;
+    void *data = may_evict ? memory_try_resize(buffer->data, capacity)
+                           : memory_resize(buffer->data, capacity);
+    if (data == NULL) {
+        evict(session->memory.replica, session);
+        return false;
+    }
+    adopt(session, buffer, data, capacity);
     return true;
 }
 
@@ -265,7 +273,7 @@ static bool grow_pop(struct reply_guard *guard, struct buffer *out, size_t more)
     struct client_memory *memory = &session->memory.replica->client_memory;
     size_t capacity = next_capacity(memory, out, more);
     if (memory->limit.total_bytes != 0) memory->limit.total_bytes += capacity - out->capacity;
-    resize(session, out, capacity);
+    adopt(session, out, memory_resize(out->data, capacity), capacity);
     return true;
 }
 

@@ -1,4 +1,4 @@
-/* The limit on the memory of all clients: who is evicted, when, and what that must not change. */
+/* Tests of the client memory limit: eviction order, timing, and the effects on commands. */
 #include <criterion/criterion.h>
 
 #include "base/random.h"

@@ -23,6 +23,7 @@ RELEASES = (
     ("f86bc6ac039e87c88c39eb9557665f7162813f70", 10),
     ("5f36367da7c20e7a7573da5d47de1a073245888b", 11),
     ("6e87958497e694e31381f9285fe74c023392dbd6", 12),
+    ("65f1e3f7cfe47844c12a2f46fef5a09b03cd64f5", 13),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

@@ -21,7 +21,11 @@ struct chunk {
     char data[];
 };
 
-/* One reference, the caller's. capacity: usually CHUNK_SIZE, more for one large entry. */
+/* The capacity of a chunk that takes CHUNK_SIZE bytes. The allocator would round a larger one up by
+ * a quarter. */
+enum { CHUNK_CAPACITY = CHUNK_SIZE - sizeof(struct chunk) };
+
+/* One reference, the caller's. capacity: usually CHUNK_CAPACITY, more for one large entry. */
 struct chunk *chunk_create(size_t capacity);
 static inline struct chunk *chunk_hold(struct chunk *chunk) {
     chunk->references++;

@@ -575,7 +575,7 @@ Test(pause, paused_writes_hold_no_more_memory_than_the_log_may_have, .init = beg
         size_t bytes = raft_tail_memory(replica_raft(replica));
         if (bytes > most) most = bytes;
     }
-    cr_expect_gt(most, limit, "the writes have chunks of their own");
     cr_expect_leq(most, limit + RAFT_LOG_SLACK_BYTES);
+    cr_expect_lt(most, CHUNK_SIZE + 20 * 1024, "the chunks of the writes are of their size");
     box_client_close(&box, writer);
 }

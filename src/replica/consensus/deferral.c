@@ -71,7 +71,7 @@ void deferral_pass_eviction(struct replica *replica) {
         if (load_u16(at + 4) != COMMAND_ID_RAFT_EVICT || session == NULL ||
             session->pending_count != 1)
             continue;
-        struct batch *ahead = batch_create(NULL, replica->now.now_us);
+        struct batch *ahead = batch_create_apart(replica->now.now_us);
         batch_append_copy(ahead, bytes_of(at, load_u32(at)), session);
         batch_remove(open, i, (size_t)(at - batch_body(open).data));
         replica_seal_batch(replica, ahead);
@@ -107,7 +107,7 @@ static void take_records(struct batch *to, struct batch *from, uint32_t ordinal,
 /* The rest of the window is certain to be skipped, so all of it is taken back at once. */
 static void take_back(struct replica *replica, struct batch *own, uint32_t ordinal,
                       size_t rest_size) {
-    struct batch *later = replica->open, *open = batch_create(NULL, replica->now.now_us);
+    struct batch *later = replica->open, *open = batch_create_apart(replica->now.now_us);
     size_t size = replica->window_bytes - own->body_size + rest_size;
     batch_reserve(open, size + (later == NULL ? 0 : later->body_size) + COMMAND_RECORD_SIZE +
                             sizeof(uint32_t) + ALLOWANCE_ARGUMENT_SIZE);

@@ -234,7 +234,8 @@ void replica_seal(struct replica *replica) {
     gather_note_sealed(&replica->gather, batch_commands(batch), batch->opened_us);
     deferral_seal_batch(replica, batch);
     replica->deferral.is_holding = false;
-    if (batch->chunk != replica->chunk && batch->chunk->capacity <= CHUNK_REUSED_MAX) {
+    if (batch->chunk != replica->chunk && !batch->is_apart &&
+        batch->chunk->capacity <= CHUNK_REUSED_MAX) {
         chunk_release(replica->chunk);
         replica->chunk = chunk_hold(batch->chunk);
     }

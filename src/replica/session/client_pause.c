@@ -92,14 +92,14 @@ static uint32_t skip_allowance(const struct batch *batch, struct bytes *body) {
 }
 
 static struct batch *postponed_batch(struct replica *replica) {
-    if (replica->postponed == NULL) replica->postponed = batch_create(NULL, replica->now.now_us);
+    if (replica->postponed == NULL) replica->postponed = batch_create_apart(replica->now.now_us);
     return replica->postponed;
 }
 
 /* Not in replica->chunk, which may hold the records that are being moved. */
 static struct batch *new_open_batch(struct replica *replica) {
     if (replica->open != NULL) return replica->open;
-    replica->open = batch_create(NULL, replica->now.now_us);
+    replica->open = batch_create_apart(replica->now.now_us);
     deferral_open_batch(replica, replica->open);
     return replica->open;
 }

@@ -202,6 +202,12 @@ struct batch *batch_create(struct chunk *chunk, uint64_t now_us) {
     return batch;
 }
 
+struct batch *batch_create_apart(uint64_t now_us) {
+    struct batch *batch = batch_create(NULL, now_us);
+    batch->is_apart = true;
+    return batch;
+}
+
 void batch_destroy(struct batch *batch) {
     if (batch == NULL) return;
     chunk_release(batch->chunk);
@@ -215,7 +221,7 @@ static void batch_grow(struct batch *batch, size_t more) {
     /* As much room again as what is moved, so that little is moved twice; none beside one large
      * value. */
     size_t capacity = ENTRY_HEADER_SIZE + body + batch->body_size;
-    if (capacity < CHUNK_SIZE) capacity = CHUNK_SIZE;
+    if (capacity < CHUNK_CAPACITY && !batch->is_apart) capacity = CHUNK_CAPACITY;
     CHECK(body <= UINT32_MAX);
     struct chunk *chunk = chunk_create(capacity);
     if (batch->body_size > 0) {

@@ -150,12 +150,16 @@ struct batch {
     bool found_no_room;    /* given up because the leader's disk was full */
     bool has_allowance;    /* its first record is RECORD_ALLOWANCE */
     bool is_taken_back;    /* its records were deferred and are in a later batch */
+    bool is_apart;         /* batch_create_apart() */
     struct chunk *instead; /* given up: the empty batch of the same number; NULL while it is not */
 };
 
 /* Opens a batch in what is left of `chunk` (NULL: in a chunk of its own), of which it takes its own
  * reference. Only one open batch may use a chunk's rest at a time. */
 struct batch *batch_create(struct chunk *chunk, uint64_t now_us);
+/* Opens a batch in a chunk of about its own size, which no later batch shares. A whole chunk would
+ * stay in memory for as long as the disk or any peer needs this one entry. */
+struct batch *batch_create_apart(uint64_t now_us);
 void batch_destroy(struct batch *batch);
 
 static inline struct bytes batch_body(const struct batch *batch) {

@@ -167,9 +167,10 @@ static void input_reserve(struct link *link, size_t size) {
         link->in->capacity > link->in->used) {
         return;
     }
-    size_t wanted = link->state != LINK_READY     ? UNPROVED_FRAME_MAX
-                    : link->purpose == LINK_SHARD ? SHARD_INPUT_BYTES
-                                                  : CHUNK_SIZE / 4;
+    size_t wanted = link->state != LINK_READY ? UNPROVED_FRAME_MAX
+                    : link->purpose == LINK_SHARD
+                        ? SHARD_INPUT_BYTES
+                        : CHUNK_SIZE / 4 - sizeof(struct chunk) - FRAME_HEADER_SIZE;
     if (size > wanted) wanted = size;
     struct chunk *chunk = chunk_create(wanted + FRAME_HEADER_SIZE);
     if (rest > 0) memcpy(chunk->data, link->in->data + link->in_start, rest);

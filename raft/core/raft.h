@@ -126,6 +126,7 @@ struct raft_config {
     size_t tail_bytes_max;     /* of the in-memory tail (64 MiB by default) */
     uint32_t append_bytes_max; /* of one APPEND (one entry is always sent) */
     uint32_t inflight_max;     /* APPENDs on the way per peer */
+    size_t window_bytes_max;   /* of their entries, which the last one may exceed; 0: no limit */
     /* See raft_restore_losses(). */
     bool damaged, vote_lost;
     uint32_t planted; /* bits of enum raft_planted; tests only */

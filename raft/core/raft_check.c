@@ -51,11 +51,12 @@ static void check_peer(const struct raft *raft, const struct raft_peer *peer) {
     if (peer->state == RAFT_PEER_SNAPSHOT) CHECK(raft->snapshot.index > peer->match_index);
     if (peer->state != RAFT_PEER_SNAPSHOT) CHECK(peer->next_index > raft->log.base_index);
     if (peer->state == RAFT_PEER_REPLICATE) CHECK(!peer->probe_open);
+    if (peer->inflight_count == 0) CHECK(peer->inflight_bytes == 0);
     if (peer->inflight_count > 0) {
         uint32_t newest =
             (peer->inflight_head + peer->inflight_count - 1) % raft->config.inflight_max;
-        CHECK(peer->inflight[peer->inflight_head] > peer->match_index);
-        CHECK(peer->inflight[newest] == peer->next_index - 1);
+        CHECK(peer->inflight[peer->inflight_head].last_index > peer->match_index);
+        CHECK(peer->inflight[newest].last_index == peer->next_index - 1);
     }
 }
 

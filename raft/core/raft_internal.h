@@ -24,6 +24,12 @@ struct raft_excuse {
 };
 
 /* What a leader knows of another node. */
+/* An APPEND that is on its way. */
+struct raft_inflight {
+    uint64_t last_index;
+    size_t bytes;
+};
+
 struct raft_peer {
     uint32_t id;
     enum raft_peer_state state;
@@ -48,9 +54,10 @@ struct raft_peer {
     uint64_t commit_sent;  /* the commit index it has certainly been sent */
     uint64_t notify_index; /* the commit index it waits for */
 
-    uint64_t *inflight; /* ring of inflight_max: the last index of each APPEND on the way */
+    struct raft_inflight *inflight; /* ring of inflight_max */
     uint32_t inflight_head, inflight_count;
-    uint64_t progress_us; /* last acknowledged, or last asked whether it is still there */
+    size_t inflight_bytes; /* their sum */
+    uint64_t progress_us;  /* last acknowledged, or last asked whether it is still there */
 
     bool probe_open, probe_again; /* again: the last probe was lost; ask without entries */
     uint64_t probe_previous, probe_sent_us;

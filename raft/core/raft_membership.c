@@ -86,7 +86,7 @@ static void add_peer(struct raft *raft, uint32_t id) {
     struct raft_peer *peer = &raft->peers[raft->peer_count++];
     *peer = (struct raft_peer){
         .id = id,
-        .inflight = memory_allocate(raft->config.inflight_max * sizeof(uint64_t)),
+        .inflight = memory_allocate(raft->config.inflight_max * sizeof(struct raft_inflight)),
         .last_contact_us = raft->now_us,
     };
     if (raft->role == RAFT_LEADER) raft_reset_peer(raft, peer);

@@ -32,6 +32,7 @@ void raft_probe_from(struct raft_peer *peer, uint64_t next) {
     peer->state = RAFT_PEER_PROBE;
     peer->next_index = next;
     peer->inflight_head = peer->inflight_count = 0;
+    peer->inflight_bytes = 0;
     peer->probe_open = peer->probe_again = false;
 }
 
@@ -222,7 +223,11 @@ static void send_run(struct raft *raft, struct raft_peer *peer, struct run run) 
     } else {
         if (peer->inflight_count == 0) peer->progress_us = raft->now_us;
         uint32_t at = (peer->inflight_head + peer->inflight_count) % raft->config.inflight_max;
-        peer->inflight[at] = run.previous_index + run.count;
+        size_t bytes = 0;
+        for (uint32_t i = 0; i < run.count; i++)
+            bytes += entry_size(run.entries[i].image);
+        peer->inflight[at] = (struct raft_inflight){run.previous_index + run.count, bytes};
+        peer->inflight_bytes += bytes;
         peer->inflight_count++;
         peer->next_index = run.previous_index + run.count + 1;
     }
@@ -257,7 +262,10 @@ static struct run run_in_memory(const struct raft *raft, uint64_t from) {
 static bool may_send(const struct raft *raft, const struct raft_peer *peer) {
     if (peer->state == RAFT_PEER_SNAPSHOT) return false;
     if (peer->state == RAFT_PEER_PROBE) return !peer->probe_open;
+    /* The connection to a slow peer keeps what it has not sent in memory. */
+    size_t bytes_max = raft->config.window_bytes_max;
     return peer->inflight_count < raft->config.inflight_max &&
+           (bytes_max == 0 || peer->inflight_bytes < bytes_max) &&
            peer->next_index <= last_to_send(raft);
 }
 
@@ -449,7 +457,9 @@ static void matched(struct raft *raft, struct raft_peer *peer, uint64_t match, b
         raft_probe_from(peer, peer->match_index + 1);
         peer->state = RAFT_PEER_REPLICATE;
     }
-    while (peer->inflight_count > 0 && peer->inflight[peer->inflight_head] <= peer->match_index) {
+    while (peer->inflight_count > 0 &&
+           peer->inflight[peer->inflight_head].last_index <= peer->match_index) {
+        peer->inflight_bytes -= peer->inflight[peer->inflight_head].bytes;
         peer->inflight_head = (peer->inflight_head + 1) % raft->config.inflight_max;
         peer->inflight_count--;
     }

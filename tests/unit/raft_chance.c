@@ -354,6 +354,7 @@ void chance_run(const struct chance_options *options, struct chance_result *resu
         .tail_bytes_max = percent(&chance, 50) ? 2000 : 1 << 20,
         .append_bytes_max = 150 + below(&chance, 2) * 2000,
         .inflight_max = 1 + below(&chance, 4),
+        .window_bytes_max = options->planted == 0 ? options->seed % 3 * 100 : 0,
         .planted = options->planted,
     };
     box_init(box, count, &chance.config);

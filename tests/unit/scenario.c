@@ -94,6 +94,8 @@ static void do_set(struct scenario *scenario) {
         struct raft_config *config = &box->nodes[id].config;
         if (is(scenario, 1, "inflight_max"))
             config->inflight_max = (uint32_t)value;
+        else if (is(scenario, 1, "window_bytes_max"))
+            config->window_bytes_max = value;
         else if (is(scenario, 1, "append_bytes_max"))
             config->append_bytes_max = (uint32_t)value;
         else if (is(scenario, 1, "tail_bytes_max"))

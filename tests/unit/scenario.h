@@ -7,7 +7,7 @@
  *
  *   nodes COUNT                 a cluster, all nodes down
  *   set SETTING NUMBER          before start: inflight_max append_bytes_max tail_bytes_max
- *                               election_us disk_stall_us promise_max_us
+ *                               window_bytes_max election_us disk_stall_us promise_max_us
  *   add NODE                    the next one, empty: it waits until a leader speaks to it; down
  *   log NODE TERM…              before start: the node's disk has entries of these terms
  *   forge NODE TERM BODY        the same with this body (equal places may differ then)

@@ -11,20 +11,28 @@ __attribute__((noreturn, cold)) static void memory_exhausted(size_t size) {
     abort();
 }
 
+__attribute__((weak)) bool memory_reclaim(void) {
+    return false;
+}
+
 void *memory_allocate(size_t size) {
     void *memory = malloc(size == 0 ? 1 : size);
+    if (UNLIKELY(memory == NULL) && memory_reclaim()) memory = malloc(size == 0 ? 1 : size);
     if (UNLIKELY(memory == NULL)) memory_exhausted(size);
     return memory;
 }
 
 void *memory_allocate_zeroed(size_t size) {
     void *memory = calloc(1, size == 0 ? 1 : size);
+    if (UNLIKELY(memory == NULL) && memory_reclaim()) memory = calloc(1, size == 0 ? 1 : size);
     if (UNLIKELY(memory == NULL)) memory_exhausted(size);
     return memory;
 }
 
 void *memory_try_resize(void *memory, size_t size) {
-    return realloc(memory, size == 0 ? 1 : size);
+    if (size == 0) size = 1;
+    void *resized = realloc(memory, size);
+    return UNLIKELY(resized == NULL) && memory_reclaim() ? realloc(memory, size) : resized;
 }
 
 void *memory_resize(void *memory, size_t size) {
@@ -43,6 +51,7 @@ size_t memory_usable_size(const void *memory) {
 
 void *memory_allocate_aligned(size_t size) {
     void *memory = aligned_alloc(size, size);
+    if (UNLIKELY(memory == NULL) && memory_reclaim()) memory = aligned_alloc(size, size);
     if (UNLIKELY(memory == NULL)) memory_exhausted(size);
     return memory;
 }

@@ -5,6 +5,7 @@
  * pointer that may be released. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/check.h"
@@ -16,6 +17,10 @@ __attribute__((alloc_size(2), returns_nonnull)) void *memory_resize(void *memory
 /* The one exception: NULL if the system refuses, and then the old block is unchanged. */
 __attribute__((alloc_size(2))) void *memory_try_resize(void *memory, size_t size);
 void memory_release(void *memory); /* NULL is allowed. */
+
+/* Called on any thread when the system has refused memory; true if a second attempt may succeed. It
+ * does nothing, but its symbol is weak: the server replaces it to return freed pages. */
+bool memory_reclaim(void);
 
 /* A block whose address is a multiple of its size, which is a power of two. */
 __attribute__((malloc, returns_nonnull)) void *memory_allocate_aligned(size_t size);

@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 
 #include "base/check.h"
+#include "base/memory.h"
 
 enum { PAGE = 4096 };
 
@@ -32,7 +33,9 @@ void region_destroy(void *region) {
 
 void region_open(void *region, uint64_t size) {
     CHECK(size > 0 && size <= REGION_ALIGNMENT && size % PAGE == 0);
-    if (mprotect(region, size, PROT_READ | PROT_WRITE) != 0) region_exhausted("memory", size);
+    if (mprotect(region, size, PROT_READ | PROT_WRITE) == 0) return;
+    if (!memory_reclaim() || mprotect(region, size, PROT_READ | PROT_WRITE) != 0)
+        region_exhausted("memory", size);
 }
 
 void *region_create(uint64_t size) {

@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/memory.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/open_file.h"
 
@@ -31,9 +32,14 @@ static void let_log_write(struct paced_writer *paced, uint64_t took_us) {
     nanosleep(&pause, NULL);
 }
 
+static void *map_room(void) {
+    return mmap(NULL, ROOM_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+}
+
 void paced_writer_begin(struct paced_writer *paced, int fd, const struct disk *disk) {
     *paced = (struct paced_writer){.fd = fd, .disk = disk};
-    paced->room = mmap(NULL, ROOM_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    paced->room = map_room();
+    if (paced->room == MAP_FAILED && memory_reclaim()) paced->room = map_room();
     CHECK(paced->room != MAP_FAILED);
     (void)write_directly(paced->fd, true);
 }

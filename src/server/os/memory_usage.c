@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/chunk.h"
+#include "base/memory.h"
 
 static _Atomic int64_t chunk_bytes;
 
@@ -117,6 +118,12 @@ void memory_give_back(void) {
     char name[32];
     snprintf(name, sizeof(name), "arena.%u.purge", (unsigned)MALLCTL_ARENAS_ALL);
     mallctl(name, NULL, NULL, NULL, 0);
+}
+
+/* Freed pages count against RLIMIT_DATA, and may be too small or in another thread's arena. */
+bool memory_reclaim(void) {
+    memory_give_back();
+    return true;
 }
 
 void memory_trim(uint64_t expected_bytes) {

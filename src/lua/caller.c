@@ -334,9 +334,10 @@ uint64_t caller_message_bytes(const struct caller *caller) {
 }
 
 struct engine_room caller_room(struct storages *storages) {
-    const struct meter *meter = storages_meter(storages);
+    struct meter *meter = storages_meter(storages);
     if (meter->limit.node == 0) return (struct engine_room){0};
-    return (struct engine_room){MEMBER_MINIMUM_BYTES + meter_unit_room(meter), &meter->limit};
+    return (struct engine_room){MEMBER_MINIMUM_BYTES + meter_unit_room(meter), &meter->limit,
+                                &meter->watch};
 }
 
 /* A message is in the outbox, which doubles as it grows, and in its subscribers' output. */

@@ -36,7 +36,10 @@ static void open_region(struct engine *engine, uint64_t wanted) {
     uint64_t size = engine_region_size(engine), opened = engine->opened;
     if (opened < wanted) opened = (wanted + REGION_OPENED - 1) / REGION_OPENED * REGION_OPENED;
     if (opened > size) opened = size;
-    if (opened > engine->opened) region_open(engine->heap, opened);
+    if (opened <= engine->opened) return;
+    if (engine->room.watch != NULL)
+        growth_watch_expect(engine->room.watch, opened - engine->opened);
+    region_open(engine->heap, opened);
     engine->opened = opened;
 }
 
@@ -154,6 +157,10 @@ const struct engine_config *engine_config(const struct engine *engine) {
 
 uint64_t engine_size(const struct engine *engine) {
     return engine->heap->top < REGION_KEPT ? engine->heap->top : REGION_KEPT;
+}
+
+uint64_t engine_heap_excess(const struct engine *engine) {
+    return engine->opened > REGION_KEPT ? engine->opened - REGION_KEPT : 0;
 }
 
 uint64_t engine_images_size(const struct engine *engine) {

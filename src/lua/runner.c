@@ -132,6 +132,11 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
     return caller.may_have_written;
 }
 
+uint64_t runner_heap_excess(const struct storages *storages) {
+    const struct runner *runner = storages_engine(storages);
+    return runner == NULL ? 0 : engine_heap_excess(runner->engine);
+}
+
 uint64_t runner_images_size(const struct storages *storages) {
     const struct runner *runner = storages_engine(storages);
     return runner == NULL ? 0 : engine_images_size(runner->engine);

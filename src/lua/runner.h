@@ -24,6 +24,9 @@ bool runner_read_key_count(struct command_call *call, const char *text, uint32_t
 bool runner_run(struct command_call *call, const struct engine_program *program,
                 struct bytes function, uint32_t key_count, const struct shebang *shebang);
 
+/* See engine_heap_excess(). 0 between scripts. */
+uint64_t runner_heap_excess(const struct storages *storages);
+
 /* Bytes of compiled images. They are a cache of this node: dropping them changes no result. */
 uint64_t runner_images_size(const struct storages *storages);
 /* Keeps the most recently used images that fit into `size` bytes. */

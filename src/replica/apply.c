@@ -253,7 +253,7 @@ static void run_confirmed(struct apply *apply, const struct command_record *reco
     struct reply reply =
         session_begin_reply(apply->replica, session, apply->group_reply.protocol, false);
     (void)run_record(apply, record, command, session, &reply, true);
-    if (reply.errors > 0) session->output.size = before;
+    if (reply.errors > 0) session_rewind_output(session, before);
     apply->group_reply.errors += reply.errors;
     session_end_reply(apply->replica, session, &reply);
 }

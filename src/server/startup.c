@@ -96,6 +96,7 @@ static void configure_raft(const struct server *server, struct raft_config *raft
     raft->seed = random_u64();
     raft->base_hash = identity_base_hash(identity);
     raft->tail_bytes_max = server_transient_limits(server).log_bytes;
+    raft->window_bytes_max = server_transient_limits(server).window_bytes;
 }
 
 _Static_assert((int)LEVEL_NEWEST == (int)PEER_PROTOCOL_NEWEST, "a level is what all members speak");
@@ -146,7 +147,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.shards.context = server;
     wanted.driver_memory = client_driver_memory;
     wanted.evicted = client_note_evicted;
-    wanted.clients_grew = server_trim_memory;
+    wanted.clients_grew = server_note_client_growth;
     wanted.driver = server;
     wanted.admit = commands_admit;
     wanted.look_at_memory = commands_look_at_memory;

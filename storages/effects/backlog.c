@@ -30,7 +30,7 @@ static uint64_t block_end(const struct block *block) {
 
 static struct block *block_create(uint64_t offset) {
     struct block *block = memory_allocate(sizeof(*block));
-    *block = (struct block){.offset = offset, .chunk = chunk_create(CHUNK_SIZE)};
+    *block = (struct block){.offset = offset, .chunk = chunk_create(CHUNK_CAPACITY)};
     return block;
 }
 
@@ -111,9 +111,9 @@ static void add_block(struct backlog *backlog) {
 void backlog_append(struct backlog *backlog, struct bytes bytes) {
     CHECK(!backlog->has_ended);
     while (bytes.size > 0) {
-        if (UNLIKELY(backlog->last->chunk->used == CHUNK_SIZE)) add_block(backlog);
+        if (UNLIKELY(backlog->last->chunk->used == CHUNK_CAPACITY)) add_block(backlog);
         struct chunk *chunk = backlog->last->chunk;
-        struct bytes piece = bytes_slice(bytes, 0, CHUNK_SIZE - chunk->used);
+        struct bytes piece = bytes_slice(bytes, 0, CHUNK_CAPACITY - chunk->used);
         memcpy(chunk->data + chunk->used, piece.data, piece.size);
         chunk->used += piece.size;
         bytes = bytes_slice(bytes, piece.size, SIZE_MAX);
@@ -171,6 +171,14 @@ void backlog_cursor_close(struct backlog_cursor *cursor) {
 
 void backlog_cursor_set_lag_max(struct backlog_cursor *cursor, uint64_t lag_max) {
     cursor->lag_max = lag_max;
+}
+
+void backlog_lower_lag_max(struct backlog *backlog, uint64_t lag_max) {
+    CHECK(lag_max > 0);
+    for (struct backlog_cursor *at = backlog->cursors; at != NULL; at = at->next)
+        if (at->lag_max == 0 || at->lag_max > lag_max) at->lag_max = lag_max;
+    drop_overrun_cursors(backlog);
+    trim(backlog);
 }
 
 enum backlog_cursor_status backlog_cursor_status(const struct backlog_cursor *cursor) {

@@ -45,6 +45,8 @@ struct backlog_cursor *backlog_cursor_open(struct backlog *backlog, uint64_t off
                                            uint64_t lag_max);
 void backlog_cursor_close(struct backlog_cursor *cursor); /* NULL is allowed. */
 void backlog_cursor_set_lag_max(struct backlog_cursor *cursor, uint64_t lag_max);
+/* For all cursors whose limit is higher. It takes effect at once. */
+void backlog_lower_lag_max(struct backlog *backlog, uint64_t lag_max);
 
 enum backlog_cursor_status backlog_cursor_status(const struct backlog_cursor *cursor);
 uint64_t backlog_cursor_offset(const struct backlog_cursor *cursor);

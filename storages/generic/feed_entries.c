@@ -180,8 +180,10 @@ static void append_to_feed(struct storages *storages, uint32_t index) {
     if (!appending.is_open) return;
     storages_mix_digest(storages, feed->count);
     if (appending.stream != NULL) close_stream(&appending);
-    if (is_measured)
-        storages->meter.growth += (int64_t)(logical_size(storages, feed) - size_before);
+    if (!is_measured) return;
+    int64_t growth = (int64_t)(logical_size(storages, feed) - size_before);
+    storages->meter.growth += growth;
+    if (growth > 0) growth_watch_note(&storages->meter.watch, (uint64_t)growth);
 }
 
 void feed_append_changes(struct storages *storages) {

@@ -351,6 +351,7 @@ static bool put_results(const struct sorting *sorting, uint32_t first, uint32_t 
                                 ? COST_STEP
                                 : COST_VISIT * 2 + cost_of_new_bytes(is_there ? result.size : 0)))
             return false;
+        if (queue != NULL) allowance_note_element(call, is_there ? result.size : 0);
         if (queue != NULL)
             queue_push(queue, QUEUE_TAIL, is_there ? result : BYTES(""), queue_limit_for(call));
         else if (is_there)
@@ -378,7 +379,7 @@ static void store_results(const struct sorting *sorting, uint32_t first, uint32_
     struct bytes key = call->args[sorting->store_at];
     struct queue *queue = queue_create();
     if (!put_results(sorting, first, end, queue) ||
-        !allowance_require(call, keyspace_value_logical_size(call->storages, ITEM_QUEUE, queue))) {
+        !allowance_accept(call, keyspace_value_logical_size(call->storages, ITEM_QUEUE, queue))) {
         queue_destroy(queue);
         return;
     }

@@ -152,7 +152,9 @@ void meter_run_measured(struct command_call *call) {
     }
     int64_t growth = command_names_one_key(command) ? run_on_one_key(call) : run_on_keys(call);
     storages->meter.growth += growth;
-    if (growth > 0) free_garbage_for(storages, (uint64_t)growth);
+    if (growth <= 0) return;
+    free_garbage_for(storages, (uint64_t)growth);
+    growth_watch_note(&storages->meter.watch, (uint64_t)growth);
 }
 
 /* --- limiting --------------------------------------------------------------------------------- */
@@ -176,7 +178,7 @@ uint64_t allowance_room(const struct command_call *call) {
     return meter->growth < limit ? (uint64_t)(limit - meter->growth) : 0;
 }
 
-bool allowance_require_scratch(struct command_call *call, uint64_t bytes) {
+bool allowance_permits_copy(struct command_call *call, uint64_t bytes) {
     struct meter *meter = &call->storages->meter;
     if (LIKELY(bytes <= ALLOWANCE_MINIMUM_BYTES) || bytes <= scratch_room(meter)) return true;
     meter->has_refused = true;
@@ -184,7 +186,13 @@ bool allowance_require_scratch(struct command_call *call, uint64_t bytes) {
     return false;
 }
 
-bool allowance_require(struct command_call *call, uint64_t bytes) {
+bool allowance_require_scratch(struct command_call *call, uint64_t bytes) {
+    if (!allowance_permits_copy(call, bytes)) return false;
+    growth_watch_expect(&call->storages->meter.watch, bytes);
+    return true;
+}
+
+bool allowance_accept(struct command_call *call, uint64_t bytes) {
     uint64_t room = allowance_room(call);
     if (LIKELY(room == UINT64_MAX)) return true;
     if (bytes > room) {
@@ -193,6 +201,17 @@ bool allowance_require(struct command_call *call, uint64_t bytes) {
     }
     if (is_measured(call)) free_garbage_for(call->storages, bytes);
     return true;
+}
+
+bool allowance_require(struct command_call *call, uint64_t bytes) {
+    if (!allowance_accept(call, bytes)) return false;
+    growth_watch_expect(&call->storages->meter.watch, bytes);
+    return true;
+}
+
+void allowance_note_element(struct command_call *call, size_t size) {
+    enum { OVERHEAD_BYTES = 64 };
+    growth_watch_note(&call->storages->meter.watch, size + OVERHEAD_BYTES);
 }
 
 void allowance_refuse(struct command_call *call) {

@@ -113,14 +113,20 @@ static inline void meter_run(const struct meter *meter, struct command_call *cal
 uint64_t allowance_room(const struct command_call *call);
 /* Call before changing anything. False after an -OOM reply. */
 bool allowance_require(struct command_call *call, uint64_t bytes) MUST_USE;
-/* The same for memory that the command releases before it ends. Only the smallest member's memory
- * limits that. */
+/* The same without telling the driver (growth_watch.h): for a result that is built already. */
+bool allowance_accept(struct command_call *call, uint64_t bytes) MUST_USE;
+/* Call for each element of such a result. */
+void allowance_note_element(struct command_call *call, size_t size);
+/* Like allowance_require(), for memory that the command releases before it ends. Only the smallest
+ * member's memory limits that. */
 bool allowance_require_scratch(struct command_call *call, uint64_t bytes) MUST_USE;
-/* Both, for a string that grows. It may be moved, and is then in memory twice. */
+/* The same for a copy that may not be needed. */
+bool allowance_permits_copy(struct command_call *call, uint64_t bytes) MUST_USE;
+/* For a string that grows. It may be moved, and is then in memory twice. */
 static inline MUST_USE bool allowance_require_string(struct command_call *call, uint64_t old_size,
                                                      uint64_t size) {
-    return allowance_require(call, size - old_size) &&
-           (size == old_size || allowance_require_scratch(call, size));
+    return allowance_accept(call, size - old_size) &&
+           (size == old_size || allowance_permits_copy(call, size));
 }
 /* The reply of allowance_require() alone. */
 void allowance_refuse(struct command_call *call);

@@ -179,11 +179,14 @@ static void copy_key(struct dry_run *run, struct name *name) {
         if (item == NULL || keyspace_physical(run->scratch, (uint8_t)db, name->key) != NULL)
             continue;
         /* The copy takes real memory, although the transaction will not. */
-        meter->scratch_bytes += keyspace_logical_size(run->original, item);
-        if (meter->growth + (int64_t)meter->scratch_bytes > meter->member_limit)
+        uint64_t size = keyspace_logical_size(run->original, item);
+        meter->scratch_bytes += size;
+        if (meter->growth + (int64_t)meter->scratch_bytes > meter->member_limit) {
             meter->has_refused = true;
-        else
-            keyspace_copy(&call, item, (uint8_t)db, name->key);
+            continue;
+        }
+        growth_watch_expect(&meter->watch, size);
+        keyspace_copy(&call, item, (uint8_t)db, name->key);
     }
 }
 

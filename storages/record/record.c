@@ -319,7 +319,7 @@ static void run_append(struct command_call *call) {
         keyspace_put_record(call, key, tail, false);
     } else {
         if (!size_is_allowed(call, size)) return;
-        if (tail.size > 0 && !allowance_require_scratch(call, size)) return; /* It may be moved. */
+        if (tail.size > 0 && !allowance_permits_copy(call, size)) return; /* It may be moved. */
         char *text;
         keyspace_edit_text(call, item, size, (struct text_range){old_size, 0}, &text);
         if (tail.size > 0) memcpy(text + old_size, tail.data, tail.size);

@@ -51,6 +51,7 @@ static bool outcome_take(struct command_call *call, struct outcome *outcome, str
         return false;
     if (outcome->reply != NULL) reply_bulk(outcome->reply, member);
     if (outcome->set != NULL && set_class.logical_size(outcome->set) > outcome->room) return false;
+    if (outcome->set != NULL) allowance_note_element(call, member.size);
     if (outcome->set != NULL && !set_add(outcome->set, member, outcome->integers_max)) return true;
     outcome->count++;
     return outcome->count != outcome->limit;
@@ -65,7 +66,7 @@ static struct outcome outcome_set(struct command_call *call) {
 
 /* False after an error reply; the incomplete set is destroyed then. */
 static bool outcome_fits(struct command_call *call, struct outcome *outcome) {
-    if (allowance_require(call, set_class.logical_size(outcome->set))) return true;
+    if (allowance_accept(call, set_class.logical_size(outcome->set))) return true;
     set_destroy(outcome->set);
     return false;
 }

@@ -214,6 +214,7 @@ static void end_move(struct storages *storages, struct slot_range range, int64_t
     if (storages->tells_changes)
         (void)outbox_note(&storages->outbox, LETTER_SLOTS, bytes_of(&range, sizeof(range)), 0, 0);
     storages->meter.growth += growth;
+    if (growth > 0) growth_watch_note(&storages->meter.watch, (uint64_t)growth);
     storages_mix_digest(storages,
                         hash_chain((uint64_t)range.first << 16 | range.last, (uint64_t)growth));
     storages_unit_end(storages);

@@ -138,6 +138,7 @@ static void close_early(struct view *view, size_t at) {
     close_fragment(view, at);
     view->figures.early_bytes += view->piece.size - at;
     view->figures.waiting_bytes += view->piece.size - at;
+    growth_watch_note(&view->storages->meter.watch, view->piece.size - at);
     if (LIKELY(view->figures.waiting_bytes <= view->waiting_max)) return;
     /* It is inside a command, so the tables stay open until its owner ends it. */
     view->figures.has_overflowed = true;

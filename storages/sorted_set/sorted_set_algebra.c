@@ -348,7 +348,7 @@ static void run_algebra(struct command_call *call, struct algebra algebra) {
             store(call, &algebra);
         } else {
             struct sorted_set *result = compute(call, &algebra);
-            if (allowance_require(call, sorted_set_class.logical_size(result)))
+            if (allowance_accept(call, sorted_set_class.logical_size(result)))
                 reply_result(call, result, algebra.with_scores);
             sorted_set_destroy(result);
         }

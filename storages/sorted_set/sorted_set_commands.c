@@ -93,7 +93,7 @@ void sorted_set_report(struct command_call *call, struct feeds *feeds, struct by
 
 bool sorted_set_store(struct command_call *call, struct bytes key, struct sorted_set *result,
                       const char *event, bool emits_result) {
-    if (work_is_refused(call) || !allowance_require(call, sorted_set_class.logical_size(result))) {
+    if (work_is_refused(call) || !allowance_accept(call, sorted_set_class.logical_size(result))) {
         sorted_set_destroy(result);
         return false;
     }
@@ -128,6 +128,7 @@ bool sorted_set_build(struct command_call *call, struct sorted_set *result, stru
                       double score, const struct sorted_set_limits *limits) {
     if (!work_try(call, cost_of_sorted_set_change(result) + cost_of_new_bytes(member.size)))
         return false;
+    allowance_note_element(call, member.size);
     sorted_set_put(result, member, &score, 0, limits);
     return true;
 }

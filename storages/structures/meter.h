@@ -1,6 +1,7 @@
 /* meter.h: the data behind allowance.h. */
 #pragma once
 
+#include "storages/structures/growth_watch.h"
 #include "storages/structures/memory_limit.h"
 
 struct allowance {
@@ -24,4 +25,6 @@ struct meter {
     int64_t member_limit;    /* the same by `limit`; the lower of the two applies */
     uint64_t scratch_bytes;  /* outside the keyspace, and part of member_limit: a script's values */
     struct dry_run *dry_run; /* in the scratch state of forecast.c; otherwise NULL */
+    /* Node-local: */
+    struct growth_watch watch;
 };

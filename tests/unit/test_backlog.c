@@ -5,7 +5,7 @@
 #include "base/random.h"
 #include "storages/effects/backlog.h"
 
-static const uint64_t chunk_size = CHUNK_SIZE;
+static const uint64_t chunk_size = CHUNK_CAPACITY;
 
 static char byte_at(uint64_t offset) {
     return (char)(offset % 251);
@@ -60,6 +60,19 @@ Test(backlog, a_cursor_pins_until_it_is_overrun) {
     cr_expect_eq(backlog_cursor_peek(limited, NULL).size, 0);
     cr_expect_not(backlog_reaches(backlog, 2 * chunk_size));
     backlog_cursor_close(limited);
+    backlog_end(backlog);
+}
+
+Test(backlog, a_lower_limit_frees_memory_at_once) {
+    struct backlog *backlog = backlog_create(0, chunk_size);
+    struct backlog_cursor *cursor = backlog_cursor_open(backlog, 0, 0);
+    append(backlog, 8 * chunk_size);
+    backlog_lower_lag_max(backlog, 8 * chunk_size);
+    cr_expect_eq(backlog_cursor_status(cursor), BACKLOG_CURSOR_OPEN);
+    backlog_lower_lag_max(backlog, 4 * chunk_size);
+    cr_expect_eq(backlog_cursor_status(cursor), BACKLOG_CURSOR_OVERRUN);
+    cr_expect_lt(backlog_memory(backlog), 3 * chunk_size);
+    backlog_cursor_close(cursor);
     backlog_end(backlog);
 }
 

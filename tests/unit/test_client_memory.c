@@ -35,8 +35,9 @@ static size_t note_peak(const struct session *session) {
     return 0;
 }
 
-static void note_growth(void *driver) {
+static void note_growth(void *driver, struct client_memory_limit *limit) {
     (void)driver;
+    (void)limit;
     growth_reports++;
 }
 

@@ -16,6 +16,7 @@
 
 #include "base/sha1.h"
 #include "resp/reply.h"
+#include "storages/structures/growth_watch.h"
 #include "storages/structures/memory_limit.h"
 
 struct engine; /* Opaque. */
@@ -25,6 +26,7 @@ struct engine; /* Opaque. */
 struct engine_room {
     uint64_t bytes;
     const struct memory_limit *limit; /* lent, for the error */
+    struct growth_watch *watch;       /* lent; told before the heap grows. May be NULL */
 };
 
 /* What a program reaches outside of Lua. Lent for a run. */
@@ -114,6 +116,9 @@ void engine_plant_leftover(struct engine *engine);
 
 /* Bytes of the last run that are still in memory. */
 uint64_t engine_size(const struct engine *engine);
+/* Bytes that the running program's heap has beyond those that stay in memory between runs. They do
+ * not come from the allocator. */
+uint64_t engine_heap_excess(const struct engine *engine);
 /* Bytes of the images that are kept. */
 uint64_t engine_images_size(const struct engine *engine);
 void engine_drop_images(struct engine *engine);

@@ -202,15 +202,24 @@ static void enforce_limit(struct replica *replica) {
         if (memory->heap_count > 0 && memory->heap[0] == largest && is_over_limit(memory))
             evict(replica, largest);
     }
+}
+
+/* One iteration of the event loop can serve many clients and apply many entries, so the limit may
+ * rest on a measurement that is long out of date. */
+static void report_growth(struct replica *replica) {
+    struct client_memory *memory = &replica->client_memory;
     uint64_t unreported = memory->grown_bytes - memory->reported_bytes;
-    if (unreported < part || unreported < REPORTED_BYTES_MIN) return;
+    if (unreported < memory->limit.total_bytes / LIMIT_PARTS || unreported < REPORTED_BYTES_MIN)
+        return;
     memory->reported_bytes = memory->grown_bytes;
-    if (replica->config.clients_grew != NULL) replica->config.clients_grew(replica->config.driver);
+    if (replica->config.clients_grew != NULL)
+        replica->config.clients_grew(replica->config.driver, &memory->limit);
 }
 
 void client_memory_recount(struct session *session) {
     if (session->memory.is_evicted) free_buffers(session);
     count(session);
+    report_growth(session->memory.replica);
     enforce_limit(session->memory.replica);
 }
 

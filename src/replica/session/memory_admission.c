@@ -81,9 +81,11 @@ static enum forecast forecast_unit(struct replica *replica, const struct batch_u
             forecast_has_room_for(replica->storages, unit->first->count, unit->stored_bytes);
         return is_small && !unit->needs_forecast ? FORECAST_FITS : forecast_group(replica, unit);
     }
-    bool fits = LIKELY(unit->stored_bytes <= MEMBER_MINIMUM_BYTES) ||
-                unit->stored_bytes <= meter_unit_room(storages_meter(replica->storages));
-    return fits ? FORECAST_FITS : FORECAST_EXCEEDS_MEMBER;
+    if (LIKELY(unit->stored_bytes <= MEMBER_MINIMUM_BYTES)) return FORECAST_FITS;
+    struct meter *meter = storages_meter(replica->storages);
+    if (unit->stored_bytes > meter_unit_room(meter)) return FORECAST_EXCEEDS_MEMBER;
+    growth_watch_expect(&meter->watch, unit->stored_bytes);
+    return FORECAST_FITS;
 }
 
 bool deferral_confirm(struct replica *replica, const struct batch_unit *unit,

@@ -196,8 +196,9 @@ struct replica_config {
     /* The client was evicted with this charge: its buffers are freed, and its session ends now. It
      * may happen inside any call, so the driver must not close the session here. May be NULL. */
     void (*evicted)(struct session *session, size_t bytes);
-    /* Clients have allocated another part of their limit, and may have freed as much. Or NULL. */
-    void (*clients_grew)(void *driver);
+    /* Clients have allocated another part of their limit, and may have freed as much. The driver
+     * may correct the limit before it is enforced. Or NULL. */
+    void (*clients_grew)(void *driver, struct client_memory_limit *limit);
     void *driver;
     /* redis.log() of a client's script; the level as Redis has it. NULL: nobody reads it. */
     void (*write_line)(const struct session *session, int level, struct bytes text);

@@ -9,6 +9,7 @@
 #include "src/server/state/server_state.h"
 #include "storages/effects/effects.h"
 #include "storages/generic/eviction.h"
+#include "storages/keyspace/allowance.h"
 #include "storages/snapshot/view.h"
 
 static uint64_t difference(uint64_t from, uint64_t amount) {
@@ -45,6 +46,7 @@ struct transient_limits server_transient_limits(const struct server *server) {
         .inflight_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BYTES), inflight),
         .snapshot_bytes =
             smaller((uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_MEMORY), usable / 64),
+        .window_bytes = usable / 64,
     };
 }
 
@@ -107,6 +109,8 @@ static void measure_memory(struct server *server) {
     if (server->used_memory > server->peak_memory) server->peak_memory = server->used_memory;
     server->footprint = memory_footprint();
     if (server->footprint < server->used_memory) server->footprint = server->used_memory;
+    if (server->replica != NULL)
+        server->footprint += runner_heap_excess(replica_storages(server->replica));
     /* Until a flushed database has been measured, it is assumed to be all there is. Otherwise the
      * keys that replace it would be evicted. */
     if (view.is_partial) view.kept = server->used_memory;
@@ -145,21 +149,23 @@ static void return_free_pages(const struct server *server) {
     memory_limit_free_pages((server->process_memory - memory_usable(server->process_memory)) / 4);
 }
 
-void server_trim_memory(void *driver) {
-    (void)memory_used();
-    return_free_pages(driver);
-}
-
 /* --- deciding --------------------------------------------------------------------------------- */
 
 /* An I/O thread's buffer may be twice the output that its client is charged for. So it also counts
  * among the other memory here. */
-static void limit_clients(struct server *server) {
+static struct client_memory_limit limit_for_clients(struct server *server) {
     struct memory_plan plan = process_memory_plan(server);
     struct client_memory_limit limit = client_memory_limit_of(
         &server->config, &plan, difference(server->footprint, server->clients_memory));
     server->clients_memory_max = limit.total_bytes;
-    replica_set_client_memory_limit(server->replica, limit);
+    return limit;
+}
+
+void server_note_client_growth(void *driver, struct client_memory_limit *limit) {
+    struct server *server = driver;
+    measure_memory(server);
+    return_free_pages(server);
+    *limit = limit_for_clients(server);
 }
 
 /* The buffer of the copies doubles, and the entry that causes them needs memory too. */
@@ -167,6 +173,20 @@ void server_limit_snapshot(const struct server *server) {
     uint64_t share = difference(memory_usable(server->process_memory), server->footprint) / 8;
     uint64_t least = memory_usable(server->process_memory) / 64;
     view_limit_copies(replica_storages(server->replica), share > least ? share : least);
+}
+
+/* growth_watch.make_room. The log has promised its room to the entry, and the entry cannot wait.
+ * What clients and replicas have taken of that memory since then is taken back. */
+static void make_room(void *driver, uint64_t bytes) {
+    struct server *server = driver;
+    measure_memory(server);
+    server->footprint += bytes;
+    server_limit_snapshot(server);
+    struct backlog *backlog = effects_backlog(storages_effects(replica_storages(server->replica)));
+    if (backlog != NULL) backlog_lower_lag_max(backlog, server_backlog_share(server));
+    replica_set_client_memory_limit(server->replica, limit_for_clients(server));
+    (void)memory_used();
+    return_free_pages(server);
 }
 
 void server_look_at_memory(struct server *server) {
@@ -182,8 +202,11 @@ void server_look_at_memory(struct server *server) {
     server->room_is_made =
         eviction_is_enabled(storages) && (!is_full || eviction_has_candidate(storages));
     server->over_memory = is_full && !server->room_is_made;
-    limit_clients(server);
+    replica_set_client_memory_limit(server->replica, limit_for_clients(server));
     server_limit_snapshot(server);
+    /* Here, because a snapshot from the leader replaces the storages. */
+    storages_meter(replica_storages(server->replica))->watch =
+        (struct growth_watch){.make_room = make_room, .driver = server};
 }
 
 void process_memory_report(struct server *server) {

@@ -7,6 +7,7 @@
 
 #include "src/replica/state/memory_plan.h"
 
+struct client_memory_limit;
 struct server;
 
 /* Reads the limit again. RLIMIT_DATA may be changed while the process runs. */
@@ -16,6 +17,7 @@ struct memory_plan process_memory_plan(const struct server *server);
 /* raft-log-memory, raft-inflight-bytes and raft-snapshot-memory, lowered for a small process. */
 struct transient_limits {
     size_t log_bytes, inflight_bytes, snapshot_bytes;
+    size_t window_bytes; /* of the entries on their way to one follower */
 };
 struct transient_limits server_transient_limits(const struct server *server);
 
@@ -37,4 +39,4 @@ uint64_t server_backlog_share(const struct server *server);
  * the replica's work. */
 void process_memory_report(struct server *server);
 /* replica_config.clients_grew */
-void server_trim_memory(void *driver);
+void server_note_client_growth(void *driver, struct client_memory_limit *limit);

@@ -1,0 +1,33 @@
+/* growth_watch.h: tells the driver while a command or an expiry allocates much memory, so that it
+ * can take memory back from clients and replicas in time (docs/internals/memory.md).
+ *
+ * Node-local: it changes no result. As when a reply grows, any call may empty the output buffer of
+ * any client. */
+#pragma once
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/check.h"
+
+enum { GROWTH_WATCH_STEP_BYTES = 1 << 20 };
+
+struct growth_watch {
+    /* `bytes` are about to be allocated. NULL: nobody watches. */
+    void (*make_room)(void *driver, uint64_t bytes);
+    void *driver;
+    uint64_t unreported_bytes;
+};
+
+/* Call before an allocation. Small ones are added up. */
+static inline void growth_watch_expect(struct growth_watch *watch, uint64_t bytes) {
+    watch->unreported_bytes += bytes;
+    if (LIKELY(watch->unreported_bytes < GROWTH_WATCH_STEP_BYTES)) return;
+    watch->unreported_bytes = 0;
+    if (watch->make_room != NULL) watch->make_room(watch->driver, bytes);
+}
+
+/* Call after an allocation whose size was not known in advance. */
+static inline void growth_watch_note(struct growth_watch *watch, uint64_t bytes) {
+    growth_watch_expect(watch, bytes < GROWTH_WATCH_STEP_BYTES ? bytes : GROWTH_WATCH_STEP_BYTES);
+}

@@ -92,6 +92,7 @@ server_sources = files(
   'commands/client_commands.c',
   'commands/client_filter.c',
   'commands/command_log_commands.c',
+  'commands/cluster_setup.c',
   'commands/commands.c',
   'commands/config_commands.c',
   'commands/connection_commands.c',

@@ -100,6 +100,14 @@ bool shard_state_is_listed(const struct shard_state *state, uint8_t index) {
            memchr(state->owners, index, SLOT_COUNT) != NULL;
 }
 
+bool shard_is_in_use(const struct shard_state *state, uint8_t index) {
+    bool is_self = index == SHARD_SELF;
+    if (state->step.phase != STEP_NONE && (is_self || state->step.target == index)) return true;
+    for (uint32_t i = 0; i < state->record_count; i++)
+        if (state->records[i].import.step != 0 && (is_self || i == index)) return true;
+    return shard_state_count_slots(state, index) > 0;
+}
+
 uint32_t shard_state_count_listed(const struct shard_state *state) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < state->record_count; i++)

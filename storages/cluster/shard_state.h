@@ -181,6 +181,8 @@ bool shard_state_next_range(const struct shard_state *state, uint8_t owner, uint
 /* Whether clients and other shards should know of it: it is not forgotten, or still has slots. */
 bool shard_state_is_listed(const struct shard_state *state, uint8_t index);
 uint32_t shard_state_count_listed(const struct shard_state *state);
+/* Whether anything depends on this record: slots, or a handover in either direction. */
+bool shard_is_in_use(const struct shard_state *state, uint8_t index);
 
 static inline bool shard_job_is_open(const struct shard_job *job) {
     return job->state <= JOB_RUNNING;

@@ -238,6 +238,26 @@ static bool forget(struct command_call *call, bool is_forced) {
     return true;
 }
 
+/* --- LEAVE ------------------------------------------------------------------------------------ */
+
+/* The shard forgets itself, and its reports inform the others. */
+static void run_leave(struct command_call *call) {
+    struct shard_state *state = call->storages->shards;
+    if (state == NULL || shard_is_forgotten(&state->records[SHARD_SELF]) ||
+        state->records[SHARD_SELF].standing + 1 == STANDING_LOST ||
+        shard_is_in_use(state, SHARD_SELF) || call->in_group) {
+        reply_error(call->reply, REPLY_NO_REPLICATE);
+        return;
+    }
+    state->records[SHARD_SELF].standing++;
+    shard_state_update_statuses(state);
+    storages_mix_digest(call->storages, state->records[SHARD_SELF].standing);
+    reply_error(
+        call->reply, REPLY_NO_REPLICATE
+        " (see docs/operate/membership.md). This node had joined as an empty shard, and has left "
+        "the cluster again");
+}
+
 /* --- the row ---------------------------------------------------------------------------------- */
 
 static bool carry_out(struct command_call *call) {
@@ -253,6 +273,11 @@ static bool carry_out(struct command_call *call) {
 }
 
 static void run_shards(struct command_call *call) {
+    if (call->count == 3 && command_option(call, 2, "leave") &&
+        command_has_level(call, LEVEL_OF_LEAVING)) {
+        run_leave(call);
+        return;
+    }
     if (!carry_out(call)) return;
     struct shard_state *state = call->storages->shards;
     shard_state_update_statuses(state);

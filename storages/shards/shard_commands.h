@@ -5,6 +5,7 @@
  *   RAFT SHARDS MIGRATE <node> <ranges> [<node> <ranges> ...]
  *   RAFT SHARDS CANCEL
  *   RAFT SHARDS FORGET <node> [FORCE]
+ *   RAFT SHARDS LEAVE                            for CLUSTER REPLICATE, so it replies an error
  *
  * <node> is the 16-byte uuid of any node of the other shard. <ranges> is a sequence of struct
  * slot_range, in any order. A MIGRATE starts all of its jobs or none. */
@@ -13,6 +14,9 @@
 #include "storages/command/command.h"
 
 enum { COMMAND_ID_RAFT_SHARDS = 666 };
+
+#define REPLY_NO_REPLICATE                                                                         \
+    "ERR 'cluster|replicate' is not supported: start the new node with --join, or use RAFT ADD"
 
 extern const struct command_family shards_family;
 

@@ -115,15 +115,6 @@ static bool may_change(struct merge *merge) {
     return merge->apply != NULL;
 }
 
-/* Whether anything depends on this record: slots, or a handover in either direction. */
-static bool is_in_use(const struct shard_state *state, uint8_t index) {
-    bool is_self = index == SHARD_SELF;
-    if (state->step.phase != STEP_NONE && (is_self || state->step.target == index)) return true;
-    for (uint32_t i = 0; i < state->record_count; i++)
-        if (state->records[i].import.step != 0 && (is_self || i == index)) return true;
-    return shard_state_count_slots(state, index) > 0;
-}
-
 /* A full table gives the place of a forgotten shard to a live one. */
 static uint8_t find_room(const struct shard_state *state, const struct reported_record *reported) {
     if (state->record_count < SHARD_RECORDS_MAX) return (uint8_t)state->record_count;
@@ -131,7 +122,7 @@ static uint8_t find_room(const struct shard_state *state, const struct reported_
     for (uint32_t i = 1; i < SHARD_RECORDS_MAX; i++) {
         const struct shard_record *record = &state->records[i];
         if (!shard_is_forgotten(record) || record->standing == STANDING_LOST) continue;
-        if (!is_in_use(state, (uint8_t)i)) return (uint8_t)i;
+        if (!shard_is_in_use(state, (uint8_t)i)) return (uint8_t)i;
     }
     return SHARD_NOBODY;
 }
@@ -160,7 +151,8 @@ static void merge_standing(struct merge *merge, uint8_t index,
             shards_declare_lost(merge->apply, index, &reported->heir);
     } else if (reported->standing > record->standing && may_change(merge)) {
         record->standing = reported->standing;
-        if (index == SHARD_SELF && shard_is_forgotten(record) && is_in_use(merge->state, index))
+        if (index == SHARD_SELF && shard_is_forgotten(record) &&
+            shard_is_in_use(merge->state, index))
             record->standing++;
     }
 }

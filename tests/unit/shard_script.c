@@ -351,6 +351,10 @@ static void run_line(struct script *script, const char *expected) {
         put_report(group, &group->kept_report);
         return;
     }
+    if (has_verb(script, "upgrade")) {
+        storages_raise_level(group->storages, LEVEL_NEWEST);
+        return;
+    }
     uint64_t digest = storages_digest(group->storages);
     struct buffer reply = {0};
     run_on_both(script, group->storages, &reply);
@@ -359,7 +363,8 @@ static void run_line(struct script *script, const char *expected) {
         cr_expect(strncmp(reply.data, expected, strlen(expected)) == 0, "%s: %s", script->line,
                   reply.data);
     else
-        cr_expect_neq(reply.data[0], '-', "%s: %s", script->line, reply.data);
+        cr_expect_eq(reply.data[0] == '-', has_verb(script, "LEAVE"), "%s: %s", script->line,
+                     reply.data);
     if (expected[0] == '-' || strcmp(expected, "unchanged") == 0)
         cr_expect_eq(storages_digest(group->storages), digest, "changed: %s", script->line);
     else

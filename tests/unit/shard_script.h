@@ -11,6 +11,7 @@
  * commands, optionally behind "multi". RAFT SHARDS is written as
  *
  *   B JOIN A     A MIGRATE B RANGE[,RANGE] ...     A CANCEL     A FORGET B [FORCE]
+ *   B LEAVE, which always replies an error, and needs the line "B upgrade" before it
  *
  * The expectation is a command's error, "unchanged", or words that must describe the group then:
  *

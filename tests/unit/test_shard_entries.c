@@ -212,6 +212,14 @@ Test(shard_commands, forget_needs_a_shard_without_slots_and_jobs) {
         {"C piece A 1 3000-3999 1", "unchanged"}, {"C JOIN A", "C:2"}, {"A report C", "C:2"});
 }
 
+Test(shard_commands, only_an_unused_shard_leaves) {
+    RUN(frozen, {"C LEAVE", "-ERR syntax error"}, {"A upgrade", ""}, {"C upgrade", ""},
+        {"A LEAVE", "unchanged"}, {"C multi LEAVE", "-ERR 'cluster|replicate'"}, {"C LEAVE", "C:1"},
+        {"C LEAVE", "unchanged"}, {"B report C", "C:1"}, {"C JOIN A", "C:2"},
+        {"B report C", "C:2"});
+    RUN(given, {"B upgrade", ""}, {"B LEAVE", "unchanged"});
+}
+
 Test(shard_reports, a_shard_with_slots_or_staged_keys_refutes_forget) {
     RUN(moved, {"C FORGET B", "B:1"}, {"B report C", "B:2 3000-3999:B@3"},
         {"C report B", "B:2 3000-3999:B@3"});

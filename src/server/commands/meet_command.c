@@ -6,6 +6,7 @@
 #include "src/replica/shards/shards.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/cluster/shard_port.h"
+#include "src/server/commands/cluster_setup.h"
 #include "src/server/commands/commands.h"
 #include "src/server/peer/profile.h"
 #include "storages/keyspace/storages.h"
@@ -49,6 +50,7 @@ static bool take_address(struct command_call *call, struct shard_address *addres
 static bool begin(struct command_call *call, const struct shard_address *address) {
     struct server *server = call_server(call);
     struct buffer error = {0};
+    if (!cluster_setup_allows_meet(call)) return false;
     if (call->in_group) {
         reply_error(call->reply, "ERR CLUSTER MEET is not allowed in a transaction");
     } else if (storages_level(call->storages) < LEVEL_OF_SHARDS) {

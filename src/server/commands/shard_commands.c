@@ -4,6 +4,7 @@
  * the kind of server. That is why CLUSTER is one row with its own table of subcommands. ACL rules
  * know the subcommands from storages/acl/foreign_commands.c. */
 #include "src/server/cluster/status.h"
+#include "src/server/commands/cluster_setup.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/slot_migration_commands.h"
 #include "src/server/shards/catch_up.h"
@@ -172,6 +173,20 @@ static const char slots[] =
     "--cluster-use-atomic-slot-migration)";
 static const char epochs[] = "the epoch is the Raft term, which rises with each election";
 
+static void refuse(struct command_call *call, const char *name, const char *reason) {
+    reply_error_format(call->reply, "ERR 'cluster|%s' is not supported: %s", name, reason);
+}
+
+static void run_addslots(struct command_call *call) {
+    cluster_setup_note_slots(call);
+    refuse(call, "addslots", slots);
+}
+
+static void run_addslotsrange(struct command_call *call) {
+    cluster_setup_note_slot_ranges(call);
+    refuse(call, "addslotsrange", slots);
+}
+
 static const struct subcommand {
     const char *name;
     command_function *run; /* NULL: it is refused, and `text` says why */
@@ -213,14 +228,14 @@ static const struct subcommand {
      "    Return each range of slots with its master and usable replicas."},
     {.name = "slaves", .run = run_replicas, .arity = 3},
     {.name = "help", .run = run_help, .arity = 2},
-    {.name = "replicate", .text = "start the new node with --join, or use RAFT ADD"},
+    {.name = "replicate", .run = cluster_run_replicate, .arity = -2},
     {.name = "reset",
      .text = "remove the node with RAFT REMOVE, or its whole shard with CLUSTER FORGET, and start "
              "it with an empty directory"},
     {.name = "bumpepoch", .text = epochs},
     {.name = "set-config-epoch", .text = epochs},
-    {.name = "addslots", .text = slots},
-    {.name = "addslotsrange", .text = slots},
+    {.name = "addslots", .run = run_addslots, .arity = -2},
+    {.name = "addslotsrange", .run = run_addslotsrange, .arity = -2},
     {.name = "delslots", .text = slots},
     {.name = "delslotsrange", .text = slots},
     {.name = "flushslots", .text = slots},
@@ -265,8 +280,7 @@ static void run_cluster(struct command_call *call) {
         reply_error_format(call->reply, "ERR unknown subcommand '%.*s'. Try CLUSTER HELP.",
                            (int)typed.size, typed.data);
     else if (subcommand->run == NULL)
-        reply_error_format(call->reply, "ERR 'cluster|%s' is not supported: %s", subcommand->name,
-                           subcommand->text);
+        refuse(call, subcommand->name, subcommand->text);
     else if (!arity_fits(subcommand, call->count))
         reply_error_format(call->reply, "ERR wrong number of arguments for 'cluster|%s' command",
                            subcommand->name);

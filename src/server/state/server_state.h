@@ -16,6 +16,7 @@
 #include "src/server/peer/handshake.h"
 #include "src/server/peer/identity.h"
 #include "src/server/state/defragmenter.h"
+#include "storages/slots/key_slot.h"
 
 struct acl_log;
 struct admission;
@@ -131,6 +132,13 @@ struct initial_source {
     uint64_t propose_us;     /* the earliest time of the next proposal */
 };
 
+/* What a tool has asked of this node since it started: commands/cluster_setup.h. */
+struct cluster_setup {
+    uint8_t slots[SLOT_COUNT / 8]; /* a bit for each slot of ADDSLOTS */
+    uint32_t slot_count;
+    bool wants_replica;
+};
+
 struct server {
     struct ev_loop *loop;
     struct config config;
@@ -158,10 +166,11 @@ struct server {
     struct expected_cluster_mode cluster_mode; /* control/cluster_mode.h */
     struct startup_gate startup_gate;          /* control/startup_gate.h */
     struct leader_outage leader_outage;        /* shards/shard_view.h */
-    struct shard_port shard_port;              /* cluster/shard_port.h */
-    struct peers *peers;                       /* NULL in a cluster of one */
-    struct watchdog *watchdog;                 /* so is this */
-    struct founding_wait *founding_wait;       /* while the cluster is being founded */
+    struct cluster_setup cluster_setup;
+    struct shard_port shard_port;        /* cluster/shard_port.h */
+    struct peers *peers;                 /* NULL in a cluster of one */
+    struct watchdog *watchdog;           /* so is this */
+    struct founding_wait *founding_wait; /* while the cluster is being founded */
     bool found_cluster; /* this node is empty, and a node in --cluster has a cluster to join */
     bool founded_now;   /* by this start */
     struct cluster_settings *cluster_settings;

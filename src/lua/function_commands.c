@@ -261,7 +261,9 @@ static void run_restore(struct command_call *call) {
                                  "APPEND or REPLACE.");
         return;
     }
-    if (!dump_open(&dump, &(struct rdb_source){.level = command_level(call)})) {
+    bool is_relaxed = storages_settings(call->storages)->rdb_version_is_relaxed != 0;
+    struct rdb_source source = {.level = command_level(call), .is_relaxed = is_relaxed};
+    if (!dump_open(&dump, &source)) {
         reply_error(call->reply, "ERR DUMP payload version or checksum are wrong");
         return;
     }

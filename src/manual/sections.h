@@ -340,6 +340,9 @@
         "before 7.0.")                                                                             \
     DIRECTIVE(AOF_LOAD_TRUNCATED, "Import an AOF even if its last file is truncated.")             \
     DIRECTIVE(RDBCOMPRESSION, "Compress strings in snapshots.")                                    \
+    DIRECTIVE(RDB_VERSION_CHECK,                                                                   \
+        "With relaxed, an import, a full sync and RESTORE accept a newer RDB version than Hamok "  \
+        "knows, provided that it knows every type and opcode in the data.")                        \
     DIRECTIVE(RAFT_SNAPSHOT_LOG_MIN,                                                               \
         "The minimum growth of the Raft log that triggers a snapshot and log compaction.")         \
     DIRECTIVE(RAFT_SNAPSHOT_LOG_RATIO,                                                             \

@@ -43,6 +43,7 @@ static int print_help(void) {
            "                    [--until TIME | --until-index N | --before INDEX[:RECORD]]\n"
            "       hamok-server --dir DIR --list\n"
            "       hamok-server --convert-dump IN OUT --for valkey|redis-7.0\n"
+           "                    [--drop-modules] [--rdb-version-check relaxed]\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"
            "Examples:\n"

@@ -196,6 +196,7 @@ server_sources = files(
   'persistence/aof_import.c',
   'persistence/backup_writer.c',
   'persistence/bootstrap_file.c',
+  'persistence/former_role.c',
   'persistence/import.c',
   'persistence/marker_file.c',
   'persistence/offline_log.c',

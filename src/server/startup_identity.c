@@ -7,6 +7,7 @@
 #include "src/server/cluster/cluster.h"
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/bootstrap_file.h"
+#include "src/server/persistence/former_role.h"
 #include "src/server/persistence/import.h"
 #include "src/server/persistence/restore.h"
 
@@ -83,6 +84,19 @@ static bool speaks_level(const struct server *server, struct buffer *error) {
     return false;
 }
 
+/* A node without data that is told its peers was set up for Hamok, whatever else is left here. */
+static bool check_former_role(const struct server *server, struct buffer *error) {
+    if (import_is_wanted(server))
+        return former_role_check_cluster(server, import_name(server), error);
+    return cluster_is_wanted(server) || former_role_check_cluster(server, NULL, error);
+}
+
+/* The plan is stored first, so that it survives a crash. */
+static bool bootstrap_alone(struct server *server, struct buffer *error) {
+    found_alone(server);
+    return bootstrap_store(server, &server->identity, bootstrap_own_plan(server), error);
+}
+
 bool startup_open_identity(struct server *server, struct buffer *error) {
     if (!restore_mend(server, error)) return false;
     enum error wrong = identity_load(&server->identity);
@@ -98,9 +112,10 @@ bool startup_open_identity(struct server *server, struct buffer *error) {
         if (!begins_anew && has_orphaned_log(server, error)) return false;
         draw_identity(server);
         if (!cluster_check(server, error)) return false;
+        if (!begins_anew && !check_former_role(server, error)) return false;
         if (import_is_wanted(server)) return true; /* It is nobody's until that is read. */
         if (!bootstrap_store(server, &server->identity, NULL, error)) return false;
-        if (!cluster_is_wanted(server)) found_alone(server);
+        if (!cluster_is_wanted(server) && !bootstrap_alone(server, error)) return false;
         wrong = identity_store(&server->identity);
     }
     struct identity *identity = &server->identity;
@@ -122,10 +137,7 @@ static bool settle_identity(struct server *server, struct buffer *error) {
     }
     if (identity->phase != IDENTITY_EMPTY) return true;
     identity->initial = digest;
-    if (!cluster_is_wanted(server)) {
-        found_alone(server);
-        if (!bootstrap_store(server, identity, bootstrap_own_plan(server), error)) return false;
-    }
+    if (!cluster_is_wanted(server) && !bootstrap_alone(server, error)) return false;
     enum error wrong = identity_store(identity);
     return wrong == ERROR_NONE || refuse_directory(server, wrong, error);
 }

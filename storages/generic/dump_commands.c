@@ -99,7 +99,8 @@ static void run_restore(struct command_call *call) {
         return;
     }
     if (!parse_deadline(call, restoring.is_date, &deadline)) return;
-    struct rdb_source source = {.level = command_level(call)};
+    struct rdb_source source = {.level = command_level(call),
+                                .is_relaxed = call->storages->settings.rdb_version_is_relaxed != 0};
     if (!dump_open(&dump, &source)) {
         reply_error(call->reply, "ERR DUMP payload version or checksum are wrong");
         return;

@@ -44,6 +44,7 @@ static const struct setting settings[] = {
                   STANDARD_COMMAND_BUDGET),
     LATER_SETTING("redis-compatibility", redis_compatibility, COMPATIBILITY_REDIS_7_0,
                   COMPATIBILITY_REDIS_8, LEVEL_OF_REDIS_8, COMPATIBILITY_REDIS_7_0),
+    LATER_SETTING("rdb-version-check", rdb_version_is_relaxed, 0, 1, LEVEL_OF_FOREIGN_FILES, 0),
     LATER_SETTING("set-max-listpack-entries", set_max_listpack_entries, 0, INT64_MAX,
                   LEVEL_OF_REDIS_8, SET_MAX_LISTPACK_ENTRIES),
     LATER_SETTING("set-max-listpack-value", set_max_listpack_value, 0, INT64_MAX, LEVEL_OF_REDIS_8,

@@ -15,6 +15,7 @@
 #include "storages/scripts/scripts.h"
 #include "storages/structures/database_set.h"
 #include "storages/structures/meter.h"
+#include "storages/structures/module_names.h"
 #include "storages/structures/pause.h"
 #include "storages/structures/settings.h"
 #include "storages/structures/source_state.h"
@@ -110,6 +111,7 @@ struct storages {
      */
     struct rdb_reader *source_reader;
     void (*destroy_source_reader)(struct rdb_reader *reader);
+    struct module_names source_skipped_modules; /* node-local: for the server log */
     const struct storages_catalog *catalog;
     const struct view_hooks *view_hooks;   /* set while `view` is not NULL */
     struct storages_statistics statistics; /* node-local */

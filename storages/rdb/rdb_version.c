@@ -5,12 +5,13 @@
 #include "storages/rdb/rdb_format.h"
 
 bool rdb_source_is_valkey(struct rdb_source source) {
-    return source.version == RDB_VERSION_VALKEY;
+    return source.version >= RDB_VERSION_VALKEY;
 }
 
 bool rdb_source_is_supported(struct rdb_source source) {
     if (source.level < LEVEL_OF_REDIS_8) return source.version <= RDB_VERSION_FIELD_EXPIRY;
-    return source.version <= RDB_VERSION_NEWEST || rdb_source_is_valkey(source);
+    return source.is_relaxed || source.version <= RDB_VERSION_NEWEST ||
+           source.version == RDB_VERSION_VALKEY;
 }
 
 unsigned rdb_version_of_type(uint8_t type) {

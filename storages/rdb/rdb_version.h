@@ -14,6 +14,9 @@ struct rdb_source {
     /* The feature level whose data may be loaded. Below LEVEL_OF_REDIS_8, a codec must treat each
      * payload exactly as the releases did. Files are always read at LEVEL_NEWEST. */
     uint32_t level;
+    /* `rdb-version-check relaxed`: a newer version is read as the newest known one of its server.
+     * Unknown types and opcodes remain errors. */
+    bool is_relaxed;
 };
 
 bool rdb_source_is_valkey(struct rdb_source source);

@@ -10,7 +10,6 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/snapshot/aof_rewrite.h"
-#include "storages/snapshot/rdb_read.h"
 
 enum { REPLY_BYTES_MAX = 4096 }; /* replies are kept only for the text of an error */
 
@@ -29,7 +28,8 @@ struct aof_reader {
     struct buffer reply;
     uint8_t db;
     bool runs_as_redis_8; /* the base file's writer is newer than Redis 7.0 */
-    int64_t moment_ms;    /* the last that a command of streams told */
+    bool is_relaxed;
+    int64_t moment_ms; /* the last that a command of streams told */
     struct aof_statistics statistics;
     char error[512];
 };
@@ -50,6 +50,14 @@ void aof_reader_destroy(struct aof_reader *reader) {
     buffer_clear(&reader->group);
     buffer_clear(&reader->reply);
     memory_release(reader);
+}
+
+void aof_reader_relax_version_check(struct aof_reader *reader) {
+    reader->is_relaxed = true;
+}
+
+enum rdb_remedy aof_reader_remedy(const struct aof_reader *reader) {
+    return reader->rdb == NULL ? RDB_REMEDY_NONE : rdb_reader_remedy(reader->rdb);
 }
 
 const char *aof_reader_error(const struct aof_reader *reader) {
@@ -130,7 +138,9 @@ static void run_as_in_redis(const struct aof_reader *reader, struct command_call
     settings->proto_max_bulk_len = INT64_MAX;
     settings->lua_memory = LUA_MEMORY_MAX;
     if (reader->runs_as_redis_8) settings->redis_compatibility = COMPATIBILITY_REDIS_8;
+    settings->rdb_version_is_relaxed = reader->is_relaxed;
     storages_run(call);
+    settings->rdb_version_is_relaxed = 0;
     settings->redis_compatibility = COMPATIBILITY_REDIS_7_0;
     settings->proto_max_bulk_len = limit;
     settings->lua_memory = lua_memory;
@@ -292,6 +302,7 @@ static bool feed_rdb(struct aof_reader *reader, struct bytes bytes) {
     if (rdb_reader_feed(reader->rdb, bytes) != ERROR_NONE) return fail_rdb(reader);
     if (!rdb_reader_is_complete(reader->rdb)) return true;
     reader->offset = rdb_reader_statistics(reader->rdb).bytes;
+    reader->statistics.skipped_modules = rdb_reader_statistics(reader->rdb).skipped_modules;
     reader->statistics.has_newer_base = rdb_reader_is_of_redis_8(reader->rdb);
     reader->runs_as_redis_8 =
         reader->statistics.has_newer_base || rdb_reader_writer_is_newer(reader->rdb, LEVEL_NEWEST);
@@ -311,8 +322,10 @@ bool aof_reader_feed(struct aof_reader *reader, struct bytes bytes) {
     storages_include_database(reader->storages, STORAGES_DATABASES_MAX - 1);
     /* An RDB part begins with REDIS or VALKEY; commands begin with * or #. */
     if (reader->input.data[0] != 'R' && reader->input.data[0] != 'V') return run_input(reader);
-    reader->rdb = rdb_reader_create(&(struct rdb_read_options){
-        .storages = reader->storages, .mode = RDB_IMPORT, .goes_on = true});
+    reader->rdb = rdb_reader_create(&(struct rdb_read_options){.storages = reader->storages,
+                                                               .mode = RDB_IMPORT,
+                                                               .goes_on = true,
+                                                               .is_relaxed = reader->is_relaxed});
     struct buffer begun = reader->input;
     reader->input = (struct buffer){0};
     bool good = feed_rdb(reader, buffer_bytes(&begun));

@@ -19,6 +19,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "storages/command/command.h"
+#include "storages/snapshot/rdb_read.h"
 
 struct aof_reader; /* Opaque. */
 
@@ -26,6 +27,8 @@ struct aof_reader; /* Opaque. */
 struct aof_reader *aof_reader_create(struct storages *storages,
                                      const struct command_registry *registry);
 void aof_reader_destroy(struct aof_reader *reader); /* NULL is allowed. */
+/* `rdb-version-check relaxed`, for RDB parts and for the payloads of commands. */
+void aof_reader_relax_version_check(struct aof_reader *reader);
 
 /* The next bytes of the present file. False: aof_reader_error() says what is wrong, and where. */
 bool aof_reader_feed(struct aof_reader *reader, struct bytes bytes) MUST_USE;
@@ -33,11 +36,13 @@ bool aof_reader_feed(struct aof_reader *reader, struct bytes bytes) MUST_USE;
  * command, or a MULTI without its EXEC: these were not run. */
 bool aof_reader_end_file(struct aof_reader *reader, uint64_t *torn) MUST_USE;
 const char *aof_reader_error(const struct aof_reader *reader);
+enum rdb_remedy aof_reader_remedy(const struct aof_reader *reader);
 
 struct aof_statistics {
-    uint64_t commands;       /* run */
-    uint64_t failed_scripts; /* of these, the scripts that returned an error */
-    bool has_newer_base;     /* rdb_reader_is_of_redis_8() */
+    uint64_t commands;                   /* run */
+    uint64_t failed_scripts;             /* of these, the scripts that returned an error */
+    bool has_newer_base;                 /* rdb_reader_is_of_redis_8() */
+    struct module_names skipped_modules; /* of the base */
 };
 struct aof_statistics aof_reader_statistics(const struct aof_reader *reader);
 

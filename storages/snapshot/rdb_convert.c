@@ -10,7 +10,6 @@
 #include "storages/rdb/rdb_dump.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/snapshot/rdb_file.h"
-#include "storages/snapshot/rdb_read.h"
 
 struct rdb_converter {
     struct rdb_convert_options options;
@@ -114,16 +113,26 @@ static void convert_key(void *context, uint8_t db, const struct item *item) {
         is_last = codec->write(converter->output, value, &walk);
 }
 
+static void drop_module_data(void *context, const char *module, uint8_t db,
+                             const struct bytes *key) {
+    struct rdb_converter *converter = context;
+    converter->statistics.module_keys += key != NULL;
+    converter->options.drop(converter->options.context, module, db, key);
+}
+
 struct rdb_converter *rdb_converter_create(const struct rdb_convert_options *options) {
     struct rdb_converter *converter = memory_allocate_zeroed(sizeof(*converter));
     converter->options = *options;
     converter->selected_db = -1;
     converter->output = rdb_output_create(true);
-    converter->reader = rdb_reader_create(&(struct rdb_read_options){.storages = options->storages,
-                                                                     .mode = RDB_IMPORT,
-                                                                     .now_ms = options->now_ms,
-                                                                     .visit = convert_key,
-                                                                     .context = converter});
+    converter->reader = rdb_reader_create(
+        &(struct rdb_read_options){.storages = options->storages,
+                                   .mode = RDB_IMPORT,
+                                   .now_ms = options->now_ms,
+                                   .is_relaxed = options->is_relaxed,
+                                   .visit = convert_key,
+                                   .drop = options->drop == NULL ? NULL : drop_module_data,
+                                   .context = converter});
     return converter;
 }
 
@@ -153,6 +162,8 @@ bool rdb_converter_feed(struct rdb_converter *converter, struct bytes bytes, str
 /* The libraries come last, because only now are all of them known. */
 bool rdb_converter_end(struct rdb_converter *converter, struct buffer *out) {
     if (rdb_reader_end(converter->reader) != ERROR_NONE) return false;
+    converter->statistics.skipped_modules =
+        rdb_reader_statistics(converter->reader).skipped_modules;
     rdb_begin_piece(converter->output, out);
     dump_write_libraries(&converter->options.storages->libraries, out);
     rdb_put_byte(converter->output, RDB_EOF);
@@ -163,6 +174,10 @@ bool rdb_converter_end(struct rdb_converter *converter, struct buffer *out) {
 
 const char *rdb_converter_error(const struct rdb_converter *converter) {
     return rdb_reader_error(converter->reader);
+}
+
+enum rdb_remedy rdb_converter_remedy(const struct rdb_converter *converter) {
+    return rdb_reader_remedy(converter->reader);
 }
 
 struct rdb_convert_statistics rdb_converter_statistics(const struct rdb_converter *converter) {

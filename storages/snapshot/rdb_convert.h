@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "storages/snapshot/rdb_read.h"
 
 struct storages;
 
@@ -17,6 +18,10 @@ struct rdb_convert_options {
     enum rdb_target target;
     int64_t now_ms;            /* wall time: keys and fields that expired by then are left out */
     struct storages *storages; /* empty; scratch space, lent until rdb_converter_destroy() */
+    /* As in struct rdb_read_options. */
+    bool is_relaxed;
+    void (*drop)(void *context, const char *module, uint8_t db, const struct bytes *key);
+    void *context;
 };
 
 struct rdb_converter; /* Opaque. */
@@ -31,10 +36,13 @@ bool rdb_converter_feed(struct rdb_converter *converter, struct bytes bytes,
 /* The input has ended: appends the rest of the output. */
 bool rdb_converter_end(struct rdb_converter *converter, struct buffer *out) MUST_USE;
 const char *rdb_converter_error(const struct rdb_converter *converter);
+enum rdb_remedy rdb_converter_remedy(const struct rdb_converter *converter);
 
 struct rdb_convert_statistics {
     uint64_t keys;            /* written */
     uint64_t field_expiries;  /* dropped: these fields never expire in the output */
     uint64_t reduced_streams; /* their IDMP data or NACK state is unknown to the target */
+    uint64_t module_keys;     /* dropped */
+    struct module_names skipped_modules; /* whose AUX records had no data */
 };
 struct rdb_convert_statistics rdb_converter_statistics(const struct rdb_converter *converter);

@@ -20,6 +20,7 @@
 #include "storages/keyspace/waiters.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/rdb/rdb_module.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"
 
@@ -76,9 +77,11 @@ struct rdb_reader {
     struct waiting waiting[WAITING_MAX]; /* a ring, the oldest at waiting_first */
     unsigned waiting_first, waiting_count;
     struct buffer name; /* of an AUX field */
+    struct rdb_module_record module;
 
     struct buffer pairs, pair_offsets; /* struct stored_pair with bytes; uint64_t */
     enum error error;
+    enum rdb_remedy remedy;
     uint64_t fault_offset; /* where the error is, if not at the present byte */
     char text[ERROR_TEXT_SIZE];
     struct crc64 crc;
@@ -345,20 +348,40 @@ static bool is_of_module(uint8_t type) {
     return type == RDB_MODULE || type == RDB_MODULE_2;
 }
 
-/* Behind a module's key, and where its other data begin: nine letters of six bits each, and its
- * own version. */
-static enum rdb_progress state_module(struct rdb_reader *reader) {
-    enum { LETTERS = 9, VERSION_BITS = 10 };
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    uint64_t module;
-    enum rdb_progress progress = rdb_read_length(&reader->input, &module);
-    if (progress != RDB_GO_ON) return progress;
-    char name[LETTERS + 1] = "";
-    for (unsigned i = 0; i < LETTERS; i++)
-        name[i] = letters[module >> (VERSION_BITS + 6 * (LETTERS - 1 - i)) & 63];
+static enum rdb_progress refuse_module(struct rdb_reader *reader, enum rdb_remedy remedy) {
+    reader->remedy = remedy;
     return fail(reader, ERROR_VERSION, "%s of the module \"%s\": not supported by this version",
-                reader->has_key ? "a value" : "data", name);
+                reader->has_key ? "a value" : "data", reader->module.name);
+}
+
+static enum rdb_progress state_module_data(struct rdb_reader *reader) {
+    const struct rdb_read_options *options = &reader->options;
+    bool is_data = reader->has_key || reader->module.has_data;
+    if (is_data && options->drop == NULL) return refuse_module(reader, RDB_REMEDY_DROP_MODULES);
+    enum rdb_progress progress = rdb_module_skip(&reader->input, &reader->module);
+    if (progress != RDB_DONE) return progress;
+    struct bytes key = buffer_bytes(&reader->key);
+    if (is_data)
+        options->drop(options->context, reader->module.name, reader->db,
+                      reader->has_key ? &key : NULL);
+    else
+        module_names_add(&reader->statistics.skipped_modules, reader->module.name);
+    if (reader->has_key) return next_key(reader);
+    reader->state = state_opcode;
+    return RDB_GO_ON;
+}
+
+/* After a module's key, or at the start of its AUX record. */
+static enum rdb_progress state_module(struct rdb_reader *reader) {
+    reader->module = (struct rdb_module_record){.awaits_position = !reader->has_key};
+    enum rdb_progress progress = rdb_module_read_name(&reader->input, &reader->module);
+    if (progress != RDB_GO_ON) return progress;
+    if (reader->options.mode == RDB_LITERAL ||
+        reader->loader.source.level < LEVEL_OF_FOREIGN_FILES ||
+        (reader->has_key && reader->type == RDB_MODULE))
+        return refuse_module(reader, RDB_REMEDY_NONE);
+    reader->state = state_module_data;
+    return RDB_GO_ON;
 }
 
 static bool is_array(const struct rdb_reader *reader, uint8_t type) {
@@ -559,7 +582,9 @@ static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
     bool is_kept = reader->options.keeps_configuration && is_configuration(name);
     if (is_kept || !begins_with(name, BYTES(RDB_OUR_PREFIX)))
         return store_pair(reader, name, value);
-    return reader->options.mode == RDB_LITERAL ? take_our_field(reader, name, value) : RDB_GO_ON;
+    if (reader->options.mode == RDB_LITERAL) return take_our_field(reader, name, value);
+    reader->is_ours |= bytes_equal(name, BYTES(RDB_AUX_FORMAT));
+    return RDB_GO_ON;
 }
 
 static enum rdb_progress state_aux_name(struct rdb_reader *reader) {
@@ -793,13 +818,16 @@ static enum rdb_progress state_header(struct rdb_reader *reader) {
             return malformed(reader, "not an RDB file: its version is not a number");
         source->version = source->version * 10 + (unsigned)(c - '0');
     }
-    if (source->version == 0 || !rdb_source_is_supported(*source) ||
-        is_valkey != rdb_source_is_valkey(*source))
+    bool is_valid = source->version != 0 && is_valkey == rdb_source_is_valkey(*source);
+    if (!is_valid || !rdb_source_is_supported(*source)) {
+        if (is_valid && source->level >= LEVEL_OF_FOREIGN_FILES)
+            reader->remedy = RDB_REMEDY_RELAX_VERSION;
         return fail(reader, ERROR_VERSION,
                     "RDB version %u of %s is not supported: this version reads the files of Redis "
                     "up to 8.8 (RDB 1 to %u) and of Valkey up to 9 (RDB %u)",
                     source->version, is_valkey ? "Valkey" : "Redis", RDB_VERSION_NEWEST,
                     RDB_VERSION_VALKEY);
+    }
     reader->input.at += RDB_HEADER_SIZE;
     reader->state = state_opcode;
     return RDB_GO_ON;
@@ -815,6 +843,7 @@ struct rdb_reader *rdb_reader_create(const struct rdb_read_options *options) {
         (struct rdb_loader){.input = &reader->input,
                             .storages = options->storages,
                             .source.level = options->level != 0 ? options->level : LEVEL_NEWEST,
+                            .source.is_relaxed = options->is_relaxed,
                             .now_ms = options->now_ms,
                             .literal = options->mode == RDB_LITERAL};
     reader->state = state_header;
@@ -919,6 +948,14 @@ bool rdb_reader_is_complete(const struct rdb_reader *reader) {
 
 const char *rdb_reader_error(const struct rdb_reader *reader) {
     return reader->text;
+}
+
+enum rdb_remedy rdb_reader_remedy(const struct rdb_reader *reader) {
+    return reader->remedy;
+}
+
+bool rdb_reader_is_ours(const struct rdb_reader *reader) {
+    return reader->is_ours;
 }
 
 bool rdb_reader_head_is_read(const struct rdb_reader *reader) {

@@ -11,9 +11,9 @@
  *
  * Nothing in the file is trusted: each length, count, back-link and order is checked, a key or
  * member that comes twice is an error, and so is what this version has no type for (arrays,
- * whatever is a module's). Memory is bounded by what has
- * been fed, whatever a length in the file claims: a reader holds one string or packed list at a
- * time beside the storages.
+ * a module's keys and data). RDB_IMPORT skips a module's AUX record that has no data. Memory is
+ * bounded by what has been fed, whatever a length in the file claims: a reader holds one string or
+ * packed list at a time beside the storages.
  *
  * Pure. The reader fills storages that the caller created and that are empty; while it does, and
  * after an error, they are good for storages_destroy() only. */
@@ -21,6 +21,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "storages/structures/module_names.h"
 
 struct item;
 struct storages;
@@ -39,8 +40,12 @@ struct rdb_read_options {
      * newest), and whether expiry times stay absolute. */
     uint32_t level;
     bool has_absolute_expiry;
+    bool is_relaxed; /* RDB_IMPORT: see struct rdb_source */
     /* RDB_IMPORT, optional: is lent each key in turn, and the storages keep none. */
     void (*visit)(void *context, uint8_t db, const struct item *item);
+    /* RDB_IMPORT, optional: the keys and data of modules are reported here and left out, instead of
+     * being refused. `key` is NULL for an AUX record. */
+    void (*drop)(void *context, const char *module, uint8_t db, const struct bytes *key);
     void *context;
 };
 
@@ -71,6 +76,11 @@ bool rdb_reader_writer_is_newer(const struct rdb_reader *reader, uint32_t level)
 struct bytes rdb_reader_rest(const struct rdb_reader *reader);
 /* What was wrong and at which byte, e.g. "byte 1234, key "x": …"; "" without error. Lent. */
 const char *rdb_reader_error(const struct rdb_reader *reader);
+/* After an error: the option with which the reader would have got past it. */
+enum rdb_remedy { RDB_REMEDY_NONE, RDB_REMEDY_DROP_MODULES, RDB_REMEDY_RELAX_VERSION };
+enum rdb_remedy rdb_reader_remedy(const struct rdb_reader *reader);
+/* Whether Hamok wrote the file. This is known after its first five AUX fields. */
+bool rdb_reader_is_ours(const struct rdb_reader *reader);
 
 /* The AUX fields that are not hamok's own, in the order of the file, Redis's included. Those at the
  * head are all known once rdb_reader_head_is_read(): to look at a file's head, feed its beginning.
@@ -85,9 +95,10 @@ bool rdb_reader_find_pair(const struct rdb_reader *reader, struct bytes name, st
 
 /* Progress and what was left out. */
 struct rdb_read_statistics {
-    uint64_t bytes;        /* of the file */
-    uint64_t keys;         /* loaded */
-    uint64_t keys_expired; /* left out by RDB_IMPORT */
-    uint64_t keys_empty;   /* likewise */
+    uint64_t bytes;                      /* of the file */
+    uint64_t keys;                       /* loaded */
+    uint64_t keys_expired;               /* left out by RDB_IMPORT */
+    uint64_t keys_empty;                 /* likewise */
+    struct module_names skipped_modules; /* whose AUX records had no data */
 };
 struct rdb_read_statistics rdb_reader_statistics(const struct rdb_reader *reader);

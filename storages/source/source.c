@@ -157,14 +157,25 @@ void source_begin_sync(struct storages *storages, const struct source_sync *sync
         .mode = RDB_IMPORT,
         .level = storages->level,
         .has_absolute_expiry = true,
+        .is_relaxed = storages->settings.rdb_version_is_relaxed != 0,
     });
     storages->destroy_source_reader = rdb_reader_destroy;
 }
 
+/* These become part of the replicated state. Below LEVEL_OF_FOREIGN_FILES there is no remedy. */
+static const char *const remedies[] = {
+    [RDB_REMEDY_NONE] = "",
+    [RDB_REMEDY_DROP_MODULES] = ": delete it on the source, or import a dump converted with "
+                                "--drop-modules (see docs/start/migrate-from-redis.md)",
+    [RDB_REMEDY_RELAX_VERSION] = ": to try it anyway, set rdb-version-check relaxed and repeat "
+                                 "REPLICAOF (see docs/start/migrate-from-redis.md)",
+};
+
 static void stop_loading(struct storages *storages) {
     struct buffer text = {0};
-    buffer_append_format(&text, "cannot load the source's RDB file: %s",
-                         rdb_reader_error(storages->source_reader));
+    buffer_append_format(&text, "cannot load the source's RDB file: %s%s",
+                         rdb_reader_error(storages->source_reader),
+                         remedies[rdb_reader_remedy(storages->source_reader)]);
     source_stop(storages, SOURCE_STOP_BROKEN, buffer_bytes(&text));
     buffer_clear(&text);
 }
@@ -204,6 +215,8 @@ void source_finish_sync(struct storages *storages) {
     source->phase = SOURCE_STREAMING;
     source->is_linked = true;
     source->may_replace = false;
+    storages->source_skipped_modules =
+        rdb_reader_statistics(storages->source_reader).skipped_modules;
     storages_drop_source_reader(storages);
     for (unsigned db = 0; db < storages_database_count(storages); db++)
         waiters_note_database(storages, (uint8_t)db); /* for clients that are blocked in XREAD */
@@ -214,6 +227,12 @@ void source_abort_sync(struct storages *storages, struct bytes error) {
     drop_partial_load(storages);
     storages->source.phase = SOURCE_CONNECTING;
     source_set_error(&storages->source, error);
+}
+
+struct module_names source_take_skipped_modules(struct storages *storages) {
+    struct module_names names = storages->source_skipped_modules;
+    storages->source_skipped_modules = (struct module_names){0};
+    return names;
 }
 
 /* --- the stream ------------------------------------------------------------------------------- */

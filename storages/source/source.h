@@ -1,11 +1,13 @@
 /* source.h: the changes of the source state (structures/source_state.h), with their consequences
  * for the data, blocked clients and the outgoing replication stream.
  *
- * Only the apply may call these. Each requires the phases that it names; the caller checks that.
- * Nothing that a source sends can fail an assertion here: bad input stops the following. */
+ * Only the apply may change the state, and the import that creates the first snapshot. Each
+ * requires the phases that it names; the caller checks that. Nothing that a source sends can fail
+ * an assertion here: bad input stops the following. */
 #pragma once
 
 #include "storages/command/command.h"
+#include "storages/structures/module_names.h"
 #include "storages/structures/source_state.h"
 
 struct source_address {
@@ -59,6 +61,9 @@ void source_begin_sync(struct storages *storages, const struct source_sync *sync
 void source_load(struct storages *storages, struct bytes piece);
 void source_finish_sync(struct storages *storages);
 void source_abort_sync(struct storages *storages, struct bytes error);
+/* For the server log: the modules whose empty records the last full sync skipped, once. This
+ * changes no replicated state. */
+struct module_names source_take_skipped_modules(struct storages *storages);
 
 /* --- the stream ------------------------------------------------------------------------------- */
 

@@ -4,6 +4,7 @@ storages_sources += files(
   'deadline_tree.c',
   'field_names.c',
   'memory_limit.c',
+  'module_names.c',
   'pause.c',
   'source_state.c',
   'watch_ring.c',

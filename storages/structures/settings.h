@@ -42,7 +42,8 @@ struct storages_settings {
     /* In the units of work.h: for a script from its first write on (0: LUA_WRITE_BUDGET_FACTOR
      * times lua_budget), and for a command outside of scripts. */
     int64_t lua_write_budget, command_budget;
-    int64_t redis_compatibility;                              /* enum redis_compatibility */
+    int64_t redis_compatibility;    /* enum redis_compatibility */
+    int64_t rdb_version_is_relaxed; /* 0 or 1: for RESTORE and the full sync of a source */
     int64_t set_max_listpack_entries, set_max_listpack_value; /* only OBJECT ENCODING reads them */
     int64_t stream_idmp_duration, stream_idmp_maxsize; /* for new streams: seconds, records */
     int64_t cluster_enabled;                           /* 0 or 1: storages/cluster/slot_rules.h */

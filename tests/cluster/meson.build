@@ -285,6 +285,13 @@ endforeach
 test('aof_import', find_program('test-aof-import'), suite: ['corpus', 'once', 'full'], timeout: 300,
   args: [hamok_server], priority: 1)
 
+# The directories of Redis Cluster nodes and replicas; dumps with module records or of a newer version.
+foreach name, variable : {'': [], '_redis_8': ['HAMOK_REDIS_8'], '_valkey': ['HAMOK_VALKEY']}
+  test('image_swap' + name, find_program('test-image-swap'), timeout: 300,
+    suite: ['cluster', 'once'] + (name == '' ? [] : ['long']), args: [hamok_server] + variable)
+endforeach
+test('foreign_dumps', find_program('test-foreign-dumps'), suite: 'cluster', timeout: 200, args: [hamok_server])
+
 # The recorded files of Redis 8 and Valkey 9, and --convert-dump.
 test('migration', find_program('../migration/test-files'), suite: 'corpus', timeout: 300, args: [hamok_server])
 

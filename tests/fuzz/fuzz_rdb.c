@@ -3,7 +3,8 @@
  *
  * The first byte: bit 0 for RDB_LITERAL; bit 1 for bytes that are the middle of a file, whose head,
  * end and checksum are put around them; bit 2 for a single value, as RESTORE is given it; bit 3
- * for Valkey's format in these two cases. The second: the size of the pieces. */
+ * for Valkey's format in these two cases; bit 4 for a newer version with a relaxed check, and for
+ * dropping the data of modules. The second: the size of the pieces. */
 #include <stdlib.h>
 
 #include "base/buffer.h"
@@ -19,17 +20,29 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { LITERAL = 1, MIDDLE = 2, SINGLE = 4, VALKEY = 8 };
+enum { LITERAL = 1, MIDDLE = 2, SINGLE = 4, VALKEY = 8, LENIENT = 16 };
 
 struct outcome {
     struct storages *storages;
     enum error error;
 };
 
-static struct outcome load(struct bytes file, enum rdb_mode mode, size_t piece) {
+static void drop(void *context, const char *module, uint8_t db, const struct bytes *key) {
+    (void)context;
+    (void)db;
+    (void)key;
+    CHECK(strlen(module) == MODULE_NAME_SIZE - 1);
+}
+
+static struct outcome load(struct bytes file, enum rdb_mode mode, bool is_lenient, size_t piece) {
     struct outcome outcome = {.storages = storages_create(1)};
-    struct rdb_reader *reader = rdb_reader_create(&(struct rdb_read_options){
-        .storages = outcome.storages, .mode = mode, .now_ms = 1000, .bytes_total = file.size});
+    struct rdb_reader *reader =
+        rdb_reader_create(&(struct rdb_read_options){.storages = outcome.storages,
+                                                     .mode = mode,
+                                                     .now_ms = 1000,
+                                                     .bytes_total = file.size,
+                                                     .is_relaxed = is_lenient,
+                                                     .drop = is_lenient ? drop : NULL});
     for (size_t at = 0; at < file.size && outcome.error == ERROR_NONE; at += piece) {
         struct bytes more = bytes_slice(file, at, piece);
         char *copy = memory_allocate(more.size); /* ends where the piece ends, for the sanitizer */
@@ -56,7 +69,7 @@ static void check_saved(const struct storages *storages) {
     while (!rdb_writer_next(writer, &file, 100))
         continue;
     rdb_writer_destroy(writer);
-    struct outcome again = load(buffer_bytes(&file), RDB_LITERAL, 1000);
+    struct outcome again = load(buffer_bytes(&file), RDB_LITERAL, false, 1000);
     CHECK(again.error == ERROR_NONE);
     CHECK(storages_digest(storages) == storages_digest(again.storages));
     storages_check(again.storages);
@@ -65,13 +78,17 @@ static void check_saved(const struct storages *storages) {
 }
 
 /* What an import accepts can be converted, and the result can be imported. */
-static void check_converted(struct bytes file, enum rdb_target target) {
+static void check_converted(struct bytes file, enum rdb_target target, bool is_lenient) {
     struct storages *scratch = storages_create(1);
     struct buffer out = {0};
-    struct rdb_converter *converter = rdb_converter_create(
-        &(struct rdb_convert_options){.target = target, .now_ms = 1000, .storages = scratch});
+    struct rdb_converter *converter =
+        rdb_converter_create(&(struct rdb_convert_options){.target = target,
+                                                           .now_ms = 1000,
+                                                           .storages = scratch,
+                                                           .is_relaxed = is_lenient,
+                                                           .drop = is_lenient ? drop : NULL});
     CHECK(rdb_converter_feed(converter, file, &out) && rdb_converter_end(converter, &out));
-    struct outcome again = load(buffer_bytes(&out), RDB_IMPORT, out.size);
+    struct outcome again = load(buffer_bytes(&out), RDB_IMPORT, false, out.size);
     CHECK(again.error == ERROR_NONE);
     storages_destroy(again.storages);
     rdb_converter_destroy(converter);
@@ -80,9 +97,12 @@ static void check_converted(struct bytes file, enum rdb_target target) {
 }
 
 /* A whole file around its middle. */
-static void put_around(struct buffer *file, struct bytes middle, bool is_valkey) {
+static void put_around(struct buffer *file, struct bytes middle, bool is_valkey, bool is_newer) {
     struct crc64 crc;
-    buffer_append_format(file, is_valkey ? "VALKEY080" : "REDIS0014");
+    if (is_valkey)
+        buffer_append_format(file, "VALKEY%03d", RDB_VERSION_VALKEY + is_newer);
+    else
+        buffer_append_format(file, "REDIS%04d", RDB_VERSION_NEWEST + is_newer);
     buffer_append_bytes(file, middle);
     buffer_append_byte(file, (char)0xff);
     crc64_init(&crc);
@@ -93,7 +113,8 @@ static void put_around(struct buffer *file, struct bytes middle, bool is_valkey)
 /* A value that is accepted is whole, and equal to what its own dump gives. */
 static void read_single(struct bytes bytes, bool is_valkey) {
     struct storages *storages = storages_create(1);
-    struct rdb_source source = {is_valkey ? RDB_VERSION_VALKEY : RDB_VERSION_NEWEST, LEVEL_NEWEST};
+    struct rdb_source source = {.version = is_valkey ? RDB_VERSION_VALKEY : RDB_VERSION_NEWEST,
+                                .level = LEVEL_NEWEST};
     struct item *item = rdb_read_value_within(storages, source, BYTES("k"), bytes, UINT64_MAX,
                                               &(bool){false}),
                 *again;
@@ -118,14 +139,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         return 0;
     }
     enum rdb_mode mode = data[0] & LITERAL ? RDB_LITERAL : RDB_IMPORT;
+    bool is_lenient = mode == RDB_IMPORT && (data[0] & LENIENT) != 0;
     struct buffer file = {0};
     if (data[0] & MIDDLE)
-        put_around(&file, bytes_of(data + 2, size - 2), (data[0] & VALKEY) != 0);
+        put_around(&file, bytes_of(data + 2, size - 2), (data[0] & VALKEY) != 0, is_lenient);
     else
         buffer_append(&file, data + 2, size - 2);
 
-    struct outcome whole = load(buffer_bytes(&file), mode, file.size + 1);
-    struct outcome cut = load(buffer_bytes(&file), mode, data[1] + 1u);
+    struct outcome whole = load(buffer_bytes(&file), mode, is_lenient, file.size + 1);
+    struct outcome cut = load(buffer_bytes(&file), mode, is_lenient, data[1] + 1u);
     CHECK(whole.error == cut.error);
     if (whole.error == ERROR_NONE) {
         storages_check(whole.storages);
@@ -133,7 +155,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         check_saved(whole.storages);
         if (mode == RDB_IMPORT)
             check_converted(buffer_bytes(&file),
-                            data[1] % 2 == 0 ? RDB_FOR_VALKEY : RDB_FOR_REDIS_7_0);
+                            data[1] % 2 == 0 ? RDB_FOR_VALKEY : RDB_FOR_REDIS_7_0, is_lenient);
     }
     storages_destroy(whole.storages);
     storages_destroy(cut.storages);

@@ -28,7 +28,7 @@ fuzz_targets = {
   'profile': [founding, ['src/server/peer/profile.c']],
   'psync': [replica, ['src/replica/psync/replconf.c', 'storages/snapshot/rdb_outline.c']],
   'raft_message': [raft, ['raft/core/message.c']],
-  'rdb': [storages, ['base/lzf.c', 'storages/rdb/rdb_codec.c', 'storages/rdb/rdb_input.c',
+  'rdb': [storages, ['base/lzf.c', 'storages/rdb/rdb_codec.c', 'storages/rdb/rdb_input.c', 'storages/rdb/rdb_module.c',
     'storages/map/rdb_map.c', 'storages/map/rdb_map_deadlines.c', 'storages/rdb/rdb_packed.c', 'storages/queue/rdb_queue.c', 'storages/snapshot/rdb_read.c',
     'storages/record/rdb_record.c', 'storages/set/rdb_set.c', 'storages/sorted_set/rdb_sorted_set.c',
     'storages/stream/rdb_stream_extras.c', 'storages/stream/idmp.c', 'storages/snapshot/rdb_convert.c',

@@ -333,7 +333,7 @@ static const struct {
     {"f5 \"code\"", ERROR_MALFORMED, "a function library has a missing or duplicate name"},
     {"f6 \"code\"", ERROR_VERSION, "functions of a release candidate"},
     {"f7 c0", ERROR_MALFORMED, "unknown length encoding"},
-    {"f7 81 b5 eb 2d 9a 87 6e 94 03 02 01 00 00 \"k\" \"v\"", ERROR_VERSION,
+    {"f7 81 b5 eb 2d 9a 87 6e 94 03 02 01 02 01 00 00 \"k\" \"v\"", ERROR_VERSION,
      ": data of the module \"testmodul\": not supported"},
     {"00 \"k\" \"v\" f7 81 b5 eb 2d 9a 87 6e 94 03 02 02 05 \"text\" 00", ERROR_VERSION,
      ": data of the module \"testmodul\": not supported"},

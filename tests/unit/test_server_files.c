@@ -228,6 +228,18 @@ static const char *restore(struct fixture *fixture, const char *text) {
     return reply;
 }
 
+Test(server_files, restore_takes_unknown_versions_if_relaxed) {
+    struct fixture *fixture = fixture_create();
+    fixture_format(fixture, "%%level %d", LEVEL_OF_FOREIGN_FILES);
+    cr_expect_str_eq(restore(fixture, "00 01 'v' 0f 00"),
+                     "-ERR DUMP payload version or checksum are wrong");
+    cr_expect_str_eq(fixture_format(fixture, "RAFT SET rdb-version-check %d", 1), "+OK");
+    cr_expect_str_eq(restore(fixture, "00 01 'v' 0f 00"), "+OK");
+    cr_expect_str_eq(restore(fixture, "16 01 01 'f' 01 'v'" YEAR_2100 "51 00"), "+OK");
+    cr_expect_str_eq(restore(fixture, "1d 01 'v' 0f 00"), "-ERR Bad data format");
+    fixture_destroy(fixture);
+}
+
 Test(server_files, restore_takes_newer_payloads_from_level_9_on) {
     static const char version[] = "-ERR DUMP payload version or checksum are wrong",
                       format[] = "-ERR Bad data format";

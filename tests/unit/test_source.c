@@ -7,6 +7,7 @@
 #include "src/replica/source/source_replies.h"
 #include "src/replica/state/source_entry.h"
 #include "storages/effects/effects.h"
+#include "storages/keyspace/state.h"
 #include "storages/source/source.h"
 #include "tests/unit/source_box.h"
 
@@ -94,6 +95,24 @@ Test(source, own_data_needs_discard_and_stays_until_the_file_begins) {
     cr_expect(strstr(source_box_ask(&box, "RAFT REPLICAOF NO ONE"), "FORCE") != NULL);
     RECEIVE("0009\0\1k\1v\xff\0\0\0\0\0\0\0\0");
     EXPECT("MGET own k", "*2\r\n$-1\r\n$1\r\nv\r\n");
+}
+
+Test(source, connects_only_after_the_first_settings_and_the_feature_level) {
+    const struct buffer *output = &source_link_connection(box.link, SOURCE_REPLICATION)->output;
+    box.settings.awaits_bootstrap = true;
+    follow();
+    source_box_run(&box, second_us);
+    cr_expect_eq(output->size, 0);
+
+    /* As after a first snapshot that names a source. */
+    struct storages *storages = replica_storages(box.replicas.replicas[1]);
+    box.settings.awaits_bootstrap = false;
+    storages->level = LEVEL_RELEASED;
+    source_link_tend(box.link, &box.settings, replica_box_moment(&box.replicas, 1));
+    cr_expect_eq(output->size, 0);
+    storages->level = LEVEL_NEWEST;
+    source_link_tend(box.link, &box.settings, replica_box_moment(&box.replicas, 1));
+    cr_expect_gt(output->size, 0);
 }
 
 Test(source, clients_cannot_write) {

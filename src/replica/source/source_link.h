@@ -33,6 +33,8 @@ struct source_settings {
     uint16_t announced_port;
     uint64_t timeout_us; /* repl-timeout */
     bool is_out_of_memory;
+    bool
+        awaits_bootstrap; /* the first settings, which affect a full sync, are not in the log yet */
 };
 
 struct source_link; /* Opaque. */

@@ -10,7 +10,7 @@
 #define CONFIG_NOTE_LOG_FORMAT "the server log always has the format of Redis 7.0"
 #define CONFIG_NOTE_PREFETCH "the number of keys that are prefetched is fixed"
 #define CONFIG_NOTE_NEWER_TYPES "arrays and vector sets are not supported"
-#define CONFIG_NOTE_IMPORT "an import always fails on a corrupt file or an unknown RDB version"
+#define CONFIG_NOTE_IMPORT "an import always fails on a corrupt file"
 
 /* clang-format off */
 #define CONFIG_NEWER_ROWS(X)                                                                       \
@@ -83,7 +83,7 @@
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_NEWER_TYPES, CONFIG_YES_NO)                       \
     /* files */                                                                                    \
     X(RDB_VERSION_CHECK, "rdb-version-check", NULL, "strict",                                      \
-      CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_IMPORT, CONFIG_CHOICE_OF(version_check))            \
+      CONFIG_NEWER | CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(version_check))       \
     X(AOF_LOAD_CORRUPT_TAIL_MAX_SIZE, "aof-load-corrupt-tail-max-size", NULL, "0",                 \
       CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_IMPORT, CONFIG_INTEGER_OF(0, INT64_MAX))            \
     /* replication */                                                                              \

@@ -8,10 +8,12 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/server/config/config_text.h"
 #include "src/server/export/export_file.h"
 #include "src/server/os/clock.h"
 #include "src/server/os/open_file.h"
 #include "src/server/peer/identity.h"
+#include "src/server/persistence/import.h"
 #include "storages/keyspace/storages.h"
 #include "storages/snapshot/rdb_convert.h"
 
@@ -30,6 +32,7 @@ static const struct target {
 struct conversion {
     const char *input, *output;
     const struct target *target;
+    bool drops_modules, is_relaxed;
     int fd; /* of the input */
     struct storages *storages;
     struct rdb_converter *converter;
@@ -41,10 +44,24 @@ bool convert_dump_is_requested(int count, char **arguments) {
     return false;
 }
 
+static bool parse_options(struct conversion *conversion, int count, char **arguments) {
+    for (int i = 0; i < count; i++) {
+        if (strcmp(arguments[i], "--drop-modules") == 0) {
+            conversion->drops_modules = true;
+            continue;
+        }
+        if (strcmp(arguments[i], "--rdb-version-check") != 0 || ++i == count) return false;
+        conversion->is_relaxed = strcmp(arguments[i], "relaxed") == 0;
+        if (!conversion->is_relaxed && strcmp(arguments[i], "strict") != 0) return false;
+    }
+    return true;
+}
+
 static bool parse(struct conversion *conversion, int count, char **arguments,
                   struct buffer *error) {
-    bool has_form =
-        count == 5 && strcmp(arguments[0], OPTION) == 0 && strcmp(arguments[3], "--for") == 0;
+    bool has_form = count >= 5 && strcmp(arguments[0], OPTION) == 0 &&
+                    strcmp(arguments[3], "--for") == 0 &&
+                    parse_options(conversion, count - 5, arguments + 5);
     for (size_t i = 0; has_form && i < COUNT_OF(targets); i++) {
         if (strcmp(arguments[4], targets[i].option) != 0) continue;
         conversion->input = arguments[1];
@@ -52,7 +69,8 @@ static bool parse(struct conversion *conversion, int count, char **arguments,
         conversion->target = &targets[i];
         return true;
     }
-    buffer_append_format(error, "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0");
+    buffer_append_format(error, "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0 "
+                                "[--drop-modules] [--rdb-version-check relaxed]");
     return false;
 }
 
@@ -60,6 +78,12 @@ static bool fail_to_read(const struct conversion *conversion, struct buffer *err
     buffer_append_format(error, "can't read %s: %s", conversion->input, strerror(errno));
     return false;
 }
+
+static const char *const remedies[] = {
+    [RDB_REMEDY_NONE] = "",
+    [RDB_REMEDY_DROP_MODULES] = ": add --drop-modules to leave it out",
+    [RDB_REMEDY_RELAX_VERSION] = ": add --rdb-version-check relaxed to try it anyway",
+};
 
 /* Appends the output for the next piece of the input. */
 static bool convert_piece(const struct conversion *conversion, char *piece, struct buffer *out,
@@ -71,8 +95,9 @@ static bool convert_piece(const struct conversion *conversion, char *piece, stru
     if (*is_last ? rdb_converter_end(converter, out)
                  : rdb_converter_feed(converter, bytes_of(piece, (size_t)size), out))
         return true;
-    buffer_append_format(error, "can't convert %s: %s", conversion->input,
-                         rdb_converter_error(converter));
+    buffer_append_format(error, "can't convert %s: %s%s (see " IMPORT_MANUAL_PAGE ")",
+                         conversion->input, rdb_converter_error(converter),
+                         remedies[rdb_converter_remedy(converter)]);
     return false;
 }
 
@@ -90,6 +115,20 @@ static bool produce(int fd, const void *conversion, struct buffer *error) {
     return is_good;
 }
 
+static void print_dropped(void *context, const char *module, uint8_t db, const struct bytes *key) {
+    (void)context;
+    struct buffer line = {0};
+    if (key == NULL) {
+        buffer_append_format(&line, "Dropped data of the module %s that belongs to no key.",
+                             module);
+    } else {
+        buffer_append_format(&line, "Dropped a key of the module %s in database %u: ", module, db);
+        config_print_quoted(&line, *key);
+    }
+    printf("%.*s\n", (int)line.size, line.data);
+    buffer_clear(&line);
+}
+
 static bool run(struct conversion *conversion, struct buffer *error) {
     struct export_file file;
     char input[PATH_MAX];
@@ -103,10 +142,12 @@ static bool run(struct conversion *conversion, struct buffer *error) {
     uint64_t hash_seed;
     entropy_fill(&hash_seed, sizeof(hash_seed));
     conversion->storages = storages_create(hash_seed);
-    conversion->converter =
-        rdb_converter_create(&(struct rdb_convert_options){.target = conversion->target->format,
-                                                           .now_ms = (int64_t)wall_clock_ms(),
-                                                           .storages = conversion->storages});
+    conversion->converter = rdb_converter_create(
+        &(struct rdb_convert_options){.target = conversion->target->format,
+                                      .now_ms = (int64_t)wall_clock_ms(),
+                                      .storages = conversion->storages,
+                                      .is_relaxed = conversion->is_relaxed,
+                                      .drop = conversion->drops_modules ? print_dropped : NULL});
     return export_file_replace(&file, produce, conversion, error);
 }
 
@@ -115,6 +156,11 @@ static void print_result(const struct conversion *conversion) {
     const char *server = conversion->target->server;
     printf("Wrote %llu keys to %s for %s.\n", (unsigned long long)statistics.keys,
            conversion->output, server);
+    if (statistics.module_keys > 0)
+        printf("Dropped %llu keys of modules.\n", (unsigned long long)statistics.module_keys);
+    if (statistics.skipped_modules.text[0] != '\0')
+        printf("Skipped the empty records of these modules: %s.\n",
+               statistics.skipped_modules.text);
     if (statistics.field_expiries > 0)
         printf("Dropped the expiry of %llu hash fields: %s keeps them until they are deleted.\n",
                (unsigned long long)statistics.field_expiries, server);

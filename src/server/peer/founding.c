@@ -182,11 +182,13 @@ static enum founding_decision go_on(const struct founding *founding, struct iden
     uint64_t initial;
     uint32_t pair[2];
     if (!find_initial(founding, &initial, pair)) {
-        return refuse(text,
-                      "%s:%u and %s:%u have different initial data (dump.rdb): keep the right "
-                      "dump, on one node or identical on several, and move the other away",
-                      founding->list[pair[0]].host, founding->list[pair[0]].port,
-                      founding->list[pair[1]].host, founding->list[pair[1]].port);
+        return refuse(
+            text,
+            "%s:%u and %s:%u have different initial data (dump.rdb): keep the right "
+            "dump, on one node or identical on several, and move the other away. "
+            "Identical dumps also need the same replicaof (see docs/start/migrate-from-redis.md)",
+            founding->list[pair[0]].host, founding->list[pair[0]].port,
+            founding->list[pair[1]].host, founding->list[pair[1]].port);
     }
     compute(founding, initial, identity);
     bool all_prepared = founding->prepared;

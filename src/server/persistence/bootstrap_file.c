@@ -128,7 +128,9 @@ bool bootstrap_store(struct server *server, const struct identity *identity,
                      const struct bootstrap_plan *plans, struct buffer *error) {
     struct bootstrap_plan merged;
     bool is_done;
-    if (plans != NULL && bootstrap_plan_merge(plans, identity->member_count, &merged)) {
+    bool has_source = CONFIG_STRING(&server->config, REPLICAOF)[0] != '\0';
+    if (plans != NULL &&
+        (bootstrap_plan_merge(plans, identity->member_count, &merged) || has_source)) {
         char cluster[2 * IDENTITY_ID_SIZE + 1];
         struct buffer text = {0};
         identity_print_id(identity->cluster, IDENTITY_ID_SIZE, cluster);

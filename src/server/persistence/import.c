@@ -17,6 +17,7 @@
 #include "src/server/os/version.h"
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/bootstrap_file.h"
+#include "src/server/persistence/former_role.h"
 #include "src/server/persistence/restore.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/keyspace/storages.h"
@@ -106,6 +107,20 @@ static bool fail(struct import *import, const char *what) {
     return true;
 }
 
+static const char *const remedies[] = {
+    [RDB_REMEDY_DROP_MODULES] = "to import everything else, pass a dump through hamok-server "
+                                "--convert-dump with --drop-modules",
+    [RDB_REMEDY_RELAX_VERSION] = "to try it anyway, set rdb-version-check relaxed",
+};
+
+static bool fail_with_remedy(struct import *import, const char *name, const char *what,
+                             enum rdb_remedy remedy) {
+    import->failed = true;
+    buffer_append_format(import->error, "%s/%s can't be imported: %s: %s",
+                         import->server->directory, name, what, remedies[remedy]);
+    return true;
+}
+
 /* After a system call failed. The file's contents may be sound, so it should stay in place. */
 static bool fail_to_read(struct import *import, const char *path) {
     int cause = errno;
@@ -165,15 +180,40 @@ static bool conflicts_with_cluster_mode(struct import *import) {
     return true;
 }
 
+/* For the files of Redis and Valkey. True if it has failed. A restore never follows. */
+static bool continue_as_replica(struct import *import) {
+    if (strcmp(import->name, RESTORE_UNDER_WAY) == 0 || restore_is_wanted(import->server))
+        return false;
+    import->failed = !former_role_follow(import->server, import->storages, import->error);
+    return import->failed;
+}
+
+static void log_skipped_modules(const struct import *import, const struct module_names *names) {
+    if (names->text[0] != '\0')
+        log_line(&import->server->log, LOG_LEVEL_NOTICE,
+                 "Skipped the empty records of these modules in %s: %s", import->name, names->text);
+}
+
+static bool fail_in_dump(struct import *import) {
+    const char *what = rdb_reader_error(import->reader);
+    enum rdb_remedy remedy = rdb_reader_remedy(import->reader);
+    if (remedy == RDB_REMEDY_NONE)
+        (void)fail(import, what);
+    else
+        (void)fail_with_remedy(import, import->name, what, remedy);
+    buffer_append_format(import->error, " (see " IMPORT_MANUAL_PAGE ")");
+    return true;
+}
+
 static bool finish_reading(struct import *import) {
-    enum error error = rdb_reader_end(import->reader);
-    if (error != ERROR_NONE) return fail(import, rdb_reader_error(import->reader));
+    if (rdb_reader_end(import->reader) != ERROR_NONE) return fail_in_dump(import);
     if (!bootstrap_take_backup(import->server, import->reader, import->storages))
         return fail(import, "its users are corrupt");
     if (!bootstrap_take_feeds(import->server, import->reader, import->storages))
         return fail(import, "its change feeds are corrupt");
     if (needs_higher_level(import)) return fail_for_level(import);
     if (conflicts_with_cluster_mode(import)) return true;
+    if (!rdb_reader_is_ours(import->reader) && continue_as_replica(import)) return true;
     if (rdb_reader_is_of_redis_8(import->reader)) bootstrap_prefer_redis_8(import->server);
     take_digest(import);
     struct rdb_read_statistics statistics = rdb_reader_statistics(import->reader);
@@ -186,6 +226,7 @@ static bool finish_reading(struct import *import) {
                  "before 1970",
                  (unsigned long long)statistics.keys_empty,
                  (unsigned long long)statistics.keys_expired);
+    log_skipped_modules(import, &statistics.skipped_modules);
     rdb_reader_destroy(import->reader);
     import->reader = NULL;
     return true;
@@ -197,7 +238,7 @@ static bool read_piece(struct import *import) {
     if (count < 0) return fail_to_read(import, import->name);
     if (count == 0) return finish_reading(import);
     enum error error = rdb_reader_feed(import->reader, bytes_of(import->piece, (size_t)count));
-    if (error != ERROR_NONE) return fail(import, rdb_reader_error(import->reader));
+    if (error != ERROR_NONE) return fail_in_dump(import);
     import->done += (uint64_t)count;
     tell_progress(import, "Reading the dump");
     return false;
@@ -209,13 +250,14 @@ static bool read_piece(struct import *import) {
 static bool finish_log(struct import *import) {
     struct aof_statistics statistics = aof_reader_statistics(import->log_reader);
     if (needs_higher_level(import)) return fail_for_level(import);
-    if (conflicts_with_cluster_mode(import)) return true;
+    if (conflicts_with_cluster_mode(import) || continue_as_replica(import)) return true;
     if (statistics.has_newer_base) bootstrap_prefer_redis_8(import->server);
     take_digest(import);
     log_line(&import->server->log, LOG_LEVEL_NOTICE,
              "Imported %s: replayed %llu commands after its base, %llu MiB", import->name,
              (unsigned long long)statistics.commands,
              (unsigned long long)((import->size + (1 << 20) - 1) >> 20));
+    log_skipped_modules(import, &statistics.skipped_modules);
     if (statistics.failed_scripts > 0)
         log_line(&import->server->log, LOG_LEVEL_WARNING,
                  "%llu scripts in the AOF returned an error, as they may have done in Redis",
@@ -236,6 +278,17 @@ static bool fail_in_part(struct import *import, const char *what) {
     return true;
 }
 
+static bool fail_in_log(struct import *import) {
+    const char *what = aof_reader_error(import->log_reader);
+    enum rdb_remedy remedy = aof_reader_remedy(import->log_reader);
+    if (remedy == RDB_REMEDY_NONE)
+        (void)fail_in_part(import, what);
+    else
+        (void)fail_with_remedy(import, part_name(import), what, remedy);
+    buffer_append_format(import->error, " (see " IMPORT_MANUAL_PAGE ")");
+    return true;
+}
+
 static bool fail_torn(struct import *import, uint64_t torn) {
     char what[96];
     uint64_t size = (uint64_t)lseek(import->fd, 0, SEEK_CUR);
@@ -247,8 +300,7 @@ static bool fail_torn(struct import *import, uint64_t torn) {
 /* A crash may have torn the last file; any other is whole, or damaged. */
 static bool end_part(struct import *import) {
     uint64_t torn;
-    if (!aof_reader_end_file(import->log_reader, &torn))
-        return fail_in_part(import, aof_reader_error(import->log_reader));
+    if (!aof_reader_end_file(import->log_reader, &torn)) return fail_in_log(import);
     if (torn == 0) return false;
     bool is_last = import->part == import->parts.size;
     if (!is_last || !CONFIG_IS_ON(&import->server->config, AOF_LOAD_TRUNCATED))
@@ -276,7 +328,7 @@ static bool read_log_piece(struct import *import) {
     if (count < 0) return fail_to_read(import, part_name(import));
     if (count == 0) return end_part(import) || open_next_part(import);
     if (!aof_reader_feed(import->log_reader, bytes_of(import->piece, (size_t)count)))
-        return fail_in_part(import, aof_reader_error(import->log_reader));
+        return fail_in_log(import);
     import->done += (uint64_t)count;
     tell_progress(import, "Reading the append-only files");
     return false;
@@ -295,6 +347,8 @@ static bool read_log(struct import *import) {
         return false;
     }
     import->log_reader = aof_reader_create(import->storages, import->server->registry);
+    if (CONFIG_IS_ON(&import->server->config, RDB_VERSION_CHECK))
+        aof_reader_relax_version_check(import->log_reader);
     return run(import, read_log_piece);
 }
 
@@ -323,10 +377,12 @@ bool import_read(struct server *server, struct buffer *error) {
         return false;
     }
     import->size = (uint64_t)status.st_size;
-    import->reader = rdb_reader_create(&(struct rdb_read_options){.storages = import->storages,
-                                                                  .mode = RDB_IMPORT,
-                                                                  .keeps_configuration = true,
-                                                                  .bytes_total = import->size});
+    import->reader = rdb_reader_create(
+        &(struct rdb_read_options){.storages = import->storages,
+                                   .mode = RDB_IMPORT,
+                                   .keeps_configuration = true,
+                                   .is_relaxed = CONFIG_IS_ON(&server->config, RDB_VERSION_CHECK),
+                                   .bytes_total = import->size});
     log_line(&server->log, LOG_LEVEL_NOTICE,
              "Importing %s as the initial data of this node: %llu MiB to read", import->name,
              (unsigned long long)((import->size + (1 << 20) - 1) >> 20));

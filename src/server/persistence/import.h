@@ -14,6 +14,8 @@
 
 #include "src/server/state/server_state.h"
 
+#define IMPORT_MANUAL_PAGE "docs/start/migrate-from-redis.md"
+
 struct import;
 
 /* What INFO tells. */

@@ -1,7 +1,8 @@
 /* initial_source.h: the directive `replicaof`, which applies only when a cluster is bootstrapped.
  *
  * Afterwards the source is part of the replicated state, so that a restart with an old
- * configuration file cannot turn a master back into a replica. */
+ * configuration file cannot turn a master back into a replica. After an import of Redis's files,
+ * the first snapshot has the source already (former_role.h), and the proposal changes nothing. */
 #pragma once
 
 #include "src/server/state/server_state.h"

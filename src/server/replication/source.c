@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "src/server/replication/source_socket.h"
 #include "src/server/state/process_memory.h"
+#include "storages/source/source.h"
 
 struct source_driver {
     struct source_link *link;
@@ -63,11 +64,19 @@ static void log_phase(const struct log *log, const struct source_state *source) 
     }
 }
 
+static void log_skipped_modules(struct server *server) {
+    struct module_names names = source_take_skipped_modules(replica_storages(server->replica));
+    if (names.text[0] != '\0')
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "Skipped the empty records of these modules in the full sync: %s", names.text);
+}
+
 static void log_changes(struct server *server) {
     const struct source_state *source = server_source(server);
     struct source_state *logged = &server->source->logged;
     if (replica_state(server->replica) != REPLICA_RUNNING) return;
     if (LIKELY(!source_is_followed(source) && !source_is_followed(logged))) return;
+    log_skipped_modules(server);
     bool is_new_phase = source->phase != logged->phase || source->generation != logged->generation;
     bool is_new_error = strcmp(source->error, logged->error) != 0;
     if (!is_new_phase && !is_new_error && source->is_linked == logged->is_linked) return;
@@ -102,6 +111,7 @@ static struct source_settings settings_of(const struct server *server) {
         .announced_port = (uint16_t)port,
         .timeout_us = (uint64_t)CONFIG_NUMBER(config, REPL_TIMEOUT) * 1000 * 1000,
         .is_out_of_memory = is_out_of_memory(server),
+        .awaits_bootstrap = server->startup_gate.is_closed,
     };
 }
 

@@ -46,13 +46,9 @@ static bool is_reachable_voter(const struct sentinel_call *call, const struct se
     return node->is_voter && node->is_connected && !tracker_of(call)->health[node->id].is_down;
 }
 
-static bool is_usable(const struct sentinel_call *call, const struct sentinel_node *node) {
-    return node->serves && !node->is_stopping && !tracker_of(call)->health[node->id].is_down;
-}
-
 static bool may_take_over(const struct sentinel_call *call, const struct sentinel_node *node) {
     return node->id != tracker_of(call)->master_id && is_reachable_voter(call, node) &&
-           is_usable(call, node);
+           sentinel_tracker_is_usable(tracker_of(call), node);
 }
 
 static uint32_t count_nodes(const struct sentinel_call *call,
@@ -183,7 +179,7 @@ static void reply_replica(const struct sentinel_call *call, const struct sentine
                                 .run_id = node->run_id,
                                 .name = buffer_bytes(&name),
                                 .endpoint = endpoint_of(call, &node->data),
-                                .is_down = !is_usable(call, node),
+                                .is_down = !sentinel_tracker_is_usable(tracker_of(call), node),
                                 .is_connected = node->is_connected,
                                 .silent_ms = silent_ms(call, node)};
     struct fields fields = begin_instance(call, &instance);

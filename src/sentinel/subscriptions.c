@@ -8,7 +8,8 @@
 
 static const char *const channels[SENTINEL_EVENT_KINDS] = {
     [SENTINEL_EVENT_SWITCH] = "+switch-master",
-    [SENTINEL_EVENT_DEMOTED] = "+slave",
+    [SENTINEL_EVENT_NEW_REPLICA] = "+slave",
+    [SENTINEL_EVENT_RETURNED] = "+convert-to-slave",
     [SENTINEL_EVENT_DOWN] = "+sdown",
     [SENTINEL_EVENT_UP] = "-sdown",
 };

@@ -63,7 +63,7 @@ static void publish_switch(struct sentinel_tracker *tracker, struct sentinel_cha
     struct sentinel_event event = {.kind = SENTINEL_EVENT_SWITCH,
                                    .address = tracker->previous_master};
     add_event(changes, event);
-    event.kind = SENTINEL_EVENT_DEMOTED;
+    event.kind = SENTINEL_EVENT_NEW_REPLICA;
     if (tracker->is_cut_over) add_event(changes, event);
 }
 
@@ -74,11 +74,12 @@ static uint64_t last_sign_us(const struct sentinel_node *node, uint64_t now_us) 
 }
 
 static void check_member(struct sentinel_tracker *tracker, const struct sentinel_node *node,
-                         struct sentinel_changes *changes) {
+                         bool has_started, struct sentinel_changes *changes) {
     uint64_t now_us = tracker->topology.now_us;
     struct sentinel_health *health = &tracker->health[node->id];
     if (!health->is_member)
-        *health = (struct sentinel_health){.is_member = true, .alive_us = now_us};
+        *health =
+            (struct sentinel_health){.is_member = true, .is_new = has_started, .alive_us = now_us};
     uint64_t sign_us = last_sign_us(node, now_us);
     if (sign_us > health->alive_us) health->alive_us = sign_us;
     health->is_down =
@@ -95,13 +96,50 @@ static void check_member(struct sentinel_tracker *tracker, const struct sentinel
                        });
 }
 
+bool sentinel_tracker_is_usable(const struct sentinel_tracker *tracker,
+                                const struct sentinel_node *node) {
+    return node->serves && !node->is_stopping && !tracker->health[node->id].is_down;
+}
+
+/* Clients that read from replicas list them again only after an event, and skip those with a flag.
+ * The event therefore waits until SENTINEL REPLICAS shows the member without flags. */
+static void announce_member(struct sentinel_tracker *tracker, const struct sentinel_node *node,
+                            struct sentinel_changes *changes) {
+    struct sentinel_health *health = &tracker->health[node->id];
+    if (!node->is_connected || !sentinel_tracker_is_usable(tracker, node)) {
+        health->is_announced = false;
+        return;
+    }
+    if (health->is_announced || tracker->state != SENTINEL_MASTER_UP) return;
+    enum sentinel_event_kind kind =
+        health->is_new ? SENTINEL_EVENT_NEW_REPLICA : SENTINEL_EVENT_RETURNED;
+    if (node->id != tracker->master_id)
+        add_event(changes, (struct sentinel_event){.kind = kind, .address = node->data});
+    health->is_announced = true;
+    health->is_new = false;
+}
+
+/* A removed node rejects commands, so clients must stop reading from it. */
+static void forget_removed(struct sentinel_tracker *tracker, const struct sentinel_topology *next,
+                           struct sentinel_changes *changes) {
+    for (uint32_t i = 0; i < tracker->topology.count; i++) {
+        const struct sentinel_node *node = &tracker->topology.nodes[i];
+        if (sentinel_find_node(next, node->id) != NULL) continue;
+        struct sentinel_event event = {.kind = SENTINEL_EVENT_DOWN, .address = node->data};
+        if (tracker->health[node->id].is_announced) add_event(changes, event);
+        tracker->health[node->id].is_member = false;
+    }
+}
+
 void sentinel_tracker_update(struct sentinel_tracker *tracker,
                              const struct sentinel_topology *topology,
                              struct sentinel_changes *changes) {
     CHECK(topology->count <= SENTINEL_NODES_MAX);
-    tracker->topology = *topology;
     changes->has_lost_master = false;
     changes->count = 0;
+    forget_removed(tracker, topology, changes);
+    tracker->topology = *topology;
+    bool has_started = tracker->has_had_master;
     uint32_t master_id = 0;
     const struct sentinel_address *master = find_master(topology, &master_id);
     if (master != NULL)
@@ -109,12 +147,9 @@ void sentinel_tracker_update(struct sentinel_tracker *tracker,
     else
         miss_master(tracker, changes);
     publish_switch(tracker, changes);
-    for (uint32_t id = 1; id <= SENTINEL_NODES_MAX; id++) {
-        const struct sentinel_node *node = sentinel_find_node(topology, id);
-        if (node != NULL)
-            check_member(tracker, node, changes);
-        else
-            tracker->health[id].is_member = false;
+    for (uint32_t i = 0; i < topology->count; i++) {
+        check_member(tracker, &topology->nodes[i], has_started, changes);
+        announce_member(tracker, &topology->nodes[i], changes);
     }
 }
 

@@ -19,7 +19,8 @@ enum sentinel_master_state {
 
 enum sentinel_event_kind {
     SENTINEL_EVENT_SWITCH, /* the address is the previous master's */
-    SENTINEL_EVENT_DEMOTED,
+    SENTINEL_EVENT_NEW_REPLICA,
+    SENTINEL_EVENT_RETURNED,
     SENTINEL_EVENT_DOWN,
     SENTINEL_EVENT_UP,
     SENTINEL_EVENT_KINDS
@@ -34,11 +35,13 @@ struct sentinel_event {
 struct sentinel_changes {
     bool has_lost_master; /* the state has just become DOWN: disconnect the subscribers */
     uint32_t count;
-    struct sentinel_event events[SENTINEL_NODES_MAX + 2];
+    struct sentinel_event events[2 * SENTINEL_NODES_MAX + 2];
 };
 
 struct sentinel_health {
     bool is_member, is_down, was_published;
+    bool is_new;       /* it was added while this node ran, and has not served yet */
+    bool is_announced; /* subscribers know that it serves */
     uint64_t alive_us; /* the last sign of life, or when the member was first seen */
 };
 
@@ -66,5 +69,8 @@ void sentinel_tracker_init(struct sentinel_tracker *tracker, uint64_t now_us);
 void sentinel_tracker_update(struct sentinel_tracker *tracker,
                              const struct sentinel_topology *topology,
                              struct sentinel_changes *changes);
+/* Whether a member serves clients. If not, it is listed with the flag s_down. */
+bool sentinel_tracker_is_usable(const struct sentinel_tracker *tracker,
+                                const struct sentinel_node *node);
 /* Whether a short timer is running, so that updates should come every few milliseconds. */
 bool sentinel_tracker_is_waiting(const struct sentinel_tracker *tracker);

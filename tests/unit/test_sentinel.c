@@ -294,17 +294,46 @@ Test(sentinel, reports_a_silent_member_and_its_return) {
     expect_is(replies(), ">['message', '+sdown', 'master m 10.0.0.2 6379']");
 }
 
-Test(sentinel, publishes_nothing_for_a_clean_restart) {
+/* node-redis listens to the other channels, and would drop its connection to a former leader. */
+Test(sentinel, announces_a_restarted_member_once_it_serves) {
     listen_to_all();
+    ask("SUBSCRIBE +convert-to-slave");
     topology.nodes[2].is_stopping = true;
     pass(10);
     expect_has(ask("SENTINEL REPLICAS m"), "'flags': 's_down,slave'");
     silent_nodes = 1U << 3;
     pass(5000);
     silent_nodes = 0;
-    topology.nodes[2].is_stopping = false;
+    topology.nodes[2].is_stopping = topology.nodes[2].serves = false;
+    pass(5000);
+    topology.nodes[2].serves = true;
+    topology.nodes[2].is_connected = false;
     pass(10);
     expect_is(replies(), "");
+    topology.nodes[2].is_connected = true;
+    pass(5000);
+    expect_is(replies(), ">['message', '+convert-to-slave', "
+                         "'slave 10.0.0.3:6379 10.0.0.3 6379 @ m 10.0.0.2 6379']");
+}
+
+Test(sentinel, announces_a_removed_member_and_a_new_one) {
+    listen_to_all();
+    topology.count = 2;
+    pass(5000);
+    expect_is(replies(),
+              ">['message', '+sdown', 'slave 10.0.0.3:6379 10.0.0.3 6379 @ m 10.0.0.2 6379']");
+    topology.count = 3;
+    topology.nodes[2].serves = false;
+    pass(5000);
+    expect_is(replies(), "");
+    topology.nodes[2].serves = true;
+    topology.leader = 0;
+    pass(100);
+    expect_is(replies(), "");
+    topology.leader = 2;
+    pass(5000);
+    expect_is(replies(),
+              ">['message', '+slave', 'slave 10.0.0.3:6379 10.0.0.3 6379 @ m 10.0.0.2 6379']");
 }
 
 Test(sentinel, judges_an_older_member_by_its_connection) {

@@ -85,6 +85,7 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
     case PACKET_VERIFIED:
         return replica_receive_verified(replica, from, body);
     case PACKET_CLOCK:
+        replica_expire_unsynced(replica, from);
         return replica_receive_clock(replica, from, body);
     case PACKET_USES_ASK:
         return replica_send_key_usage(replica, from, body);
@@ -121,11 +122,21 @@ static enum error receive_before_the_first_data(struct replica *replica, uint32_
     return error;
 }
 
+/* WAITAOF must know from the first command on which peers do not sync. */
+static enum error receive_while_loading(struct replica *replica, uint32_t from, struct bytes packet,
+                                        struct chunk *chunk) {
+    bool is_notice = packet.size > 0 && packet.data[0] == PACKET_UNSYNCED;
+    if (is_notice && from != 0 && from <= RAFT_NODES_MAX)
+        return receive_packet(replica, from, packet, chunk);
+    if (!replica->config.awaits_snapshot) return ERROR_NONE;
+    return receive_before_the_first_data(replica, from, packet, chunk);
+}
+
 enum error replica_peer_packet(struct replica *replica, uint32_t from, struct bytes packet,
                                struct chunk *chunk, struct replica_moment moment) {
     replica_begin_event(replica, moment);
-    if (replica->state == REPLICA_RECOVERING && replica->config.awaits_snapshot)
-        return receive_before_the_first_data(replica, from, packet, chunk);
+    if (replica->state == REPLICA_RECOVERING)
+        return receive_while_loading(replica, from, packet, chunk);
     if (replica->state != REPLICA_RUNNING) return ERROR_NONE; /* as if lost on the way */
     replica->statistics.packets_in++;
     enum error error = from == 0 || from > RAFT_NODES_MAX
@@ -144,10 +155,11 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
     replica->link_up[peer] = up;
     if (!up) replica_sender_forget(replica, peer);
     if (up && replica->snapshots.is_awaited) replica_receiver_await(replica);
-    if (!up || was_up || replica->state != REPLICA_RUNNING) return;
+    if (!up || was_up) return;
+    replica_tell_unsynced(replica, peer); /* also while it loads, to precede any acknowledgement */
+    if (replica->state != REPLICA_RUNNING) return;
     replica_receiver_linked(replica, peer);
     replica_tell_clock(replica, peer);
-    replica_tell_unsynced(replica, peer);
     smallest_member_send_capacity(replica, peer);
     replica_resend_verified(replica, peer);
     /* What was on its way over an older connection may be lost. */

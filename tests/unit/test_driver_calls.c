@@ -241,12 +241,33 @@ Test(driver_calls, a_peer_without_syncs_does_not_count, .init = begin_three, .fi
     replica_box_run(&box, (uint64_t)12 * SECOND);
     cr_expect_not(replica_syncing_peers(leader) & bit);
     cr_expect_eq(replica_syncing_peers(replica), 0);
+    box.cut[client->node] = true;
+    replica_box_run(&box, (uint64_t)12 * SECOND);
+    cr_expect_not(replica_syncing_peers(leader) & bit, "a frozen peer cannot repeat its notice");
+    box.cut[client->node] = false;
+    replica_box_run(&box, SECOND);
 
     restart(configure);
     replica_box_run(&box, (uint64_t)11 * SECOND);
     cr_expect(replica_syncing_peers(leader) & bit, "it has not repeated its notice");
-    replica_peer_link(leader, client->node, false, leader->now);
-    cr_expect_not(replica_syncing_peers(leader) & bit, "an unreachable peer cannot repeat it");
+    replica_peer_speaks(leader, client->node, 8);
+    cr_expect_not(replica_syncing_peers(leader) & bit, "an older peer has no notice");
+}
+
+Test(driver_calls, the_notice_of_no_syncs_is_sent_and_received_while_loading, .init = begin_three,
+     .fini = end) {
+    uint32_t sender = client->node % 3 + 1, receiver = sender % 3 + 1;
+    replica_box_kill(&box, sender);
+    replica_box_kill(&box, receiver);
+    replica_box_boot(&box, receiver);
+    box.configure = never_sync;
+    replica_box_boot(&box, sender);
+    cr_assert_eq(replica_state(box.replicas[sender]), REPLICA_RECOVERING);
+    cr_assert_eq(replica_state(box.replicas[receiver]), REPLICA_RECOVERING);
+    struct replica_packet *packet;
+    while ((packet = replica_next_packet(box.replicas[sender])) != NULL)
+        replica_box_deliver(&box, sender, packet);
+    cr_expect_not(replica_syncing_peers(box.replicas[receiver]) & 1U << sender);
 }
 
 /* --- packets ---------------------------------------------------------------------------------- */

@@ -22,6 +22,8 @@ enum error replica_receive_full(struct replica *replica, uint32_t from, struct b
 /* Sends nothing if this node syncs its log. */
 void replica_tell_unsynced(struct replica *replica, uint32_t peer);
 enum error replica_receive_unsynced(struct replica *replica, uint32_t from, struct bytes body);
+/* Call when the peer's clock packet arrives. Silence alone does not end its notice. */
+void replica_expire_unsynced(struct replica *replica, uint32_t peer);
 
 /* --- forward.c -------------------------------------------------------------------------------- */
 bool replica_is_full(const struct replica *replica);

@@ -1,10 +1,12 @@
 /* durability.c: which nodes have synced an entry, for WAITAOF.
  *
  * An acknowledgement in Raft means "synced", except from a node with raft-fsync no. Such a node
- * says so repeatedly, because packets may be lost. Other nodes send nothing. */
+ * says so when a link comes up, and again before each periodic clock packet, because packets may be
+ * lost. Other nodes send nothing. */
 #include "src/replica/consensus/consensus_internal.h"
+#include "storages/command/levels.h"
 
-/* A connected peer that has not repeated its notice for this long was restarted with syncs. */
+/* A peer that sends its clock this long after its last notice was restarted with syncs. */
 enum { NOTICE_LIFETIME_US = 10 * 1000 * 1000 };
 
 void replica_tell_unsynced(struct replica *replica, uint32_t peer) {
@@ -19,14 +21,18 @@ enum error replica_receive_unsynced(struct replica *replica, uint32_t from, stru
     return ERROR_NONE;
 }
 
+void replica_expire_unsynced(struct replica *replica, uint32_t peer) {
+    if (replica->now.now_us >= replica->unsynced_until_us[peer])
+        replica->unsynced_until_us[peer] = 0;
+}
+
 uint32_t replica_syncing_peers(const struct replica *replica) {
     /* Its peers most likely have the same setting, and may not have said so yet. */
     if (replica->config.sync_shared != JOURNAL_SYNC_ALWAYS) return 0;
     uint32_t peers = 0;
     for (uint32_t peer = 1; peer <= RAFT_NODES_MAX; peer++) {
-        uint64_t until_us = replica->unsynced_until_us[peer];
-        if (until_us == 0 || (replica->link_up[peer] && replica->now.now_us >= until_us))
-            peers |= 1u << peer;
+        bool cannot_notify = replica->speaks[peer] != 0 && replica->speaks[peer] < LEVEL_OF_REDIS_8;
+        if (replica->unsynced_until_us[peer] == 0 && !cannot_notify) peers |= 1u << peer;
     }
     return peers;
 }

@@ -183,8 +183,8 @@ void replica_tend_clock(struct replica *replica) {
     replica->time.clock_told_us = replica->now.now_us;
     hear_own_clock(replica);
     for (uint32_t i = 0; i < members->count; i++) {
-        replica_tell_clock(replica, members->at[i].id);
         replica_tell_unsynced(replica, members->at[i].id);
+        replica_tell_clock(replica, members->at[i].id);
         smallest_member_send_capacity(replica, members->at[i].id);
     }
     if (replica->leading) move_wall_time(replica);

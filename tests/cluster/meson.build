@@ -119,6 +119,7 @@ test('jobs', find_program('test-jobs'), suite: libraries_too, timeout: 200, args
 
 # The Sentinel ports.
 test('sentinel_ports', find_program('test-sentinel'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('java_clients', find_program('test-java-clients'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('sentinel_ports_slow', find_program('test-sentinel'), suite: ['cluster', 'once', 'long'], timeout: 200,
   args: [hamok_server, '--slow'])
 test('sentinel_replies', find_program('test-sentinel-replies'), suite: ['cluster', 'once', 'full'], timeout: 200,

@@ -1,8 +1,18 @@
 /* node_figures.c: see node_figures.h. */
 #include "src/server/cluster/node_figures.h"
 
+#include "src/sentinel/tracker.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/peer/peers.h"
+
+/* Silence is measured only up to the next heartbeat that is due: a leader that a slow command has
+ * delayed has sent nothing to answer. */
+static bool answers_heartbeats(const struct server *server, const struct raft_peer_status *peer,
+                               uint64_t now_us) {
+    uint64_t due_us = raft_deadline_us(replica_raft(server->replica));
+    uint64_t limit_us = SENTINEL_DOWN_ELECTIONS * replica_timing(server->replica).election_us;
+    return (now_us < due_us ? now_us : due_us) < peer->last_contact_us + limit_us;
+}
 
 /* What this leader has told its followers and what it has heard of them. */
 static void add_progress(const struct server *server, const struct raft_peer_status *peer,
@@ -20,6 +30,7 @@ static void add_progress(const struct server *server, const struct raft_peer_sta
     figures->round_trip_us = peer->round_trip_us;
     uint64_t now_us = clock_us();
     figures->silent_us = now_us > peer->last_contact_us ? now_us - peer->last_contact_us : 0;
+    figures->is_online = figures->is_connected && answers_heartbeats(server, peer, now_us);
 }
 
 static void add_links(const struct server *server, struct node_figures *figures) {

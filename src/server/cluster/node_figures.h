@@ -13,6 +13,7 @@ struct node_figures {
     uint32_t protocol; /* that is spoken with it; 0: none yet */
     /* While this node leads; of another member. */
     bool is_followed;
+    bool is_online; /* it answers, so INFO and ROLE list it as a replica and WAIT can count on it */
     enum raft_peer_state state;
     uint64_t match_index; /* durable there up to this entry */
     uint64_t lag_entries, lag_bytes, lag_ms;

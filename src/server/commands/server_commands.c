@@ -1,6 +1,7 @@
 /* server_commands.c: INFO, ROLE, TIME, SHUTDOWN and LOLWUT. */
 #include <time.h>
 
+#include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/control/stop.h"
@@ -27,21 +28,19 @@ static int64_t own_offset(const struct server *server) {
 }
 
 static void reply_master_role(struct command_call *call, const struct server *server) {
-    struct raft_peer_status peers[RAFT_NODES_MAX];
-    bool leads = status_is_leader(server); /* only a leader knows how far the others are */
-    uint32_t count = leads ? raft_peers(replica_raft(server->replica), peers, RAFT_NODES_MAX) : 0;
+    struct node_figures nodes[RAFT_NODES_MAX];
+    uint32_t count = node_figures_list(server, nodes);
     reply_array(call->reply, 3);
     reply_bulk_text(call->reply, "master");
     reply_integer(call->reply, own_offset(server));
     size_t mark = reply_deferred_open(call->reply);
     uint64_t shown = 0;
     for (uint32_t i = 0; i < count; i++) {
-        const struct member *member = members_find(replica_members(server->replica), peers[i].id);
-        if (member == NULL) continue;
+        if (!nodes[i].is_online) continue;
         reply_array(call->reply, 3);
-        reply_bulk_text(call->reply, member->host);
-        reply_bulk_integer(call->reply, member->port);
-        reply_bulk_integer(call->reply, (int64_t)psync_offset_at(server, peers[i].match_index));
+        reply_bulk_text(call->reply, nodes[i].member.host);
+        reply_bulk_integer(call->reply, nodes[i].member.port);
+        reply_bulk_integer(call->reply, (int64_t)psync_offset_at(server, nodes[i].match_index));
         shown++;
     }
     shown += psync_reply_replicas(server, call->reply);

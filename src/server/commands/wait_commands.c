@@ -1,5 +1,6 @@
 /* wait_commands.c: WAIT counts the other nodes that have a client's writes, and WAITAOF the nodes
  * that have synced them. The counts are lower bounds. */
+#include "src/server/cluster/node_figures.h"
 #include "src/server/commands/commands.h"
 #include "src/server/psync/psync.h"
 #include "storages/command/levels.h"
@@ -46,20 +47,37 @@ static bool end_wait(struct command_call *call, const struct wait_arguments *wan
     return unblocked != UNBLOCK_WITH_ERROR;
 }
 
-/* They count only after all other members, so that WAIT for members keeps its meaning when a Redis
- * replica attaches. */
+/* The members that INFO lists as replicas. A follower lists none. */
+struct online_members {
+    int64_t count;
+    bool have_index;
+};
+
+static struct online_members find_online_members(const struct server *server, uint64_t index) {
+    struct node_figures nodes[RAFT_NODES_MAX];
+    struct online_members online = {.have_index = true};
+    for (uint32_t i = node_figures_list(server, nodes); i-- > 0;) {
+        if (!nodes[i].is_online) continue;
+        online.count++;
+        online.have_index &= nodes[i].match_index >= index;
+    }
+    return online;
+}
+
+/* They count only after the members that INFO lists. A fast Redis replica therefore cannot replace
+ * a slow member, and WAIT can still reach connected_slaves. */
 static int64_t count_redis_replicas(const struct command_call *call, int64_t members,
                                     const struct wait_arguments *wanted) {
     struct server *server = call_server(call);
     struct session *session = call->session;
-    const struct members *all = replica_members(server->replica);
-    if (all == NULL || call->in_group) return 0;
-    if (session->wait_number == 0) {
-        session->wait_number = psync_stream_offset(server) + 1;
-        if (wanted->replicas >= all->count) psync_request_acknowledgements(server);
-    }
-    return members + 1 < all->count ? 0
-                                    : psync_count_acknowledged(server, session->wait_number - 1);
+    if (replica_members(server->replica) == NULL || call->in_group) return 0;
+    bool is_first_call = session->wait_number == 0;
+    if (is_first_call) session->wait_number = psync_stream_offset(server) + 1;
+    if (psync_replica_count(server) == 0) return 0;
+    struct online_members online = find_online_members(server, awaited_index(call));
+    if (is_first_call && wanted->replicas > members && wanted->replicas > online.count)
+        psync_request_acknowledgements(server);
+    return online.have_index ? psync_count_acknowledged(server, session->wait_number - 1) : 0;
 }
 
 static void run_wait(struct command_call *call) {

@@ -456,6 +456,8 @@ DEFINE_NUMBER(current_save_keys, saver_progress(facts->server->saver).keys)
 DEFINE_NUMBER(current_save_keys_taken, saver_progress(facts->server->saver).keys_taken)
 DEFINE_NUMBER(current_early_bytes, saver_progress(facts->server->saver).early_bytes)
 DEFINE_NUMBER(snapshot_memory, saver_progress(facts->server->saver).memory)
+/* Clients conclude from it that they may send WAITAOF with numlocal. */
+DEFINE_NUMBER(aof_enabled, CONFIG_IS_ON(facts->config, RAFT_FSYNC))
 
 static const struct info_field persistence_fields[] = {
     NUMBER("loading", is_loading),
@@ -476,7 +478,7 @@ static const struct info_field persistence_fields[] = {
     NUMBER("snapshot_index", snapshot_index),
     NUMBER("snapshot_bytes", snapshot_bytes),
     NUMBER("snapshot_log_bytes", snapshot_log_bytes),
-    CONSTANT("aof_enabled", "1", "the Raft log is always on"),
+    NUMBER("aof_enabled", aof_enabled),
     NUMBER("aof_rewrite_in_progress", rewrite_in_progress),
     NUMBER("aof_rewrite_scheduled", rewrite_scheduled),
     CONSTANT("aof_last_bgrewrite_status", "ok", "none has failed"),
@@ -680,20 +682,16 @@ static const struct info_field follower_fields[] = {
 };
 
 static void print_master(const struct info_facts *facts, struct buffer *out) {
-    struct raft_peer_status peers[RAFT_NODES_MAX];
-    uint32_t count = facts->leads ? raft_peers(facts->raft, peers, RAFT_NODES_MAX) : 0, shown = 0;
+    struct node_figures nodes[RAFT_NODES_MAX];
+    uint32_t count = node_figures_list(facts->server, nodes), shown = 0;
     struct buffer lines = {0};
     for (uint32_t i = 0; i < count; i++) {
-        const struct member *member = members_find(facts->members, peers[i].id);
-        if (member == NULL || member->id == facts->server->identity.id) continue;
-        uint64_t lag_s = peers[i].last_contact_us == 0
-                             ? 0
-                             : (facts->now_us - peers[i].last_contact_us) / 1000000;
-        buffer_append_format(
-            &lines, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=%llu\r\n", shown++,
-            member->host, member->port,
-            (unsigned long long)psync_offset_at(facts->server, peers[i].match_index),
-            (unsigned long long)lag_s);
+        const struct node_figures *node = &nodes[i];
+        if (!node->is_online) continue;
+        buffer_append_format(&lines, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=%llu\r\n",
+                             shown++, node->member.host, node->member.port,
+                             (unsigned long long)psync_offset_at(facts->server, node->match_index),
+                             (unsigned long long)(node->silent_us / 1000000));
     }
     buffer_append_format(out, "role:master\r\nconnected_slaves:%u\r\n",
                          shown + psync_replica_count(facts->server));

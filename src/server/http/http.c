@@ -10,6 +10,7 @@
 #include "src/server/http/routes.h"
 #include "src/server/http/status_json.h"
 #include "src/server/monitor/info.h"
+#include "src/server/shards/shard_view.h"
 
 enum { TICK_US = 100 * 1000, REPORT_INTERVAL_US = 1000 * 1000, BACKLOG = 128 };
 enum { METRICS_USUAL_BYTES = 40 * 1024 }; /* saves growing the buffer step by step */
@@ -93,6 +94,7 @@ static void observe(struct http *http) {
     struct observation *now = &http->observation;
     http->info_text.size = 0;
     info_print(http->server, sections, COUNT_OF(sections), &http->info_text);
+    if (server_is_cluster_mode(http->server)) shard_view_print_info(http->server, &http->info_text);
     info_values_parse(&now->info, buffer_bytes(&http->info_text));
     member_statuses_gather(http->server, &now->members);
     now->volume.size_bytes = atomic_load(&http->size_bytes); /* is stored last */

@@ -465,6 +465,17 @@ static const struct metric metrics[] = {
     COUNTER("redis_net_repl_output_bytes_total", "Bytes sent to Redis replicas.", FIELD("total_net_repl_output_bytes")),
 
     GAUGE("redis_cluster_enabled", "1 in cluster mode.", FIELD("cluster_enabled")),
+    GAUGE("redis_cluster_state", "In cluster mode, 1 if CLUSTER INFO has cluster_state:ok.", FIELD("cluster_state"),
+          .equals = "ok"),
+    GAUGE("redis_cluster_slots_assigned", "Slots whose owner is known.", FIELD("cluster_slots_assigned")),
+    GAUGE("redis_cluster_slots_ok", "Slots whose shard has a reachable leader.", FIELD("cluster_slots_ok")),
+    GAUGE("redis_cluster_slots_fail", "Slots whose shard has no reachable leader.", FIELD("cluster_slots_fail")),
+    GAUGE("redis_cluster_slots_pfail", "Always 0, because each node detects failures by itself.",
+          FIELD("cluster_slots_pfail")),
+    GAUGE("redis_cluster_known_nodes", "Nodes of all shards.", FIELD("cluster_known_nodes")),
+    GAUGE("redis_cluster_size", "Shards that own slots.", FIELD("cluster_size")),
+    GAUGE("redis_cluster_current_epoch", "The highest Raft term of all shards.", FIELD("cluster_current_epoch")),
+    GAUGE("redis_cluster_my_epoch", "The Raft term of this shard.", FIELD("cluster_my_epoch")),
 
     GAUGE("hamok_build_info", "Always 1, with the labels version and commit.", write_build),
     GAUGE("hamok_node_id", "This node's ID, which other nodes use in the label peer.", FIELD("raft_node_id")),

@@ -51,7 +51,7 @@ static uint32_t count_slots(const struct shard *shard) {
     return count;
 }
 
-void shards_reply_info(const struct shard_map *map, struct reply *reply) {
+void shards_print_info(const struct shard_map *map, struct buffer *text) {
     uint32_t assigned = 0, served = 0, nodes = 0, size = 0;
     uint64_t epoch = 0;
     for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
@@ -64,9 +64,8 @@ void shards_reply_info(const struct shard_map *map, struct reply *reply) {
     }
     bool is_ok = map->shards[0].master != NULL && !map->is_forgotten &&
                  (served == SLOT_COUNT || !map->needs_full_coverage);
-    struct buffer text = {0};
     /* There is no cluster bus, so its counters are 0. */
-    buffer_append_format(&text,
+    buffer_append_format(text,
                          "cluster_state:%s\r\ncluster_slots_assigned:%u\r\ncluster_slots_ok:%u\r\n"
                          "cluster_slots_pfail:0\r\ncluster_slots_fail:%u\r\n"
                          "cluster_known_nodes:%u\r\ncluster_size:%u\r\n"
@@ -75,6 +74,11 @@ void shards_reply_info(const struct shard_map *map, struct reply *reply) {
                          "total_cluster_links_buffer_limit_exceeded:0\r\n",
                          is_ok ? "ok" : "fail", assigned, served, assigned - served, nodes, size,
                          (unsigned long long)epoch, (unsigned long long)map->shards[0].epoch);
+}
+
+void shards_reply_info(const struct shard_map *map, struct reply *reply) {
+    struct buffer text = {0};
+    shards_print_info(map, &text);
     reply_text(reply, &text);
 }
 

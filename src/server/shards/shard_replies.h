@@ -5,6 +5,8 @@
 #include "src/server/shards/shard_map.h"
 
 void shards_reply_info(const struct shard_map *map, struct reply *reply);
+/* Appends the text of that reply. */
+void shards_print_info(const struct shard_map *map, struct buffer *text);
 void shards_reply_nodes(const struct shard_map *map, struct reply *reply);
 void shards_reply_links(const struct shard_map *map, struct reply *reply);
 /* These two reply CLUSTERDOWN if this node's shard has no master, so that the client asks another

@@ -9,6 +9,7 @@
 #include "src/server/cluster/profiles.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
+#include "src/server/shards/shard_replies.h"
 
 /* A remote client would take a loopback address for its own machine, so it gets the address at
  * which it has reached this node. */
@@ -82,8 +83,7 @@ bool shard_view_read_node(const struct server *server, const struct client *clie
     return leads;
 }
 
-void shard_view_read_own(const struct client *client, struct shard *own) {
-    const struct server *server = client->server;
+static void read_own(const struct server *server, const struct client *client, struct shard *own) {
     const struct raft *raft = replica_raft(server->replica);
     *own = (struct shard){.epoch = raft == NULL ? 0 : raft_term(raft)};
     shard_view_own_id(server, own->id);
@@ -92,6 +92,10 @@ void shard_view_read_own(const struct client *client, struct shard *own) {
     for (uint32_t i = 0; i < own->node_count; i++)
         if (shard_view_read_node(server, client, &figures[i], &own->nodes[i]))
             own->master = &own->nodes[i];
+}
+
+void shard_view_read_own(const struct client *client, struct shard *own) {
+    read_own(client->server, client, own);
 }
 
 /* Reports do not say whether a loopback address was announced on purpose, as for a container with
@@ -108,15 +112,27 @@ static enum shard_endpoint preferred_endpoint(const struct server *server) {
     return (enum shard_endpoint)CONFIG_NUMBER(&server->config, CLUSTER_PREFERRED_ENDPOINT_TYPE);
 }
 
-void shard_view_read(const struct client *client, const struct shard *own, struct shard_map *map) {
-    const struct server *server = client->server;
+static void init_map(const struct server *server, const struct shard *own, struct shard_map *map) {
     shard_map_init(map, own, storages_shards(replica_storages(server->replica)));
     map->needs_full_coverage = CONFIG_IS_ON(&server->config, CLUSTER_REQUIRE_FULL_COVERAGE);
     map->endpoint = preferred_endpoint(server);
+}
+
+void shard_view_read(const struct client *client, const struct shard *own, struct shard_map *map) {
+    init_map(client->server, own, map);
     map->is_tls = client->uses_tls;
     for (struct shard *shard = map->shards + 1; shard < map->shards + map->count; shard++)
         for (uint32_t i = 0; i < shard->node_count; i++)
             adapt_foreign_host(client, shard->nodes[i].host);
+}
+
+void shard_view_print_info(const struct server *server, struct buffer *text) {
+    struct shard own;
+    struct shard_map map;
+    read_own(server, NULL, &own);
+    init_map(server, &own, &map);
+    shards_print_info(&map, text);
+    shard_map_clear(&map);
 }
 
 bool shard_view_awaits_leader(struct server *server, const struct shard *own, uint64_t waited_us) {

@@ -12,6 +12,9 @@ void shard_view_read_own(const struct client *client, struct shard *own);
 /* The caller clears the map. */
 void shard_view_read(const struct client *client, const struct shard *own, struct shard_map *map);
 
+/* Appends the fields of CLUSTER INFO, without waiting for a leader. */
+void shard_view_print_info(const struct server *server, struct buffer *text);
+
 /* One node of this shard, for a client or (NULL) for another shard. Returns whether the node can be
  * reported as the master. */
 bool shard_view_read_node(const struct server *server, const struct client *client,

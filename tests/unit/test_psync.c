@@ -36,6 +36,8 @@ Test(psync, handshakes_tell_what_a_replica_supports) {
         unsigned supported;
     } cases[] = {
         {"redis-cli", "capa eof rdb-only 1", EVERYTHING},
+        {"RedisShake", "listening-port 0", EVERYTHING},
+        {"RedisShake with try_diskless", "listening-port 0 CAPA EOF", EVERYTHING},
         {"Redis 7", "listening-port 1 capa eof capa psync2", 0},
         {"Redis 8", "listening-port 1 capa eof capa psync2 capa rdb-channel-repl",
          FIELD_EXPIRY | REDIS_8_STREAMS},
@@ -75,7 +77,7 @@ Test(psync, an_invalid_replconf_changes_nothing) {
         struct replconf replconf = {0};
         uint64_t offset;
         cr_expect_eq(parse(&replconf, lines[i], &offset), REPLCONF_INVALID, "%s", lines[i]);
-        cr_expect_not(replconf.is_server, "%s", lines[i]);
+        cr_expect_not(replconf.has_port, "%s", lines[i]);
     }
 }
 

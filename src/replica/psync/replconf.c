@@ -30,7 +30,7 @@ static bool set_port(struct replconf *replconf, struct bytes text, struct reply 
     int64_t port;
     if (!parse_range(text, UINT16_MAX, &port, reply)) return false;
     replconf->port = (uint16_t)port;
-    replconf->is_server = true;
+    replconf->has_port = true;
     return true;
 }
 
@@ -125,6 +125,11 @@ enum replconf_result replconf_parse(struct replconf *replconf, const struct byte
     return REPLCONF_STORED;
 }
 
+/* Every Redis since 4.0 sends `capa psync2`. RedisShake sends a port, and at most `capa eof`. */
+bool replconf_is_server(const struct replconf *replconf) {
+    return replconf->has_port && (replconf->accepts_new_id || replconf->valkey_major != 0);
+}
+
 /* Redis does not send its version, and 7.0 to 7.4 send the same handshake. A client that is no
  * server applies nothing, so it gets everything. */
 unsigned replconf_supported_needs(const struct replconf *replconf) {
@@ -132,7 +137,7 @@ unsigned replconf_supported_needs(const struct replconf *replconf) {
     const unsigned of_valkey = 1U << EFFECTS_NEED_VALKEY_LIBRARY;
     if (replconf->valkey_major >= VALKEY_MAJOR_OF_FIELD_EXPIRY)
         return of_valkey | 1U << EFFECTS_NEED_FIELD_EXPIRY;
-    if (!replconf->is_server) return all;
+    if (!replconf_is_server(replconf)) return all;
     if (replconf->valkey_major != 0) return of_valkey;
     return replconf->is_redis_8 ? all & ~of_valkey : 0;
 }

@@ -11,7 +11,7 @@ enum replconf_filter { FILTER_NONE, FILTER_FUNCTIONS, FILTER_EMPTY };
 struct replconf {                  /* zeroed: nothing was declared */
     char host[REPLCONF_HOST_SIZE]; /* ip-address; "": use the connection's */
     uint16_t port;                 /* listening-port */
-    bool is_server;                /* it has sent listening-port, which redis-cli does not */
+    bool has_port;                 /* it has sent listening-port, which redis-cli does not */
     bool accepts_eof_mark;         /* capa eof */
     bool accepts_new_id;           /* capa psync2 */
     bool is_redis_8;               /* capa rdb-channel-repl */
@@ -30,6 +30,9 @@ enum replconf_result {
 /* `args` are those after the command's name. */
 enum replconf_result replconf_parse(struct replconf *replconf, const struct bytes *args,
                                     uint32_t count, uint64_t *offset, struct reply *reply);
+
+/* False for a tool that only reads the stream, such as redis-cli or RedisShake. */
+bool replconf_is_server(const struct replconf *replconf);
 
 /* The effects that the replica can apply, as a mask of 1 << enum effects_need. */
 unsigned replconf_supported_needs(const struct replconf *replconf);

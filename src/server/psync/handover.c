@@ -74,7 +74,7 @@ static bool names(const struct handover_request *request, const char *host, uint
 }
 
 static bool can_be_promoted(const struct psync_link *link) {
-    return link_is_listed(link) && link->request.is_psync && link->replconf.is_server &&
+    return link_is_listed(link) && link->request.is_psync && replconf_is_server(&link->replconf) &&
            !link->replconf.is_rdb_only && link->replconf.filter == FILTER_NONE;
 }
 

@@ -253,7 +253,9 @@ static void queue_filtered_file(struct psync_link *link, uint64_t now_us) {
 }
 
 static bool refuse_unsupported(struct psync_link *link, const char *unsupported) {
-    if (unsupported != NULL) link_fail(link, "the data has %s", unsupported);
+    if (unsupported != NULL)
+        link_fail(link, "the data has %s; if the replica supports that, set repl-check-features no",
+                  unsupported);
     return unsupported != NULL;
 }
 

@@ -5,6 +5,7 @@
 #include "storages/acl/command_rules.h"
 
 #include "base/memory.h"
+#include "storages/command/levels.h"
 
 struct rule {
     struct bytes text;
@@ -63,14 +64,19 @@ static enum rule_error read_rule(const struct rights *rights, struct bytes text,
     return rule->number != 0 ? RULE_IS_GOOD : RULE_NAMES_NOTHING;
 }
 
-/* The next rule of the text. One that is not understood covers nothing: it was taken from a file.
- */
-static bool next_rule(const struct rights *rights, struct bytes *rest, struct rule *rule) {
-    if (rest->size == 0) return false;
+static struct bytes take_text(struct bytes *rest) {
     const char *space = memchr(rest->data, ' ', rest->size);
     size_t size = space == NULL ? rest->size : (size_t)(space - rest->data);
     struct bytes text = bytes_slice(*rest, 0, size);
     *rest = bytes_slice(*rest, space == NULL ? size : size + 1, SIZE_MAX);
+    return text;
+}
+
+/* The next rule of the text. One that is not understood covers nothing: it was taken from a file.
+ */
+static bool next_rule(const struct rights *rights, struct bytes *rest, struct rule *rule) {
+    if (rest->size == 0) return false;
+    struct bytes text = take_text(rest);
     if (read_rule(rights, text, rule) != RULE_IS_GOOD) *rule = (struct rule){.text = text};
     return true;
 }
@@ -191,10 +197,10 @@ static void take_notes(struct command_rules *rules, const struct rights *rights)
     decide(rules, &open);
 }
 
-static void append_text(struct command_rules *rules, struct bytes rule) {
-    if (rules->text.size > 0) buffer_append_byte(&rules->text, ' ');
+static void append_text(struct buffer *text, struct bytes rule) {
+    if (text->size > 0) buffer_append_byte(text, ' ');
     for (size_t i = 0; i < rule.size; i++)
-        buffer_append_byte(&rules->text, byte_lower(rule.data[i]));
+        buffer_append_byte(text, byte_lower(rule.data[i]));
 }
 
 /* Drops the rules that the newest leaves nothing to say; false: there were none. */
@@ -258,7 +264,7 @@ static void add_plain(struct command_rules *rules, struct bytes text,
         struct command_set open = newest->covers;
         decide(rules, &open);
     } else {
-        append_text(rules, text);
+        append_text(&rules->text, text);
         add_note(rules, newest);
     }
 }
@@ -276,6 +282,33 @@ static bool has_argument(const struct command_rules *rules, const struct rule *r
     return false;
 }
 
+/* Whether both rules have the same name, or the earlier one names a part of the later one. */
+static bool is_replaced(struct bytes earlier, struct bytes later) {
+    if (earlier.size < later.size || (earlier.size > later.size && earlier.data[later.size] != '|'))
+        return false;
+    return bytes_equal_ignoring_case(bytes_slice(earlier, 1, later.size - 1),
+                                     bytes_slice(later, 1, SIZE_MAX));
+}
+
+/* Call before `text` changes. A list that gets too long starts again from the effective rules. */
+static void add_given(struct command_rules *rules, struct bytes rule) {
+    struct buffer *given = &rules->given;
+    if (given->size == 0 || given->size + rule.size > TEXT_SIZE_MAX) {
+        given->size = 0;
+        buffer_append_bytes(given, buffer_bytes(&rules->text));
+    }
+    struct bytes rest = buffer_bytes(given);
+    given->size = 0;
+    while (rest.size > 0) {
+        struct bytes earlier = take_text(&rest);
+        if (is_replaced(earlier, rule)) continue;
+        if (given->size > 0) given->data[given->size++] = ' ';
+        memmove(given->data + given->size, earlier.data, earlier.size);
+        given->size += earlier.size;
+    }
+    append_text(given, rule);
+}
+
 enum rule_error command_rules_add(struct command_rules *rules, const struct rights *rights,
                                   struct bytes text) {
     struct rule rule;
@@ -285,16 +318,17 @@ enum rule_error command_rules_add(struct command_rules *rules, const struct righ
     if (rules->text.size + text.size > TEXT_SIZE_MAX) return RULE_IS_ONE_TOO_MANY;
     if (rule.is_for_all) {
         rules->allows_all = rule.allows;
-        rules->text.size = 0;
+        rules->text.size = rules->given.size = 0;
         command_rules_compile(rules, rights);
         return RULE_IS_GOOD;
     }
+    if (rights->level >= LEVEL_OF_GIVEN_RULES) add_given(rules, text);
     take_notes(rules, rights);
     struct rule_note newest = make_note(rights, &rule);
     if (rule.argument.data == NULL) {
         add_plain(rules, text, &newest);
     } else if (!command_rules_have(rules, rule.number) && !has_argument(rules, &rule)) {
-        append_text(rules, text);
+        append_text(&rules->text, text);
         add_note(rules, &newest);
         rules->has_arguments = true;
     }
@@ -310,7 +344,7 @@ enum rule_error command_rules_load(struct command_rules *rules, const struct rig
         rules->allows_all = rule.allows;
         rules->text.size = 0;
     } else {
-        append_text(rules, text);
+        append_text(&rules->text, text);
     }
     return RULE_IS_GOOD;
 }
@@ -321,16 +355,41 @@ void command_rules_print(const struct command_rules *rules, struct buffer *out) 
     buffer_append_bytes(out, buffer_bytes(&rules->text));
 }
 
+void command_rules_show_given(struct command_rules *rules) {
+    if (rules->given.size == 0) return;
+    buffer_clear(&rules->text);
+    rules->text = rules->given;
+    rules->given = (struct buffer){0};
+}
+
+void command_rules_save_given(const struct command_rules *rules, struct buffer *out) {
+    struct bytes rest = buffer_bytes(&rules->given);
+    if (bytes_equal(rest, buffer_bytes(&rules->text))) return;
+    while (rest.size > 0) {
+        buffer_append_byte(out, GIVEN_RULE_MARK);
+        buffer_append_bytes(out, take_text(&rest));
+        buffer_append_byte(out, ' ');
+    }
+}
+
+bool command_rules_load_given(struct command_rules *rules, struct bytes word) {
+    if (word.size < 3 || (word.data[1] != '+' && word.data[1] != '-')) return false;
+    append_text(&rules->given, bytes_slice(word, 1, SIZE_MAX));
+    return true;
+}
+
 void command_rules_copy(struct command_rules *rules, const struct command_rules *from) {
     *rules = *from;
     rules->notes = NULL;
     rules->note_count = 0;
-    rules->text = (struct buffer){0};
+    rules->text = rules->given = (struct buffer){0};
     buffer_append_bytes(&rules->text, buffer_bytes(&from->text));
+    buffer_append_bytes(&rules->given, buffer_bytes(&from->given));
 }
 
 void command_rules_clear(struct command_rules *rules) {
     forget_notes(rules);
     buffer_clear(&rules->text);
+    buffer_clear(&rules->given);
     *rules = (struct command_rules){0};
 }

@@ -17,6 +17,9 @@ struct rule_note; /* command_rules.c */
 struct command_rules {
     bool allows_all;    /* begins with +@all, else with -@all */
     struct buffer text; /* the rules behind that, separated by spaces */
+    /* The same as Redis 8 lists them, with those that have no effect. They are only shown, and
+     * allow the same commands. Empty: equal to `text`. From LEVEL_OF_GIVEN_RULES on. */
+    struct buffer given;
     /* What follows from them: */
     uint64_t allowed[RIGHTS_WORDS];
     bool has_arguments; /* rules like "+select|0" are among them */
@@ -45,6 +48,16 @@ enum rule_error command_rules_load(struct command_rules *rules, const struct rig
                                    struct bytes rule) MUST_USE;
 void command_rules_compile(struct command_rules *rules, const struct rights *rights);
 void command_rules_print(const struct command_rules *rules, struct buffer *out);
+/* Makes command_rules_print() show the rules as they were given. For a copy that is only printed.
+ */
+void command_rules_show_given(struct command_rules *rules);
+
+/* If the given rules differ from the others, each is saved with this mark before it. */
+enum { GIVEN_RULE_MARK = '=' };
+/* Appends those words, each with a space after it. */
+void command_rules_save_given(const struct command_rules *rules, struct buffer *out);
+/* Takes one of them, with its mark. False: it is not a rule. */
+bool command_rules_load_given(struct command_rules *rules, struct bytes word) MUST_USE;
 
 static inline bool command_rules_have(const struct command_rules *rules, uint16_t number) {
     return rules->allowed[number / 64] >> number % 64 & 1;

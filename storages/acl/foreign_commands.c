@@ -109,20 +109,57 @@ static const struct foreign_command of_redis_8[] = {
     {"vsetattr", ""},
     {"vsim", ""},
 };
-_Static_assert(COUNT_OF(of_redis_7_0) + COUNT_OF(of_redis_8) <= FOREIGN_COMMANDS_MAX, "they fit");
+
+/* From LEVEL_OF_SENTINEL_RULES on. SENTINEL FAILOVER is left out: the rules for FAILOVER apply to
+ * it, so a rule that names it would mislead. */
+static const struct foreign_command of_sentinel[] = {
+    {"sentinel", ""},
+    {"sentinel|ckquorum", ""},
+    {"sentinel|config", ""},
+    {"sentinel|debug", ""},
+    {"sentinel|flushconfig", ""},
+    {"sentinel|get-master-addr-by-name", ""},
+    {"sentinel|get-primary-addr-by-name", ""},
+    {"sentinel|help", ""},
+    {"sentinel|info-cache", ""},
+    {"sentinel|is-master-down-by-addr", ""},
+    {"sentinel|is-primary-down-by-addr", ""},
+    {"sentinel|master", ""},
+    {"sentinel|masters", ""},
+    {"sentinel|monitor", ""},
+    {"sentinel|myid", ""},
+    {"sentinel|pending-scripts", ""},
+    {"sentinel|primaries", ""},
+    {"sentinel|primary", ""},
+    {"sentinel|remove", ""},
+    {"sentinel|replicas", ""},
+    {"sentinel|reset", ""},
+    {"sentinel|sentinels", ""},
+    {"sentinel|set", ""},
+    {"sentinel|simulate-failure", ""},
+    {"sentinel|slaves", ""},
+};
+_Static_assert(COUNT_OF(of_redis_7_0) + COUNT_OF(of_redis_8) + COUNT_OF(of_sentinel) <=
+                   FOREIGN_COMMANDS_MAX,
+               "they fit");
 
 /* Arrays, and the modules that come with Redis 8. */
 static const char *const categories[] = {"array",  "bloom",   "cms",        "cuckoo", "json",
                                          "search", "tdigest", "timeseries", "topk"};
 
 uint32_t foreign_command_count(uint32_t level) {
-    return COUNT_OF(of_redis_7_0) + (level >= LEVEL_OF_REDIS_8 ? COUNT_OF(of_redis_8) : 0);
+    size_t count = COUNT_OF(of_redis_7_0);
+    if (level >= LEVEL_OF_REDIS_8) count += COUNT_OF(of_redis_8);
+    if (level >= LEVEL_OF_SENTINEL_RULES) count += COUNT_OF(of_sentinel);
+    return (uint32_t)count;
 }
 
 const struct foreign_command *foreign_command_at(uint32_t index) {
     CHECK(index < foreign_command_count(LEVEL_NEWEST));
     if (index < COUNT_OF(of_redis_7_0)) return &of_redis_7_0[index];
-    return &of_redis_8[index - COUNT_OF(of_redis_7_0)];
+    index -= (uint32_t)COUNT_OF(of_redis_7_0);
+    if (index < COUNT_OF(of_redis_8)) return &of_redis_8[index];
+    return &of_sentinel[index - COUNT_OF(of_redis_8)];
 }
 
 /* Their bits follow those of our own categories. */

@@ -656,6 +656,7 @@ static void save_selector(const struct selector *selector, struct buffer *out) {
     print_databases(selector, out);
     command_rules_print(&selector->commands, out);
     buffer_append_byte(out, ' ');
+    command_rules_save_given(&selector->commands, out);
 }
 
 void user_save(const struct user *user, struct buffer *out) {
@@ -667,6 +668,20 @@ void user_save(const struct user *user, struct buffer *out) {
         save_selector(&user->selectors[i], out);
         buffer_append_bytes(out, BYTES(") "));
     }
+}
+
+/* Empty at the end. */
+static struct bytes next_effective_word(struct bytes *saved) {
+    struct bytes word;
+    while (next_word(saved, &word) && word.data[0] == GIVEN_RULE_MARK)
+        continue;
+    return word;
+}
+
+bool user_saved_is_equivalent(struct bytes one, struct bytes other) {
+    while (one.size > 0 || other.size > 0)
+        if (!bytes_equal(next_effective_word(&one), next_effective_word(&other))) return false;
+    return true;
 }
 
 /* Rules on commands are taken as they are: what may be left out of them was known when they came.
@@ -683,6 +698,7 @@ static bool load_word(struct user *user, const struct user_rules *by, struct byt
         user->flags |= USER_KEEPS_OWN;
         return true;
     }
+    if (first == GIVEN_RULE_MARK) return command_rules_load_given(&selector->commands, word);
     if (first == '+' || first == '-')
         return command_rules_load(&selector->commands, by->rights, word) == RULE_IS_GOOD;
     if (first == '~' || first == '%' || first == '&')

@@ -103,3 +103,5 @@ void selector_print_channels(const struct selector *selector, struct buffer *out
 /* A text that user_load() makes the same user of. False: it is none. */
 void user_save(const struct user *user, struct buffer *out);
 bool user_load(struct user *user, const struct rights *rights, struct bytes text) MUST_USE;
+/* Whether two such texts are equal, apart from how their rules for commands were given. */
+bool user_saved_is_equivalent(struct bytes one, struct bytes other);

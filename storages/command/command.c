@@ -199,6 +199,15 @@ const struct command *command_lookup(const struct command_registry *registry,
     return find_subcommand(registry, registry->called[row - 1], args[1]);
 }
 
+const struct command *command_find_part(const struct command *command, struct bytes name) {
+    for (uint32_t i = 0; i < command->part_count; i++) {
+        const struct command *part = &command->parts[i];
+        if (bytes_equal_ignoring_case(name, bytes_of_text(strchr(part->name, '|') + 1)))
+            return part;
+    }
+    return NULL;
+}
+
 /* --- other names --------------------------------------------------------------------------------
  */
 

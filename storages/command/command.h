@@ -235,6 +235,10 @@ struct command {
     const char *group, *since, *complexity, *summary; /* COMMAND DOCS */
     const char *arguments; /* COMMAND DOCS argument tree in the compact form of command_docs.c, or
                               NULL */
+    /* CLUSTER: subcommands that `run` dispatches itself. Their rows have no id and are not in the
+     * registry. In a transaction, one with the place READ runs in its turn, during the apply. */
+    const struct command *parts;
+    uint32_t part_count;
 };
 
 /* A family is one file's rows. */
@@ -263,6 +267,8 @@ const struct command *command_lookup(const struct command_registry *registry,
 const struct command *command_resolve(const struct command_registry *registry,
                                       const struct bytes *args, uint32_t count,
                                       struct reply *reply);
+/* The row among command->parts for this subcommand (in any case); NULL if none. */
+const struct command *command_find_part(const struct command *command, struct bytes name);
 /* Redis 8's error for an unknown command without arguments. */
 void command_reply_unknown_name(struct bytes name, struct reply *reply);
 bool command_arity_fits(const struct command *command, uint32_t count);

@@ -330,7 +330,8 @@ static bool is_part_of(const struct command *command, const struct command *cont
 static uint32_t count_subcommands(const struct command_registry *registry,
                                   const struct command *container) {
     uint32_t count = 0;
-    if (!command_is_container(registry, container)) return 0;
+    if (container->id == 0 || !command_is_container(registry, container))
+        return container->part_count;
     for (uint32_t i = 0; i < command_registry_count(registry); i++)
         count += is_part_of(command_registry_at(registry, i), container);
     return count;
@@ -343,6 +344,8 @@ static void reply_subcommands(struct command_call *call, const struct command *c
         const struct command *command = command_registry_at(registry, i);
         if (is_part_of(command, container)) reply_row(call, command);
     }
+    for (uint32_t i = 0; i < container->part_count; i++)
+        reply_row(call, &container->parts[i]);
 }
 
 static void reply_info(struct command_call *call, const struct command *command) {
@@ -394,6 +397,18 @@ static void run_command(struct command_call *call) {
     reply_all(call, reply_info);
 }
 
+/* By the name that clients use, such as "get" or "cluster|info". NULL if there is none. */
+static const struct command *find_described(const struct command_call *call, struct bytes name) {
+    const struct command_registry *names = command_names(call->registry);
+    const struct command *command = command_find(names, name);
+    const char *bar = name.size == 0 ? NULL : memchr(name.data, '|', name.size);
+    if (command != NULL || bar == NULL) return command;
+    size_t size = (size_t)(bar - name.data);
+    command = command_find(names, bytes_slice(name, 0, size));
+    return command == NULL ? NULL
+                           : command_find_part(command, bytes_slice(name, size + 1, SIZE_MAX));
+}
+
 static void run_info(struct command_call *call) {
     if (call->count == 2) {
         run_command(call);
@@ -401,7 +416,7 @@ static void run_info(struct command_call *call) {
     }
     reply_array(call->reply, call->count - 2);
     for (uint32_t i = 2; i < call->count; i++) {
-        const struct command *command = command_find(command_names(call->registry), call->args[i]);
+        const struct command *command = find_described(call, call->args[i]);
         if (command == NULL)
             reply_null(call->reply);
         else
@@ -590,7 +605,7 @@ static void run_docs(struct command_call *call) {
     size_t mark = reply_deferred_open(call->reply);
     uint64_t found = 0;
     for (uint32_t i = 2; i < call->count; i++) {
-        const struct command *command = command_find(command_names(call->registry), call->args[i]);
+        const struct command *command = find_described(call, call->args[i]);
         if (command == NULL) continue;
         reply_docs(call, command);
         found++;
@@ -628,6 +643,13 @@ static bool list_filter_passes(const struct command *command, enum list_filter f
     return false;
 }
 
+static bool reply_if_listed(struct command_call *call, const struct command *command,
+                            enum list_filter filter) {
+    if (filter != LIST_ALL && !list_filter_passes(command, filter, call->args[4])) return false;
+    reply_bulk_text(call->reply, command->name);
+    return true;
+}
+
 static void run_list(struct command_call *call) {
     enum list_filter filter;
     if (!parse_list_filter(call, &filter)) return;
@@ -635,10 +657,10 @@ static void run_list(struct command_call *call) {
     uint64_t count = 0;
     for (uint32_t i = 0; i < command_registry_count(call->registry); i++) {
         const struct command *command = command_registry_at(call->registry, i);
-        if (filter != LIST_ALL && !list_filter_passes(command, filter, call->args[4])) continue;
         if (command_called(call->registry, command).size == 0) continue;
-        reply_bulk_text(call->reply, command->name);
-        count++;
+        count += reply_if_listed(call, command, filter);
+        for (uint32_t part = 0; part < command->part_count; part++)
+            count += reply_if_listed(call, &command->parts[part], filter);
     }
     reply_deferred_array(call->reply, mark, count);
 }

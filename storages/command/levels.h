@@ -30,9 +30,12 @@ enum storages_level {
     LEVEL_OF_INDIRECT_ACCESS = 13, /* ACL rules apply to the data that RAFT and CLUSTER reach */
     LEVEL_OF_CANONICAL_EFFECTS = 13, /* effects have only arguments that every replica parses */
     LEVEL_OF_VALKEY_SOURCE = 13,     /* a source is recognized by `valkey-ver` too */
-    LEVEL_OF_PORTIONS = 13,      /* slots are given and taken in portions; a flush ends imports */
-    LEVEL_OF_FOREIGN_FILES = 14, /* rdb-version-check; empty module records in a full sync */
-    LEVEL_OF_LEAVING = 14,       /* RAFT SHARDS LEAVE */
-    LEVEL_OF_LOCAL_COUNTS = 14,  /* the setting that chooses whose subscribers NUMSUB counts */
+    LEVEL_OF_PORTIONS = 13,       /* slots are given and taken in portions; a flush ends imports */
+    LEVEL_OF_FOREIGN_FILES = 14,  /* rdb-version-check; empty module records in a full sync */
+    LEVEL_OF_LEAVING = 14,        /* RAFT SHARDS LEAVE */
+    LEVEL_OF_LOCAL_COUNTS = 14,   /* the setting that chooses whose subscribers NUMSUB counts */
+    LEVEL_OF_GIVEN_RULES = 14,    /* ACL rules for commands are also stored as they were given */
+    LEVEL_OF_SENTINEL_RULES = 14, /* ACL rules may name SENTINEL */
+    LEVEL_OF_SLOT_QUERIES = 14,   /* scripts may count and list the keys of a slot */
     LEVEL_NEWEST = LEVEL_OF_LOCAL_COUNTS,
 };

@@ -286,7 +286,7 @@ static bool is_same_default(const struct user *standard, const struct user_rules
     bool is_good = user_line_read(line, by, &user, &complaint);
     save_default(&user, &wanted);
     save_default(standard, &got);
-    is_good = is_good && bytes_equal(buffer_bytes(&wanted), buffer_bytes(&got));
+    is_good = is_good && user_saved_is_equivalent(buffer_bytes(&wanted), buffer_bytes(&got));
     user_clear(&user);
     buffer_clear(&complaint);
     buffer_clear(&wanted);
@@ -307,8 +307,9 @@ bool storages_has_users(const struct storages *storages, const struct user_rules
             continue;
         }
         text.size = 0;
-        is_same = read_line(lines[i], by, &text, &complaint) &&
-                  has_rules(users_find(users, name), buffer_bytes(&text));
+        const struct account *account = users_find(users, name);
+        is_same = account != NULL && read_line(lines[i], by, &text, &complaint) &&
+                  user_saved_is_equivalent(buffer_bytes(&account->text), buffer_bytes(&text));
         named++;
     }
     buffer_clear(&complaint);

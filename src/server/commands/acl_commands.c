@@ -64,11 +64,15 @@ static void run_users(struct command_call *call) {
     memory_release(names);
 }
 
-/* Redis 8 shows sanitize-payload, the default, unless the opposite was set. */
-static uint32_t shown_flags(const struct command_call *call, uint32_t flags) {
-    bool shows_default =
-        storages_replies_as_redis_8(call->storages) && (flags & USER_SKIPS_SANITIZING) == 0;
-    return shows_default ? flags | USER_SANITIZES : flags;
+/* Redis 8 shows sanitize-payload, the default, unless the opposite was set. It also shows rules for
+ * commands that have no effect. */
+static bool take_shown_user(const struct command_call *call, struct bytes name, struct user *user) {
+    if (!take_user(call, name, user)) return false;
+    if (!storages_replies_as_redis_8(call->storages)) return true;
+    if ((user->flags & USER_SKIPS_SANITIZING) == 0) user->flags |= USER_SANITIZES;
+    for (uint32_t i = 0; i < user->selector_count; i++)
+        command_rules_show_given(&user->selectors[i].commands);
+    return true;
 }
 
 /* As a file has it: "user NAME RULES". */
@@ -76,12 +80,11 @@ static void print_user(const struct command_call *call, struct bytes name,
                        void (*print_rules)(const struct user *, struct buffer *),
                        struct buffer *line) {
     struct user user;
-    bool is_there = take_user(call, name, &user);
+    bool is_there = take_shown_user(call, name, &user);
     CHECK(is_there);
     buffer_append_bytes(line, BYTES("user "));
     buffer_append_bytes(line, name);
     buffer_append_byte(line, ' ');
-    user.flags = shown_flags(call, user.flags);
     print_rules(&user, line);
     user_clear(&user);
 }
@@ -146,12 +149,12 @@ static void reply_flags(struct reply *reply, uint32_t flags) {
 static void run_getuser(struct command_call *call) {
     struct reply *reply = call->reply;
     struct user user;
-    if (!take_user(call, call->args[2], &user)) {
+    if (!take_shown_user(call, call->args[2], &user)) {
         reply_null(reply);
         return;
     }
     reply_map(reply, 3 + selector_parts(&user.selectors[0]));
-    reply_flags(reply, shown_flags(call, user.flags));
+    reply_flags(reply, user.flags);
     reply_bulk_text(reply, "passwords");
     reply_array(reply, user.passwords.size / PASSWORD_SIZE);
     for (size_t at = 0; at < user.passwords.size; at += PASSWORD_SIZE)
@@ -328,15 +331,22 @@ static void run_save(struct command_call *call) {
 
 /* --- categories and passwords ----------------------------------------------------------------- */
 
+static bool reply_if_in_category(struct reply *reply, const struct command *command,
+                                 const char *category) {
+    if (!command_has_category(command, category)) return false;
+    reply_bulk_text(reply, command->name);
+    return true;
+}
+
 static void reply_category(struct command_call *call, const char *category) {
     size_t mark = reply_deferred_open(call->reply);
     uint64_t found = 0;
     for (uint32_t i = 0; i < command_registry_count(call->registry); i++) {
         const struct command *command = command_registry_at(call->registry, i);
         if (command_is_container(call->registry, command)) continue;
-        if (!command_has_category(command, category)) continue;
-        reply_bulk_text(call->reply, command->name);
-        found++;
+        found += reply_if_in_category(call->reply, command, category);
+        for (uint32_t part = 0; part < command->part_count; part++)
+            found += reply_if_in_category(call->reply, &command->parts[part], category);
     }
     reply_deferred_array(call->reply, mark, found);
 }

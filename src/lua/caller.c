@@ -13,6 +13,7 @@
 #include "src/lua/script_info.h"
 #include "storages/acl/users.h"
 #include "storages/command/wait_arguments.h"
+#include "storages/generic/slot_keys.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/costs.h"
@@ -158,15 +159,38 @@ static void run_wait(struct caller *caller, const struct bytes *args, uint32_t c
     reply_integer(reply, 0);
 }
 
-/* The other subcommands describe a node, or depend on its index of keys. */
+/* A script that runs as a read has to know the earliest expiry among the keys that it has seen. */
+static void note_deadline_met(struct command_call *outer, const struct command_call *call) {
+    bool is_earlier = outer->deadline_met_ms == 0 || call->deadline_met_ms < outer->deadline_met_ms;
+    if (call->deadline_met_ms != 0 && is_earlier) outer->deadline_met_ms = call->deadline_met_ms;
+}
+
+static bool is_slot_query(const struct bytes *args, uint32_t count) {
+    return (count == 3 && bytes_equal_ignoring_case(args[1], BYTES("countkeysinslot"))) ||
+           (count == 4 && bytes_equal_ignoring_case(args[1], BYTES("getkeysinslot")));
+}
+
+static void run_slot_query(struct caller *caller, const struct bytes *args, uint32_t count,
+                           struct reply *reply) {
+    struct command_call call = local_call(caller, args, count, reply);
+    struct slot_query query;
+    call.in_script = true;
+    if (slot_keys_parse(&call, &query)) slot_keys_reply(&call, &query);
+    note_deadline_met(caller->outer, &call);
+}
+
+/* The other subcommands describe a node. */
 static void run_cluster(struct caller *caller, const struct bytes *args, uint32_t count,
                         struct reply *reply) {
-    if (count != 3 || !bytes_equal_ignoring_case(args[1], BYTES("keyslot"))) {
+    struct storages *storages = caller->outer->storages;
+    if (count == 3 && bytes_equal_ignoring_case(args[1], BYTES("keyslot"))) {
+        work_add(storages, cost_of_slots(args[2].size));
+        reply_integer(reply, key_slot(args[2]));
+    } else if (is_slot_query(args, count) && storages_level(storages) >= LEVEL_OF_SLOT_QUERIES) {
+        run_slot_query(caller, args, count, reply);
+    } else {
         reply_error(reply, not_allowed);
-        return;
     }
-    work_add(caller->outer->storages, cost_of_slots(args[2].size));
-    reply_integer(reply, key_slot(args[2]));
 }
 
 static const struct own_command {
@@ -416,8 +440,7 @@ static void run_command(struct caller *caller, const struct command *command,
     run_counted(caller, &call);
     if (UNLIKELY(outer->notes_reads)) storages_note_reads(outer, command);
     outer->letters += call.letters;
-    bool is_earlier = outer->deadline_met_ms == 0 || call.deadline_met_ms < outer->deadline_met_ms;
-    if (call.deadline_met_ms != 0 && is_earlier) outer->deadline_met_ms = call.deadline_met_ms;
+    note_deadline_met(outer, &call);
 }
 
 static void tell_witness(const struct caller *caller, const struct command *command,

@@ -65,9 +65,11 @@ struct apply {
     uint64_t group_began_ns;
     struct command_record group_guard; /* count is 0 until it has been applied */
     bool group_waits_for_guard, group_is_guarded, group_is_skipped;
-    bool group_has_own; /* otherwise session->own may belong to a later group of the pipeline */
-    bool has_skips;     /* the log has decided something about this entry */
-    bool is_tracked;    /* what the session's record, or its group, reads is noted */
+    /* It is guarded, and has node-local commands that may change the session. Otherwise
+     * session->own may belong to a later group of the pipeline. */
+    bool group_has_own;
+    bool has_skips;  /* the log has decided something about this entry */
+    bool is_tracked; /* what the session's record, or its group, reads is noted */
 };
 
 /* --- one command -------------------------------------------------------------------------------
@@ -261,7 +263,7 @@ static void run_confirmed(struct apply *apply, const struct command_record *reco
 static void apply_in_group(struct apply *apply, const struct command_record *record) {
     struct replica *replica = apply->replica;
     apply->group_left--;
-    apply->group_has_own |= record->id == RECORD_OWN;
+    apply->group_has_own |= record->id == RECORD_OWN && apply->group_is_guarded;
     struct reply *reply = &apply->group_reply;
     if (record->id == RECORD_CANCELLED) {
         /* The whole group is: its client is gone. */

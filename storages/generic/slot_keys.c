@@ -1,7 +1,9 @@
 /* slot_keys.c: see slot_keys.h. */
 #include "storages/generic/slot_keys.h"
 
+#include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"
+#include "storages/keyspace/work.h"
 #include "storages/slots/slot_index.h"
 
 /* A command indexes up to this many keys itself, which takes a few milliseconds. */
@@ -13,31 +15,45 @@ static const struct slot_index *complete_index(struct storages *storages) {
     return storages->slot_index;
 }
 
-/* True after an error reply. */
-static bool refuse_while_building(struct command_call *call) {
-    if (slot_index_backlog(call->storages->slot_index) <= BACKLOG_MAX) return false;
-    reply_error(call->reply, "TRYAGAIN The keys are still being indexed by slot");
+bool slot_keys_parse(struct command_call *call, struct slot_query *query) {
+    int64_t slot;
+    *query = (struct slot_query){.lists = call->count == 4};
+    if (!command_integer(call, 2, &slot)) return false;
+    if (query->lists && !command_integer(call, 3, &query->keys_max)) return false;
+    if (slot < 0 || slot >= SLOT_COUNT || query->keys_max < 0) {
+        reply_error(call->reply,
+                    query->lists ? "ERR Invalid slot or number of keys" : "ERR Invalid slot");
+        return false;
+    }
+    query->slot = (uint16_t)slot;
     return true;
 }
 
-void slot_keys_reply_count(struct command_call *call, uint16_t slot) {
-    if (!refuse_while_building(call))
-        reply_integer(call->reply, slot_keys_count(call->storages, slot));
-}
-
-void slot_keys_reply_list(struct command_call *call, uint16_t slot, uint64_t keys_max) {
+static void reply_list(struct command_call *call, uint16_t slot, uint64_t keys_max) {
+    enum { POSITIONS_PER_UNIT = 32 };
     struct storages *storages = call->storages;
-    if (refuse_while_building(call)) return;
     uint32_t count = slot_keys_count(storages, slot), cursor = 0;
-    uint64_t listed = 0;
+    uint64_t listed = 0, units = 0;
     size_t mark = reply_deferred_open(call->reply);
     for (uint32_t visited = 0; visited < count && listed < keys_max; visited++) {
         const struct item *item = slot_keys_next(storages, slot, &cursor);
+        units += COST_VISIT + cost_of_bytes(item_key(item).size);
         if (!keyspace_item_is_live(call, item)) continue;
         reply_bulk(call->reply, item_key(item));
         listed++;
     }
     reply_deferred_array(call->reply, mark, listed);
+    /* The search is charged as if it had read every position, because the bitmaps are local. */
+    if (call->in_script) work_add(storages, units + cursor / POSITIONS_PER_UNIT);
+}
+
+void slot_keys_reply(struct command_call *call, const struct slot_query *query) {
+    if (!call->in_script && slot_index_backlog(call->storages->slot_index) > BACKLOG_MAX)
+        reply_error(call->reply, "TRYAGAIN The keys are still being indexed by slot");
+    else if (query->lists)
+        reply_list(call, query->slot, (uint64_t)query->keys_max);
+    else
+        reply_integer(call->reply, slot_keys_count(call->storages, query->slot));
 }
 
 uint32_t slot_keys_count(struct storages *storages, uint16_t slot) {

@@ -7,13 +7,23 @@
 #include "storages/keyspace/keyspace.h"
 #include "storages/slots/key_slot.h"
 
-/* The replies of CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT. As with DBSIZE and KEYS, a key
- * that has expired but is not deleted yet is counted and is not listed.
+struct slot_query {
+    uint16_t slot;
+    bool lists;       /* GETKEYSINSLOT; otherwise COUNTKEYSINSLOT */
+    int64_t keys_max; /* with `lists` */
+};
+
+/* Reads CLUSTER COUNTKEYSINSLOT (3 arguments) or GETKEYSINSLOT (4). It needs no index. False after
+ * an error reply. */
+bool slot_keys_parse(struct command_call *call, struct slot_query *query) MUST_USE;
+
+/* As with DBSIZE and KEYS, a key that has expired but is not deleted yet is counted and is not
+ * listed.
  *
- * While much of the index is still to be built, they reply TRYAGAIN, because completing it at once
- * would stall the node. That differs between nodes, so the apply must not call them. */
-void slot_keys_reply_count(struct command_call *call, uint16_t slot);
-void slot_keys_reply_list(struct command_call *call, uint16_t slot, uint64_t keys_max);
+ * While much of the index is still to be built, the reply is TRYAGAIN, because completing it at
+ * once would stall the node. That differs between nodes, so a script completes the index instead.
+ */
+void slot_keys_reply(struct command_call *call, const struct slot_query *query);
 
 /* The functions below complete the index first, however long that takes, so their results are equal
  * on every node. They include expired keys. */

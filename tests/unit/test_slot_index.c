@@ -333,10 +333,7 @@ static void expect_reply(struct storages *storages, int keys_max, const char *ex
     struct buffer out = {0};
     struct reply reply = {.out = &out, .protocol = 2};
     struct command_call call = {.storages = storages, .reply = &reply};
-    if (keys_max < 0)
-        slot_keys_reply_count(&call, key_slot(BYTES("0")));
-    else
-        slot_keys_reply_list(&call, key_slot(BYTES("0")), (uint64_t)keys_max);
+    slot_keys_reply(&call, &(struct slot_query){key_slot(BYTES("0")), keys_max >= 0, keys_max});
     buffer_append_byte(&out, 0);
     cr_expect_str_eq(out.data, expected);
     buffer_clear(&out);

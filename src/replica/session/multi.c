@@ -6,6 +6,7 @@
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/session/slot_checks.h"
 #include "src/replica/session/tracking.h"
 #include "storages/cluster/slot_rules.h"
 #include "storages/emitter/emitter.h"
@@ -212,6 +213,22 @@ static void append_literal(struct replica *replica, struct session *session,
     buffer_clear(&text);
 }
 
+/* The session keeps a node-local command, and runs it when the apply reaches this record. */
+static void append_own(struct replica *replica, struct session *session,
+                       const struct request *request) {
+    struct command_record fields = {
+        .id = RECORD_OWN, .flags = RECORD_IN_GROUP, .client = session->id};
+    session_keep_own(session, request);
+    batch_append(replica->open, &fields, NULL, NULL);
+}
+
+/* A subcommand of CLUSTER that has to see the writes before it. */
+static bool reads_slot(const struct replica *replica, const struct request *request) {
+    if (request->command->parts == NULL || !replica_is_in_cluster_mode(replica)) return false;
+    const struct command *part = command_find_part(request->command, request->args[1]);
+    return part != NULL && part->place == COMMAND_READ;
+}
+
 static void append_guard(struct replica *replica, const struct session *session,
                          const struct request *exec) {
     struct buffer text = {0};
@@ -248,10 +265,7 @@ static void append_guarded(struct replica *replica, struct session *session,
     while (multi_next(replica, session, &rest, &queued)) {
         const struct request *request = &queued.request;
         if (queued.is_local) {
-            struct command_record fields = {
-                .id = RECORD_OWN, .flags = RECORD_IN_GROUP, .client = session->id};
-            session_keep_own(session, request);
-            batch_append(replica->open, &fields, NULL, NULL);
+            append_own(replica, session, request);
             (void)plan_database(replica, request, &session->db);
         } else {
             append_record(replica, session, request);
@@ -296,8 +310,11 @@ static void append_group(struct replica *replica, struct session *session,
     struct bytes rest = buffer_bytes(&session->multi);
     struct queued queued;
     size_t literal_bytes = 0;
+    if (session->multi_runs_alone) session_drop_own(session); /* as in append_guarded() */
     while (multi_next(replica, session, &rest, &queued)) {
-        if (queued.is_local) {
+        if (reads_slot(replica, &queued.request)) {
+            append_own(replica, session, &queued.request);
+        } else if (queued.is_local) {
             append_literal(replica, session, &queued.request, &literal_bytes);
         } else {
             session_plan(replica, session, &queued.request);

@@ -80,6 +80,7 @@ void session_run_own(struct replica *replica, struct session *session, struct re
         reply_error(reply, "ERR a setting of the whole cluster can't be changed in a transaction "
                            "that watches keys");
     memory_release(args);
+    if (session->own_consumed == session->own.size) session_drop_own(session);
 }
 
 void session_drop_own(struct session *session) {

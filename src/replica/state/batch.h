@@ -68,7 +68,7 @@ enum command_record_id {
     RECORD_CLIENT_GONE = 0xfff1,
     RECORD_EXEC = 0xfff2,
     RECORD_GUARD = 0xfff3, /* first in a guarded group: if it does not hold nothing of it is done */
-    RECORD_OWN = 0xfff4,   /* in a guarded group: a command that its client's node has, and runs */
+    RECORD_OWN = 0xfff4,   /* in a group: a command that its client's node has, and runs */
     RECORD_ALLOWANCE = 0xfff5, /* first in a batch, from LEVEL_OF_LIMITS on: deferral.h */
 };
 

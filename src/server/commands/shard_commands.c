@@ -119,22 +119,9 @@ static bool may_read_keys(struct command_call *call) {
     return false;
 }
 
-static void run_countkeysinslot(struct command_call *call) {
-    int64_t slot;
-    if (!command_integer(call, 2, &slot)) return;
-    if (slot < 0 || slot >= SLOT_COUNT)
-        reply_error(call->reply, "ERR Invalid slot");
-    else if (may_read_keys(call))
-        slot_keys_reply_count(call, (uint16_t)slot);
-}
-
-static void run_getkeysinslot(struct command_call *call) {
-    int64_t slot, keys_max;
-    if (!command_integer(call, 2, &slot) || !command_integer(call, 3, &keys_max)) return;
-    if (slot < 0 || slot >= SLOT_COUNT || keys_max < 0)
-        reply_error(call->reply, "ERR Invalid slot or number of keys");
-    else if (may_read_keys(call))
-        slot_keys_reply_list(call, (uint16_t)slot, (uint64_t)keys_max);
+static void run_slot_keys(struct command_call *call) {
+    struct slot_query query;
+    if (slot_keys_parse(call, &query) && may_read_keys(call)) slot_keys_reply(call, &query);
 }
 
 /* --- administration --------------------------------------------------------------------------- */
@@ -164,7 +151,50 @@ static void run_saveconfig(struct command_call *call) {
     reply_ok(call->reply);
 }
 
-static void run_help(struct command_call *call);
+static void run_help(struct command_call *call) {
+    static const char *const lines[] = {
+        "CANCELSLOTMIGRATIONS",
+        "    End this shard's migrations. Slots that have moved stay with their new shard.",
+        "COUNTKEYSINSLOT <slot>",
+        "    Return the number of keys in a slot.",
+        "COUNT-FAILURE-REPORTS <node-id>",
+        "    Return 0: nodes do not report failures to each other.",
+        "FAILOVER [FORCE|TAKEOVER]",
+        "    Transfer leadership to this node.",
+        "FORGET <node-id> [FORCE]",
+        "    Remove that node's shard. With FORCE, take over the slots of a lost shard, empty.",
+        "GETKEYSINSLOT <slot> <count>",
+        "    Return up to <count> keys of a slot.",
+        "GETSLOTMIGRATIONS",
+        "    Return the current and recent migrations from this shard.",
+        "INFO",
+        "    Return the state of the cluster.",
+        "KEYSLOT <key>",
+        "    Return the hash slot of a key.",
+        "LINKS",
+        "    Return this node's connections to the other nodes.",
+        "MEET <host> <port> [<bus-port>]",
+        "    Make this empty Raft group a shard of that node's cluster.",
+        "MIGRATESLOTS SLOTSRANGE <first> <last> [<first> <last> ...] NODE <node-id> [SLOTSRANGE "
+        "...]",
+        "    Start to move slots from this shard to that node's shard.",
+        "MYID",
+        "    Return this node's id.",
+        "MYSHARDID",
+        "    Return the id of this node's shard.",
+        "NODES",
+        "    Return all nodes with their addresses, roles and slots, one per line.",
+        "REPLICAS <node-id>",
+        "    Return the replicas of a master, in the format of NODES.",
+        "SAVECONFIG",
+        "    Return OK: the configuration is always on disk.",
+        "SHARDS",
+        "    Return each shard with its slots and nodes.",
+        "SLOTS",
+        "    Return each range of slots with its master and usable replicas.",
+    };
+    commands_reply_help(call, lines, COUNT_OF(lines));
+}
 
 /* --- dispatch --------------------------------------------------------------------------------- */
 
@@ -173,116 +203,52 @@ static const char slots[] =
     "--cluster-use-atomic-slot-migration)";
 static const char epochs[] = "the epoch is the Raft term, which rises with each election";
 
-static void refuse(struct command_call *call, const char *name, const char *reason) {
-    reply_error_format(call->reply, "ERR 'cluster|%s' is not supported: %s", name, reason);
-}
-
-static void run_addslots(struct command_call *call) {
-    cluster_setup_note_slots(call);
-    refuse(call, "addslots", slots);
-}
-
-static void run_addslotsrange(struct command_call *call) {
-    cluster_setup_note_slot_ranges(call);
-    refuse(call, "addslotsrange", slots);
-}
-
-static const struct subcommand {
-    const char *name;
-    command_function *run; /* NULL: it is refused, and `text` says why */
-    int arity;
-    const char *usage, *text; /* for HELP */
-} subcommands[] = {
-    {"cancelslotmigrations", cluster_run_cancelslotmigrations, 2, "CANCELSLOTMIGRATIONS",
-     "    End this shard's migrations. Slots that have moved stay with their new shard."},
-    {"countkeysinslot", run_countkeysinslot, 3, "COUNTKEYSINSLOT <slot>",
-     "    Return the number of keys in a slot."},
-    {"count-failure-reports", run_count_failure_reports, 3, "COUNT-FAILURE-REPORTS <node-id>",
-     "    Return 0: nodes do not report failures to each other."},
-    {"failover", run_failover, -2, "FAILOVER [FORCE|TAKEOVER]",
-     "    Transfer leadership to this node."},
-    {"forget", cluster_run_forget, -3, "FORGET <node-id> [FORCE]",
-     "    Remove that node's shard. With FORCE, take over the slots of a lost shard, empty."},
-    {"getkeysinslot", run_getkeysinslot, 4, "GETKEYSINSLOT <slot> <count>",
-     "    Return up to <count> keys of a slot."},
-    {"getslotmigrations", cluster_run_getslotmigrations, 2, "GETSLOTMIGRATIONS",
-     "    Return the current and recent migrations from this shard."},
-    {"info", run_info, 2, "INFO", "    Return the state of the cluster."},
-    {"keyslot", run_keyslot, 3, "KEYSLOT <key>", "    Return the hash slot of a key."},
-    {"links", run_links, 2, "LINKS", "    Return this node's connections to the other nodes."},
-    {"meet", commands_cluster_meet, -4, "MEET <host> <port> [<bus-port>]",
-     "    Make this empty Raft group a shard of that node's cluster."},
-    {"migrateslots", cluster_run_migrateslots, -4,
-     "MIGRATESLOTS SLOTSRANGE <first> <last> [<first> <last> ...] NODE <node-id> [SLOTSRANGE ...]",
-     "    Start to move slots from this shard to that node's shard."},
-    {"myid", run_myid, 2, "MYID", "    Return this node's id."},
-    {"myshardid", run_myshardid, 2, "MYSHARDID", "    Return the id of this node's shard."},
-    {"nodes", run_nodes, 2, "NODES",
-     "    Return all nodes with their addresses, roles and slots, one per line."},
-    {"replicas", run_replicas, 3, "REPLICAS <node-id>",
-     "    Return the replicas of a master, in the format of NODES."},
-    {"saveconfig", run_saveconfig, 2, "SAVECONFIG",
-     "    Return OK: the configuration is always on disk."},
-    {"shards", run_shards, 2, "SHARDS", "    Return each shard with its slots and nodes."},
-    {"slots", run_slots, 2, "SLOTS",
-     "    Return each range of slots with its master and usable replicas."},
-    {.name = "slaves", .run = run_replicas, .arity = 3},
-    {.name = "help", .run = run_help, .arity = 2},
-    {.name = "replicate", .run = cluster_run_replicate, .arity = -2},
-    {.name = "reset",
-     .text = "remove the node with RAFT REMOVE, or its whole shard with CLUSTER FORGET, and start "
-             "it with an empty directory"},
-    {.name = "bumpepoch", .text = epochs},
-    {.name = "set-config-epoch", .text = epochs},
-    {.name = "addslots", .run = run_addslots, .arity = -2},
-    {.name = "addslotsrange", .run = run_addslotsrange, .arity = -2},
-    {.name = "delslots", .text = slots},
-    {.name = "delslotsrange", .text = slots},
-    {.name = "flushslots", .text = slots},
-    {.name = "setslot", .text = slots},
-    {.name = "migration", .text = slots},
-    {.name = "syncslots", .text = slots},
-    {.name = "flushslot", .text = "use CLUSTER GETKEYSINSLOT and UNLINK"},
-    {.name = "slot-stats", .text = "use CLUSTER COUNTKEYSINSLOT for the number of keys"},
+static const struct {
+    const char *name, *advice;
+    void (*note)(const struct command_call *call); /* may be NULL */
+} unsupported[] = {
+    {"reset", "remove the node with RAFT REMOVE, or its whole shard with CLUSTER FORGET, and start "
+              "it with an empty directory"},
+    {"bumpepoch", epochs},
+    {"set-config-epoch", epochs},
+    {"addslots", slots, cluster_setup_note_slots},
+    {"addslotsrange", slots, cluster_setup_note_slot_ranges},
+    {"delslots", slots},
+    {"delslotsrange", slots},
+    {"flushslots", slots},
+    {"setslot", slots},
+    {"migration", slots},
+    {"syncslots", slots},
+    {"flushslot", "use CLUSTER GETKEYSINSLOT and UNLINK"},
+    {"slot-stats", "use CLUSTER COUNTKEYSINSLOT for the number of keys"},
 };
 
-static void run_help(struct command_call *call) {
-    const char *lines[2 * COUNT_OF(subcommands)];
-    uint32_t count = 0;
-    for (size_t i = 0; i < COUNT_OF(subcommands); i++) {
-        if (subcommands[i].usage == NULL) continue;
-        lines[count++] = subcommands[i].usage;
-        lines[count++] = subcommands[i].text;
+static void refuse_subcommand(struct command_call *call) {
+    for (size_t i = 0; i < COUNT_OF(unsupported); i++) {
+        if (!command_option(call, 1, unsupported[i].name)) continue;
+        if (unsupported[i].note != NULL) unsupported[i].note(call);
+        reply_error_format(call->reply, "ERR 'cluster|%s' is not supported: %s",
+                           unsupported[i].name, unsupported[i].advice);
+        return;
     }
-    commands_reply_help(call, lines, count);
-}
-
-static const struct subcommand *find_subcommand(const struct command_call *call) {
-    for (size_t i = 0; i < COUNT_OF(subcommands); i++)
-        if (command_option(call, 1, subcommands[i].name)) return &subcommands[i];
-    return NULL;
-}
-
-static bool arity_fits(const struct subcommand *subcommand, uint32_t count) {
-    return subcommand->arity > 0 ? count == (uint32_t)subcommand->arity
-                                 : count >= (uint32_t)-subcommand->arity;
+    struct bytes typed = bytes_slice(call->args[1], 0, 128);
+    reply_error_format(call->reply, "ERR unknown subcommand '%.*s'. Try CLUSTER HELP.",
+                       (int)typed.size, typed.data);
 }
 
 static void run_cluster(struct command_call *call) {
-    const struct subcommand *subcommand = find_subcommand(call);
-    struct bytes typed = bytes_slice(call->args[1], 0, 128);
+    const struct command *subcommand = command_find_part(call->command, call->args[1]);
     /* A call that waits for a barrier or a transfer goes on, whatever the mode is now. */
     const struct session *session = call_session(call);
     bool has_begun = session->wait_number != 0 || session->wait_operation != 0;
     if (!has_begun && !server_is_cluster_mode(call_server(call)))
         reply_error(call->reply, disabled);
+    else if (command_option(call, 1, "replicate"))
+        cluster_run_replicate(call);
     else if (subcommand == NULL)
-        reply_error_format(call->reply, "ERR unknown subcommand '%.*s'. Try CLUSTER HELP.",
-                           (int)typed.size, typed.data);
-    else if (subcommand->run == NULL)
-        refuse(call, subcommand->name, subcommand->text);
-    else if (!arity_fits(subcommand, call->count))
-        reply_error_format(call->reply, "ERR wrong number of arguments for 'cluster|%s' command",
+        refuse_subcommand(call);
+    else if (!command_arity_fits(subcommand, call->count))
+        reply_error_format(call->reply, "ERR wrong number of arguments for '%s' command",
                            subcommand->name);
     else
         subcommand->run(call);
@@ -297,6 +263,220 @@ static void run_routing_hint(struct command_call *call) {
         reply_error(call->reply, disabled);
 }
 
+#define ADMIN_FLAGS (COMMAND_ADMIN | COMMAND_STALE | COMMAND_NO_ASYNC_LOADING)
+
+static const struct command subcommands[] = {
+    {.name = "cluster|cancelslotmigrations",
+     .run = cluster_run_cancelslotmigrations,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "9.0.0",
+     .complexity = "O(N) where N is the number of migrations",
+     .summary = "End this shard's slot migrations"},
+    {.name = "cluster|count-failure-reports",
+     .run = run_count_failure_reports,
+     .arity = 3,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_ADMIN | COMMAND_STALE,
+     .tips = "nondeterministic_output",
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N) where N is the number of nodes",
+     .summary = "Return 0, because nodes do not report failures to each other",
+     .arguments = "s:node-id"},
+    {.name = "cluster|countkeysinslot",
+     .run = run_slot_keys,
+     .arity = 3,
+     .place = COMMAND_READ,
+     .flags = COMMAND_STALE,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Count the keys of a slot",
+     .arguments = "i:slot"},
+    {.name = "cluster|failover",
+     .run = run_failover,
+     .arity = -2,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Transfer leadership to this node",
+     .arguments = "o:options?(t:force=FORCE t:takeover=TAKEOVER)"},
+    {.name = "cluster|forget",
+     .run = cluster_run_forget,
+     .arity = -3,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Remove a node's shard from the cluster",
+     .arguments = "s:node-id t:force=FORCE?"},
+    {.name = "cluster|getkeysinslot",
+     .run = run_slot_keys,
+     .arity = 4,
+     .place = COMMAND_READ,
+     .flags = COMMAND_STALE,
+     .tips = "nondeterministic_output",
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N) in the worst case, where N is the number of keys in the shard",
+     .summary = "List the keys of a slot",
+     .arguments = "i:slot i:count"},
+    {.name = "cluster|getslotmigrations",
+     .run = cluster_run_getslotmigrations,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "9.0.0",
+     .complexity = "O(N) where N is the number of migrations",
+     .summary = "List this shard's current and recent slot migrations"},
+    {.name = "cluster|help",
+     .run = run_help,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_LOADING | COMMAND_STALE,
+     .group = "cluster",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "List the subcommands"},
+    {.name = "cluster|info",
+     .run = run_info,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_STALE,
+     .tips = "nondeterministic_output",
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N) where N is the number of nodes",
+     .summary = "Show the state of the cluster"},
+    {.name = "cluster|keyslot",
+     .run = run_keyslot,
+     .arity = 3,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_STALE,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N) where N is the length of the key",
+     .summary = "Compute the hash slot of a key",
+     .arguments = "s:key"},
+    {.name = "cluster|links",
+     .run = run_links,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_STALE,
+     .tips = "nondeterministic_output",
+     .group = "cluster",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of nodes",
+     .summary = "List this node's connections to the other members"},
+    {.name = "cluster|meet",
+     .run = commands_cluster_meet,
+     .arity = -4,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Make this Raft group a shard of another node's cluster",
+     .arguments = "s:ip i:port i:cluster_bus_port@4.0.0?"},
+    {.name = "cluster|migrateslots",
+     .run = cluster_run_migrateslots,
+     .arity = -4,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "9.0.0",
+     .complexity = "O(N) where N is the number of slots",
+     .summary = "Start to move slots to other shards",
+     .arguments = "b:migration*(t:slotsrange=SLOTSRANGE b:range*(i:first i:last) s:node-id=NODE)"},
+    {.name = "cluster|myid",
+     .run = run_myid,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_STALE,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Show this node's id"},
+    {.name = "cluster|myshardid",
+     .run = run_myshardid,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_LOADING | COMMAND_STALE,
+     .tips = "nondeterministic_output",
+     .group = "cluster",
+     .since = "7.2.0",
+     .complexity = "O(1)",
+     .summary = "Show the id of this node's shard"},
+    {.name = "cluster|nodes",
+     .run = run_nodes,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_STALE,
+     .tips = "nondeterministic_output",
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N) where N is the number of nodes",
+     .summary = "List all nodes with their addresses, roles and slots"},
+    {.name = "cluster|replicas",
+     .run = run_replicas,
+     .arity = 3,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_ADMIN | COMMAND_STALE,
+     .tips = "nondeterministic_output",
+     .group = "cluster",
+     .since = "5.0.0",
+     .complexity = "O(N) where N is the number of nodes",
+     .summary = "List the replicas of a master",
+     .arguments = "s:node-id"},
+    {.name = "cluster|saveconfig",
+     .run = run_saveconfig,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = ADMIN_FLAGS,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Return OK, because the configuration is always on disk"},
+    {.name = "cluster|shards",
+     .run = run_shards,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_STALE,
+     .tips = "nondeterministic_output",
+     .group = "cluster",
+     .since = "7.0.0",
+     .complexity = "O(N) where N is the number of nodes",
+     .summary = "List each shard with its slots and nodes"},
+    {.name = "cluster|slaves",
+     .run = run_replicas,
+     .arity = 3,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_ADMIN | COMMAND_STALE,
+     .tips = "nondeterministic_output",
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N) where N is the number of nodes",
+     .summary = "The same as CLUSTER REPLICAS",
+     .arguments = "s:node-id"},
+    {.name = "cluster|slots",
+     .run = run_slots,
+     .arity = 2,
+     .place = COMMAND_LOCAL,
+     .flags = COMMAND_STALE,
+     .tips = "nondeterministic_output",
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N) where N is the number of nodes",
+     .summary = "List each range of slots with its nodes"},
+};
+
 static const struct command shard_commands[] = {
     {.id = COMMANDS_ID_CLUSTER,
      .name = "cluster",
@@ -307,7 +487,9 @@ static const struct command shard_commands[] = {
      .group = "cluster",
      .since = "3.0.0",
      .complexity = "Depends on subcommand.",
-     .summary = "A container for cluster commands"},
+     .summary = "A container for cluster commands",
+     .parts = subcommands,
+     .part_count = COUNT_OF(subcommands)},
     {.id = 791,
      .name = "readonly",
      .run = run_routing_hint,

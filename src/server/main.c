@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/server/cluster/profiles.h"
 #include "src/server/commands/user_validator.h"
 #include "src/server/config/config_file.h"
 #include "src/server/config/config_text.h"
@@ -175,6 +176,22 @@ static void log_directives_without_effect(const struct server *server) {
                  "appendonly yes; otherwise every write is synced before its reply)");
 }
 
+/* These are only warnings, so that existing configurations keep starting. */
+static void log_suspect_values(const struct server *server) {
+    for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
+        const struct config_row *row = &config_rows[id];
+        if (profiles_ignores_host(&server->config, id))
+            log_line(&server->log, LOG_LEVEL_WARNING, "%s is invalid and is not announced: %s",
+                     row->name, profiles_host_rule);
+        bool is_plain_list = row->kind == CONFIG_LIST && id != CONFIG_USER_ROW;
+        if (is_plain_list && strstr(server->config.values[id].text, " #") != NULL)
+            log_line(&server->log, LOG_LEVEL_WARNING,
+                     "The text from '#' on is part of the value of %s: a comment must be on a line "
+                     "of its own",
+                     row->name);
+    }
+}
+
 static void log_banner(const struct server *server) {
     const char *path = server->config_path.size > 0 ? server->config_path.data : "none";
     log_line(&server->log, LOG_LEVEL_NOTICE,
@@ -228,6 +245,7 @@ static bool start(struct server *server, struct buffer *error) {
     crash_set_enabled(CONFIG_IS_ON(config, CRASH_LOG_ENABLED));
     log_banner(server);
     log_directives_without_effect(server);
+    log_suspect_values(server);
     log_memory_limit(server);
     if (CONFIG_IS_ON(config, DISABLE_THP)) daemon_disable_huge_pages(&server->log);
     return server_open(server, error);

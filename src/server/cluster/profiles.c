@@ -62,8 +62,25 @@ static void replace_port(uint16_t *plain, uint16_t *tls, int64_t announced) {
     if (announced != 0 && *port != 0) *port = (uint16_t)announced;
 }
 
+const char profiles_host_rule[] = "it must be a host name or an IP address of at most 255 "
+                                  "characters, without a port or brackets";
+
+/* An IPv6 address has at least two colons, so a single one precedes a port. */
+static bool is_host(const char *text) {
+    const char *colon = strchr(text, ':');
+    return profile_is_valid_host(bytes_of_text(text)) &&
+           (colon == NULL || colon != strrchr(text, ':'));
+}
+
+bool profiles_ignores_host(const struct config *config, enum config_id id) {
+    bool is_announced =
+        id == CONFIG_CLUSTER_ANNOUNCE_IP_ROW || id == CONFIG_CLUSTER_ANNOUNCE_CLIENT_IPV4_ROW ||
+        id == CONFIG_CLUSTER_ANNOUNCE_HOSTNAME_ROW || id == CONFIG_REPLICA_ANNOUNCE_IP_ROW;
+    return is_announced && config->values[id].size > 0 && !is_host(config->values[id].text);
+}
+
 static void copy_host(char to[static PROFILE_HOST_SIZE], const char *host) {
-    if (profile_is_valid_host(bytes_of_text(host))) snprintf(to, PROFILE_HOST_SIZE, "%s", host);
+    if (is_host(host)) snprintf(to, PROFILE_HOST_SIZE, "%s", host);
 }
 
 static void set_host(struct profile *profile, const char *host) {

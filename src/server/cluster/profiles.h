@@ -16,6 +16,10 @@ void profiles_destroy(struct profiles *profiles); /* NULL is allowed. */
  * none since this node started: *profile is then zero except for `host`, the member's own. */
 bool profiles_find(const struct server *server, const struct member *member,
                    struct profile *profile);
+/* Whether a directive such as cluster-announce-ip has a value that cannot be announced. */
+bool profiles_ignores_host(const struct config *config, enum config_id id);
+extern const char profiles_host_rule[]; /* for messages: what such a value has to be */
+
 /* When the last packet of any kind arrived from another node (clock_us()); 0: never. */
 uint64_t profiles_last_packet_us(const struct server *server, uint32_t id);
 /* This node's applied index when another node's last profile arrived, to compare with the one in

@@ -117,6 +117,13 @@ static struct bytes as_shown(struct bytes line) {
     return bytes_slice(line, 0, id == CONFIG_USER_ROW ? end_of_word(line, size) : size);
 }
 
+static bool refuse_line(const struct place *place, struct bytes line, struct buffer *error) {
+    if (config_line_has_comment(line))
+        buffer_append_format(
+            error, " (a comment must be on a line of its own: move the text from '#' on)");
+    return fail_at(place, as_shown(line), error);
+}
+
 static bool read_text(struct config *config, const struct config_validator *validator,
                       struct bytes text, struct place *place, struct buffer *error) {
     struct config_words words = {0};
@@ -131,10 +138,10 @@ static bool read_text(struct config *config, const struct config_validator *vali
         case CONFIG_LINE_TAKEN:
             if (config_find(words.at[0]) != CONFIG_USER_ROW) break;
             done = validator->check_user(validator->context, &words, error) ||
-                   fail_at(place, as_shown(line), error);
+                   refuse_line(place, line, error);
             break;
         case CONFIG_LINE_WRONG:
-            done = fail_at(place, as_shown(line), error);
+            done = refuse_line(place, line, error);
             break;
         case CONFIG_LINE_INCLUDE: {
             if (place->skips_includes) break;

@@ -17,6 +17,10 @@ enum config_line {
 enum config_line config_read_line(struct config *config, struct bytes line,
                                   struct config_words *words, struct buffer *error);
 
+/* Whether a line seems to have a comment after its value. As in Redis, those words are arguments.
+ */
+bool config_line_has_comment(struct bytes line);
+
 /* CONFIG REWRITE: `old` with the lines of changed directives replaced, comments and unknown lines
  * kept, and what is neither in it nor at its default added at the end. */
 void config_rewrite(const struct config *config, struct bytes old, struct buffer *out);

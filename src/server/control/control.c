@@ -7,6 +7,7 @@
 #include "src/server/client/io_setup.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/evictor.h"
+#include "src/server/cluster/profiles.h"
 #include "src/server/cluster/shard_port.h"
 #include "src/server/config/daemon.h"
 #include "src/server/http/http.h"
@@ -234,6 +235,15 @@ static bool read_credentials(const struct server *server, const struct config *w
     return done;
 }
 
+/* A file may have such a value, so that existing configurations start. It may be set again. */
+static enum config_id new_invalid_host(const struct server *server, const struct config *wanted) {
+    enum config_id id = 0;
+    while (id < CONFIG_ROW_COUNT &&
+           (!profiles_ignores_host(wanted, id) || config_is_equal(&server->config, wanted, id)))
+        id++;
+    return id;
+}
+
 /* All hooks of directives that differ between the config and `wanted`; undone in reverse order when
  * one fails. */
 bool server_reconfigure(struct server *server, const struct config *wanted, enum config_id *wrong,
@@ -241,6 +251,11 @@ bool server_reconfigure(struct server *server, const struct config *wanted, enum
     size_t count = COUNT_OF(hooks), i = 0;
     bool listened = false;
     struct credentials_contexts contexts = {0};
+    *wrong = new_invalid_host(server, wanted);
+    if (*wrong != CONFIG_ROW_COUNT) {
+        buffer_append_bytes(error, bytes_of_text(profiles_host_rule));
+        return false;
+    }
     *wrong = changed_tls_row(server, wanted);
     bool renews = *wrong != CONFIG_ROW_COUNT;
     if (renews && !read_credentials(server, wanted, &contexts, error)) return false;

@@ -109,6 +109,10 @@
     DIRECTIVE(CLUSTER_MIGRATION_PACE,                                                              \
         "The percentage of time that a migration from this shard spends moving slots. A higher "   \
         "value is faster, and raises the latency of all clients.")                                 \
+    DIRECTIVE(CLUSTER_SHARD_WIDE_NUMSUB,                                                           \
+        "Whether PUBSUB NUMSUB and SHARDNUMSUB count the subscribers of the whole shard in "       \
+        "cluster mode, instead of only the node's own. It is yes in a cluster that was "           \
+        "bootstrapped by 0.13 or older.")                                                          \
     DIRECTIVE(CLUSTER_REQUIRE_FULL_COVERAGE,                                                       \
         "Whether CLUSTER INFO reports cluster_state:fail while another shard's slots are "         \
         "unavailable. A shard serves its own slots in either case.")                               \
@@ -121,8 +125,8 @@
     DIRECTIVE(CLUSTER_ANNOUNCE_TLS_PORT,                                                           \
         "The port that CLUSTER reports in place of tls-port.")                                     \
     DIRECTIVE(CLUSTER_ANNOUNCE_HOSTNAME,                                                           \
-        "A host name that CLUSTER reports in addition to the address. It is ignored if it is "     \
-        "not a valid host.")                                                                       \
+        "A host name that CLUSTER reports in addition to the address. It is ignored with a "       \
+        "warning if it is not a valid host.")                                                      \
     DIRECTIVE(CLUSTER_PREFERRED_ENDPOINT_TYPE,                                                     \
         "What CLUSTER SLOTS and CLUSTER SHARDS give as the endpoint of a node: its address "       \
         "(ip), its hostname, or nothing (unknown-endpoint), so that the client keeps the host "    \

@@ -117,13 +117,35 @@ static void reply_names(struct command_call *call, enum topic_kind kind) {
     reply_deferred_array(call->reply, mark, count);
 }
 
+/* Cluster clients add up the counts of all nodes. A script may store a count, so it gets the same
+ * one on every node. A read in a transaction runs only on its client's node. */
+static bool counts_own_subscribers(const struct command_call *call) {
+    const struct storages_settings *settings = storages_settings(call->storages);
+    return settings->cluster_enabled != 0 && settings->cluster_shard_wide_numsub == 0 &&
+           !call->in_script;
+}
+
+static uint32_t count_subscribers_of(const struct topic *topic, uint64_t origin) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < table_size(topic->subscribers); i++) {
+        const struct subscriber *subscriber = table_at(topic->subscribers, i);
+        count += subscriber->id.origin == origin;
+    }
+    return count;
+}
+
 static void reply_subscribers(struct command_call *call, enum topic_kind kind) {
     const struct table *topics = storages_emitter(call->storages)->topics[kind];
     reply_array(call->reply, (uint64_t)(call->count - 2) * 2);
     for (uint32_t i = 2; i < call->count; i++) {
         const struct topic *topic = table_get(topics, call->args[i]);
+        uint32_t count = topic == NULL ? 0 : table_size(topic->subscribers);
+        if (count > 0 && counts_own_subscribers(call)) {
+            if (!work_try(call, (uint64_t)count * COST_VISIT)) return;
+            count = count_subscribers_of(topic, call->origin);
+        }
         reply_bulk(call->reply, call->args[i]);
-        reply_integer(call->reply, topic == NULL ? 0 : table_size(topic->subscribers));
+        reply_integer(call->reply, count);
     }
 }
 

@@ -39,6 +39,7 @@ static const struct storages_settings default_settings = {
     .command_budget = STANDARD_COMMAND_BUDGET,
     .cluster_migration_max_slot_size = STANDARD_MAX_SLOT_SIZE,
     .cluster_migration_pace = STANDARD_MIGRATION_PACE,
+    .cluster_shard_wide_numsub = 1,
 };
 
 static struct bytes table_key(const void *item) {

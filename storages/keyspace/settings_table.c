@@ -58,6 +58,9 @@ static const struct setting settings[] = {
                   LEVEL_OF_SHARDS, STANDARD_MAX_SLOT_SIZE),
     LATER_SETTING("cluster-migration-pace", cluster_migration_pace, 1, 100, LEVEL_OF_SHARDS,
                   STANDARD_MIGRATION_PACE),
+    /* The directive's default is 0, and a new cluster writes it to its log. */
+    LATER_SETTING("cluster-shard-wide-numsub", cluster_shard_wide_numsub, 0, 1,
+                  LEVEL_OF_LOCAL_COUNTS, 1),
 #undef SETTING
 #undef LATER_SETTING
 };

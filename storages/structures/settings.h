@@ -48,7 +48,8 @@ struct storages_settings {
     int64_t stream_idmp_duration, stream_idmp_maxsize; /* for new streams: seconds, records */
     int64_t cluster_enabled;                           /* 0 or 1: storages/cluster/slot_rules.h */
     int64_t cluster_migration_max_slot_size;
-    int64_t cluster_migration_pace; /* percent of the time in which a step is open */
+    int64_t cluster_migration_pace;    /* percent of the time in which a step is open */
+    int64_t cluster_shard_wide_numsub; /* 0 or 1: NUMSUB counts the subscribers of all members */
 };
 
 static const int64_t STANDARD_LUA_BUDGET = 2000000000, STANDARD_LUA_MEMORY = 64 << 20;

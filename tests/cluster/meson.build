@@ -185,6 +185,11 @@ foreach name : ['databases', 'server-options', 'typed-names', 'stream-pipelines'
 endforeach
 test('cluster_mode_nodes', find_program('test-cluster-mode'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
+foreach name : ['cluster-queries', 'acl-rules', 'config-mistakes']
+  test(name.underscorify(), find_program('test-' + name), suite: 'cluster', timeout: 200, args: [hamok_server])
+endforeach
+test('acl_rules_redis_8', find_program('test-acl-rules'), suite: ['cluster', 'once', 'long'], timeout: 200,
+  args: [hamok_server, 'HAMOK_REDIS_8'])
 test('shard_commands', find_program('test-shard-commands'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 test('shard_commands_valkey', find_program('test-shard-commands-valkey'), suite: ['cluster', 'once', 'long'],

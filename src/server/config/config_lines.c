@@ -185,6 +185,8 @@ void config_rewrite(const struct config *config, struct bytes old, struct buffer
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         bool fixed = (config_rows[id].flags & CONFIG_FIXED) != 0;
         if (written[id] || fixed || config_is_standard(config, id)) continue;
+        /* An upgrade alone turns it on, and the line would keep the node from being rolled back. */
+        if (id == CONFIG_CLUSTER_SHARD_WIDE_NUMSUB_ROW) continue;
         if (!has_banner) buffer_append_format(out, "%s\n", banner);
         has_banner = true;
         write_directive(config, id, out);

@@ -356,6 +356,8 @@
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1, 1 << 30))                         \
     X(CLUSTER_MIGRATION_PACE, "cluster-migration-pace", NULL, "15",                                \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, 100))                            \
+    X(CLUSTER_SHARD_WIDE_NUMSUB, "cluster-shard-wide-numsub", NULL, "no",                          \
+      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                        \
     X(CLUSTER_CONFIG_FILE, "cluster-config-file", NULL, "nodes.conf",                              \
       0, "the members are stored in the Raft log", CONFIG_ANY_TEXT)                                \
     X(CLUSTER_NODE_TIMEOUT, "cluster-node-timeout", NULL, "15000",                                 \

@@ -200,6 +200,9 @@ static void note_without_effect(struct server *server) {
         int64_t wanted = server->cluster_settings->of_file[id];
         if (field_of(server, id) == NULL || wanted == value_in_force(server, id)) continue;
         if (is_more_databases(id, wanted) && wanted > value_in_force(server, id)) continue;
+        /* Every upgraded cluster differs from this default. */
+        if (id == CONFIG_CLUSTER_SHARD_WIDE_NUMSUB_ROW && !server->config.values[id].given)
+            continue;
         struct buffer value = {0};
         config_print_number(id, wanted, &value);
         log_line(

@@ -142,3 +142,17 @@ void replica_session_reset(struct replica *replica, struct session *session) {
     session->reply_mode = SESSION_REPLY_ON;
     buffer_clear(&session->name);
 }
+
+bool replica_has_led(const struct replica *replica) {
+    return replica->leading_term != 0;
+}
+
+void replica_redirect_clients(struct replica *replica, const struct shard_member *successor,
+                              struct replica_moment moment) {
+    replica_begin_event(replica, moment);
+    replica->successor = successor;
+    for (uint32_t i = 0; successor != NULL && i < table_size(replica->sessions); i++) {
+        struct session *session = table_at(replica->sessions, i);
+        if (session->is_parked) session_redirect_parked(replica, session);
+    }
+}

@@ -114,6 +114,12 @@ const char *slot_redirection(const struct shard_state *shards, uint16_t slot,
     if (owner == SHARD_NOBODY || shards->records[owner].standing == STANDING_LOST ||
         !shard_members_first(buffer_bytes(&shards->records[owner].members), &node))
         return not_served;
+    return slot_redirection_to(node, slot, addressing, room);
+}
+
+const char *slot_redirection_to(struct shard_member node, uint16_t slot,
+                                struct shard_addressing addressing,
+                                char room[static SLOT_REDIRECTION_SIZE]) {
     if (addressing.adapt_host != NULL) addressing.adapt_host(addressing.client, node.host);
     /* As in CLUSTER SLOTS, a node without a hostname is named by its host and not by "?". */
     bool by_name = addressing.endpoint == SHARD_ENDPOINT_HOSTNAME && node.hostname[0] != '\0';

@@ -58,6 +58,10 @@ enum { SLOT_REDIRECTION_SIZE = SHARD_HOST_SIZE + 32 };
 const char *slot_redirection(const struct shard_state *shards, uint16_t slot,
                              struct shard_addressing addressing,
                              char room[static SLOT_REDIRECTION_SIZE]);
+/* MOVED to this node. It is stored in `room`. */
+const char *slot_redirection_to(struct shard_member node, uint16_t slot,
+                                struct shard_addressing addressing,
+                                char room[static SLOT_REDIRECTION_SIZE]);
 
 /* Whether cluster clients act on this error's prefix, which must therefore reach them as it is. */
 bool slot_error_is_for_routing(const char *text);

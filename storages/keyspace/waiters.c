@@ -730,6 +730,16 @@ size_t waiters_memory_of(const struct waiters *waiters, uint64_t origin, uint64_
            sum_sizes(waiter_arguments(waiter) + (size_t)4 * (waiter->first - 1), waiter->keys);
 }
 
+bool waiters_first_key(const struct waiters *waiters, uint64_t origin, uint64_t client,
+                       struct bytes *key) {
+    const struct waiter *waiter = find_client(waiters, origin, client);
+    if (waiter == NULL) return false;
+    struct bytes *args = take_arguments(waiter);
+    *key = args[waiter->first];
+    memory_release(args);
+    return true;
+}
+
 void waiters_note_deaf(struct waiters *waiters, uint64_t origin, uint64_t client) {
     struct waiter *waiter = find_client(waiters, origin, client);
     if (waiter != NULL) waiter->is_deaf = true;

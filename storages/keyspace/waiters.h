@@ -89,6 +89,9 @@ void waiters_lend_answers(struct waiters *waiters, struct waiters_answers answer
 bool waiters_command_pops(const struct command *command);
 /* The bytes that a waiting client's command takes; 0 if the client does not wait. */
 size_t waiters_memory_of(const struct waiters *waiters, uint64_t origin, uint64_t client);
+/* The first key on which a client is blocked, lent until it is unblocked. False if it is not. */
+bool waiters_first_key(const struct waiters *waiters, uint64_t origin, uint64_t client,
+                       struct bytes *key);
 /* Nobody hears the answer any more, though the log does not say so yet: what this client is served
  * is to be given back. Without effect on the state. */
 void waiters_note_deaf(struct waiters *waiters, uint64_t origin, uint64_t client);

@@ -190,6 +190,10 @@ foreach name : ['cluster-queries', 'acl-rules', 'config-mistakes']
 endforeach
 test('acl_rules_redis_8', find_program('test-acl-rules'), suite: ['cluster', 'once', 'long'], timeout: 200,
   args: [hamok_server, 'HAMOK_REDIS_8'])
+test('stop_redirects', find_program('test-stop-redirects'), suite: ['cluster', 'once'], timeout: 200,
+  args: [hamok_server])
+test('stop_redirects_slow', find_program('test-stop-redirects'), suite: ['cluster', 'once', 'long'], timeout: 200,
+  args: [hamok_server, '--slow'])
 test('shard_commands', find_program('test-shard-commands'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 test('shard_commands_valkey', find_program('test-shard-commands-valkey'), suite: ['cluster', 'once', 'long'],

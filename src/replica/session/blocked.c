@@ -11,6 +11,7 @@
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/slots/key_slot.h"
 
 void session_park(struct replica *replica, struct session *session, bool silent) {
     CHECK(session->pending_count == 0); /* Nothing was parsed behind it. */
@@ -24,6 +25,7 @@ void session_park(struct replica *replica, struct session *session, bool silent)
             ? waiters_memory_of(storages_followers(storages), 0, session->id)
             : waiters_memory_of(storages_waiters(storages), replica->origin, session->id);
     replica_client_recount(session); /* It has not popped anything. */
+    if (UNLIKELY(replica->successor != NULL)) session_redirect_parked(replica, session);
 }
 
 bool session_is_waited_with(const struct session *session) {
@@ -150,6 +152,30 @@ bool replica_unblock(struct replica *replica, uint64_t client, enum command_unbl
     session->unblocked = (uint8_t)how; /* Its command answers when it is asked again. */
     session->ask_us = 0;
     return true;
+}
+
+/* CLIENT UNBLOCK in the log decides whether the command is served or not. Its error is replaced in
+ * replica_reply_redirection(). */
+void session_redirect_parked(struct replica *replica, struct session *session) {
+    struct storages *storages = replica->storages;
+    struct bytes key;
+    bool is_blocked =
+        session->follows
+            ? waiters_first_key(storages_followers(storages), 0, session->id, &key)
+            : waiters_first_key(storages_waiters(storages), replica->origin, session->id, &key);
+    if (!is_blocked || !replica_is_in_cluster_mode(replica)) return;
+    session->parked_slot = key_slot(key);
+    struct buffer id = {0};
+    buffer_append_format(&id, "%llu", (unsigned long long)session->id);
+    const struct bytes args[] = {BYTES("unblock"), buffer_bytes(&id), BYTES("error")};
+    struct command_record fields = {
+        .id = command_find(replica->config.registry, BYTES("client|unblock"))->id,
+        .flags = 2,
+        .user = RECORD_OF_NOBODY,
+        .count = COUNT_OF(args),
+    };
+    batch_append(replica_open_batch(replica), &fields, args, NULL);
+    buffer_clear(&id);
 }
 
 void replica_give_back(struct replica *replica, uint8_t db, struct bytes undo) {

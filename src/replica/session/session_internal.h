@@ -204,6 +204,8 @@ void replica_give_back(struct replica *replica, uint8_t db, struct bytes undo);
 /* The client of this node that waits for other nodes (WAIT), or for something to read, does so no
  * more; false: it does not. */
 bool replica_unblock(struct replica *replica, uint64_t client, enum command_unblocking how);
+/* Ends the wait of a blocked client with MOVED to replica->successor, unless it is served first. */
+void session_redirect_parked(struct replica *replica, struct session *session);
 /* This node's clients wait no more, and hear why: the state knows nothing of them any more. Those
  * who only follow go on. */
 void replica_release_parked(struct replica *replica, const char *error, bool ends);

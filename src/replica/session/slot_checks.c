@@ -19,13 +19,23 @@ static enum slot_verdict check_alone(const struct replica *replica, const struct
     return check(replica, request, db, storages_shards(replica->storages) == NULL ? NULL : scope);
 }
 
+static struct shard_addressing addressing_of(const struct replica *replica,
+                                             const struct session *session) {
+    const struct shard_config *config = &replica->config.shards;
+    if (session == NULL || config->addressing == NULL) return (struct shard_addressing){0};
+    return config->addressing(session);
+}
+
 static const char *redirection(struct replica *replica, const struct session *session,
                                uint16_t slot) {
-    const struct shard_config *config = &replica->config.shards;
-    struct shard_addressing addressing = {0};
-    if (session != NULL && config->addressing != NULL) addressing = config->addressing(session);
-    return slot_redirection(storages_shards(replica->storages), slot, addressing,
-                            replica->redirection_text);
+    return slot_redirection(storages_shards(replica->storages), slot,
+                            addressing_of(replica, session), replica->redirection_text);
+}
+
+static const char *redirection_to_successor(struct replica *replica, const struct session *session,
+                                            uint16_t slot) {
+    return slot_redirection_to(*replica->successor, slot, addressing_of(replica, session),
+                               replica->redirection_text);
 }
 
 static const char *refusal_text(struct replica *replica, const struct session *session,
@@ -173,9 +183,24 @@ bool session_slot_is_unchanged(const struct replica *replica, const struct sessi
            (session->held_status != SLOT_FROZEN || replica_write_refusal(replica) == NULL);
 }
 
+/* Whether a client's command is allowed and has keys, which are then in the scope's slot. */
+static bool uses_own_slot(const struct replica *replica, const struct session *session,
+                          const struct request *request, struct slot_scope *scope) {
+    if (session->owner == NULL) return false;
+    if (request->command->id != ID_EXEC)
+        return check(replica, request, request->db, scope) == SLOT_ALLOWED && scope->has_slot;
+    return session->in_multi && !session->multi_failed &&
+           check_queued(replica, session, request, scope) == SLOT_ALLOWED && scope->has_slot;
+}
+
 const char *session_slot_refusal(struct replica *replica, struct session *session,
                                  const struct request *request) {
     const struct command *command = request->command;
+    if (UNLIKELY(replica->successor != NULL)) {
+        struct slot_scope own = {0};
+        if (uses_own_slot(replica, session, request, &own))
+            return redirection_to_successor(replica, session, own.slot);
+    }
     if (is_checked_later(replica, session, command)) return NULL;
     struct slot_scope scope = {0};
     enum slot_verdict verdict = SLOT_ALLOWED;
@@ -220,6 +245,11 @@ bool replica_slots_drop_owed(const struct replica *replica, const struct request
 
 bool replica_reply_redirection(struct replica *replica, const struct session *session,
                                struct bytes answer, struct reply *reply) {
+    if (UNLIKELY(replica->successor != NULL) && replica_is_in_cluster_mode(replica) &&
+        bytes_equal(answer, BYTES("-" REPLY_UNBLOCKED "\r\n"))) {
+        reply_error(reply, redirection_to_successor(replica, session, session->parked_slot));
+        return true;
+    }
     struct bytes prefix = BYTES("-MOVED ");
     if (LIKELY(!bytes_equal(bytes_slice(answer, 0, prefix.size), prefix)) ||
         storages_shards(replica->storages) == NULL)

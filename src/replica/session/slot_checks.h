@@ -4,7 +4,7 @@
  * every node, and a read at its read index. So the setting takes effect at one place in the log,
  * also for commands that were in flight. The check at parse time keeps refused writes out of the
  * log, and gives a transaction its errors while it is queued. It also holds a command back while
- * its slot is being handed over. */
+ * its slot is being handed over, and redirects the clients of a former leader that stops. */
 #pragma once
 
 #include "src/replica/session/session_internal.h"
@@ -41,7 +41,7 @@ bool replica_slots_refuse_group(struct replica *replica, struct session *session
 /* Whether an element that is given back has come too late: its slot is another shard's by now. */
 bool replica_slots_drop_owed(const struct replica *replica, const struct request *request);
 
-/* If the answer for a blocked client is MOVED, replies with the address that suits this client and
- * returns true. This does not require cluster mode. */
+/* If the answer for a blocked client is MOVED, or comes from session_redirect_parked(), replies
+ * with the address that suits this client and returns true. This does not require cluster mode. */
 bool replica_reply_redirection(struct replica *replica, const struct session *session,
                                struct bytes answer, struct reply *reply);

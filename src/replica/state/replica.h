@@ -722,3 +722,11 @@ void replica_session_confirm_login(struct replica *replica, struct session *sess
 bool replica_session_unsubscribe(struct replica *replica, struct session *session);
 /* RESET: leaves MULTI, unsubscribes from all, back to RESP2 and database 0. */
 void replica_session_reset(struct replica *replica, struct session *session);
+
+/* Whether this node has been the leader since it started. */
+bool replica_has_led(const struct replica *replica);
+/* From now on, in cluster mode, new and blocked commands on this shard's keys get MOVED to this
+ * member and are not executed. The member is lent until the next call. NULL ends the redirection.
+ */
+void replica_redirect_clients(struct replica *replica, const struct shard_member *successor,
+                              struct replica_moment moment);

@@ -572,6 +572,7 @@ struct replica {
     struct shard_links *shard_links;
     struct shard_relay *shard_relay;
     char redirection_text[SLOT_REDIRECTION_SIZE]; /* the last MOVED */
+    const struct shard_member *successor;         /* replica_redirect_clients(), or NULL */
 
     /* Sessions. */
     struct table *sessions; /* by id */

@@ -5,9 +5,11 @@
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/node_figures.h"
+#include "src/server/cluster/status.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/control.h"
 #include "src/server/sentinel/sentinel.h"
+#include "src/server/shards/member_list.h"
 
 /* Until another node's leadership shows, or who can't hand over knows it. */
 enum { HAND_OVER_ELECTIONS = 3 };
@@ -15,7 +17,9 @@ enum { HAND_OVER_ELECTIONS = 3 };
 struct stop {
     uint64_t since_us, deadline_us;
     bool skips_draining;
-    uint64_t linger_since_us; /* 0: leadership is not transferred yet */
+    uint64_t linger_since_us;      /* 0: leadership is not transferred yet */
+    uint64_t redirect_since_us;    /* 0: clients are not redirected */
+    struct shard_member successor; /* lent to the replica while they are */
 };
 
 struct stop *stop_create(void) {
@@ -82,9 +86,43 @@ static bool lingers(struct server *server, uint64_t now_us) {
     return now_us - stop->linger_since_us < (sentinel_has_handshakes(server) ? 4 : 2) * half_us;
 }
 
+/* False, and *leader is untouched, unless another node is known to lead. */
+static bool find_other_leader(struct server *server, struct shard_member *leader) {
+    if (status_is_leader(server)) return false;
+    struct shard_members members;
+    member_list_read(server, &members);
+    for (uint32_t i = 0; i < members.count; i++) {
+        if (!members.at[i].is_leader) continue;
+        *leader = members.at[i];
+        return true;
+    }
+    return false;
+}
+
+/* Cluster clients stay with a former leader too, and some reload their slot map only after MOVED.
+ * So this node redirects them for a second. If that leader is lost meanwhile, it is still named:
+ * a command that ran here would overtake the redirected ones before it. */
+static bool redirects(struct server *server, uint64_t now_us) {
+    const uint64_t redirect_us = 1000 * 1000;
+    struct stop *stop = server->stop;
+    if (stop->skips_draining || !runs(server) || !server_is_cluster_mode(server) ||
+        !replica_has_led(server->replica))
+        return false;
+    bool has_successor = find_other_leader(server, &stop->successor);
+    if (stop->redirect_since_us == 0) {
+        if (!has_successor || server->client_count == 0) return false;
+        stop->redirect_since_us = now_us;
+        replica_redirect_clients(server->replica, &stop->successor, server_moment(server));
+    }
+    return now_us - stop->redirect_since_us < redirect_us;
+}
+
+/* Sentinel clients do not follow MOVED, so they are released first. */
 static bool may_stop_serving(struct server *server, uint64_t now_us) {
-    return (server->stop->linger_since_us != 0 || has_handed_over(server, now_us)) &&
-           !lingers(server, now_us);
+    const struct stop *stop = server->stop;
+    if (stop->redirect_since_us != 0) return !redirects(server, now_us);
+    return (stop->linger_since_us != 0 || has_handed_over(server, now_us)) &&
+           !lingers(server, now_us) && !redirects(server, now_us);
 }
 
 /* --- SAFE and FAILOVER ----------------------------------------------------------------------- */
@@ -200,7 +238,8 @@ void server_stop(struct server *server, struct stop_options options) {
 bool server_serve_on(struct server *server) {
     if (server->stop_phase != STOP_HANDING_OVER) return false;
     server->stop_phase = STOP_NONE;
-    server->stop->linger_since_us = 0;
+    server->stop->linger_since_us = server->stop->redirect_since_us = 0;
+    replica_redirect_clients(server->replica, NULL, server_moment(server));
     set_release(server, RELEASE_NONE);
     set_stopping(server, false);
     return true;
@@ -217,7 +256,8 @@ bool server_tend_stop(struct server *server) {
         else
             begin_draining(server);
     }
-    if (server->stop_phase != STOP_DRAINING) return server->stop_phase != phase;
+    if (server->stop_phase != STOP_DRAINING)
+        return server->stop_phase != phase || server->stop->redirect_since_us == now_us;
     uint64_t owed = server->client_count;
     close_answered(server, now_us);
     bool has_closed = server->client_count < owed;

@@ -1,7 +1,8 @@
 /* stop.h: the way from SIGTERM, SIGINT or SHUTDOWN to the end.
  *
  *   HANDING_OVER  a leader hands leadership over; all clients are served as ever; with a Sentinel
- *                 port, for up to a second longer
+ *                 port, for up to a second longer; in cluster mode, a node that has led then
+ *                 redirects its clients to the leader for a second
  *   DRAINING      no new clients and nothing more is read from the present ones; each is closed as
  *                 soon as all is answered that was read from it, or takes nothing for a second
  *   CLOSING       a last mark in the log

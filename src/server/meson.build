@@ -72,6 +72,7 @@ server_sources = files(
   'client/client.c',
   'client/hold.c',
   'client/io_setup.c',
+  'client/leader_notice.c',
   'client/listener.c',
   'client/release.c',
   'cluster/address_probe.c',

@@ -9,6 +9,7 @@
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/initial_users.h"
 #include "src/server/client/client.h"
+#include "src/server/client/leader_notice.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/cluster.h"
 #include "src/server/cluster/config_transaction.h"
@@ -83,6 +84,7 @@ struct event_loop {
     int exit_status;
 
     struct status_log status_log;
+    struct leader_notice leader_notice;
     struct repair_log repair_log;
     struct halt_log halt_log;
     struct clock_warnings clock_warnings;
@@ -314,6 +316,7 @@ static void hold_if_behind(struct server *server) {
 
 static void end_turn(struct server *server) {
     source_tend(server);
+    leader_notice_tend(&server->event_loop->leader_notice, server);
     hand_out(server);
     enum flush_result flushed = FLUSHED_EVERYTHING;
     for (int round = 0; round < ROUNDS_MAX && flushed == FLUSHED_EVERYTHING; round++) {

@@ -116,6 +116,8 @@ test('bullmq', find_program('test-bullmq'), suite: libraries_too, timeout: 300,
 test('locks', find_program('test-bullmq'), suite: libraries_too, timeout: 300,
   args: [hamok_server, meson.project_build_root() / 'npm', 'locks.mjs'])
 test('jobs', find_program('test-jobs'), suite: libraries_too, timeout: 200, args: [hamok_server])
+test('leader_notice', find_program('test-leader-notice'), suite: ['cluster', 'once'], timeout: 200,
+  args: [hamok_server])
 
 # The Sentinel ports.
 test('sentinel_ports', find_program('test-sentinel'), suite: 'cluster', timeout: 200, args: [hamok_server])

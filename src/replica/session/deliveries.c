@@ -5,6 +5,7 @@
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
+#include "storages/emitter/emitter.h"
 
 /* The leader applies an entry first. An idle node would hear with the next heartbeat only that it
  * is committed. */
@@ -64,5 +65,20 @@ void replica_deliver(struct replica *replica) {
             hurried = letter.origin;
             hurry(replica, hurried);
         }
+    }
+}
+
+void replica_publish_locally(struct replica *replica, struct bytes channel, struct bytes text,
+                             struct replica_moment moment) {
+    replica_begin_event(replica, moment);
+    const struct emitter *emitter = storages_emitter(replica->storages);
+    if (!emitter_may_deliver(emitter, channel)) return;
+    struct letter letter = {.kind = LETTER_MESSAGE, .channel = channel, .text = text};
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++) {
+        const struct session *session = table_at(replica->sessions, i);
+        letter.client = session->id;
+        if (session->subscriptions > 0 &&
+            emitter_has_subscription(emitter, replica->origin, session->id, TOPIC_CHANNEL, channel))
+            deliver(replica, &letter);
     }
 }

@@ -730,3 +730,7 @@ bool replica_has_led(const struct replica *replica);
  */
 void replica_redirect_clients(struct replica *replica, const struct shard_member *successor,
                               struct replica_moment moment);
+/* Sends a message to this node's subscribers of exactly this channel. It bypasses the log, so other
+ * nodes, pattern subscribers and Redis replicas do not get it. */
+void replica_publish_locally(struct replica *replica, struct bytes channel, struct bytes text,
+                             struct replica_moment moment);

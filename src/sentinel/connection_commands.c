@@ -1,12 +1,7 @@
 /* connection_commands.c: the commands of the Sentinel ports that do not depend on the cluster. */
-#include <inttypes.h>
-
+#include "base/glob.h"
 #include "base/number.h"
 #include "src/sentinel/session_internal.h"
-
-static bool is_option(const struct sentinel_call *call, uint32_t at, const char *option) {
-    return bytes_equal_ignoring_case(call->args[at], bytes_of_text(option));
-}
 
 void sentinel_run_ping(struct sentinel_call *call) {
     if (call->count > 2) {
@@ -60,8 +55,8 @@ void sentinel_run_client_setname(struct sentinel_call *call) {
 }
 
 void sentinel_run_client_setinfo(struct sentinel_call *call) {
-    bool is_name = is_option(call, 2, "lib-name");
-    if (!is_name && !is_option(call, 2, "lib-ver")) {
+    bool is_name = sentinel_is_option(call, 2, "lib-name");
+    if (!is_name && !sentinel_is_option(call, 2, "lib-ver")) {
         reply_error_format(call->reply, "ERR Unrecognized option '%.*s'",
                            sentinel_shown_size(call->args[2]), call->args[2].data);
         return;
@@ -76,22 +71,27 @@ void sentinel_run_client_id(struct sentinel_call *call) {
     reply_integer(call->reply, (int64_t)call->session->id);
 }
 
-void sentinel_run_client_info(struct sentinel_call *call) {
-    const struct sentinel_session *session = call->session;
-    uint32_t patterns = 0;
-    for (uint32_t i = 0; i < session->subscription_count; i++)
-        patterns += session->subscriptions[i].is_pattern;
-    struct buffer line = {0};
-    buffer_append_format(&line, "id=%" PRIu64 " addr=%s name=", session->id, session->peer);
-    buffer_append_bytes(&line, buffer_bytes(&session->name));
-    buffer_append_format(&line, " sub=%u psub=%u resp=%u lib-name=",
-                         session->subscription_count - patterns, patterns, call->reply->protocol);
-    buffer_append_bytes(&line, buffer_bytes(&session->library_name));
-    buffer_append_bytes(&line, BYTES(" lib-ver="));
-    buffer_append_bytes(&line, buffer_bytes(&session->library_version));
-    buffer_append_byte(&line, '\n');
-    reply_verbatim(call->reply, "txt", buffer_bytes(&line));
-    buffer_clear(&line);
+/* maxmemory-clients never evicts a connection of this port, so there is nothing to remember. */
+void sentinel_run_client_no_evict(struct sentinel_call *call) {
+    if (sentinel_is_option(call, 2, "on") || sentinel_is_option(call, 2, "off"))
+        reply_ok(call->reply);
+    else
+        reply_error(call->reply, "ERR syntax error");
+}
+
+void sentinel_run_client_reply(struct sentinel_call *call) {
+    struct sentinel_session *session = call->session;
+    if (sentinel_is_option(call, 2, "on")) {
+        session->reply_mode = SENTINEL_REPLY_ON;
+        call->reply->out = &session->output;
+        reply_ok(call->reply);
+    } else if (sentinel_is_option(call, 2, "off")) {
+        session->reply_mode = SENTINEL_REPLY_OFF;
+    } else if (!sentinel_is_option(call, 2, "skip")) {
+        reply_error(call->reply, "ERR syntax error");
+    } else if (session->reply_mode != SENTINEL_REPLY_OFF) {
+        session->reply_mode = SENTINEL_REPLY_SKIP;
+    }
 }
 
 /* --- AUTH and HELLO -------------------------------------------------------------------------- */
@@ -100,11 +100,13 @@ void sentinel_run_client_info(struct sentinel_call *call) {
 static bool authenticate(struct sentinel_call *call,
                          const struct sentinel_credentials *credentials) {
     const char *error = call->service->authenticate(call->session, credentials);
-    if (error != NULL)
+    if (error != NULL) {
         reply_error(call->reply, error);
-    else
-        call->session->is_authenticated = true;
-    return error == NULL;
+        return false;
+    }
+    call->session->is_authenticated = true;
+    set_label(&call->session->user, credentials->user);
+    return true;
 }
 
 void sentinel_run_auth(struct sentinel_call *call) {
@@ -137,11 +139,11 @@ static bool parse_hello(struct sentinel_call *call, struct hello *hello) {
         return false;
     }
     for (uint32_t i = 2; i < call->count; i++) {
-        if (is_option(call, i, "auth") && i + 2 < call->count) {
+        if (sentinel_is_option(call, i, "auth") && i + 2 < call->count) {
             hello->credentials = (struct sentinel_credentials){
                 .has_user = true, .user = call->args[i + 1], .password = call->args[i + 2]};
             i += 2;
-        } else if (is_option(call, i, "setname") && i + 1 < call->count) {
+        } else if (sentinel_is_option(call, i, "setname") && i + 1 < call->count) {
             hello->name = &call->args[++i];
             if (!check_label(call, *hello->name, "Client names")) return false;
         } else {
@@ -209,11 +211,32 @@ void sentinel_run_command_count(struct sentinel_call *call) {
     reply_integer(call->reply, select_commands(call, found));
 }
 
+/* No command here belongs to a module or has ACL categories. */
 void sentinel_run_command_list(struct sentinel_call *call) {
+    bool has_filter = call->count == 5 && sentinel_is_option(call, 2, "filterby");
+    bool by_pattern = has_filter && sentinel_is_option(call, 3, "pattern");
+    bool lists_none = has_filter && (sentinel_is_option(call, 3, "module") ||
+                                     sentinel_is_option(call, 3, "aclcat"));
+    if (call->count > 2 && !by_pattern && !lists_none) {
+        reply_error(call->reply, "ERR syntax error");
+        return;
+    }
     struct sentinel_commands all = sentinel_commands();
-    reply_array(call->reply, all.count);
-    for (uint32_t i = 0; i < all.count; i++)
+    struct bytes pattern = by_pattern ? call->args[4] : BYTES("*");
+    size_t mark = reply_deferred_open(call->reply);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < all.count && !lists_none; i++) {
+        if (!glob_match(pattern, bytes_of_text(all.at[i].name), true)) continue;
         reply_bulk_text(call->reply, all.at[i].name);
+        count++;
+    }
+    reply_deferred_array(call->reply, mark, count);
+}
+
+void sentinel_run_command_getkeys(struct sentinel_call *call) {
+    reply_error(call->reply, sentinel_find_command(call->args[2]) == NULL
+                                 ? "ERR Invalid command specified"
+                                 : "ERR The command has no key arguments");
 }
 
 /* All of COMMAND's row but the subcommands. No command has keys, ACL categories or tips. */

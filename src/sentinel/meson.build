@@ -1,4 +1,6 @@
 sentinel_lib = static_library('sentinel', files(
+    'client_list.c',
+    'client_tracking.c',
     'connection_commands.c',
     'discovery.c',
     'session.c',

@@ -90,6 +90,28 @@ static bool is_http(struct bytes name) {
            bytes_equal_ignoring_case(name, BYTES("host:"));
 }
 
+/* An operator can always authenticate and end the pause. A failover that has begun goes on. */
+static bool is_paused(const struct sentinel_call *call) {
+    const struct sentinel_service *service = call->service;
+    return service->tracker->topology.now_us < service->paused_until_us &&
+           !(call->command->flags & SENTINEL_NO_AUTH) && !call->session->awaits_failover &&
+           call->command->run != sentinel_run_client_unpause;
+}
+
+static void run_if_authorized(struct sentinel_call *call) {
+    const struct sentinel_command *command = call->command;
+    const char *error = command->flags & SENTINEL_ADMIN
+                            ? call->service->authorize_command(call->session, command->name)
+                            : NULL;
+    if (error != NULL)
+        reply_error(call->reply, error);
+    else
+        command->run(call);
+    /* As in Redis, CLIENT CACHING applies up to the next command other than CLIENT. */
+    if (!sentinel_is_option(call, 0, "client"))
+        call->session->tracking.flags &= (uint8_t)~TRACKING_CHOSEN;
+}
+
 static void run_request(struct sentinel_call *call) {
     struct sentinel_session *session = call->session;
     const struct sentinel_service *service = call->service;
@@ -110,10 +132,11 @@ static void run_request(struct sentinel_call *call) {
                            call->command->name);
     else if ((flags & SENTINEL_NAMES_MASTER) && !sentinel_has_name(service, call->args[2]))
         reply_error(call->reply, "ERR No such master with that name");
-    else if ((flags & SENTINEL_NEEDS_MASTER) && service->tracker->state == SENTINEL_MASTER_AWAITED)
+    else if (is_paused(call) || ((flags & SENTINEL_NEEDS_MASTER) &&
+                                 service->tracker->state == SENTINEL_MASTER_AWAITED))
         session->is_held = true;
     else
-        call->command->run(call);
+        run_if_authorized(call);
 }
 
 static void end_with_error(struct sentinel_session *session, struct reply *reply,
@@ -147,12 +170,18 @@ static bool run_next(struct sentinel_session *session, const struct sentinel_ser
         end_with_error(session, &reply, "ERR Protocol error: invalid multibulk length");
         return false;
     }
+    enum sentinel_reply_mode mode = session->reply_mode;
+    if (mode != SENTINEL_REPLY_ON) reply.out = NULL;
+    if (mode == SENTINEL_REPLY_SKIP) session->reply_mode = SENTINEL_REPLY_ON;
     run_request(&(struct sentinel_call){.session = session,
                                         .service = service,
                                         .args = parser->args,
                                         .count = parser->count,
                                         .reply = &reply});
-    if (session->is_held) return false;
+    if (session->is_held) {
+        session->reply_mode = mode;
+        return false;
+    }
     *offset += parser->consumed;
     session->commands++;
     return true;
@@ -177,6 +206,8 @@ void sentinel_session_clear(struct sentinel_session *session) {
     buffer_clear(&session->name);
     buffer_clear(&session->library_name);
     buffer_clear(&session->library_version);
+    buffer_clear(&session->user);
+    buffer_clear(&session->tracking.prefixes);
     memory_release(session->subscriptions);
     *session = (struct sentinel_session){0};
 }
@@ -188,12 +219,14 @@ enum {
     PUBSUB = SENTINEL_FOR_SUBSCRIBERS,
     HELD = SENTINEL_NEEDS_MASTER,
     NAMED = SENTINEL_NAMES_MASTER,
+    ADMIN = SENTINEL_ADMIN,
 };
 
 static const char list_replicas[] = "List the members other than the master.";
 static const char show_master[] = "Show the state of the master.";
 static const char show_masters[] = "Show the state of the master under each of its names.";
 static const char show_address[] = "Return the host and port of the master.";
+static const char no_keys[] = "Return an error: no command of this port has keys.";
 static const char show_help[] = "Show this help.";
 static const char set_names[] =
     "this port reports only its own cluster; set sentinel-master-name and restart the node";
@@ -212,20 +245,43 @@ static const struct sentinel_command commands[] = {
     {"unsubscribe", sentinel_run_unsubscribe, -1, PUBSUB, "", "End subscriptions."},
     {"punsubscribe", sentinel_run_unsubscribe, -1, PUBSUB, "", "End pattern subscriptions."},
 
-    {"client", NULL, -2, 0, "", "Inspect or label the connection."},
+    {"client", NULL, -2, 0, "", "Inspect or manage the connections of this port."},
+    {"client|caching", sentinel_run_client_caching, 3, 0, " YES|NO",
+     "Choose whether the next command is tracked."},
     {"client|getname", sentinel_run_client_getname, 2, 0, "", "Return the connection's name."},
+    {"client|getredir", sentinel_run_client_getredir, 2, 0, "",
+     "Return the id that CLIENT TRACKING redirects to."},
     {"client|id", sentinel_run_client_id, 2, 0, "", "Return the connection's id."},
     {"client|info", sentinel_run_client_info, 2, 0, "", "Describe the connection."},
+    {"client|kill", sentinel_run_client_kill, -3, ADMIN, " <ip:port> | <filter> <value> ...",
+     "Close connections by ID, TYPE, ADDR, LADDR, USER, MAXAGE and SKIPME."},
+    {"client|list", sentinel_run_client_list, -2, ADMIN, " [TYPE <type> | ID <id> ...]",
+     "Describe the connections."},
+    {"client|no-evict", sentinel_run_client_no_evict, 3, 0, " ON|OFF",
+     "Return OK: connections of this port are never evicted."},
+    {"client|pause", sentinel_run_client_pause, -3, ADMIN, " <milliseconds> [WRITE|ALL]",
+     "Suspend the commands of this port."},
+    {"client|reply", sentinel_run_client_reply, 3, 0, " ON|OFF|SKIP", "Turn replies on or off."},
     {"client|setinfo", sentinel_run_client_setinfo, 4, 0, " LIB-NAME|LIB-VER <value>",
      "Record the client library."},
     {"client|setname", sentinel_run_client_setname, 3, 0, " <name>", "Name the connection."},
+    {"client|tracking", sentinel_run_client_tracking, -3, 0, " ON|OFF [<option> ...]",
+     "Turn tracking on or off. This port has no keys to invalidate."},
+    {"client|trackinginfo", sentinel_run_client_trackinginfo, 2, 0, "",
+     "Return the tracking settings."},
+    {"client|unblock", sentinel_run_client_unblock, -3, 0, " <id> [TIMEOUT|ERROR]",
+     "Return 0: this port has no blocking commands."},
+    {"client|unpause", sentinel_run_client_unpause, 2, ADMIN, "", "End CLIENT PAUSE."},
     {"client|help", sentinel_run_help, 2, 0, "", show_help},
 
     {"command", sentinel_run_command_info, -1, 0, "", "Describe the commands of this port."},
     {"command|count", sentinel_run_command_count, 2, 0, "", "Return the number of commands."},
     {"command|docs", sentinel_run_command_docs, -2, 0, " [<name> ...]", "Summarize commands."},
+    {"command|getkeys", sentinel_run_command_getkeys, -3, 0, " <command> ...", no_keys},
+    {"command|getkeysandflags", sentinel_run_command_getkeys, -3, 0, " <command> ...", no_keys},
     {"command|info", sentinel_run_command_info, -2, 0, " [<name> ...]", "Describe commands."},
-    {"command|list", sentinel_run_command_list, 2, 0, "", "List the names of the commands."},
+    {"command|list", sentinel_run_command_list, -2, 0, " [FILTERBY PATTERN <pattern>]",
+     "List the names of the commands."},
     {"command|help", sentinel_run_help, 2, 0, "", show_help},
 
     {"sentinel", NULL, -2, 0, "", "Discover the master and the other members."},

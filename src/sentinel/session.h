@@ -7,6 +7,7 @@
 #pragma once
 
 #include "resp/request.h"
+#include "resp/tracking_options.h"
 #include "src/sentinel/tracker.h"
 
 enum {
@@ -15,7 +16,8 @@ enum {
     SENTINEL_OUTPUT_MAX = 256 * 1024,  /* a subscriber with more is disconnected */
     SENTINEL_ARGUMENTS_MAX = 128,
     SENTINEL_SUBSCRIPTIONS_MAX = 64,
-    SENTINEL_NAME_MAX = 128, /* bytes of a channel, a pattern or a client's name */
+    SENTINEL_PREFIXES_MAX = 64,
+    SENTINEL_NAME_MAX = 128, /* bytes of a channel, a pattern, a prefix or a client's name */
     SENTINEL_PEER_SIZE = 64,
 };
 
@@ -26,16 +28,19 @@ struct sentinel_subscription {
     char name[SENTINEL_NAME_MAX];
 };
 
-/* Start with a zeroed struct, and set the first four members. */
+enum sentinel_reply_mode { SENTINEL_REPLY_ON, SENTINEL_REPLY_OFF, SENTINEL_REPLY_SKIP };
+
+/* Start with a zeroed struct, and set the members up to the first blank line. */
 struct sentinel_session {
     uint64_t id;
     void *owner;
     struct sentinel_viewpoint viewpoint;
-    char peer[SENTINEL_PEER_SIZE]; /* the client's address and port */
+    char peer[SENTINEL_PEER_SIZE], local[SENTINEL_PEER_SIZE]; /* address and port of each end */
+    uint64_t opened_us;
 
     struct buffer input, output;
     bool is_authenticated;
-    bool is_held;      /* the first request waits for a master or for its failover */
+    bool is_held;      /* the first request waits for a master, its failover or CLIENT PAUSE */
     bool is_ending;    /* close the connection once the output is sent */
     uint64_t commands; /* answered so far */
 
@@ -44,6 +49,13 @@ struct sentinel_session {
     struct buffer name, library_name, library_version;
     struct sentinel_subscription *subscriptions;
     uint32_t subscription_count;
+    struct buffer user; /* empty: "default" */
+    enum sentinel_reply_mode reply_mode;
+    struct sentinel_tracking {
+        uint8_t flags; /* enum tracking_flag */
+        uint64_t target;
+        struct buffer prefixes; /* each with its size in one byte before it */
+    } tracking;
 };
 
 struct sentinel_credentials {
@@ -58,10 +70,20 @@ struct sentinel_service {
     const char *sentinel_id;
     const char *redis_version;
     bool requires_password;
+    uint64_t paused_until_us; /* CLIENT PAUSE, on the clock of the tracker's topology */
 
     const char *(*authenticate)(struct sentinel_session *session,
                                 const struct sentinel_credentials *credentials);
     const char *(*authorize_failover)(struct sentinel_session *session);
+    /* For a command that affects other connections. `name` is like "client|kill". */
+    const char *(*authorize_command)(struct sentinel_session *session, const char *name);
+    /* The open sessions one by one: the first for NULL, and NULL after the last. */
+    struct sentinel_session *(*next_session)(const struct sentinel_session *asking,
+                                             const struct sentinel_session *previous);
+    /* Closes another session's connection soon. From now on next_session() skips it. */
+    void (*disconnect)(struct sentinel_session *session);
+    /* Sets paused_until_us. The driver runs the held sessions when that time has come. */
+    void (*pause)(struct sentinel_session *asking, uint64_t until_us);
     /* Transfers leadership. While it returns sentinel_in_progress, it is called again, then with
      * session->awaits_failover set. */
     const char *(*fail_over)(struct sentinel_session *session);

@@ -18,6 +18,7 @@ enum sentinel_command_flag {
     SENTINEL_FOR_SUBSCRIBERS = 1 << 1, /* allowed while a RESP2 client is subscribed */
     SENTINEL_NEEDS_MASTER = 1 << 2,    /* held during an election */
     SENTINEL_NAMES_MASTER = 1 << 3,    /* the third argument must be a master name */
+    SENTINEL_ADMIN = 1 << 4,           /* needs sentinel_service.authorize_command */
 };
 
 struct sentinel_command {
@@ -46,6 +47,10 @@ bool sentinel_has_name(const struct sentinel_service *service, struct bytes name
 static inline int sentinel_shown_size(struct bytes text) {
     return (int)(text.size < SENTINEL_NAME_MAX ? text.size : SENTINEL_NAME_MAX);
 }
+static inline bool sentinel_is_option(const struct sentinel_call *call, uint32_t at,
+                                      const char *option) {
+    return bytes_equal_ignoring_case(call->args[at], bytes_of_text(option));
+}
 
 /* --- connection_commands.c ------------------------------------------------------------------- */
 void sentinel_run_auth(struct sentinel_call *call);
@@ -54,15 +59,31 @@ void sentinel_run_ping(struct sentinel_call *call);
 void sentinel_run_quit(struct sentinel_call *call);
 void sentinel_run_client_getname(struct sentinel_call *call);
 void sentinel_run_client_id(struct sentinel_call *call);
-void sentinel_run_client_info(struct sentinel_call *call);
+void sentinel_run_client_no_evict(struct sentinel_call *call);
+void sentinel_run_client_reply(struct sentinel_call *call);
 void sentinel_run_client_setinfo(struct sentinel_call *call);
 void sentinel_run_client_setname(struct sentinel_call *call);
 void sentinel_run_command_count(struct sentinel_call *call);
 void sentinel_run_command_docs(struct sentinel_call *call);
+void sentinel_run_command_getkeys(struct sentinel_call *call); /* also GETKEYSANDFLAGS */
 void sentinel_run_command_info(struct sentinel_call *call);
 void sentinel_run_command_list(struct sentinel_call *call);
 void sentinel_run_help(struct sentinel_call *call);
 void sentinel_run_refused(struct sentinel_call *call);
+
+/* --- client_list.c --------------------------------------------------------------------------- */
+void sentinel_run_client_info(struct sentinel_call *call);
+void sentinel_run_client_kill(struct sentinel_call *call);
+void sentinel_run_client_list(struct sentinel_call *call);
+void sentinel_run_client_pause(struct sentinel_call *call);
+void sentinel_run_client_unblock(struct sentinel_call *call);
+void sentinel_run_client_unpause(struct sentinel_call *call);
+
+/* --- client_tracking.c ----------------------------------------------------------------------- */
+void sentinel_run_client_caching(struct sentinel_call *call);
+void sentinel_run_client_getredir(struct sentinel_call *call);
+void sentinel_run_client_tracking(struct sentinel_call *call);
+void sentinel_run_client_trackinginfo(struct sentinel_call *call);
 
 /* --- discovery.c ----------------------------------------------------------------------------- */
 void sentinel_run_info(struct sentinel_call *call);

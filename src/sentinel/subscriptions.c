@@ -33,6 +33,7 @@ static uint32_t find(const struct sentinel_session *session, struct bytes name, 
 }
 
 static void confirm(const struct sentinel_call *call, const struct bytes *name) {
+    call->reply->out = &call->session->output; /* also after CLIENT REPLY OFF */
     reply_push(call->reply, 3);
     reply_bulk_text(call->reply, call->command->name);
     if (name != NULL)

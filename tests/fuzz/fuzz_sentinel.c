@@ -16,6 +16,28 @@ static const char *authorize_failover(struct sentinel_session *session) {
     return NULL;
 }
 
+static const char *authorize_command(struct sentinel_session *session, const char *name) {
+    (void)session;
+    (void)name;
+    return NULL;
+}
+
+/* The only session, whose owner is the service. */
+static struct sentinel_session only;
+
+static struct sentinel_session *next_session(const struct sentinel_session *asking,
+                                             const struct sentinel_session *previous) {
+    (void)asking;
+    return previous == NULL ? &only : NULL;
+}
+
+/* A longer pause would let the input fill up, and the rest would never be read. */
+static void pause_until(struct sentinel_session *asking, uint64_t until_us) {
+    struct sentinel_service *service = asking->owner;
+    uint64_t limit_us = service->tracker->topology.now_us + 300000;
+    service->paused_until_us = until_us < limit_us ? until_us : limit_us;
+}
+
 static const char *fail_over(struct sentinel_session *session) {
     return session->awaits_failover ? NULL : sentinel_in_progress;
 }
@@ -55,27 +77,31 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                                        .requires_password = size % 8 == 0,
                                        .authenticate = authenticate,
                                        .authorize_failover = authorize_failover,
+                                       .authorize_command = authorize_command,
+                                       .next_session = next_session,
+                                       .pause = pause_until,
                                        .fail_over = fail_over,
                                        .describe_server = describe,
                                        .describe_clients = describe};
-    struct sentinel_session session = {0};
+    struct sentinel_session *session = &only;
+    *session = (struct sentinel_session){.id = 1, .owner = &service};
     struct bytes rest = bytes_of(data, size);
-    for (uint32_t step = 0; rest.size > 0 && !session.is_ending; step++) {
+    for (uint32_t step = 0; rest.size > 0 && !session->is_ending; step++) {
         static const uint32_t leaders[] = {1, 1, 2, 0};
         topology.now_us += 100000;
         topology.leader = leaders[step / 5 % COUNT_OF(leaders)];
         struct sentinel_changes changes;
         sentinel_tracker_update(&tracker, &topology, &changes);
 
-        size_t room = SENTINEL_INPUT_MAX - session.input.size;
+        size_t room = SENTINEL_INPUT_MAX - session->input.size;
         struct bytes piece = bytes_slice(rest, 0, step + 7 < room ? step + 7 : room);
-        buffer_append_bytes(&session.input, piece);
+        buffer_append_bytes(&session->input, piece);
         rest = bytes_slice(rest, piece.size, SIZE_MAX);
-        sentinel_session_run(&session, &service);
+        sentinel_session_run(session, &service);
         for (uint32_t i = 0; i < changes.count; i++)
-            CHECK(sentinel_session_publish(&session, &service, &changes.events[i]));
-        drain_replies(&session.output);
+            CHECK(sentinel_session_publish(session, &service, &changes.events[i]));
+        drain_replies(&session->output);
     }
-    sentinel_session_clear(&session);
+    sentinel_session_clear(session);
     return 0;
 }

@@ -11,10 +11,10 @@ enum { MS = 1000, ELECTION_MS = 400 };
 static struct sentinel_topology topology;
 static struct sentinel_tracker tracker;
 static struct sentinel_service service;
-static struct sentinel_session session;
+static struct sentinel_session session, other; /* the other is open if it has an id */
 static struct buffer dumped;
 static uint32_t silent_nodes, master_losses, failover_calls;
-static const char *failover_refusal, *failover_result;
+static const char *failover_refusal, *failover_result, *command_refusal;
 
 static const char *authenticate(struct sentinel_session *asking,
                                 const struct sentinel_credentials *credentials) {
@@ -25,6 +25,28 @@ static const char *authenticate(struct sentinel_session *asking,
 static const char *authorize_failover(struct sentinel_session *asking) {
     (void)asking;
     return failover_refusal;
+}
+
+static const char *authorize_command(struct sentinel_session *asking, const char *name) {
+    (void)asking;
+    (void)name;
+    return command_refusal;
+}
+
+static struct sentinel_session *next_session(const struct sentinel_session *asking,
+                                             const struct sentinel_session *previous) {
+    (void)asking;
+    if (previous == NULL) return &session;
+    return previous == &session && other.id != 0 ? &other : NULL;
+}
+
+static void disconnect(struct sentinel_session *killed) {
+    killed->id = 0;
+}
+
+static void pause_until(struct sentinel_session *asking, uint64_t until_us) {
+    (void)asking;
+    service.paused_until_us = until_us;
 }
 
 static const char *fail_over(struct sentinel_session *asking) {
@@ -76,6 +98,10 @@ static void set_up(void) {
                                         .redis_version = "7.0.15",
                                         .authenticate = authenticate,
                                         .authorize_failover = authorize_failover,
+                                        .authorize_command = authorize_command,
+                                        .next_session = next_session,
+                                        .disconnect = disconnect,
+                                        .pause = pause_until,
                                         .fail_over = fail_over,
                                         .describe_server = describe,
                                         .describe_clients = describe};
@@ -168,6 +194,74 @@ Test(sentinel, answers_each_command) {
     for (size_t i = 0; i < COUNT_OF(cases); i++)
         expect_has(ask(cases[i][0]), cases[i][1]);
     cr_expect(session.is_ending);
+}
+
+Test(sentinel, keeps_the_tracking_settings) {
+    other.id = 5;
+    expect_is(ask("CLIENT TRACKING ON OPTIN REDIRECT 5\r\nCLIENT GETREDIR"), "+'OK' 5");
+    expect_has(ask("CLIENT CACHING YES\r\nCLIENT TRACKINGINFO"), "['on', 'optin', 'caching-yes']");
+    expect_has(ask("PING\r\nCLIENT TRACKINGINFO"), "['on', 'optin']");
+    expect_has(ask("CLIENT CACHING NO"), "only valid when");
+    expect_has(ask("CLIENT TRACKING ON REDIRECT 6"), "does not exist");
+    expect_is(ask("CLIENT TRACKING OFF\r\nCLIENT GETREDIR"), "+'OK' -1");
+    ask("CLIENT TRACKING ON BCAST PREFIX b PREFIX a\r\nCLIENT TRACKING ON BCAST");
+    expect_has(ask("CLIENT TRACKING ON BCAST\r\nCLIENT TRACKINGINFO"), "['', 'a', 'b']");
+    char line[256];
+    snprintf(line, sizeof(line), "CLIENT TRACKING ON BCAST PREFIX %0*d", SENTINEL_NAME_MAX + 1, 0);
+    ask("CLIENT TRACKING OFF");
+    expect_has(ask(line), "64 prefixes of 128 bytes");
+    for (int i = 0; i <= SENTINEL_PREFIXES_MAX; i++) {
+        snprintf(line, sizeof(line), "CLIENT TRACKING ON BCAST PREFIX %0*d", SENTINEL_NAME_MAX, i);
+        expect_has(ask(line), i < SENTINEL_PREFIXES_MAX ? "OK" : "64 prefixes");
+    }
+}
+
+Test(sentinel, omits_replies_on_request) {
+    expect_is(ask("CLIENT REPLY SKIP\r\nPING a\r\nPING b"), "'b'");
+    expect_is(ask("CLIENT REPLY OFF\r\nCLIENT REPLY SKIP\r\nPING a\r\nOTHER"), "");
+    expect_is(ask("SUBSCRIBE a\r\nUNSUBSCRIBE"), "['subscribe', 'a', 1] ['unsubscribe', 'a', 0]");
+    expect_is(ask("CLIENT REPLY ON"), "+'OK'");
+    /* The skipped command is the one that waits. */
+    topology.leader = 0;
+    pass(10);
+    expect_is(ask("CLIENT REPLY SKIP\r\nSENTINEL MASTERS\r\nPING"), "");
+    topology.leader = 3;
+    pass(10);
+    expect_is(replies(), "+'PONG'");
+}
+
+Test(sentinel, lists_and_closes_connections) {
+    static const char *const filters[] = {"ID 5",      "TYPE normal",  "ADDR a:1",
+                                          "LADDR b:2", "USER default", "MAXAGE 2"};
+    static const char *const misses[] = {"ID 6",      "TYPE pubsub", "ADDR a:2",
+                                         "LADDR b:1", "USER other",  "MAXAGE 3"};
+    pass(2000);
+    for (size_t i = 0; i < COUNT_OF(filters); i++) {
+        other = (struct sentinel_session){.id = 5, .peer = "a:1", .local = "b:2"};
+        expect_has(ask("CLIENT LIST ID 4 5"), "'id=5 addr=a:1 laddr=b:2 age=2 user=default name=");
+        char line[64];
+        snprintf(line, sizeof(line), "CLIENT KILL %s\r\nCLIENT KILL %s", misses[i], filters[i]);
+        expect_is(ask(line), "0 1");
+        cr_expect_eq(other.id, 0);
+    }
+    expect_is(ask("CLIENT LIST TYPE pubsub"), "''");
+    expect_has(ask("AUTH me secret\r\nCLIENT LIST TYPE normal"), "user=me");
+    command_refusal = "NOPERM no";
+    expect_is(ask("CLIENT KILL USER me SKIPME no"), "-'NOPERM no'");
+    command_refusal = NULL;
+    expect_is(ask("CLIENT KILL USER me SKIPME no\r\nPING"), "1");
+    cr_expect(session.is_ending);
+}
+
+Test(sentinel, pauses_commands) {
+    expect_is(ask("CLIENT PAUSE 100 WRITE\r\nPING"), "+'OK' +'PONG'");
+    expect_is(ask("CLIENT PAUSE 100\r\nPING"), "+'OK'");
+    pass(90);
+    expect_is(replies(), "");
+    pass(10);
+    expect_is(replies(), "+'PONG'");
+    expect_is(ask("CLIENT PAUSE 100\r\nAUTH secret\r\nCLIENT UNPAUSE\r\nPING"),
+              "+'OK' +'OK' +'OK' +'PONG'");
 }
 
 Test(sentinel, reports_the_master_under_each_name) {

@@ -7,24 +7,9 @@
  * until it would have one again. */
 #pragma once
 
+#include "resp/tracking_options.h"
 #include "src/replica/state/session.h"
 
-enum tracking_flag {
-    TRACKING_ON = 1 << 0,
-    TRACKING_BROADCAST = 1 << 1, /* hears of prefixes, whatever it has read */
-    TRACKING_OPTIN = 1 << 2,     /* only what CLIENT CACHING YES stands in front of */
-    TRACKING_OPTOUT = 1 << 3,    /* all but what CLIENT CACHING NO stands in front of */
-    TRACKING_NOLOOP = 1 << 4,    /* hears nothing of its own changes */
-    TRACKING_CHOSEN = 1 << 5,    /* CLIENT CACHING was said: for the next command, or MULTI group */
-    TRACKING_BROKEN = 1 << 6,    /* who was to hear in its place is gone */
-};
-
-struct tracking_wish {
-    uint8_t flags; /* BROADCAST to NOLOOP */
-    uint64_t target;
-    const struct bytes *prefixes; /* BROADCAST; none: all keys */
-    uint32_t prefix_count;
-};
 /* May also change what is on already; NULL: turns it off. */
 void session_track(struct replica *replica, struct session *session,
                    const struct tracking_wish *wish);

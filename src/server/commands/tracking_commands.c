@@ -3,7 +3,6 @@
  * the client sends next is noted, or not, by what it said before. */
 #include "src/replica/session/tracking.h"
 
-#include "base/number.h"
 #include "src/server/commands/commands.h"
 
 static bool has_client(const struct server *server, uint64_t id) {
@@ -12,156 +11,41 @@ static bool has_client(const struct server *server, uint64_t id) {
     return false;
 }
 
-/* --- TRACKING -----------------------------------------------------------------------------------
- */
-
-static const char *why_no_target(const struct session *session, uint64_t id) {
+static const char *check_target(const void *context, uint64_t id) {
+    const struct session *session = context;
+    if (has_client(session->server, id)) return NULL;
     if (id == 0 || (id ^ session->id) >> SESSION_ID_NODE_SHIFT == 0)
         return "ERR The client ID you want redirect to does not exist";
     return "ERR The client ID you want redirect to belongs to another node: "
            "both clients have to be connected to the same one";
 }
 
-static bool read_target(struct command_call *call, uint32_t at, uint64_t *target) {
-    int64_t id;
-    if (*target != 0) {
-        reply_error(call->reply, "ERR A client can only redirect to a single other client");
-        return false;
-    }
-    if (!command_integer(call, at, &id)) return false;
-    if (!has_client(call_server(call), (uint64_t)id)) {
-        reply_error(call->reply, why_no_target(call_session(call), (uint64_t)id));
-        return false;
-    }
-    *target = (uint64_t)id;
-    return true;
-}
-
-/* Prefixes are appended as struct bytes. */
-static bool read_wish(struct command_call *call, struct tracking_wish *wish,
-                      struct buffer *prefixes) {
-    static const struct {
-        const char *word;
-        enum tracking_flag flag;
-    } words[] = {{"bcast", TRACKING_BROADCAST},
-                 {"optin", TRACKING_OPTIN},
-                 {"optout", TRACKING_OPTOUT},
-                 {"noloop", TRACKING_NOLOOP}};
-    for (uint32_t at = 3; at < call->count; at++) {
-        bool has_more = at + 1 < call->count, is_known = false;
-        if (has_more && command_option(call, at, "redirect")) {
-            if (!read_target(call, ++at, &wish->target)) return false;
-            continue;
-        }
-        for (size_t i = 0; i < COUNT_OF(words) && !is_known; i++) {
-            is_known = command_option(call, at, words[i].word);
-            if (is_known) wish->flags |= (uint8_t)words[i].flag;
-        }
-        if (is_known) continue;
-        if (!has_more || !command_option(call, at, "prefix")) {
-            reply_error(call->reply, REPLY_SYNTAX_ERROR);
-            return false;
-        }
-        buffer_append(prefixes, &call->args[++at], sizeof(struct bytes));
-        wish->prefix_count++;
-    }
-    return true;
-}
-
-/* In Redis's order. */
-static const char *why_not(const struct session *session, const struct tracking_wish *wish) {
-    unsigned now = session->tracking, then = wish->flags;
-    unsigned both = TRACKING_OPTIN | TRACKING_OPTOUT;
-    if (wish->prefix_count > 0 && !(then & TRACKING_BROADCAST))
-        return "ERR PREFIX option requires BCAST mode to be enabled";
-    if (now != 0 && ((now ^ then) & TRACKING_BROADCAST) != 0)
-        return "ERR You can't switch BCAST mode on/off before disabling tracking for this client, "
-               "and then re-enabling it with a different mode.";
-    if (then & TRACKING_BROADCAST && then & both)
-        return "ERR OPTIN and OPTOUT are not compatible with BCAST";
-    if ((then & both) == both) return "ERR You can't specify both OPTIN mode and OPTOUT mode";
-    if (now & both && then & both && ((now ^ then) & both) != 0)
-        return "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, "
-               "and then re-enabling it with a different mode.";
-    return NULL;
-}
-
-static bool overlap(struct bytes a, struct bytes b) {
-    size_t size = a.size < b.size ? a.size : b.size;
-    return bytes_equal(bytes_slice(a, 0, size), bytes_slice(b, 0, size));
-}
-
-static bool refuse_overlap(struct command_call *call, struct bytes prefix, const char *what,
-                           struct bytes other) {
-    reply_error_format(call->reply,
-                       "ERR Prefix '%.*s' overlaps with %s prefix '%.*s'. Prefixes for a single "
-                       "client must not overlap.",
-                       (int)prefix.size, prefix.data, what, (int)other.size, other.data);
-    return false;
-}
-
-static bool prefixes_fit(struct command_call *call, const struct tracking_wish *wish) {
-    struct buffer present = {0};
-    uint32_t count = session_prefixes(call_server(call)->replica, call_session(call), &present);
-    const struct bytes *old = (const struct bytes *)(const void *)present.data;
-    bool fit = true;
-    for (uint32_t i = 0; i < wish->prefix_count && fit; i++) {
-        struct bytes prefix = wish->prefixes[i];
-        for (uint32_t k = 0; k < count && fit; k++)
-            if (overlap(old[k], prefix)) fit = refuse_overlap(call, prefix, "an existing", old[k]);
-        for (uint32_t k = i + 1; k < wish->prefix_count && fit; k++)
-            if (overlap(wish->prefixes[k], prefix))
-                fit = refuse_overlap(call, prefix, "another provided", wish->prefixes[k]);
-    }
-    buffer_clear(&present);
-    return fit;
-}
-
-static void turn_on(struct command_call *call, struct tracking_wish *wish) {
-    struct session *session = call_session(call);
-    const char *problem = why_not(session, wish);
-    if (problem != NULL) {
-        reply_error(call->reply, problem);
-        return;
-    }
-    if (!prefixes_fit(call, wish)) return;
-    session_track(call_server(call)->replica, session, wish);
-    reply_ok(call->reply);
+/* The caller clears `prefixes`. */
+static struct tracking_wish current_state(struct command_call *call, struct buffer *prefixes) {
+    const struct session *session = call_session(call);
+    struct tracking_wish current = {.flags = session->tracking, .target = session->tracking_target};
+    current.prefix_count = session_prefixes(call_server(call)->replica, session, prefixes);
+    current.prefixes = (const struct bytes *)(const void *)prefixes->data;
+    return current;
 }
 
 static void run_tracking(struct command_call *call) {
-    struct tracking_wish wish = {0};
-    struct buffer prefixes = {0};
-    if (read_wish(call, &wish, &prefixes)) {
-        wish.prefixes = (const struct bytes *)(const void *)prefixes.data;
-        if (command_option(call, 2, "on")) {
-            turn_on(call, &wish);
-        } else if (command_option(call, 2, "off")) {
-            session_track(call_server(call)->replica, call_session(call), NULL);
-            reply_ok(call->reply);
-        } else {
-            reply_error(call->reply, REPLY_SYNTAX_ERROR);
-        }
+    struct session *session = call_session(call);
+    struct buffer present = {0}, prefixes = {0};
+    struct tracking_request request = {call->args, call->count, current_state(call, &present),
+                                       check_target, session};
+    struct tracking_wish wish;
+    if (tracking_parse(&request, &wish, &prefixes, call->reply)) {
+        session_track(call_server(call)->replica, session, wish.flags & TRACKING_ON ? &wish : NULL);
+        reply_ok(call->reply);
     }
     buffer_clear(&prefixes);
+    buffer_clear(&present);
 }
-
-/* --- the others ---------------------------------------------------------------------------------
- */
 
 static void run_caching(struct command_call *call) {
     struct session *session = call_session(call);
-    bool yes = command_option(call, 2, "yes");
-    const char *problem = NULL;
-    if (session->tracking == 0)
-        problem = "ERR CLIENT CACHING can be called only when the client is in tracking mode with "
-                  "OPTIN or OPTOUT mode enabled";
-    else if (!yes && !command_option(call, 2, "no"))
-        problem = REPLY_SYNTAX_ERROR;
-    else if (yes && !(session->tracking & TRACKING_OPTIN))
-        problem = "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.";
-    else if (!yes && !(session->tracking & TRACKING_OPTOUT))
-        problem = "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.";
+    const char *problem = tracking_caching_error(session->tracking, call->args[2]);
     if (problem != NULL) {
         reply_error(call->reply, problem);
         return;
@@ -170,41 +54,16 @@ static void run_caching(struct command_call *call) {
     reply_ok(call->reply);
 }
 
-static int64_t target_of(const struct session *session) {
-    return session->tracking == 0 ? -1 : (int64_t)session->tracking_target;
-}
-
 static void run_getredir(struct command_call *call) {
-    reply_integer(call->reply, target_of(call_session(call)));
+    const struct session *session = call_session(call);
+    struct tracking_wish current = {.flags = session->tracking, .target = session->tracking_target};
+    tracking_reply_target(&current, call->reply);
 }
 
 static void run_trackinginfo(struct command_call *call) {
-    const struct session *session = call_session(call);
-    unsigned flags = session->tracking;
-    const char *words[8];
-    uint64_t count = 0;
-    words[count++] = flags != 0 ? "on" : "off";
-    if (flags & TRACKING_BROADCAST) words[count++] = "bcast";
-    if (flags & TRACKING_OPTIN) words[count++] = "optin";
-    if (flags & TRACKING_OPTIN && flags & TRACKING_CHOSEN) words[count++] = "caching-yes";
-    if (flags & TRACKING_OPTOUT) words[count++] = "optout";
-    if (flags & TRACKING_OPTOUT && flags & TRACKING_CHOSEN) words[count++] = "caching-no";
-    if (flags & TRACKING_NOLOOP) words[count++] = "noloop";
-    if (flags & TRACKING_BROKEN) words[count++] = "broken_redirect";
-    reply_map(call->reply, 3);
-    reply_bulk_text(call->reply, "flags");
-    reply_set(call->reply, count);
-    for (uint64_t i = 0; i < count; i++)
-        reply_bulk_text(call->reply, words[i]);
-    reply_bulk_text(call->reply, "redirect");
-    reply_integer(call->reply, target_of(session));
-    reply_bulk_text(call->reply, "prefixes");
     struct buffer prefixes = {0};
-    count = session_prefixes(call_server(call)->replica, session, &prefixes);
-    const struct bytes *prefix = (const struct bytes *)(const void *)prefixes.data;
-    reply_array(call->reply, count);
-    for (uint64_t i = 0; i < count; i++)
-        reply_bulk(call->reply, prefix[i]);
+    struct tracking_wish current = current_state(call, &prefixes);
+    tracking_reply_info(&current, call->reply);
     buffer_clear(&prefixes);
 }
 

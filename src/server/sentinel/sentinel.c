@@ -36,6 +36,12 @@ static void describe_clients(const struct sentinel_session *session, struct buff
                          server->sentinel->rejected_clients);
 }
 
+/* --- CLIENT PAUSE ---------------------------------------------------------------------------- */
+
+static void pause_clients(struct sentinel_session *asking, uint64_t until_us) {
+    server_of(asking)->sentinel->service.paused_until_us = until_us;
+}
+
 /* --- opening and closing --------------------------------------------------------------------- */
 
 /* It only ends the poll; sentinel_tend() does the work. */
@@ -57,6 +63,10 @@ bool sentinel_open(struct server *server, struct buffer *error) {
         .sentinel_id = sentinel->id,
         .authenticate = sentinel_authenticate,
         .authorize_failover = sentinel_authorize_failover,
+        .authorize_command = sentinel_authorize_command,
+        .next_session = sentinel_next_session,
+        .disconnect = sentinel_disconnect,
+        .pause = pause_clients,
         .fail_over = sentinel_fail_over,
         .describe_server = describe_server,
         .describe_clients = describe_clients,
@@ -105,7 +115,9 @@ static void refresh(struct server *server) {
     enum sentinel_master_state before = sentinel->tracker.state;
     sentinel_read_topology(server, &topology);
     sentinel_tracker_update(&sentinel->tracker, &topology, &changes);
-    if (changes.count > 0 || sentinel->tracker.state != before)
+    bool pause_ends = service->paused_until_us != 0 && topology.now_us >= service->paused_until_us;
+    if (pause_ends) service->paused_until_us = 0;
+    if (changes.count > 0 || sentinel->tracker.state != before || pause_ends)
         for (struct sentinel_client *client = sentinel->clients; client != NULL;
              client = client->next)
             notify(sentinel, client, &changes);
@@ -140,7 +152,7 @@ void sentinel_tend(struct server *server) {
     refresh(server);
     sentinel_clients_serve(server);
     if (sentinel_tracker_is_waiting(&sentinel->tracker) || sentinel->first_ready != NULL ||
-        sentinel->failover.client != NULL)
+        sentinel->failover.client != NULL || sentinel->service.paused_until_us != 0)
         ev_timer_again(server->loop, &sentinel->wake_timer);
     else
         ev_timer_stop(server->loop, &sentinel->wake_timer);

@@ -1,4 +1,4 @@
-/* sentinel_access.c: authentication on the Sentinel ports, and SENTINEL FAILOVER. */
+/* sentinel_access.c: authentication on the Sentinel ports, permissions, and SENTINEL FAILOVER. */
 #include <openssl/crypto.h>
 
 #include "src/server/acl/log_arguments.h"
@@ -60,12 +60,22 @@ const char *sentinel_authenticate(struct sentinel_session *session,
     return "WRONGPASS invalid username-password pair or user is disabled.";
 }
 
-/* --- SENTINEL FAILOVER ----------------------------------------------------------------------- */
+/* --- permissions and SENTINEL FAILOVER ------------------------------------------------------- */
 
 /* If the data port requires TLS, a certificate may be all that keeps other clients out. */
 static bool could_use_data_port(const struct server *server,
                                 const struct sentinel_session *session) {
     return session->viewpoint.is_tls || CONFIG_NUMBER(&server->config, PORT) != 0;
+}
+
+/* Whether the client's user may run this command on the data port. */
+static bool may_run(const struct sentinel_client *client, const struct command *command,
+                    const struct bytes *args, uint32_t count) {
+    const struct server *server = client->server;
+    struct acl_request request = {.command = command, .args = args, .count = count};
+    return storages_judge(replica_storages(server->replica), server->registry,
+                          client->has_user ? client->user : USER_DEFAULT, &request,
+                          NULL) == VERDICT_ALLOWED;
 }
 
 /* The rule is that of the data port, where a client without a user is the default user. */
@@ -78,16 +88,30 @@ const char *sentinel_authorize_failover(struct sentinel_session *session) {
     if (!could_use_data_port(server, session))
         return "NOPERM the data port accepts only TLS: send SENTINEL FAILOVER to sentinel-tls-port";
     struct bytes name = BYTES("failover");
-    struct acl_request request = {
-        .command = command_find(command_names(server->registry), name), .args = &name, .count = 1};
-    if (request.command == NULL)
-        return "NOPERM SENTINEL FAILOVER is disabled because FAILOVER is renamed";
-    enum acl_verdict verdict =
-        storages_judge(replica_storages(server->replica), server->registry,
-                       client->has_user ? client->user : USER_DEFAULT, &request, NULL);
-    return verdict == VERDICT_ALLOWED
+    const struct command *command = command_find(command_names(server->registry), name);
+    if (command == NULL) return "NOPERM SENTINEL FAILOVER is disabled because FAILOVER is renamed";
+    return may_run(client, command, &name, 1)
                ? NULL
                : "NOPERM this user has no permissions to run the 'failover' command";
+}
+
+/* The same rule for a subcommand of CLIENT. The port is often open to all, and without this anyone
+ * could stop the discovery of the master. */
+const char *sentinel_authorize_command(struct sentinel_session *session, const char *name) {
+    const struct sentinel_client *client = session->owner;
+    struct server *server = client->server;
+    if (!server_knows_users(server)) return still_loading;
+    if (!client->has_user && !server_lets_in(server))
+        return "NOAUTH this command requires authentication as a user of the cluster";
+    if (!could_use_data_port(server, session))
+        return "NOPERM the data port accepts only TLS: send this command to sentinel-tls-port";
+    const struct bytes args[] = {BYTES("client"), bytes_of_text(strchr(name, '|') + 1)};
+    const struct command *command =
+        command_lookup(command_names(server->registry), args, COUNT_OF(args));
+    if (command == NULL) return "NOPERM this command is disabled because CLIENT is renamed";
+    return may_run(client, command, args, COUNT_OF(args))
+               ? NULL
+               : "NOPERM this user has no permissions to run this command";
 }
 
 void sentinel_forget_failover(struct server *server) {

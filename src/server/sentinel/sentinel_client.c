@@ -33,17 +33,24 @@ static void on_socket_event(struct ev_loop *loop, struct ev_io *watcher, int eve
 
 /* --- opening and closing --------------------------------------------------------------------- */
 
-static void note_addresses(struct sentinel_session *session, int fd) {
-    struct sockaddr_storage address;
-    socklen_t size = sizeof(address);
+static void format_address(const struct sockaddr_storage *address, socklen_t size,
+                           char text[static SENTINEL_PEER_SIZE]) {
     char host[INET6_ADDRSTRLEN] = "?", port[8] = "0";
-    if (getpeername(fd, (struct sockaddr *)&address, &size) == 0)
-        (void)getnameinfo((struct sockaddr *)&address, size, host, sizeof(host), port, sizeof(port),
-                          NI_NUMERICHOST | NI_NUMERICSERV);
+    (void)getnameinfo((const struct sockaddr *)address, size, host, sizeof(host), port,
+                      sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV);
     bool is_ipv6 = strchr(host, ':') != NULL;
-    snprintf(session->peer, sizeof(session->peer), is_ipv6 ? "[%s]:%s" : "%s:%s", host, port);
+    snprintf(text, SENTINEL_PEER_SIZE, is_ipv6 ? "[%s]:%s" : "%s:%s", host, port);
+}
+
+static void note_addresses(struct sentinel_session *session, int fd) {
+    struct sockaddr_storage address = {0};
+    socklen_t size = sizeof(address);
+    (void)getpeername(fd, (struct sockaddr *)&address, &size);
+    format_address(&address, size, session->peer);
     size = sizeof(address);
-    if (!address_is_near(fd) && getsockname(fd, (struct sockaddr *)&address, &size) == 0)
+    if (getsockname(fd, (struct sockaddr *)&address, &size) != 0) return;
+    format_address(&address, size, session->local);
+    if (!address_is_near(fd))
         (void)getnameinfo((struct sockaddr *)&address, size, session->viewpoint.local_host,
                           sizeof(session->viewpoint.local_host), NULL, 0, NI_NUMERICHOST);
 }
@@ -53,7 +60,7 @@ void sentinel_client_open(struct server *server, struct stream stream) {
     struct sentinel_client *client = memory_allocate_zeroed(sizeof(*client));
     client->server = server;
     client->stream = stream;
-    client->opened_us = client->progress_us = server->turn_began_us;
+    client->session.opened_us = client->progress_us = server->turn_began_us;
     client->session.id = ++sentinel->last_client_id;
     client->session.owner = client;
     client->session.viewpoint.is_tls = stream.tls != NULL;
@@ -93,6 +100,23 @@ void sentinel_clients_close(struct server *server) {
         next = client->next;
         close_client(client);
     }
+}
+
+struct sentinel_session *sentinel_next_session(const struct sentinel_session *asking,
+                                               const struct sentinel_session *previous) {
+    const struct sentinel_client *own = asking->owner;
+    struct sentinel_client *client = previous == NULL
+                                         ? own->server->sentinel->clients
+                                         : ((struct sentinel_client *)previous->owner)->next;
+    while (client != NULL && client->must_close)
+        client = client->next;
+    return client == NULL ? NULL : &client->session;
+}
+
+void sentinel_disconnect(struct sentinel_session *session) {
+    struct sentinel_client *client = session->owner;
+    client->must_close = true;
+    sentinel_client_mark_ready(client);
 }
 
 /* --- reading and writing --------------------------------------------------------------------- */
@@ -186,7 +210,7 @@ static bool is_timed_out(const struct sentinel_client *client) {
     const struct config *config = &client->server->config;
     uint64_t now_us = client->server->turn_began_us, quiet_us = now_us - client->progress_us;
     if (!session->is_authenticated &&
-        has_expired(now_us - client->opened_us, CONFIG_NUMBER(config, UNAUTHENTICATED_TIMEOUT)))
+        has_expired(now_us - session->opened_us, CONFIG_NUMBER(config, UNAUTHENTICATED_TIMEOUT)))
         return true;
     if (session->is_held || client->is_ready) return false;
     if (session->input.size > 0 || has_unsent(client)) return quiet_us >= stall_limit_us;
@@ -197,8 +221,6 @@ static bool is_timed_out(const struct sentinel_client *client) {
 void sentinel_clients_sweep(struct server *server) {
     for (struct sentinel_client *client = server->sentinel->clients; client != NULL;
          client = client->next) {
-        if (!is_timed_out(client)) continue;
-        client->must_close = true;
-        sentinel_client_mark_ready(client);
+        if (is_timed_out(client)) sentinel_disconnect(&client->session);
     }
 }

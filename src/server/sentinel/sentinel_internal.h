@@ -16,7 +16,7 @@ struct sentinel_client {
     struct ev_io reader, writer;
     struct sentinel_client *next, *previous, *next_ready;
     bool is_ready, has_input, input_ended, must_close;
-    uint64_t opened_us, progress_us;
+    uint64_t progress_us;
     bool has_user; /* it has authenticated as a user of the cluster */
     uint32_t user;
 };
@@ -65,12 +65,17 @@ void sentinel_clients_serve(struct server *server);
 /* Marks the clients that are stalled, idle or unauthenticated for too long for closing. */
 void sentinel_clients_sweep(struct server *server);
 void sentinel_clients_close(struct server *server);
+/* Callbacks of struct sentinel_service. */
+struct sentinel_session *sentinel_next_session(const struct sentinel_session *asking,
+                                               const struct sentinel_session *previous);
+void sentinel_disconnect(struct sentinel_session *session);
 
 /* --- sentinel_access.c: the callbacks of struct sentinel_service ------------------------------ */
 bool sentinel_has_password(const struct server *server);
 const char *sentinel_authenticate(struct sentinel_session *session,
                                   const struct sentinel_credentials *credentials);
 const char *sentinel_authorize_failover(struct sentinel_session *session);
+const char *sentinel_authorize_command(struct sentinel_session *session, const char *name);
 const char *sentinel_fail_over(struct sentinel_session *session);
 /* Nobody waits for the failover any more; the transfer itself continues. */
 void sentinel_forget_failover(struct server *server);

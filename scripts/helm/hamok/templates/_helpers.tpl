@@ -159,6 +159,27 @@ projected:
 {{- end -}}
 {{- end -}}
 
+{{/*
+"true" if the release was installed with announce-as-master as its default, and otherwise empty. The ConfigMap records
+that for upgrades. Tools such as Argo CD render every upgrade as an installation, without "lookup" and therefore with
+auth.existingSecret. Their releases are not taken for new.
+*/}}
+{{- define "hamok.announcesByDefault" -}}
+{{- if .Release.IsUpgrade -}}
+{{- lookup "v1" "ConfigMap" .Release.Namespace (include "hamok.name" .) | dig "metadata" "annotations" "hamok/announce-as-master" "" -}}
+{{- else if not .Values.auth.existingSecret -}}
+true
+{{- else if lookup "apps/v1" "StatefulSet" .Release.Namespace "" -}}
+true
+{{- end -}}
+{{- end -}}
+
+{{/* "true" if clients find the leader through Sentinel or cluster mode, and otherwise empty. */}}
+{{- define "hamok.hasDiscovery" -}}
+{{- $byConfig := regexMatch `(?im)^\s*(cluster-enabled\s+["']?yes|sentinel-(tls-)?port\s+["']?[1-9])` (.Values.config | default "") -}}
+{{ if or .Values.sentinel.enabled (include "hamok.isSharded" .) $byConfig }}true{{ end }}
+{{- end -}}
+
 {{- define "hamok.conf" -}}
 include /etc/hamok/members.conf
 dir /data
@@ -188,6 +209,10 @@ tls-cluster {{ ternary "yes" "no" .Values.tls.peers }}
 {{- end }}
 {{ ternary "sentinel-tls-port" "sentinel-port" .Values.tls.enabled }} 26379
 sentinel-master-name {{ .Values.sentinel.masterName }}
+{{- end }}
+{{- /* The Service may pick a follower, and some libraries write only to a node that reports the role "master". */}}
+{{- if and (include "hamok.announcesByDefault" .) (not (include "hamok.hasDiscovery" .)) }}
+announce-as-master yes
 {{- end }}
 {{- with .Values.config }}
 {{ . }}

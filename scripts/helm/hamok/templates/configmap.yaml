@@ -4,6 +4,10 @@ metadata:
   name: {{ include "hamok.name" . }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "hamok.labels" . | nindent 4 }}
+  {{- if include "hamok.announcesByDefault" . }}
+  annotations:
+    hamok/announce-as-master: "true"
+  {{- end }}
 data:
   hamok.conf: | {{- include "hamok.conf" . | nindent 4 }}
   {{- /* Only a node with an empty volume uses the list. It is a file of its own so that scaling restarts no pod. */}}

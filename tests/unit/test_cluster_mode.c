@@ -23,8 +23,25 @@ static struct replica_box box;
 static uint32_t leader, follower;
 static struct box_client *admin; /* on the leader */
 
+/* The server's, which a redirection of blocked clients uses. */
+static const struct command client_commands[] = {
+    {.id = 720,
+     .name = "client",
+     .run = command_run_container,
+     .arity = -2,
+     .place = COMMAND_LOCAL},
+    {.id = 733,
+     .name = "client|unblock",
+     .run = waiters_run_unblock,
+     .arity = -3,
+     .place = COMMAND_LOG,
+     .effect = EFFECT_NONE},
+};
+static const struct command_family client_family = {client_commands, COUNT_OF(client_commands)};
+
 static void begin_at(uint32_t level) {
     replica_box_init(&box, NODES);
+    command_registry_add(box.registry, &client_family);
     box.protocol = level;
     box.segment_size = 4096;
     replica_box_start(&box);
@@ -238,6 +255,102 @@ Test(cluster_mode, takes_effect_in_the_middle_of_a_transaction) {
     exchange(client, "MULTI\r\n" ON "SET a 1\r\nEXEC\r\n",
              OK QUEUED QUEUED "*2\r\n" OK OTHER_DATABASE);
     box_client_close(&box, client);
+    end();
+}
+
+/* --- redirection by a node that stops ----------------------------------------------------------
+ */
+
+#define MOVED_A "-MOVED 15495 next:7000\r\n"
+#define MOVED_B "-MOVED 3300 next:7000\r\n"
+
+static void redirect(bool is_on) {
+    static const struct shard_member successor = {.host = "next", .port = 7000};
+    replica_redirect_clients(box.replicas[follower], is_on ? &successor : NULL,
+                             replica_box_moment(&box, follower));
+}
+
+Test(cluster_mode, redirects_commands_with_keys_without_running_them) {
+    begin();
+    cr_expect(replica_has_led(box.replicas[leader]));
+    cr_expect_not(replica_has_led(box.replicas[follower]));
+    exchange(admin, ON, OK);
+    replica_box_run(&box, SECOND);
+    struct box_client *client = connect_to(follower, 0), *crossing = connect_to(follower, 0);
+    exchange(client, "MULTI\r\nSET a 1\r\n", OK QUEUED);
+    exchange(crossing, "MULTI\r\nSET a 1\r\nSET b 1\r\n", OK QUEUED QUEUED);
+    box_client_send(&box, admin, "DEL b\r\n");
+    redirect(true);
+    cr_expect(box_client_expect(&box, admin, ":0\r\n"));
+    exchange(crossing, "EXEC\r\n", CROSSSLOT);
+    exchange(client, "EXEC\r\nGET b\r\nSET a 1\r\nMSET a 1 b 1\r\nDBSIZE\r\n",
+             MOVED_A MOVED_B MOVED_A CROSSSLOT ":0\r\n");
+    exchange(client, "MULTI\r\nSET a 1\r\nEXEC\r\nEXEC\r\nMULTI\r\nDBSIZE\r\nEXEC\r\n",
+             OK MOVED_A "-EXECABORT Transaction discarded because of previous errors.\r\n"
+                        "-ERR EXEC without MULTI\r\n" OK QUEUED "*1\r\n:0\r\n");
+    void *owner = client->session->owner;
+    client->session->owner = NULL; /* like the server's own sessions */
+    box_client_send(&box, client, "INCR a\r\n");
+    client->session->owner = owner;
+    cr_expect(box_client_expect(&box, client, ":1\r\n"));
+    redirect(false);
+    exchange(client, "INCR a\r\n", ":2\r\n");
+    box_client_close(&box, crossing);
+    box_client_close(&box, client);
+    end();
+}
+
+Test(cluster_mode, redirects_blocked_clients_unless_they_are_served_first) {
+    begin();
+    exchange(admin, ON, OK);
+    replica_box_run(&box, SECOND);
+    static const char *const cases[][2] = {
+        {"BLPOP {a}1 0\r\n", "*2\r\n$4\r\n{a}1\r\n$1\r\nx\r\n"},
+        {"BLMOVE {a}2 {a}3 LEFT LEFT 0\r\n", MOVED_A},
+        {"XREAD BLOCK 0 STREAMS b $\r\n", MOVED_B},
+        {"BLPOP a 0\r\n", MOVED_A}, /* still in flight when the redirection begins */
+    };
+    struct box_client *clients[COUNT_OF(cases)];
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        replica_box_run(&box, 100 * MS);
+        clients[i] = connect_to(follower, 0);
+        exchange(clients[i], "EXISTS a\r\n", ":0\r\n");
+        if (i + 1 == COUNT_OF(cases)) box_client_send(&box, admin, "RPUSH {a}1 x\r\n");
+        box_client_send(&box, clients[i], cases[i][0]);
+    }
+    redirect(true);
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        cr_expect(box_client_expect(&box, clients[i], cases[i][1]), "case %zu", i);
+    exchange(admin, "RPUSH {a}2 x\r\nLLEN {a}2\r\n" OFF, ":1\r\n:1\r\n:1\r\n" OK);
+    cr_expect_eq(waiters_count(storages_waiters(storages_of(leader))), 0);
+
+    /* Without the mode, nothing is redirected. */
+    replica_box_run(&box, SECOND);
+    box_client_send(&box, clients[0], "BLPOP a 0\r\n");
+    replica_box_run(&box, SECOND);
+    exchange(admin, "RPUSH a x\r\n", ":1\r\n");
+    cr_expect(box_client_expect(&box, clients[0], "*2\r\n$1\r\na\r\n$1\r\nx\r\n"));
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        box_client_close(&box, clients[i]);
+    end();
+}
+
+Test(cluster_mode, publishes_locally_to_the_subscribers_of_one_channel) {
+    begin();
+    struct box_client *clients[] = {connect_to(leader, 0), connect_to(leader, 0),
+                                    connect_to(follower, 0)};
+    struct replica *replica = box.replicas[leader];
+    replica_publish_locally(replica, BYTES("a"), BYTES("x"), replica_box_moment(&box, leader));
+    exchange(clients[0], "SUBSCRIBE a\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
+    exchange(clients[1], "PSUBSCRIBE *\r\n", "*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n");
+    exchange(clients[2], "SUBSCRIBE a\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
+    replica_publish_locally(replica, BYTES("a"), BYTES("y"), replica_box_moment(&box, leader));
+    cr_expect(box_client_expect(&box, clients[0], "*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\ny\r\n"));
+    replica_box_run(&box, SECOND);
+    for (size_t i = 0; i < COUNT_OF(clients); i++) {
+        cr_expect(i == 0 || clients[i]->replies.size == 0, "client %zu", i);
+        box_client_close(&box, clients[i]);
+    }
     end();
 }
 

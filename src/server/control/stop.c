@@ -100,10 +100,10 @@ static bool find_other_leader(struct server *server, struct shard_member *leader
 }
 
 /* Cluster clients stay with a former leader too, and some reload their slot map only after MOVED.
- * So this node redirects them for a second. If that leader is lost meanwhile, it is still named:
- * a command that ran here would overtake the redirected ones before it. */
+ * So this node redirects them to the leader. If that leader is lost meanwhile, it is still named: a
+ * command that ran here would overtake the redirected ones before it. */
 static bool redirects(struct server *server, uint64_t now_us) {
-    const uint64_t redirect_us = 1000 * 1000;
+    const uint64_t redirect_us = 1250 * 1000; /* rueidis reloads up to a second after MOVED */
     struct stop *stop = server->stop;
     if (stop->skips_draining || !runs(server) || !server_is_cluster_mode(server) ||
         !replica_has_led(server->replica))

@@ -2,7 +2,7 @@
  *
  *   HANDING_OVER  a leader hands leadership over; all clients are served as ever; with a Sentinel
  *                 port, for up to a second longer; in cluster mode, a node that has led then
- *                 redirects its clients to the leader for a second
+ *                 redirects its clients to the leader for about a second
  *   DRAINING      no new clients and nothing more is read from the present ones; each is closed as
  *                 soon as all is answered that was read from it, or takes nothing for a second
  *   CLOSING       a last mark in the log

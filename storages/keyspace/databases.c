@@ -6,6 +6,7 @@
  * the item in its position. An item that grows may move in memory: item_moved() then tells the
  * table and the heap of deadlines. */
 #include "base/hash.h"
+#include "base/memory.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/cluster/shard_state.h"
 #include "storages/keyspace/changes.h"
@@ -406,6 +407,19 @@ struct item *keyspace_set_text(struct command_call *call, struct item *item, str
     release_text(call->storages, item);
     struct item *old = item;
     return item_moved(call_database(call), old, item_set_text(item, value, kind));
+}
+
+struct item *keyspace_take_text(struct command_call *call, struct item *item, char *block,
+                                size_t size) {
+    if (size <= ITEM_INLINE_MAX) {
+        item = keyspace_set_text(call, item, bytes_of(block, size), ITEM_TEXT_RAW);
+        memory_release(block);
+        return item;
+    }
+    note_old_string(call->storages, call->db, item);
+    release_text(call->storages, item);
+    struct item *old = item;
+    return item_moved(call_database(call), old, item_take_text(item, block, size));
 }
 
 struct item *keyspace_set_integer(struct command_call *call, struct item *item, int64_t value) {

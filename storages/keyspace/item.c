@@ -216,13 +216,13 @@ struct item *item_set_integer(struct item *item, int64_t value) {
     return item;
 }
 
-static struct item *set_external_text(struct item *item, struct bytes value) {
-    uint64_t copy = (uintptr_t)external_copy(value);
+struct item *item_take_text(struct item *item, char *block, size_t size) {
+    CHECK(item_type_of(item) == ITEM_RECORD && size > ITEM_INLINE_MAX && size <= ITEM_VALUE_MAX);
     if (record_is_external(item)) memory_release(external_text(item));
-    unsigned flags = (item->flags | ITEM_WORD) & ~(unsigned)ITEM_INTEGER;
+    unsigned flags = (item->flags | ITEM_WORD | ITEM_RAW) & ~(unsigned)ITEM_INTEGER;
     item = item_reshape(item, flags, 0);
-    item_set_word(item, copy);
-    store_u32(external_size(item), (uint32_t)value.size);
+    item_set_word(item, (uintptr_t)block);
+    store_u32(external_size(item), (uint32_t)size);
     return item;
 }
 
@@ -232,7 +232,7 @@ struct item *item_set_text(struct item *item, struct bytes value, enum item_text
     if (kind == ITEM_TEXT_ENCODED && text_is_integer(value, &integer))
         return item_set_integer(item, integer);
     if (value.size > ITEM_INLINE_MAX) {
-        item = set_external_text(item, value);
+        item = item_take_text(item, external_copy(value), value.size);
     } else {
         char *external = record_is_external(item) ? external_text(item) : NULL;
         unsigned flags = item->flags & ~(unsigned)(ITEM_WORD | ITEM_INTEGER);

@@ -131,6 +131,8 @@ enum item_text { ITEM_TEXT_ENCODED, ITEM_TEXT_PLAIN, ITEM_TEXT_RAW };
 /* Makes the item a record of these bytes, which do not lie in the item. Key and deadline stay. The
  * old value must be a record too. */
 struct item *item_set_text(struct item *item, struct bytes value, enum item_text kind) MUST_USE;
+/* The same with ITEM_TEXT_RAW, for an allocated block above ITEM_INLINE_MAX. The item owns it. */
+struct item *item_take_text(struct item *item, char *block, size_t size) MUST_USE;
 struct item *item_set_integer(struct item *item, int64_t value) MUST_USE;
 /* Makes a record `size` bytes long, "raw", with amortised spare room, and returns where its bytes
  * stand; new ones at the end are zero. */

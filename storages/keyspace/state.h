@@ -167,6 +167,9 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
 /* Change a record found before: item.h's functions, with table and deadlines told. */
 struct item *keyspace_set_text(struct command_call *call, struct item *item, struct bytes value,
                                enum item_text kind);
+/* Like keyspace_set_text() with ITEM_TEXT_RAW, but takes an allocated block instead of copying. */
+struct item *keyspace_take_text(struct command_call *call, struct item *item, char *block,
+                                size_t size);
 struct item *keyspace_set_integer(struct command_call *call, struct item *item, int64_t value);
 struct item *keyspace_resize_text(struct command_call *call, struct item *item, size_t size,
                                   char **text);

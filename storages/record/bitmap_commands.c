@@ -320,22 +320,23 @@ static uint64_t cost_of_bitop(const struct command_call *call, uint64_t combined
     return 4 * COST_KEY + cost_of_bytes(combined) + 2 * cost_of_new_bytes(size);
 }
 
-/* Redis 7.0 lacks the operations from BIT_DIFF on, so their effect is the result. */
-static void store_result(struct command_call *call, enum bit_operation operation,
-                         struct bytes result) {
+/* Redis 7.0 lacks the operations from BIT_DIFF on, so their effect is the result. The block is
+ * taken, because there may be no room for a copy. */
+static void store_result(struct command_call *call, enum bit_operation operation, char *result,
+                         size_t size) {
     struct bytes key = call->args[2];
     bool has_changed = true;
-    if (result.size > 0) {
+    if (size > 0) {
         struct item *item = keyspace_put_record(call, key, BYTES(""), false);
-        keyspace_set_text(call, item, result, ITEM_TEXT_RAW);
-        keyspace_changed(call, key, "set", result.size);
-    } else if (keyspace_delete(call, key)) {
-        keyspace_changed(call, key, "del", 0);
+        keyspace_take_text(call, item, result, size);
+        keyspace_changed(call, key, "set", size);
     } else {
-        has_changed = false;
+        memory_release(result);
+        has_changed = keyspace_delete(call, key);
+        if (has_changed) keyspace_changed(call, key, "del", 0);
     }
     if (has_changed && operation >= BIT_DIFF) record_effect(call, key);
-    reply_integer(call->reply, (int64_t)result.size);
+    reply_integer(call->reply, (int64_t)size);
 }
 
 static void run_bitop(struct command_call *call) {
@@ -356,8 +357,7 @@ static void run_bitop(struct command_call *call) {
     if (!work_try(call, cost_of_bitop(call, combined, size))) return;
     char *result = memory_allocate(size);
     combine_sources(call, operation, result, size);
-    store_result(call, operation, bytes_of(result, size));
-    memory_release(result);
+    store_result(call, operation, result, size);
 }
 
 /* --- BITFIELD ------------------------------------------------------------------------------- */

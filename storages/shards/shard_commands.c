@@ -255,7 +255,7 @@ static void run_leave(struct command_call *call) {
     reply_error(
         call->reply, REPLY_NO_REPLICATE
         " (see docs/operate/membership.md). This node had joined as an empty shard, and has left "
-        "the cluster again");
+        "the cluster again. Empty its directory before you start it with --join");
 }
 
 /* --- the row ---------------------------------------------------------------------------------- */

@@ -321,6 +321,15 @@ Test(cluster_mode, redirects_blocked_clients_unless_they_are_served_first) {
     redirect(true);
     for (size_t i = 0; i < COUNT_OF(cases); i++)
         cr_expect(box_client_expect(&box, clients[i], cases[i][1]), "case %zu", i);
+
+    /* The shutdown is aborted before the log has released the client. */
+    redirect(false);
+    box_client_send(&box, clients[1], "BLPOP b 0\r\n");
+    replica_box_run(&box, SECOND);
+    redirect(true);
+    redirect(false);
+    cr_expect(box_client_expect(&box, clients[1], MOVED_B));
+    redirect(true);
     exchange(admin, "RPUSH {a}2 x\r\nLLEN {a}2\r\n" OFF, ":1\r\n:1\r\n:1\r\n" OK);
     cr_expect_eq(waiters_count(storages_waiters(storages_of(leader))), 0);
 

@@ -25,6 +25,7 @@ void session_park(struct replica *replica, struct session *session, bool silent)
             ? waiters_memory_of(storages_followers(storages), 0, session->id)
             : waiters_memory_of(storages_waiters(storages), replica->origin, session->id);
     replica_client_recount(session); /* It has not popped anything. */
+    session->parked_successor = NULL;
     if (UNLIKELY(replica->successor != NULL)) session_redirect_parked(replica, session);
 }
 
@@ -165,6 +166,7 @@ void session_redirect_parked(struct replica *replica, struct session *session) {
             : waiters_first_key(storages_waiters(storages), replica->origin, session->id, &key);
     if (!is_blocked || !replica_is_in_cluster_mode(replica)) return;
     session->parked_slot = key_slot(key);
+    session->parked_successor = replica->successor;
     struct buffer id = {0};
     buffer_append_format(&id, "%llu", (unsigned long long)session->id);
     const struct bytes args[] = {BYTES("unblock"), buffer_bytes(&id), BYTES("error")};

@@ -32,9 +32,9 @@ static const char *redirection(struct replica *replica, const struct session *se
                             addressing_of(replica, session), replica->redirection_text);
 }
 
-static const char *redirection_to_successor(struct replica *replica, const struct session *session,
-                                            uint16_t slot) {
-    return slot_redirection_to(*replica->successor, slot, addressing_of(replica, session),
+static const char *redirection_to(struct replica *replica, const struct session *session,
+                                  const struct shard_member *node, uint16_t slot) {
+    return slot_redirection_to(*node, slot, addressing_of(replica, session),
                                replica->redirection_text);
 }
 
@@ -199,7 +199,7 @@ const char *session_slot_refusal(struct replica *replica, struct session *sessio
     if (UNLIKELY(replica->successor != NULL)) {
         struct slot_scope own = {0};
         if (uses_own_slot(replica, session, request, &own))
-            return redirection_to_successor(replica, session, own.slot);
+            return redirection_to(replica, session, replica->successor, own.slot);
     }
     if (is_checked_later(replica, session, command)) return NULL;
     struct slot_scope scope = {0};
@@ -245,9 +245,10 @@ bool replica_slots_drop_owed(const struct replica *replica, const struct request
 
 bool replica_reply_redirection(struct replica *replica, const struct session *session,
                                struct bytes answer, struct reply *reply) {
-    if (UNLIKELY(replica->successor != NULL) && replica_is_in_cluster_mode(replica) &&
+    if (UNLIKELY(session->parked_successor != NULL) &&
         bytes_equal(answer, BYTES("-" REPLY_UNBLOCKED "\r\n"))) {
-        reply_error(reply, redirection_to_successor(replica, session, session->parked_slot));
+        reply_error(reply, redirection_to(replica, session, session->parked_successor,
+                                          session->parked_slot));
         return true;
     }
     struct bytes prefix = BYTES("-MOVED ");

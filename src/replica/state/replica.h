@@ -726,8 +726,8 @@ void replica_session_reset(struct replica *replica, struct session *session);
 /* Whether this node has been the leader since it started. */
 bool replica_has_led(const struct replica *replica);
 /* From now on, in cluster mode, new and blocked commands on this shard's keys get MOVED to this
- * member and are not executed. The member is lent until the next call. NULL ends the redirection.
- */
+ * member and are not executed. The member must outlive the replica. NULL ends the redirection,
+ * except for the commands that were blocked. */
 void replica_redirect_clients(struct replica *replica, const struct shard_member *successor,
                               struct replica_moment moment);
 /* Sends a message to this node's subscribers of exactly this channel. It bypasses the log, so other

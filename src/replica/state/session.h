@@ -20,6 +20,7 @@ struct replica;
 struct watch;
 struct batch;
 struct chunk;
+struct shard_member;
 
 /* Why a session is to be closed by the driver once its output has been written. */
 enum session_ending {
@@ -178,7 +179,8 @@ struct session {
     bool is_out_of_memory;   /* its node, when it last sent a script */
     uint64_t memory_asked_us;
     uint64_t slot_wait_us; /* since when its next command waits for a slot; 0: it does not */
-    uint16_t parked_slot;  /* of its blocked command, while the node redirects its clients */
+    const struct shard_member *parked_successor; /* its blocked command gets MOVED there; or NULL */
+    uint16_t parked_slot;                        /* of that command */
     uint16_t held_slot;
     uint8_t held_status; /* enum slot_status: it waits while the slot has it. SLOT_OWNED: no wait */
     uint64_t login_barrier, login_us; /* provisional_login.h; barrier 0: the login is final */

@@ -19,7 +19,7 @@ struct stop {
     bool skips_draining;
     uint64_t linger_since_us;      /* 0: leadership is not transferred yet */
     uint64_t redirect_since_us;    /* 0: clients are not redirected */
-    struct shard_member successor; /* lent to the replica while they are */
+    struct shard_member successor; /* lent to the replica */
 };
 
 struct stop *stop_create(void) {

@@ -228,7 +228,7 @@ Test(busy, a_long_replicated_command_elects_nobody, .init = begin, .fini = end) 
     int leader = cluster_leader(cluster);
     redisContext *client = node_connect(cluster, leader);
     int64_t took_ms = 0;
-    for (int members = 0, more = 20000; took_ms < ELECTION_MS * 3 / 2 && !somebody_was_busy(3);
+    for (int members = 0, more = 2000; took_ms < ELECTION_MS * 3 / 2 && !somebody_was_busy(3);
          more = members / 3) {
         for (int i = 0; i < more; i++, members++)
             redisAppendCommand(client, "SADD many %d:%d", members, members);

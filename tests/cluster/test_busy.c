@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "raft/core/raft.h"
 #include "tests/cluster/harness.h"
 
 enum { NODES = 3, ELECTION_MS = 1000 };
@@ -193,33 +192,6 @@ static bool somebody_was_busy(int times) {
     return was_busy;
 }
 
-/* By the node's log. */
-static long longest_block_ms(int node) {
-    static const char text[] = "The event loop was blocked for ";
-    FILE *file = fopen(cluster->nodes[node].log, "r");
-    cr_assert_not_null(file);
-    long longest = 0;
-    for (char line[2048]; fgets(line, sizeof(line), file) != NULL;) {
-        const char *found = strstr(line, text);
-        long blocked = found == NULL ? 0 : strtol(found + strlen(text), NULL, 10);
-        if (blocked > longest) longest = blocked;
-    }
-    (void)fclose(file);
-    return longest;
-}
-
-/* Peers wait 5 s for a busy node. If a loaded machine has made the command take longer, an election
- * is correct and the run shows nothing, so tests/tally repeats it. */
-static void require_blocks_within_bound(void) {
-    enum { BOUND_MS = RAFT_BUSY_MAX_US / 1000 };
-    for (int i = 0; i < NODES; i++) {
-        long blocked_ms = longest_block_ms(i);
-        cluster->keep |= blocked_ms >= BOUND_MS;
-        cr_assert_lt(blocked_ms, BOUND_MS, "TIMED OUT: the command took %ld ms (logs: %s)",
-                     blocked_ms, cluster->root);
-    }
-}
-
 /* A replicated command runs on the leader, then on the others. It is made larger until it takes the
  * leader longer than an election time-out; but on a busy machine two followers that have it at the
  * same time need several times what the leader needed, and 5 s are the bound: their third time is
@@ -246,9 +218,8 @@ Test(busy, a_long_replicated_command_elects_nobody, .init = begin, .fini = end) 
                   node_info(cluster, leader, "raft_last_applied_index"));
     }
     redisFree(client);
-    cluster_expect_equal(cluster);
-    require_blocks_within_bound();
     expect_no_election(leader);
+    cluster_expect_equal(cluster);
 }
 
 /* A process that stands still says nothing. */

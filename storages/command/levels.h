@@ -37,5 +37,6 @@ enum storages_level {
     LEVEL_OF_GIVEN_RULES = 14,    /* ACL rules for commands are also stored as they were given */
     LEVEL_OF_SENTINEL_RULES = 14, /* ACL rules may name SENTINEL */
     LEVEL_OF_SLOT_QUERIES = 14,   /* scripts may count and list the keys of a slot */
-    LEVEL_NEWEST = LEVEL_OF_LOCAL_COUNTS,
+    LEVEL_OF_DISK_STATE = 15,     /* members report whether their disks respond */
+    LEVEL_NEWEST = LEVEL_OF_DISK_STATE,
 };

@@ -454,7 +454,7 @@
     X(RAFT_ELECTION_TIMEOUT, "raft-election-timeout", NULL, "400",                                 \
       CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(10, 600000))                        \
     X(RAFT_PRIORITY, "raft-priority", NULL, "1", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1))    \
-    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "14", 0, NULL, CONFIG_INTEGER_OF(2, 14))     \
+    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "15", 0, NULL, CONFIG_INTEGER_OF(2, 15))     \
     X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     X(RAFT_READ_MODE, "raft-read-mode", NULL, "lease", 0, NULL, CONFIG_CHOICE_OF(read_mode))       \
     X(RAFT_FSYNC, "raft-fsync", NULL, "yes", 0, NULL, CONFIG_YES_NO)                               \

@@ -494,6 +494,25 @@ Test(disk, whose_directories_can_not_be_synced_will_do) {
     }
 }
 
+/* Commands wait for a new cluster's settings, which take a few slow commits here. */
+Test(disk, a_new_cluster_serves_only_with_its_settings) {
+    unsetenv("HAMOK_SERVER");
+    struct cluster *cluster =
+        cluster_create(3, (const char *const[]){"--maxmemory-policy", "allkeys-lru", NULL});
+    for (int i = 0; i < cluster->count; i++) {
+        switch_on(cluster, i, "late");
+        start_on_faulty_disk(cluster, i);
+        cluster->options[0] = NULL; /* Only the first node has the setting. */
+    }
+    for (int i = 1; i < cluster->count; i++) {
+        char policy[32];
+        node_await_serving(cluster, i);
+        node_info_text(cluster, i, "memory", "maxmemory_policy", policy, sizeof(policy));
+        cr_expect_str_eq(policy, "allkeys-lru", "node %d reports %s", i + 1, policy);
+    }
+    cluster_destroy(cluster);
+}
+
 /* --- a transfer ------------------------------------------------------------------------------ */
 
 static void fill_parts(redisContext *client, int count) {

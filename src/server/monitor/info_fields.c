@@ -803,7 +803,7 @@ DEFINE_NUMBER(raft_voter_count, __builtin_popcount(members_voters(facts->members
                                                    members_next_voters(facts->members)))
 DEFINE_NUMBER(raft_current_index, facts->raft == NULL ? 0 : raft_last_index(facts->raft))
 DEFINE_NUMBER(raft_commit, facts->raft == NULL ? 0 : raft_commit_index(facts->raft))
-DEFINE_NUMBER(raft_serves, replica_serves(facts->server->replica))
+DEFINE_NUMBER(raft_serves, server_serves(facts->server))
 DEFINE_NUMBER(raft_origin, replica_origin(facts->server->replica))
 DEFINE_NUMBER(raft_origins, replica_origin_count(facts->server->replica))
 DEFINE_NUMBER(raft_turns, facts->server->turns)

@@ -20,6 +20,10 @@ bool server_is_cluster_mode(const struct server *server) {
            storages_settings(replica_storages(server->replica))->cluster_enabled != 0;
 }
 
+bool server_serves(const struct server *server) {
+    return replica_serves(server->replica) && !server->startup_gate.is_closed;
+}
+
 uint64_t rate_of(const struct rate *rate) {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < HISTORY_SIZE; i++)

@@ -265,6 +265,10 @@ struct replica_moment server_moment(const struct server *server);
 /* Whether clients see cluster mode: it is on, or the node expects it (control/cluster_mode.h). */
 bool server_is_cluster_mode(const struct server *server);
 
+/* Whether the node knows a leader and runs commands: control/startup_gate.h no longer holds them.
+ */
+bool server_serves(const struct server *server);
+
 uint64_t rate_of(const struct rate *rate); /* per second */
 void rate_sample(struct rate *rate, uint64_t count, uint64_t now_us);
 /* Sessions of the server's own, through which it asks as a client would. Who has one hears the

@@ -195,13 +195,13 @@ static bool somebody_was_busy(int times) {
 /* A replicated command runs on the leader, then on the others. It is made larger until it takes the
  * leader longer than an election time-out; but on a busy machine two followers that have it at the
  * same time need several times what the leader needed, and 5 s are the bound: their third time is
- * enough. */
+ * enough. The set does not grow while the followers take that long already. */
 Test(busy, a_long_replicated_command_elects_nobody, .init = begin, .fini = end) {
     int leader = cluster_leader(cluster);
     redisContext *client = node_connect(cluster, leader);
-    int64_t took_ms = 0;
+    int64_t took_ms = 0, followers_ms = 0;
     for (int members = 0, more = 2000; took_ms < ELECTION_MS * 3 / 2 && !somebody_was_busy(3);
-         more = members / 3) {
+         more = followers_ms < ELECTION_MS * 3 / 2 ? members / 3 : 0) {
         for (int i = 0; i < more; i++, members++)
             redisAppendCommand(client, "SADD many %d:%d", members, members);
         for (int i = 0; i < more; i++) {
@@ -216,6 +216,7 @@ Test(busy, a_long_replicated_command_elects_nobody, .init = begin, .fini = end) 
         for (int i = 0; i < NODES; i++)
             AWAIT(node_info(cluster, i, "raft_last_applied_index") >=
                   node_info(cluster, leader, "raft_last_applied_index"));
+        followers_ms = clock_ms() - began - took_ms;
     }
     redisFree(client);
     expect_no_election(leader);

@@ -23,6 +23,8 @@
 
 /* The same on all nodes: whoever speaks for a busy loop stops then, too. */
 #define RAFT_BUSY_MAX_US ((uint64_t)5 * 1000 * 1000)
+/* A short election timeout does not make a slow disk a stalled one. */
+#define RAFT_DISK_STALL_MIN_US ((uint64_t)4 * 1000 * 1000)
 
 enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
 
@@ -37,6 +39,8 @@ enum raft_unfit {
     RAFT_UNFIT_UNLOADED = 16, /* it has no data in memory: it never campaigns, and abandons a
                                  campaign. Must not be set on a leader */
     RAFT_UNFIT_HALTED = 32,   /* it cannot apply its log, and needs a snapshot: the same */
+    RAFT_UNFIT_STALLED = 64,  /* its disk completes no writes: it hands over only if the others
+                                 can elect a leader without it */
 };
 
 /* Why a node's role, its leader or the one it hands over to has changed: with `node` and
@@ -110,7 +114,7 @@ struct raft_config {
     uint64_t promise_max_us;            /* the longest promise any leader may ask; 0: election_us */
     uint64_t lease_margin_us;           /* clock drift: taken off each promise */
     uint64_t disk_stall_us; /* a leader whose disk has work and shows none for so long steps down;
-                               0: 10 elections */
+                               0: 10 elections, and at least RAFT_DISK_STALL_MIN_US */
     uint64_t busy_max_us; /* how long a busy node's silence is no reason to replace it (SAFETY 16);
                              0: RAFT_BUSY_MAX_US */
     uint64_t seed;
@@ -320,6 +324,8 @@ uint64_t raft_commit_index(const struct raft *raft);
 uint64_t raft_last_index(const struct raft *raft);
 /* Durable here up to this index. */
 uint64_t raft_persisted_index(const struct raft *raft);
+/* raft_config.disk_stall_us, or its present default. */
+uint64_t raft_disk_stall_us(const struct raft *raft);
 /* The log begins anew behind a snapshot that was received, and that is not durable yet: so far
  * nothing that the snapshot holds was acknowledged. */
 bool raft_is_restarting(const struct raft *raft);
@@ -370,6 +376,8 @@ bool raft_members_are_committed(const struct raft *raft);
 /* The configuration at this index, which is the applied one or a later one: what a snapshot that
  * ends there has to carry. */
 const struct members *raft_members_at(const struct raft *raft, uint64_t index);
+/* Whether these nodes (bits 1 << id) can decide. */
+bool raft_is_quorum(const struct raft *raft, uint32_t nodes);
 
 enum raft_standing {
     RAFT_OUTSIDE, /* no member: not yet, or not any more */

@@ -12,6 +12,7 @@ void raft_reset_election_timer(struct raft *raft) {
 
 void raft_become_follower(struct raft *raft, uint64_t term, uint32_t leader) {
     CHECK(term >= raft->term);
+    if (raft->role == RAFT_LEADER) raft->heard_us = raft->now_us;
     if (term > raft->term) {
         raft->term = term;
         raft->voted_for = 0;

@@ -149,8 +149,9 @@ struct raft {
     /* Follower and candidates. */
     uint64_t verified_index; /* equal to this term's leader's log up to here */
     uint64_t election_deadline_us;
-    uint64_t heard_us; /* when its leader was last heard; 0: never since the start */
-    bool is_needed;    /* since then a voter would have led that lacks what this log has */
+    uint64_t
+        heard_us;   /* when its leader was last heard, or it last led; 0: never since the start */
+    bool is_needed; /* since then a voter would have led that lacks what this log has */
     uint64_t promise_until_us, silence_until_us; /* no vote before */
     uint32_t votes_granted, votes_refused;       /* bit 1 << id */
     struct raft_excuse leader_excuse;            /* of this term's leader */
@@ -219,7 +220,11 @@ void raft_restart_log(struct raft *raft, const struct raft_position *position);
 /* Forgets entries that memory need not hold any more. */
 void raft_drop_old_entries(struct raft *raft);
 bool raft_hard_state_is_durable(const struct raft *raft);
-bool raft_disk_is_stalled(const struct raft *raft);
+/* For how long the disk has had work and finished nothing. */
+uint64_t raft_disk_waited_us(const struct raft *raft);
+static inline bool raft_disk_is_stalled(const struct raft *raft) {
+    return raft_disk_waited_us(raft) > raft->config.disk_stall_us;
+}
 
 static inline uint32_t raft_unfit(const struct raft *raft) {
     return raft->unfit | (raft->damaged ? (uint32_t)RAFT_UNFIT_DAMAGED : 0);
@@ -237,8 +242,6 @@ static inline struct raft_configuration *raft_in_force(const struct raft *raft) 
 static inline bool raft_is_member(const struct raft *raft, uint32_t id) {
     return members_find(&raft_in_force(raft)->members, id) != NULL;
 }
-/* Whether these nodes (bits 1 << id) can decide. */
-bool raft_is_quorum(const struct raft *raft, uint32_t nodes);
 /* The greatest value that so many have reached. */
 uint64_t raft_quorum_value(const struct raft *raft, const struct raft_tally *tally);
 /* The same over these voters. */

@@ -382,15 +382,22 @@ static bool hears_a_quorum(const struct raft *raft) {
     return raft_is_quorum(raft, heard);
 }
 
-/* Its own disk does not answer, and another voter's does. If none does, nobody could do better. */
+/* Its own disk does not answer, and the other voters could elect a leader without it. Otherwise it
+ * stays, so that reads continue. A voter that lags shows no progress on the newest entries, so it
+ * counts once it has had the time to report a stalled disk of its own. */
 static bool others_disks_are_better(const struct raft *raft) {
     if (!raft_disk_is_stalled(raft)) return false;
+    bool could_report = raft_disk_waited_us(raft) > 2 * raft->config.disk_stall_us;
+    uint32_t ahead = 0, working = 0;
     for (uint32_t i = 0; i < raft->peer_count; i++) {
         const struct raft_peer *peer = &raft->peers[i];
-        bool votes = (raft_all_voters(raft) & 1u << peer->id) != 0;
-        if (votes && peer->match_index > raft->persisted_index) return true;
+        bool is_reachable = raft->now_us - peer->last_contact_us < raft->config.election_us;
+        if (!is_reachable || (peer->unfit & RAFT_UNFIT_STALLED) != 0) continue;
+        working |= 1u << peer->id;
+        if (peer->match_index > raft->persisted_index) ahead |= 1u << peer->id;
     }
-    return false;
+    return (ahead & raft_all_voters(raft)) != 0 &&
+           raft_is_quorum(raft, could_report ? working : ahead);
 }
 
 /* Since when no majority was heard. */

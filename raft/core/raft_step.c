@@ -12,6 +12,11 @@ enum { STALL_ELECTIONS = 10 };
 
 /* --- life ----------------------------------------------------------------------------------- */
 
+static uint64_t default_stall_us(uint64_t election_us) {
+    uint64_t stall_us = STALL_ELECTIONS * election_us;
+    return stall_us > RAFT_DISK_STALL_MIN_US ? stall_us : RAFT_DISK_STALL_MIN_US;
+}
+
 /* A term can be in the log, or in a snapshot, that the hard state does not name; never less. */
 static void note_term(struct raft *raft, uint64_t term) {
     if (term <= raft->term) return;
@@ -30,7 +35,7 @@ struct raft *raft_create(const struct raft_config *config, const struct raft_har
     raft->config.members = NULL; /* lent for this call only */
     if (raft->config.promise_max_us == 0) raft->config.promise_max_us = config->election_us;
     raft->stall_follows = config->disk_stall_us == 0;
-    if (raft->stall_follows) raft->config.disk_stall_us = STALL_ELECTIONS * config->election_us;
+    if (raft->stall_follows) raft->config.disk_stall_us = default_stall_us(config->election_us);
     if (raft->config.busy_max_us == 0) raft->config.busy_max_us = RAFT_BUSY_MAX_US;
     random_init(&raft->random, config->seed);
     raft->now_us = now_us;
@@ -274,11 +279,15 @@ bool raft_hard_state_is_durable(const struct raft *raft) {
     return !raft->hard_state_dirty && raft->hard_state_number <= raft->completed_number;
 }
 
-bool raft_disk_is_stalled(const struct raft *raft) {
-    if (raft->outstanding_count == 0) return false;
+uint64_t raft_disk_stall_us(const struct raft *raft) {
+    return raft->config.disk_stall_us;
+}
+
+uint64_t raft_disk_waited_us(const struct raft *raft) {
+    if (raft->outstanding_count == 0) return 0;
     uint64_t since_us = outstanding_at(raft, 0)->since_us;
     if (since_us < raft->written_us) since_us = raft->written_us;
-    return raft->now_us - since_us > raft->config.disk_stall_us;
+    return raft->now_us - since_us;
 }
 
 /* The first open request whose completion makes entries up to `index` durable; 0: they are. */
@@ -471,7 +480,7 @@ static void on_timing(struct raft *raft, const struct raft_event *event) {
     raft_on_timing(raft, event);
     raft->config.heartbeat_us = event->heartbeat_us;
     raft->config.election_us = event->election_us;
-    if (raft->stall_follows) raft->config.disk_stall_us = STALL_ELECTIONS * event->election_us;
+    if (raft->stall_follows) raft->config.disk_stall_us = default_stall_us(event->election_us);
     raft_reset_election_timer(raft);
 }
 

@@ -128,7 +128,8 @@ static bool is_near(const struct raft *raft, const struct raft_peer *peer) {
 
 /* Begins a transfer for a reason of the leader's own. */
 static void give_way(struct raft *raft) {
-    bool has_reason = has_left(raft) || (raft->unfit != 0 && raft_own_term_is_committed(raft));
+    bool is_unfit = (raft->unfit & ~(uint32_t)RAFT_UNFIT_STALLED) != 0; /* see raft_leader_tick() */
+    bool has_reason = has_left(raft) || (is_unfit && raft_own_term_is_committed(raft));
     if (!has_reason || raft->now_us < raft->give_way_us) return;
     struct raft_peer *target = best_target(raft);
     bool may_begin = has_left(raft) || (target != NULL && is_near(raft, target));

@@ -166,6 +166,8 @@ uint64_t journal_persisted(const struct journal *journal);
 /* Counts what the disk has finished of writing, also parts of a large persist request and new
  * segments for it: while it rises the disk works. */
 uint64_t journal_finished(const struct journal *journal);
+/* Whether a write of the log or the vote is queued or in flight. */
+bool journal_is_writing(const struct journal *journal);
 
 /* The commit index, for the next mark: of entries that were persisted here, whose cut and content
  * have to be those that are committed. Never falls; entries up to it are never cut. */

@@ -581,6 +581,10 @@ static bool is_at_rest(const struct journal *journal) {
     return journal->writer.first == NULL && journal->vote.version == journal->vote.version_durable;
 }
 
+bool journal_is_writing(const struct journal *journal) {
+    return !is_at_rest(journal);
+}
+
 static bool needs_mark(const struct journal *journal) {
     const struct journal_writer *writer = &journal->writer;
     return writer->is_closing || writer->marked_number < writer->content_number ||

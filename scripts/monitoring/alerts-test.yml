@@ -35,6 +35,38 @@ tests:
           - exp_labels: {severity: "critical", instance: "a"}
             exp_annotations: {summary: "a cannot reach a majority of the voters."}
 
+  - name: "HamokCommitStalled: a short wait on b and the follower c do not count"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_oldest_uncommitted_entry_seconds{instance="a"}', values: '0 30 90 150'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x3'}
+      - {series: 'hamok_oldest_uncommitted_entry_seconds{instance="b"}', values: '3x3'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '1x3'}
+      - {series: 'hamok_oldest_uncommitted_entry_seconds{instance="c"}', values: '0 30 90 150'}
+      - {series: 'hamok_is_leader{instance="c"}', values: '0x3'}
+    alert_rule_test:
+      - {alertname: HamokCommitStalled, eval_time: 1m}
+      - alertname: HamokCommitStalled
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "a leads, but cannot commit. Run RAFT STATUS on it."}
+
+  - name: "HamokDiskStalled: the disk of b is only slow"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_disk_stalled{instance="a"}', values: '0 1 1 1'}
+      - {series: 'hamok_oldest_disk_write_seconds{instance="a"}', values: '0 30 90 150'}
+      - {series: 'hamok_disk_stalled{instance="b"}', values: '0x3'}
+      - {series: 'hamok_oldest_disk_write_seconds{instance="b"}', values: '1.5x3'}
+    alert_rule_test:
+      - {alertname: HamokDiskStalled, eval_time: 1m}
+      - alertname: HamokDiskStalled
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "The disk of a completes no writes. Check its volume."}
+
   - name: "HamokMemberDown: only the leader reports it"
     interval: 1m
     input_series:

@@ -20,6 +20,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot reach a majority of the voters."
+      - alert: HamokCommitStalled
+        expr: hamok_oldest_uncommitted_entry_seconds > 10 and hamok_is_leader == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} leads, but cannot commit. Run RAFT STATUS on it."
+      - alert: HamokDiskStalled
+        expr: hamok_disk_stalled == 1 and hamok_oldest_disk_write_seconds > 10
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} completes no writes. Check its volume."
       - alert: HamokMemberDown
         expr: hamok_peer_up == 0 and ignoring (peer, address) hamok_is_leader == 1
         for: 20m

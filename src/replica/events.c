@@ -74,6 +74,8 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return replica_receive_unsynced(replica, from, body);
     case PACKET_CAPACITY:
         return smallest_member_receive_capacity(replica, from, body);
+    case PACKET_DISK:
+        return disk_watch_receive_report(replica, from, body);
     case PACKET_CHANGE:
         return replica_accept_change(replica, from, body);
     case PACKET_CHANGED:
@@ -143,6 +145,7 @@ enum error replica_peer_packet(struct replica *replica, uint32_t from, struct by
                            ? ERROR_FOREIGN
                            : receive_packet(replica, from, packet, chunk);
     replica->statistics.packets_refused += error != ERROR_NONE;
+    if (error == ERROR_NONE) replica->availability.members[from].heard_us = replica->now.now_us;
     replica_drain_event(replica);
     return error;
 }
@@ -156,7 +159,8 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
     if (!up) replica_sender_forget(replica, peer);
     if (up && replica->snapshots.is_awaited) replica_receiver_await(replica);
     if (!up || was_up) return;
-    replica_tell_unsynced(replica, peer); /* also while it loads, to precede any acknowledgement */
+    replica_tell_unsynced(replica, peer);  /* also while it loads, to precede any acknowledgement */
+    disk_watch_send_report(replica, peer); /* and to replace the report of an earlier process */
     if (replica->state != REPLICA_RUNNING) return;
     replica_receiver_linked(replica, peer);
     replica_tell_clock(replica, peer);

@@ -135,6 +135,7 @@ void replica_tick(struct replica *replica, struct replica_moment moment) {
 void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     replica_begin_event(replica, moment);
     if (replica->state == REPLICA_RUNNING) {
+        disk_watch_tend(replica);
         replica_follow_own_clock(replica);
         if (replica->paused.count > 0) replica_resume_paused(replica);
         if (UNLIKELY(replica->deferral.is_holding)) deferral_pass_eviction(replica);
@@ -156,6 +157,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     } else {
         if (replica->paused.count > 0) replica_resume_paused(replica);
         if (replica->state == REPLICA_DAMAGED) {
+            replica->availability = (struct availability){0};
             fail_all(replica);
             end_listeners(replica);
         }
@@ -199,6 +201,8 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (snapshots < deadline) deadline = snapshots;
     uint64_t space = disk_space_deadline_us(replica);
     if (space < deadline) deadline = space;
+    uint64_t watch = disk_watch_deadline_us(replica);
+    if (watch < deadline) deadline = watch;
     uint64_t tracking = replica_tracking_deadline_us(replica);
     if (tracking < deadline) deadline = tracking;
     uint64_t shards = shards_deadline_us(replica);

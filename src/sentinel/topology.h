@@ -15,7 +15,7 @@ struct sentinel_node {
     uint32_t id; /* 1 to SENTINEL_NODES_MAX */
     bool is_self, is_voter, is_connected;
     bool has_profile; /* if not, `data` comes from the membership and `sentinel` has no ports */
-    bool serves, is_stopping;
+    bool serves, is_stopping, has_stalled_disk;
     uint64_t last_packet_us; /* 0: never */
     uint64_t applied_index;
     struct sentinel_address data, sentinel;

@@ -83,6 +83,7 @@ static void check_member(struct sentinel_tracker *tracker, const struct sentinel
     uint64_t sign_us = last_sign_us(node, now_us);
     if (sign_us > health->alive_us) health->alive_us = sign_us;
     health->is_down =
+        node->has_stalled_disk ||
         now_us >= health->alive_us + SENTINEL_DOWN_ELECTIONS * tracker->topology.election_us;
 
     /* A node that shuts down has released its clients; an event would only disturb the others'. */

@@ -164,6 +164,7 @@ server_sources = files(
   'monitor/info_fields.c',
   'monitor/login_log.c',
   'monitor/observer.c',
+  'monitor/outage.c',
   'monitor/repair_log.c',
   'monitor/role_log.c',
   'monitor/shard_log.c',

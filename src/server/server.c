@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/replica/state/availability.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/initial_users.h"
 #include "src/server/client/client.h"
@@ -31,6 +32,7 @@
 #include "src/server/monitor/clock_warnings.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/monitor/login_log.h"
+#include "src/server/monitor/outage.h"
 #include "src/server/monitor/repair_log.h"
 #include "src/server/monitor/role_log.h"
 #include "src/server/monitor/shard_log.h"
@@ -87,6 +89,7 @@ struct event_loop {
     struct leader_notice leader_notice;
     struct repair_log repair_log;
     struct halt_log halt_log;
+    struct outage_log outage_log;
     struct clock_warnings clock_warnings;
 };
 
@@ -218,6 +221,24 @@ static void note_timing(struct server *server) {
              (unsigned long long)heartbeat_ms, (unsigned long long)election_ms);
 }
 
+/* A client that a sidelined node has refused must reconnect to reach another one. With a Sentinel
+ * port, sentinel.c arranges that. */
+static void note_outage(struct server *server) {
+    outage_log_update(&server->event_loop->outage_log, server);
+    if (server->sentinel == NULL)
+        server->client_release =
+            replica_is_sidelined(server->replica) ? RELEASE_REFUSED : RELEASE_NONE;
+}
+
+/* Closing the log and the files would wait for the disk without a limit. */
+static void exit_if_stalled(struct server *server) {
+    if (replica_outage(server->replica) != OUTAGE_OWN_DISK) return;
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Exiting without closing the Raft log, because the disk of %s is stalled",
+             server->directory);
+    _exit(1);
+}
+
 static void note_state(struct server *server) {
     struct event_loop *state = server->event_loop;
     role_log_tell(server);
@@ -233,6 +254,7 @@ static void note_state(struct server *server) {
     server->log.role = !runs ? 'X' : leads ? 'M' : 'S';
     server->write_refusal = replica_write_refusal(server->replica);
     status_log_disk(&state->status_log, server);
+    note_outage(server);
     halt_log_update(&state->halt_log, server);
     clock_warnings_log(&state->clock_warnings, server);
     status_log_fetches(&state->status_log, server);
@@ -345,6 +367,7 @@ static void end_turn(struct server *server) {
     bool cant_close = disk_awaits_room(server->disk); /* the log's last mark would wait, too */
     if (server->stopping && (replica_is_stopped(server->replica) || server->stop_now || cant_close))
         ev_break(server->loop, EVBREAK_ALL);
+    if (server->stopping && !cant_close) exit_if_stalled(server);
 }
 
 static void tick(struct server *server) {

@@ -91,6 +91,7 @@ static void configure_raft(const struct server *server, struct raft_config *raft
     raft->joined_term = identity->joined_term;
     raft->heartbeat_us = (uint64_t)CONFIG_NUMBER(config, RAFT_HEARTBEAT_INTERVAL) * 1000;
     raft->election_us = (uint64_t)CONFIG_NUMBER(config, RAFT_ELECTION_TIMEOUT) * 1000;
+    raft->disk_stall_us = (uint64_t)CONFIG_NUMBER(config, RAFT_DISK_TIMEOUT) * 1000;
     raft->promise_max_us = promise_max_us;
     raft->unfit = server_unfit(server);
     raft->seed = random_u64();

@@ -4,6 +4,8 @@
  *
  *   <name>.slow     each read takes its time
  *   <name>.late     each durable write takes its time
+ *                   (300 ms, or as many milliseconds as the file says)
+ *   <name>.hung     no durable write or sync returns while the file exists
  *   <name>.full     no file finds room for more than it has, but for the one block that a replaced
  *                   file has left: ENOSPC
  *   <name>.copying  it copies on write, and is full: nothing can be written to a log file: ENOSPC
@@ -39,6 +41,24 @@ static bool is_on(const char *fault) {
     if (name == NULL) return false;
     snprintf(path, sizeof(path), "%s.%s", name, fault);
     return access(path, F_OK) == 0;
+}
+
+static void wait_while_hung(void) {
+    while (is_on("hung"))
+        usleep(10 * 1000);
+}
+
+static void delay_sync(void) {
+    wait_while_hung();
+    if (!is_on("late")) return;
+    char path[512];
+    unsigned delay_ms = 0;
+    snprintf(path, sizeof(path), "%s.late", getenv("HAMOK_FAULTY_DISK"));
+    FILE *file = fopen(path, "re");
+    if (file == NULL) return;
+    if (fscanf(file, "%u", &delay_ms) != 1) delay_ms = 300;
+    fclose(file);
+    usleep(delay_ms * 1000);
 }
 
 struct name {
@@ -90,7 +110,7 @@ ssize_t pwritev64(int fd, const struct iovec *spans, int count, off_t offset) {
 }
 
 ssize_t pwritev64v2(int fd, const struct iovec *spans, int count, off_t offset, int flags) {
-    if ((flags & RWF_DSYNC) != 0 && is_on("late")) usleep(300 * 1000);
+    if ((flags & RWF_DSYNC) != 0) delay_sync();
     if (fails((flags & RWF_DSYNC) != 0 && is_on("broken"), EIO)) return -1;
     if (fails(is_on("copying") && is_log_file(fd), ENOSPC)) return -1;
     return syscall(SYS_pwritev2, fd, spans, count, offset, 0, flags);
@@ -127,7 +147,7 @@ ssize_t pread64(int fd, void *into, size_t size, off_t offset) {
 }
 
 int fdatasync(int fd) {
-    if (is_on("late")) usleep(300 * 1000);
+    delay_sync();
     if (fails(is_on("broken"), EIO)) return -1;
     return (int)syscall(SYS_fdatasync, fd);
 }
@@ -138,6 +158,7 @@ static bool is_directory(int fd) {
 }
 
 int fsync(int fd) {
+    wait_while_hung();
     if (fails(is_on("shared") && is_directory(fd), EINVAL)) return -1;
     if (fails(is_on("broken"), EIO)) return -1;
     return (int)syscall(SYS_fsync, fd);

@@ -67,6 +67,10 @@ if get_option('b_sanitize') == 'none'
     if name == 'disk' and microhttpd.found()
       test('status_page', find_program('test-status-page'), suite: ['cluster', 'once', 'long'], timeout: 400,
         args: [hamok_server, library])
+      test('stalled_disk_reports', find_program('test-stalled-disk'), suite: ['cluster', 'once'], timeout: 300,
+        args: [hamok_server, library])
+      test('stalled_disk_long', find_program('test-stalled-disk'), suite: ['cluster', 'once', 'long'], timeout: 400,
+        args: [hamok_server, library, '--long'])
     endif
   endforeach
   test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200,

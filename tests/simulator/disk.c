@@ -56,6 +56,7 @@ struct request {
 struct simulated_disk {
     struct simulated_disk_config config;
     struct random random;
+    bool hangs;
     struct file **files;
     uint32_t file_count, file_capacity;
     uint64_t last_id;
@@ -299,6 +300,7 @@ static struct request *queue_at(struct simulated_disk *disk, uint32_t queue, uin
 void simulated_disk_mend(struct simulated_disk *disk, const struct simulated_disk_config *config,
                          uint64_t now_us) {
     disk->config = *config;
+    disk->hangs = false;
     for (uint32_t queue = 0; queue < QUEUES; queue++) {
         uint64_t last_us = now_us;
         for (uint32_t i = 0; i < disk->counts[queue]; i++) {
@@ -308,6 +310,18 @@ void simulated_disk_mend(struct simulated_disk *disk, const struct simulated_dis
             last_us = request->due_us;
         }
     }
+}
+
+void simulated_disk_hang(struct simulated_disk *disk, bool hangs) {
+    disk->hangs = hangs;
+}
+
+bool simulated_disk_holds_log_write(const struct simulated_disk *disk) {
+    for (uint32_t i = 0; disk->hangs && i < disk->counts[QUEUE_WRITES]; i++) {
+        uint32_t at = (disk->heads[QUEUE_WRITES] + i) % QUEUE_MAX;
+        if (disk->queues[QUEUE_WRITES][at].call.number < 1ull << 63) return true;
+    }
+    return false;
 }
 
 void simulated_disk_submit(struct simulated_disk *disk, const struct disk_request *request,
@@ -616,7 +630,7 @@ static void run(struct simulated_disk *disk, const struct disk_request *call,
 /* The queue whose first request is due first, or QUEUES. */
 static uint32_t next_queue(const struct simulated_disk *disk) {
     uint32_t best = QUEUES;
-    for (uint32_t i = 0; i < QUEUES; i++) {
+    for (uint32_t i = 0; i < QUEUES && !disk->hangs; i++) {
         if (disk->counts[i] == 0) continue;
         if (best == QUEUES ||
             disk->queues[i][disk->heads[i]].due_us < disk->queues[best][disk->heads[best]].due_us)

@@ -37,9 +37,13 @@ void simulated_disk_destroy(struct simulated_disk *disk); /* NULL is allowed. */
 /* Faults and delays from now on; the seed is left alone. */
 void simulated_disk_configure(struct simulated_disk *disk,
                               const struct simulated_disk_config *config);
-/* Likewise, and what is under way takes no longer than with these either. */
+/* Likewise, and what is under way takes no longer than with these either. Ends a hang. */
 void simulated_disk_mend(struct simulated_disk *disk, const struct simulated_disk_config *config,
                          uint64_t now_us);
+/* While a disk hangs, no request completes. The end of a process does not change that. */
+void simulated_disk_hang(struct simulated_disk *disk, bool hangs);
+/* It hangs, and holds a write of the log or the vote. */
+bool simulated_disk_holds_log_write(const struct simulated_disk *disk);
 
 void simulated_disk_submit(struct simulated_disk *disk, const struct disk_request *request,
                            uint64_t now_us);

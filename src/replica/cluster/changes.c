@@ -266,10 +266,6 @@ static bool find_peer(const struct replica *replica, uint32_t id, struct raft_pe
     return false;
 }
 
-static bool is_reachable(const struct replica *replica, const struct raft_peer_status *peer) {
-    return replica->now.now_us - peer->last_contact_us < replica->config.raft.election_us;
-}
-
 /* The next id in turn. One that was just given back has to wait until its node has been told: what
  * is known of that node must not count for another one. */
 static uint32_t draw_id(const struct replica *replica, const struct members *members) {
@@ -420,8 +416,9 @@ static bool can_decide(const struct replica *replica, uint32_t voters) {
         if ((voters >> id & 1) == 0) continue;
         struct raft_peer_status peer;
         count++;
-        reachable += id == replica->config.raft.id ||
-                     (find_peer(replica, id, &peer) && is_reachable(replica, &peer));
+        reachable += id == replica->config.raft.id ? replica_available_nodes(replica, 1u << id) != 0
+                                                   : find_peer(replica, id, &peer) &&
+                                                         replica_peer_is_available(replica, &peer);
     }
     return reachable > count / 2;
 }
@@ -462,7 +459,7 @@ static struct verdict judge_promote(struct replica *replica, const struct questi
     if (member == NULL) return refuse("there is no node %u", id);
     if ((member->flags & (MEMBER_VOTER | MEMBER_NEXT_VOTER)) != 0) return in_force(replica, id);
     struct raft_peer_status peer;
-    bool is_fed = find_peer(replica, id, &peer) && is_reachable(replica, &peer) &&
+    bool is_fed = find_peer(replica, id, &peer) && replica_peer_is_available(replica, &peer) &&
                   peer.state == RAFT_PEER_REPLICATE;
     if (is_outdated(replica, question)) return outdated();
     if (!is_fed) return refuse("node %u has not caught up yet, or does not answer", id);

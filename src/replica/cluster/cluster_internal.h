@@ -11,7 +11,7 @@ void replica_announce_members(struct replica *replica, const struct members *mem
 /* Leader: says whom it hears, if clients wait, and whose clients are given up. Without a leader for
  * as long a node gives up its own. */
 void replica_tend_liveness(struct replica *replica);
-/* Leader: itself and the nodes that have not been silent for some heartbeats, as bits 1 << id. */
+/* Leader: the available nodes that have not been silent for some heartbeats, as bits 1 << id. */
 uint32_t replica_nodes_in_touch(const struct replica *replica);
 void replica_tell_heard(struct replica *replica, bool begins);
 void replica_apply_heard(struct replica *replica, struct bytes body);

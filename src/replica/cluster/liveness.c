@@ -7,7 +7,10 @@
  *
  * After config.silence_us another entry, RELEASE, takes the node's waiters and subscribers out
  * of the state. If the node lives, its clients hear so when it applies that; it gives them up
- * itself when it has had no leader for as long. */
+ * itself when it has had no leader for as long.
+ *
+ * A node with a stalled disk is treated in the same way (availability.h), but its clients are
+ * released only while a majority with working disks could serve them. */
 #include "base/table.h"
 #include "src/replica/cluster/cluster_internal.h"
 #include "storages/emitter/emitter.h"
@@ -29,8 +32,15 @@ static uint32_t nodes_heard(const struct replica *replica, uint64_t bound_us, bo
     return heard;
 }
 
+static uint32_t nodes_in_touch(const struct replica *replica, bool trusted) {
+    uint32_t heard =
+        nodes_heard(replica, SILENT_HEARTBEATS * replica->config.raft.heartbeat_us, trusted);
+    if (replica->config.planted & REPLICA_PLANTED_SERVE_STALLED) return heard;
+    return replica_available_nodes(replica, heard);
+}
+
 uint32_t replica_nodes_in_touch(const struct replica *replica) {
-    return nodes_heard(replica, SILENT_HEARTBEATS * replica->config.raft.heartbeat_us, true);
+    return nodes_in_touch(replica, true);
 }
 
 /* A new leader says so before anything else: the one before it is dead, perhaps, and what waited
@@ -38,12 +48,14 @@ uint32_t replica_nodes_in_touch(const struct replica *replica) {
 void replica_tell_heard(struct replica *replica, bool begins) {
     if (journal_is_full(replica->journal)) return;
     const struct waiters *waiters = storages_waiters(replica->storages);
-    begins = begins && storages_level(replica->storages) >= LEVEL_OF_WAITERS;
-    bool matters = begins || waiters_count(waiters) > 0 || waiters_have_silent(waiters);
+    bool may_tell = storages_level(replica->storages) >= LEVEL_OF_WAITERS;
+    begins = begins && may_tell;
+    /* A stalled node may have waiters in entries that are not applied yet, too. */
+    bool matters = begins || (replica->availability.stalled != 0 && may_tell) ||
+                   waiters_count(waiters) > 0 || waiters_have_silent(waiters);
     bool is_told = !begins && replica->heard_index > replica->applied_index;
     if (LIKELY(!matters) || is_told) return;
-    uint32_t heard =
-        nodes_heard(replica, SILENT_HEARTBEATS * replica->config.raft.heartbeat_us, false);
+    uint32_t heard = nodes_in_touch(replica, false);
     bool differs = false;
     for (uint32_t i = 0; i < replica->origins.count; i++) {
         const struct origin *origin = &replica->origins.at[i];
@@ -68,7 +80,8 @@ static bool has_listeners(const struct replica *replica) {
 static void give_up_silent(struct replica *replica) {
     if (LIKELY(!has_listeners(replica)) || storages_level(replica->storages) < LEVEL_OF_WAITERS)
         return;
-    uint32_t heard = nodes_heard(replica, replica->config.silence_us, true);
+    uint32_t heard =
+        nodes_heard(replica, replica->config.silence_us, true) & ~replica->availability.released;
     for (uint32_t i = 0; i < replica->origins.count; i++) {
         const struct origin *origin = &replica->origins.at[i];
         uint64_t *released = &replica->released[origin->node];
@@ -86,9 +99,23 @@ static void end_subscribers(struct replica *replica) {
         session_end_subscriber(replica, table_at(replica->sessions, i));
 }
 
-/* What they wait for may come to be elsewhere, and nobody here would hear of it. */
+/* From now on new commands are refused, so this is needed only once. */
+static void release_if_sidelined(struct replica *replica) {
+    bool was_sidelined = replica->was_sidelined;
+    replica->was_sidelined = replica->availability.is_sidelined;
+    if (LIKELY(!replica->was_sidelined) || was_sidelined) return;
+    replica_fail_sealed(replica, 0);
+    replica_fail_unsealed(replica);
+    replica_fail_old_reads(replica, 0);
+    end_subscribers(replica);
+    replica_abandon_parked(replica, "UNBLOCKED this node's disk is stalled: nothing was taken");
+}
+
+/* What they wait for may come to be elsewhere, and nobody here would hear of it. That is not so if
+ * stalled disks are the reason why there is no leader. */
 static void give_up_own(struct replica *replica) {
-    if (replica->known_leader != 0) replica->led_us = replica->now.now_us;
+    if (replica->known_leader != 0 || replica->availability.lacks_disk_quorum)
+        replica->led_us = replica->now.now_us;
     if (LIKELY(replica->known_leader != 0) || replica->led_us == UINT64_MAX ||
         replica->now.now_us - replica->led_us < replica->config.silence_us)
         return;
@@ -98,6 +125,7 @@ static void give_up_own(struct replica *replica) {
 }
 
 void replica_tend_liveness(struct replica *replica) {
+    release_if_sidelined(replica);
     give_up_own(replica);
     if (!replica->leading || journal_is_full(replica->journal)) return;
     if (UNLIKELY(replica_is_handing_over(replica))) return;

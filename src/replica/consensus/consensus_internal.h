@@ -18,6 +18,17 @@ void replica_note_unfit(struct replica *replica);
 void replica_tend_full(struct replica *replica);
 enum error replica_receive_full(struct replica *replica, uint32_t from, struct bytes body) MUST_USE;
 
+/* --- disk_watch.c ----------------------------------------------------------------------------- */
+/* At the end of each event-loop iteration: updates struct availability. */
+void disk_watch_tend(struct replica *replica);
+uint64_t disk_watch_deadline_us(const struct replica *replica);
+void disk_watch_send_report(struct replica *replica, uint32_t peer);
+enum error disk_watch_receive_report(struct replica *replica, uint32_t from,
+                                     struct bytes body) MUST_USE;
+void disk_watch_forget_report(struct replica *replica, uint32_t peer);
+/* Leader: replica_available_nodes() for a peer, which may be silent for an election timeout. */
+bool replica_peer_is_available(const struct replica *replica, const struct raft_peer_status *peer);
+
 /* --- durability.c ----------------------------------------------------------------------------- */
 /* Sends nothing if this node syncs its log. */
 void replica_tell_unsynced(struct replica *replica, uint32_t peer);
@@ -36,7 +47,7 @@ bool replica_can_seal(const struct replica *replica);
 /* For so long that clients are told. */
 bool replica_is_cut_off(const struct replica *replica);
 /* Why no batch of this node's could come into the log. A full window is no obstacle: it empties. */
-enum replica_obstacle { OBSTACLE_NONE, OBSTACLE_NO_LEADER, OBSTACLE_NO_ROOM };
+enum replica_obstacle { OBSTACLE_NONE, OBSTACLE_NO_LEADER, OBSTACLE_NO_ROOM, OBSTACLE_STALLED };
 enum replica_obstacle replica_obstacle(const struct replica *replica);
 /* The open batch is ready to go now; or when it will be, if nothing else comes: 0 for the next turn
  * without input, UINT64_MAX if that hangs on something else. */

@@ -13,9 +13,9 @@ static bool has_successor(const struct replica *replica) {
     uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         const struct raft_peer_status *peer = &peers[i];
-        bool is_reachable =
-            replica->now.now_us - peer->last_contact_us < replica->config.raft.election_us;
-        if (peer->standing == RAFT_VOTER && peer->unfit == 0 && is_reachable) return true;
+        if (peer->standing == RAFT_VOTER && peer->unfit == 0 &&
+            replica_peer_is_available(replica, peer))
+            return true;
     }
     return false;
 }
@@ -53,6 +53,7 @@ void replica_note_unfit(struct replica *replica) {
     uint32_t unfit = replica->config.raft.unfit | (lacks_space ? RAFT_UNFIT_FULL : 0) |
                      (replica->is_unloaded ? RAFT_UNFIT_UNLOADED : 0) |
                      (replica_halt_needs_snapshot(replica) ? RAFT_UNFIT_HALTED : 0) |
+                     (replica_outage(replica) == OUTAGE_OWN_DISK ? RAFT_UNFIT_STALLED : 0) |
                      (replica->unreadable_index > 0 ? RAFT_UNFIT_DAMAGED : 0);
     if (unfit != replica->disk_full.unfit_told) {
         replica->disk_full.unfit_told = unfit;

@@ -36,7 +36,7 @@ bool replica_is_handing_over(const struct replica *replica) {
     return raft_transfer_target(replica->raft) != 0;
 }
 
-enum replica_obstacle replica_obstacle(const struct replica *replica) {
+static enum replica_obstacle lack_of_leader_or_room(const struct replica *replica) {
     if (replica->origin == 0 || replica->known_leader == 0) return OBSTACLE_NO_LEADER;
     if (UNLIKELY(disk_space_refuses_batch(replica))) return OBSTACLE_NO_ROOM;
     if (replica->leading)
@@ -45,6 +45,13 @@ enum replica_obstacle replica_obstacle(const struct replica *replica) {
     if (journal_is_exhausted(replica->journal)) return OBSTACLE_NO_ROOM; /* It falls behind. */
     return replica->now.now_us < replica->disk_full.leader_full_until_us ? OBSTACLE_NO_ROOM
                                                                          : OBSTACLE_NONE;
+}
+
+enum replica_obstacle replica_obstacle(const struct replica *replica) {
+    enum replica_obstacle obstacle = lack_of_leader_or_room(replica);
+    enum replica_outage outage = replica->availability.outage;
+    bool is_stalled = outage == OUTAGE_OWN_DISK || outage == OUTAGE_DISKS;
+    return UNLIKELY(is_stalled) && obstacle == OBSTACLE_NONE ? OBSTACLE_STALLED : obstacle;
 }
 
 bool replica_is_cut_off(const struct replica *replica) {

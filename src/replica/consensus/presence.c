@@ -39,6 +39,7 @@ bool replica_read_profile_packet(struct bytes packet, struct bytes *body) {
 uint32_t replica_packet_protocol(const struct replica_packet *packet) {
     const char *head = packet->head.data;
     if (head[0] == PACKET_RAFT) return load_u32(head + 1) > RAFT_SNAPSHOT ? 3 : 2;
+    if (head[0] >= PACKET_DISK) return LEVEL_OF_DISK_STATE;
     if (head[0] >= PACKET_CAPACITY) return LEVEL_OF_MEMORY;
     if (head[0] >= PACKET_SETTLED) return LEVEL_OF_SHARDS;
     if (head[0] >= PACKET_PROFILE) return LEVEL_OF_REPLICATION;
@@ -53,6 +54,7 @@ uint32_t replica_packet_protocol(const struct replica_packet *packet) {
 void replica_peer_speaks(struct replica *replica, uint32_t peer, uint32_t protocol) {
     CHECK(peer >= 1 && peer <= RAFT_NODES_MAX);
     replica->speaks[peer] = protocol;
+    if (protocol < LEVEL_OF_DISK_STATE) disk_watch_forget_report(replica, peer);
 }
 
 uint32_t replica_older_members(const struct replica *replica, uint32_t protocol) {

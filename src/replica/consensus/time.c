@@ -186,6 +186,7 @@ void replica_tend_clock(struct replica *replica) {
         replica_tell_unsynced(replica, members->at[i].id);
         replica_tell_clock(replica, members->at[i].id);
         smallest_member_send_capacity(replica, members->at[i].id);
+        disk_watch_send_report(replica, members->at[i].id);
     }
     if (replica->leading) move_wall_time(replica);
 }

@@ -317,7 +317,7 @@ static const char *why_refused(struct replica *replica, struct session *session,
     if (LIKELY(!session->is_stopped)) return text;
     session->is_stopped = !replica_is_cut_off(replica);
     if (session->is_stopped) return session_not_yet;
-    return delimits_transaction(command) ? NULL : replica_cut_off_text;
+    return delimits_transaction(command) ? NULL : replica_unavailable_error(replica);
 }
 
 /* --- routing -----------------------------------------------------------------------------------

@@ -142,6 +142,9 @@ void replica_origin_closed(struct replica *replica, uint64_t last) {
 #define UNKNOWN_IN_TIME                                                                            \
     "UNKNOWN the cluster did not answer in time: this write may or may not have been executed"
 
+#define UNKNOWN_STALLED                                                                            \
+    "UNKNOWN this node's disk is stalled: this write may or may not have been executed"
+
 #define UNKNOWN_SKIPPED                                                                            \
     "UNKNOWN this node has skipped a part of the log by a snapshot: this write may or may not "    \
     "have "                                                                                        \
@@ -173,7 +176,8 @@ void replica_fail_sealed(struct replica *replica, uint64_t wait_us) {
             struct session *session = batch->slots[i].session;
             if (session == NULL) continue;
             batch->slots[i].session = NULL;
-            tell_unknown(replica, session, UNKNOWN_IN_TIME);
+            bool is_stalled = replica_outage(replica) == OUTAGE_OWN_DISK;
+            tell_unknown(replica, session, is_stalled ? UNKNOWN_STALLED : UNKNOWN_IN_TIME);
             session_let_go(session);
         }
     }

@@ -427,14 +427,12 @@ static bool session_run_first(struct replica *replica, struct session *session,
     return done;
 }
 
-const char replica_cut_off_text[] = "CLUSTERDOWN no leader is known to this node: not executed";
-
 static const char *why_not_executed(const struct replica *replica, enum pending_kind kind) {
     if (kind == PENDING_NO_ROOM) return replica_no_room_text(replica);
     if (replica->is_removed) return replica_removed_text;
     return kind == PENDING_GIVEN_UP
                ? "CLUSTERDOWN the cluster did not take this write in time: not executed"
-               : replica_cut_off_text;
+               : replica_unavailable_error(replica);
 }
 
 static void session_emit_first(struct replica *replica, struct session *session,

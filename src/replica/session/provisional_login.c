@@ -29,7 +29,7 @@ const char *provisional_login_await(struct replica *replica, const struct sessio
     uint64_t waited_us = replica->now.now_us - session->last_active_us;
     if (!is_cut_off && waited_us < replica->config.unsealed_wait_us) return session_not_yet;
     replica->statistics.clusterdown_replies++;
-    return replica_cut_off_text;
+    return replica_unavailable_error(replica);
 }
 
 const char *provisional_login_refusal(struct replica *replica, const struct session *session,

@@ -63,11 +63,14 @@ static bool is_open_to(const struct replica *replica, const struct command *comm
 }
 
 /* What needs no data: the commands of a node that is loading, PING and the like, and RAFT. */
-static const char *why_halted(const struct command *command) {
+static bool needs_no_data(const struct command *command) {
     bool is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
-    bool needs_no_data = (command->flags & (COMMAND_LOADING | COMMAND_FAST)) != 0 ||
-                         strncmp(command->name, "raft|", 5) == 0;
-    return is_local && needs_no_data
+    return is_local && ((command->flags & (COMMAND_LOADING | COMMAND_FAST)) != 0 ||
+                        strncmp(command->name, "raft|", 5) == 0);
+}
+
+static const char *why_halted(const struct command *command) {
+    return needs_no_data(command)
                ? NULL
                : "CLUSTERDOWN this node is halted at a command that crashed it (see RAFT STATUS): "
                  "not executed";
@@ -76,6 +79,8 @@ static const char *why_halted(const struct command *command) {
 const char *replica_why_closed(const struct replica *replica, const struct command *command) {
     if (replica_is_halted(replica) && !replica->is_removed && !replica->is_unloaded)
         return why_halted(command);
+    if (replica->availability.is_sidelined && !replica->is_removed && !replica->is_unloaded)
+        return needs_no_data(command) ? NULL : replica_unavailable_error(replica);
     if (is_open_to(replica, command)) return NULL;
     if (replica->is_removed) return replica_removed_text;
     if (replica->state == REPLICA_RUNNING) return "LOADING Hamok is loading a snapshot";

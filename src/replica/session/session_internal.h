@@ -295,7 +295,7 @@ const char *replica_why_closed(const struct replica *replica, const struct comma
 static inline const char *replica_closed_to(const struct replica *replica,
                                             const struct command *command) {
     if (LIKELY(replica->state == REPLICA_RUNNING && !replica->is_removed && !replica->is_unloaded &&
-               replica->halt.kind == HALT_NONE))
+               replica->halt.kind == HALT_NONE && !replica->availability.is_sidelined))
         return NULL;
     return replica_why_closed(replica, command);
 }

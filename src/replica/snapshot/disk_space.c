@@ -140,8 +140,7 @@ static uint64_t slowest_follower_index(const struct replica *replica) {
     uint64_t index = UINT64_MAX;
     for (uint32_t i = 0; i < count; i++) {
         const struct raft_peer_status *peer = &peers[i];
-        bool is_reachable = peer->is_heard && replica->now.now_us - peer->last_contact_us <
-                                                  replica->config.raft.election_us;
+        bool is_reachable = peer->is_heard && replica_peer_is_available(replica, peer);
         if (is_reachable && !peer->leaving && (peer->unfit & RAFT_UNFIT_FULL) == 0)
             index = lower(index, peer->match_index);
     }

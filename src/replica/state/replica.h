@@ -50,6 +50,8 @@ enum replica_planted {
     REPLICA_PLANTED_WAIT_FREELY = 1 << 9,   /* nobody knows whose user waits for a key */
     REPLICA_PLANTED_SKIP_BY_MAJORITY = 1 << 10, /* SAFETY 31: silent members count as promised */
     REPLICA_PLANTED_KEEP_DIVERGED = 1 << 12,    /* a node that applied a skipped command goes on */
+    REPLICA_PLANTED_REPORT_TO_LEADER = 1 << 13, /* only a leader notes that a disk is stalled */
+    REPLICA_PLANTED_SERVE_STALLED = 1 << 14,    /* blocked clients of a stalled node are served */
     REPLICA_PLANTED_APPLY_TWICE = 1 << 16,      /* a resent batch is not recognised */
     REPLICA_PLANTED_STALE_LEASE = 1 << 17, /* the lease is checked with the turn's first moment */
     REPLICA_PLANTED_READ_EARLY = 1
@@ -581,7 +583,8 @@ uint64_t replica_digest(const struct replica *replica);
 uint64_t replica_applied_index(const struct replica *replica);
 uint64_t replica_origin(const struct replica *replica);       /* 0 while not open */
 uint32_t replica_origin_count(const struct replica *replica); /* open in the whole cluster */
-bool replica_serves(const struct replica *replica);           /* leader known and origin open */
+/* A leader is known, the origin is open, and the node has not released its clients. */
+bool replica_serves(const struct replica *replica);
 /* No room for the log's next segment on this node's disk. */
 bool replica_disk_is_full(const struct replica *replica);
 
@@ -613,7 +616,6 @@ uint64_t replica_entry_room(const struct replica *replica);
 /* The error for what needs the log, where no node that could lead has room for it, or this one has
  * none left to follow; else NULL. */
 const char *replica_write_refusal(const struct replica *replica);
-extern const char replica_cut_off_text[]; /* the error while no leader is known */
 /* Below LEVEL_OF_DATES: how far this node's wall clock has jumped ahead of the log's time, which
  * follows it slowly; 0: it has not. */
 uint64_t replica_clock_ahead_ms(const struct replica *replica);

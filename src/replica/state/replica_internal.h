@@ -5,6 +5,7 @@
 
 #include "base/crc64.h"
 #include "raft/journal/journal.h"
+#include "src/replica/state/availability.h"
 #include "src/replica/state/batch.h"
 #include "src/replica/state/broadcasts.h"
 #include "src/replica/state/compare.h"
@@ -537,7 +538,8 @@ struct replica {
     bool leading;
     uint64_t leading_term;
     uint32_t known_leader;
-    uint64_t led_us; /* when there was one last; UINT64_MAX: its clients are given up */
+    uint64_t led_us;    /* when there was one last; UINT64_MAX: its clients are given up */
+    bool was_sidelined; /* liveness.c: its clients were released for that reason */
     uint64_t known_term;
     uint64_t tick_index;                   /* the last tick proposed */
     uint64_t level_index, clock_index;     /* the last LEVEL and CLOCK, likewise */
@@ -555,6 +557,7 @@ struct replica {
     struct eviction_poll eviction_poll;
 
     struct disk_full disk_full;
+    struct availability availability;
 
     /* Log time (time.c). */
     struct log_clock clock; /* from LEVEL_OF_DATES on */
@@ -672,6 +675,7 @@ enum packet_kind {
     PACKET_PROFILE = 80,   /* the sender's client addresses; the driver writes and reads it */
     PACKET_SETTLED = 90,   /* index, changes: no write from before them is in flight (settling.c) */
     PACKET_CAPACITY = 100, /* the sender's struct member_memory (smallest_member.h) */
+    PACKET_DISK = 110,     /* the sender's struct disk_report (disk_watch.c) */
 };
 
 enum { PACKET_FORWARD_HEAD = 8 };

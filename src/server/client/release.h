@@ -1,7 +1,8 @@
 /* release.h: closes data connections right after a reply, so that Sentinel clients look up the
  * master again. They do that only when they reconnect. server->client_release selects them:
  *
- *   RELEASE_REFUSED  those that were just told that this node is partitioned or read-only
+ *   RELEASE_REFUSED  those that were just told that this node is partitioned, is read-only or
+ *                    has a stalled disk
  *   RELEASE_ALL      all that are between two requests, because the node is about to stop */
 #pragma once
 

@@ -3,7 +3,12 @@
 
 #include "src/sentinel/tracker.h"
 #include "src/server/cluster/membership.h"
+#include "src/server/cluster/profiles.h"
 #include "src/server/peer/peers.h"
+#include "storages/command/levels.h"
+
+/* Members send a profile every second, and a busy one sends notices. */
+enum { SILENCE_LIMIT_US = 3000 * 1000 };
 
 /* Silence is measured only up to the next heartbeat that is due: a leader that a slow command has
  * delayed has sent nothing to answer. */
@@ -30,7 +35,7 @@ static void add_progress(const struct server *server, const struct raft_peer_sta
     figures->round_trip_us = peer->round_trip_us;
     uint64_t now_us = clock_us();
     figures->silent_us = now_us > peer->last_contact_us ? now_us - peer->last_contact_us : 0;
-    figures->is_online = figures->is_connected && answers_heartbeats(server, peer, now_us);
+    figures->is_online = figures->is_available && answers_heartbeats(server, peer, now_us);
 }
 
 static void add_links(const struct server *server, struct node_figures *figures) {
@@ -43,6 +48,24 @@ static void add_links(const struct server *server, struct node_figures *figures)
     figures->connect_errors = status.connect_errors;
     figures->protocol = status.protocol;
     figures->is_encrypted = status.is_encrypted;
+}
+
+static bool is_silent(const struct server *server, const struct node_figures *figures, bool leads) {
+    /* Followers of an older version send each other nothing. */
+    bool sends_regularly = figures->protocol >= LEVEL_OF_REPLICATION || leads || figures->is_leader;
+    uint64_t packet_us = profiles_last_packet_us(server, figures->member.id);
+    uint64_t limit_us = SILENCE_LIMIT_US + replica_timing(server->replica).election_us;
+    return !figures->is_self && sends_regularly && packet_us != 0 &&
+           server->turn_began_us > packet_us + limit_us;
+}
+
+static void add_availability(const struct server *server, bool leads,
+                             struct node_figures *figures) {
+    uint32_t id = figures->member.id;
+    figures->is_reachable = figures->is_connected && !is_silent(server, figures, leads);
+    figures->is_available =
+        figures->is_reachable && replica_available_nodes(server->replica, 1u << id) != 0;
+    if (figures->is_reachable) figures->disk = replica_disk_report(server->replica, id);
 }
 
 static enum raft_standing standing_of(const struct member *member) {
@@ -72,6 +95,7 @@ uint32_t node_figures_list(const struct server *server,
             .is_connected = is_self,
         };
         add_links(server, &figures[i]);
+        add_availability(server, leads, &figures[i]);
         for (uint32_t k = 0; k < peer_count; k++)
             if (peers[k].id == member->id) add_progress(server, &peers[k], &figures[i]);
     }

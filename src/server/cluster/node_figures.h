@@ -1,6 +1,7 @@
 /* node_figures.h: what this node knows of each member, for INFO raft, RAFT STATUS and kin. */
 #pragma once
 
+#include "src/replica/state/availability.h"
 #include "src/server/state/server_state.h"
 
 struct node_figures {
@@ -9,6 +10,11 @@ struct node_figures {
     bool is_self, is_leader;
     bool is_connected; /* what this node sends to it arrives */
     bool is_encrypted; /* and by TLS */
+    bool is_reachable; /* connected, and not silent for seconds */
+    /* Reachable, and its disk is not stalled. Use this to decide whether a member is there; a
+     * caller may in addition accept less silence. */
+    bool is_available;
+    struct disk_report disk;
     uint64_t connects, connect_errors;
     uint32_t protocol; /* that is spoken with it; 0: none yet */
     /* While this node leads; of another member. */

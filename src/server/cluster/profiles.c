@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "src/replica/state/availability.h"
 #include "src/server/cluster/own_address.h"
 #include "src/server/peer/peers.h"
 #include "storages/structures/settings.h"
@@ -53,7 +54,8 @@ static bool find_member(const struct server *server, uint32_t id, struct member 
 static bool serves(const struct server *server) {
     const struct replica *replica = server->replica;
     return server->has_served && replica_state(replica) == REPLICA_RUNNING &&
-           !replica_is_unloaded(replica) && !replica_is_halted(replica);
+           !replica_is_unloaded(replica) && !replica_is_halted(replica) &&
+           replica_outage(replica) != OUTAGE_OWN_DISK;
 }
 
 /* An announced port replaces the plain port, or the TLS port if that is the only one. */

@@ -3,6 +3,7 @@
 #include "src/server/cluster/readiness.h"
 
 #include "base/memory.h"
+#include "src/replica/state/availability.h"
 
 enum { GRACE_ELECTIONS = 2 };
 
@@ -81,6 +82,15 @@ static bool has_leader(const struct server *server) {
     return replica_serves(server->replica) || has_fresh_read_index(server);
 }
 
+static bool has_working_disk(const struct server *server) {
+    return replica_outage(server->replica) != OUTAGE_OWN_DISK;
+}
+
+static bool can_commit(const struct server *server) {
+    enum replica_outage outage = replica_outage(server->replica);
+    return outage != OUTAGE_DISKS && outage != OUTAGE_NO_COMMIT;
+}
+
 static bool is_not_stopping(const struct server *server) {
     return server->stop_phase == STOP_NONE;
 }
@@ -90,9 +100,11 @@ static const struct {
     bool (*passes)(const struct server *server);
 } checks[] = {
     {"serving", is_serving},
+    {"disk", has_working_disk},
     {"voter", is_voter},
     {"leader", has_leader},
     {"read_index", has_fresh_read_index},
+    {"commit", can_commit},
     {"not_stopping", is_not_stopping},
 };
 _Static_assert(COUNT_OF(checks) == READINESS_CHECK_COUNT, "the report has a place for each check");

@@ -6,10 +6,10 @@
 
 #include "src/server/state/server_state.h"
 
-enum { READINESS_CHECK_COUNT = 5 };
+enum { READINESS_CHECK_COUNT = 7 };
 
 struct readiness_check {
-    const char *name; /* a constant: "serving", "voter", "leader", "read_index", "not_stopping" */
+    const char *name; /* a constant, such as "leader" */
     bool passed;
 };
 

@@ -13,6 +13,18 @@ bool status_is_master(const struct server *server) {
     return status_is_leader(server) || CONFIG_IS_ON(&server->config, ANNOUNCE_AS_MASTER);
 }
 
+bool status_is_serving(const struct server *server) {
+    return replica_serves(server->replica) && replica_outage(server->replica) == OUTAGE_NONE;
+}
+
+const char *status_disk_name(enum disk_state state) {
+    static const char *const names[] = {[DISK_STATE_UNKNOWN] = "unknown",
+                                        [DISK_STATE_OK] = "ok",
+                                        [DISK_STATE_FULL] = "full",
+                                        [DISK_STATE_STALLED] = "stalled"};
+    return names[state];
+}
+
 const char *status_state_name(const struct server *server) {
     static const char *const names[] = {[REPLICA_FOUNDING] = "founding",
                                         [REPLICA_RECOVERING] = "loading",

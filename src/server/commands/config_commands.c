@@ -3,6 +3,7 @@
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
 #include "src/server/cluster/config_transaction.h"
+#include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/commands/user_validator.h"
 #include "src/server/config/config_file.h"
@@ -193,7 +194,9 @@ static uint32_t logged_words(const struct command_call *call) {
 /* This node's own part must not change if the log can't take the other. */
 static const char *why_not_in_part(const struct command_call *call) {
     const struct replica *replica = call_server(call)->replica;
-    return replica_serves(replica) ? replica_write_refusal(replica) : replica_cut_off_text;
+    const char *refusal = replica_serves(replica) ? replica_write_refusal(replica) : NULL;
+    if (refusal != NULL || status_is_serving(call_server(call))) return refusal;
+    return replica_unavailable_error(replica);
 }
 
 /* This node may not have applied the latest change of a cluster setting, so the named ones go to

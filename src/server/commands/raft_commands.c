@@ -11,6 +11,7 @@
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/monitor/halt_log.h"
+#include "src/server/monitor/outage.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/psync/handover.h"
 #include "storages/cluster/slot_rules.h"
@@ -54,7 +55,7 @@ DEFINE_STATUS(node_id, page->server->identity.id)
 DEFINE_STATUS(term, page->raft.term)
 DEFINE_STATUS(leader_id, page->raft.leader)
 DEFINE_STATUS(voted_for, page->raft.voted_for)
-DEFINE_STATUS(serves, replica_serves(page->server->replica))
+DEFINE_STATUS(serves, status_is_serving(page->server))
 DEFINE_STATUS(first_index, page->is_up ? page->raft.base_index + 1 : 0)
 DEFINE_STATUS(last_index, page->raft.last_index)
 DEFINE_STATUS(durable_index, page->raft.persisted_index)
@@ -104,6 +105,7 @@ static void print_trouble(const struct page *page, struct buffer *out) {
     const char *trouble = replica_trouble(page->server->replica);
     buffer_append_format(out, "%s", trouble == NULL ? "" : trouble);
     halt_describe(page->server, out);
+    if (out->size == 0) outage_describe(page->server, out);
 }
 
 static const struct status_row {
@@ -177,13 +179,17 @@ static void print_headline(const struct page *page, struct buffer *out) {
     buffer_append_format(out, "\r\n\r\n");
 }
 
+static const char *link_name(const struct node_figures *node) {
+    if (node->is_self) return "self";
+    if (node->disk.state == DISK_STATE_STALLED) return "disk-stalled";
+    return node->is_connected ? "connected" : "disconnected";
+}
+
 static void print_node_line(const struct node_figures *node, struct buffer *out) {
     char address[IDENTITY_HOST_SIZE + 8];
     snprintf(address, sizeof(address), "%s:%u", node->member.host, node->member.port);
     buffer_append_format(out, "%-5u %-24s %-8s %-13s", node->member.id, address, node_role(node),
-                         node->is_self        ? "self"
-                         : node->is_connected ? "connected"
-                                              : "disconnected");
+                         link_name(node));
     for (size_t i = 0; i < COUNT_OF(node_rows) && node->is_followed; i++)
         buffer_append_format(out, " %12llu", (unsigned long long)node_value(node, &node_rows[i]));
     buffer_append_format(out, "\r\n");
@@ -211,7 +217,7 @@ static void print_page(const struct page *page, struct buffer *out) {
 }
 
 static void reply_node(struct reply *reply, const struct node_figures *node) {
-    reply_map(reply, 5 + (node->is_followed ? COUNT_OF(node_rows) : 0));
+    reply_map(reply, 6 + (node->is_followed ? COUNT_OF(node_rows) : 0));
     reply_bulk_text(reply, "node");
     reply_integer(reply, node->member.id);
     reply_bulk_text(reply, "host");
@@ -222,6 +228,8 @@ static void reply_node(struct reply *reply, const struct node_figures *node) {
     reply_bulk_text(reply, node_role(node));
     reply_bulk_text(reply, "connected");
     reply_boolean(reply, node->is_connected);
+    reply_bulk_text(reply, "disk");
+    reply_bulk_text(reply, status_disk_name(node->disk.state));
     for (size_t i = 0; i < COUNT_OF(node_rows) && node->is_followed; i++) {
         reply_bulk_text(reply, node_rows[i].name);
         reply_integer(reply, (int64_t)node_value(node, &node_rows[i]));
@@ -579,7 +587,7 @@ static const char *failover_problem(const struct server *server, const struct fa
     for (uint32_t i = 0; i < count; i++) {
         const struct node_figures *one = &nodes[i];
         if (one->is_self || one->standing != RAFT_VOTER) continue;
-        connected += one->is_connected;
+        connected += one->is_available;
         bool is_named = failover->has_target && one->member.port == failover->port &&
                         bytes_equal(failover->host, bytes_of_text(one->member.host));
         if (is_named) target = one;
@@ -589,7 +597,7 @@ static const char *failover_problem(const struct server *server, const struct fa
         return "ERR FAILOVER with force option requires both a timeout and target HOST and IP.";
     if (!failover->has_target) return NULL;
     if (target == NULL) return "ERR FAILOVER target HOST and PORT is not a replica.";
-    if (!target->is_connected) return "ERR FAILOVER target replica is not online.";
+    if (!target->is_available) return "ERR FAILOVER target replica is not online.";
     *node = target->member.id;
     return NULL;
 }

@@ -462,6 +462,7 @@
       0, NULL, CONFIG_INTEGER_OF(1, 1000000))                                                      \
     X(RAFT_INFLIGHT_BYTES, "raft-inflight-bytes", NULL, "64mb",                                    \
       0, NULL, CONFIG_MEMORY_OF(1024 * 1024, INT64_MAX))                                           \
+    X(RAFT_DISK_TIMEOUT, "raft-disk-timeout", NULL, "0", 0, NULL, CONFIG_INTEGER_OF(0, 3600000))   \
     X(RAFT_UNSEALED_TIMEOUT, "raft-unsealed-timeout", NULL, "5000",                                \
       0, NULL, CONFIG_INTEGER_OF(1, 3600000))                                                      \
     X(RAFT_GIVE_UP_TIMEOUT, "raft-give-up-timeout", NULL, "30000",                                 \

@@ -132,7 +132,7 @@ struct voter_count {
     bool includes_self, self_leads;
 };
 
-/* A follower exchanges no heartbeats with other followers, so it goes by its connections. */
+/* A follower exchanges no heartbeats with other followers, so it accepts more silence. */
 static struct voter_count count_voters(const struct server *server) {
     struct node_figures nodes[RAFT_NODES_MAX];
     struct voter_count voters = {0};
@@ -142,7 +142,7 @@ static struct voter_count count_voters(const struct server *server) {
         if (node->standing != RAFT_VOTER) continue;
         bool is_silent = node->is_followed && node->silent_us >= election_us;
         voters.all++;
-        voters.reachable_others += !node->is_self && node->is_connected && !is_silent;
+        voters.reachable_others += !node->is_self && node->is_available && !is_silent;
         voters.includes_self |= node->is_self;
         voters.self_leads |= node->is_self && node->is_leader;
     }

@@ -106,6 +106,28 @@ static struct health describe_leaderless(const struct health_facts *facts) {
     return health;
 }
 
+static const char stalled_advice[] =
+    "Check the volume and its storage system. A node returns by itself when its disk does.";
+
+static struct health describe_outage(const struct health_facts *facts) {
+    if (facts->outage == OUTAGE_NO_COMMIT)
+        return (struct health){"critical", "Writes are waiting: no entry is being committed.",
+                               "Check the disks of all nodes and the network between them.",
+                               "operate/disks.md"};
+    struct health health = {"critical", "", stalled_advice, "operate/disks.md"};
+    if (facts->outage == OUTAGE_OWN_DISK)
+        snprintf(health.summary, sizeof(health.summary), "This node's disk is stalled, %s.",
+                 facts->voters_available > facts->voters / 2 ? "so clients must use the other nodes"
+                                                             : "and writes cannot be committed");
+    else
+        snprintf(health.summary, sizeof(health.summary),
+                 "No quorum: only %u of %u voters %s reachable and %s a working disk.",
+                 facts->voters_available, facts->voters,
+                 facts->voters_available == 1 ? "is" : "are",
+                 facts->voters_available == 1 ? "has" : "have");
+    return health;
+}
+
 static struct health describe_healthy(const struct health_facts *facts) {
     struct health health = {"ok", "", "", ""};
     uint32_t spare = tolerated_failures(facts);
@@ -170,6 +192,9 @@ static struct health assess_shards(const struct health_facts *facts) {
 }
 
 static struct health assess_members(const struct health_facts *facts) {
+    if (facts->stalled != 0)
+        return describe_nodes(facts, facts->stalled, "down with a stalled disk",
+                              (struct health){"warning", "", stalled_advice, "operate/disks.md"});
     if (facts->unreachable != 0)
         return describe_nodes(
             facts, facts->unreachable, "unreachable",
@@ -196,6 +221,9 @@ struct health health_assess(const struct health_facts *facts) {
         return (struct health){"warning", "This node is shutting down.", "", ""};
     for (size_t i = 0; i < COUNT_OF(state_cases); i++)
         if (strcmp(facts->state, state_cases[i].state) == 0) return state_cases[i].health;
+    bool is_outage_the_cause =
+        facts->outage == OUTAGE_NO_COMMIT ? facts->has_leader : facts->outage != OUTAGE_NONE;
+    if (is_outage_the_cause && !facts->refuses_writes) return describe_outage(facts);
     if (!facts->has_leader) return describe_leaderless(facts);
     if (facts->refuses_writes)
         return (struct health){

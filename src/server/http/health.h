@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "src/replica/state/availability.h"
 
 /* The link to a Redis that the cluster replicates from. */
 enum health_source {
@@ -20,6 +21,8 @@ struct health_facts {
     bool is_stopping, has_leader, is_ready, is_learner;
     uint32_t voters, voters_available; /* available: reachable, and serving if there is a leader */
     uint32_t unreachable, not_serving, lagging;
+    uint32_t stalled; /* reachable, with a stalled disk */
+    enum replica_outage outage;
     enum health_source source;
     bool refuses_writes; /* for lack of disk space */
     bool is_disk_low, is_out_of_memory, has_failed_save, has_expiring_certificate;

@@ -5,19 +5,12 @@
 
 #include "src/server/cluster/profiles.h"
 
-/* Members send a profile every second, and a busy one sends notices. */
-enum { SILENCE_LIMIT_MS = 3000 };
-
-static void add_reachability(const struct server *server, bool has_profile,
-                             struct member_status *status) {
+static void add_availability(const struct server *server, struct member_status *status) {
     const struct node_figures *figures = &status->figures;
     uint64_t packet_us = profiles_last_packet_us(server, figures->member.id);
     if (!figures->is_self && packet_us != 0) status->silent_ms = (clock_us() - packet_us) / 1000;
-    /* Followers of an older version send each other nothing. */
-    bool sends_regularly = has_profile || figures->is_followed || figures->is_leader;
-    uint64_t limit_ms = SILENCE_LIMIT_MS + replica_timing(server->replica).election_us / 1000;
-    if (!figures->is_connected || (sends_regularly && status->silent_ms > limit_ms))
-        status->condition = MEMBER_UNREACHABLE;
+    if (!figures->is_available)
+        status->condition = figures->is_reachable ? MEMBER_STALLED : MEMBER_UNREACHABLE;
 }
 
 static uint64_t distance(uint64_t ahead, uint64_t behind) {
@@ -50,7 +43,7 @@ void member_statuses_gather(const struct server *server, struct member_statuses 
     struct node_figures figures[RAFT_NODES_MAX];
     const struct member_status *leader = NULL;
     members->count = node_figures_list(server, figures);
-    members->voters = members->voters_reachable = 0;
+    members->voters = members->voters_available = 0;
     for (uint32_t i = 0; i < members->count; i++) {
         struct member_status *status = &members->at[i];
         struct profile profile;
@@ -62,11 +55,11 @@ void member_statuses_gather(const struct server *server, struct member_statuses 
         bool is_leaderless = figures[i].is_self && !replica_serves(server->replica);
         if (is_leaderless || (has_profile && (!profile.serves || profile.is_stopping)))
             status->condition = MEMBER_NOT_SERVING;
-        add_reachability(server, has_profile, status);
+        add_availability(server, status);
         if (figures[i].is_leader) leader = status;
         if (figures[i].standing != RAFT_VOTER) continue;
         members->voters++;
-        members->voters_reachable += status->condition != MEMBER_UNREACHABLE;
+        members->voters_available += figures[i].is_available;
     }
     for (uint32_t i = 0; i < members->count && leader != NULL; i++)
         add_lag(server, leader, &members->at[i]);

@@ -7,6 +7,7 @@ enum member_condition {
     MEMBER_UP,
     MEMBER_NOT_SERVING, /* reachable, but loading, halted or stopping; this node also without a
                            leader */
+    MEMBER_STALLED,     /* reachable, but its disk is stalled */
     MEMBER_UNREACHABLE,
 };
 
@@ -25,7 +26,7 @@ struct member_status {
 struct member_statuses {
     struct member_status at[RAFT_NODES_MAX]; /* in the order of their ids */
     uint32_t count;
-    uint32_t voters, voters_reachable;
+    uint32_t voters, voters_available;
 };
 
 void member_statuses_gather(const struct server *server, struct member_statuses *members);

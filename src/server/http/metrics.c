@@ -252,7 +252,7 @@ DEFINE_INTEGER(write_one, 1)
 DEFINE_INTEGER(write_start_time, now->server->started_wall_ms / 1000)
 DEFINE_INTEGER(write_ready, now->readiness.is_ready)
 DEFINE_INTEGER(write_has_leader, info_values_number(&now->info, "raft_leader_id") != 0)
-DEFINE_INTEGER(write_voters_up, now->members.voters_reachable)
+DEFINE_INTEGER(write_voters_up, now->members.voters_available)
 DEFINE_INTEGER(write_disk_full,
                now->server->write_refusal != NULL || replica_disk_is_full(now->server->replica))
 
@@ -277,7 +277,7 @@ static void write_peers_up(const struct metric *metric, const struct observation
         struct sample sample = begin_sample(metric, "", out);
         add_peer_label(&sample, member);
         add_label(&sample, "address", bytes_of_text(address));
-        end_with_integer(&sample, status->condition != MEMBER_UNREACHABLE);
+        end_with_integer(&sample, status->figures.is_available);
     }
 }
 
@@ -487,8 +487,9 @@ static const struct metric metrics[] = {
     COUNTER("hamok_leader_changes_seen_total", "Leader changes seen by this node.", FIELD("raft_leader_changes")),
     GAUGE("hamok_members", "Members of the cluster.", FIELD("raft_num_nodes")),
     GAUGE("hamok_voters", "Members that vote.", FIELD("raft_num_voting_nodes")),
-    GAUGE("hamok_voters_up", "Voters that this node can reach, including itself.", write_voters_up),
-    GAUGE("hamok_peer_up", "1 for each other member (peer, address) that this node can reach.", write_peers_up),
+    GAUGE("hamok_voters_up", "Reachable voters whose disk is not stalled, including this node.", write_voters_up),
+    GAUGE("hamok_peer_up", "1 for each other member (peer, address) that is reachable and not stalled.",
+          write_peers_up),
     GAUGE("hamok_peer_lag_seconds", "On the leader, the age of the oldest entry that a follower (peer) lacks.",
           FAMILY(write_followers, "raft_node", "lag_ms"), .divisor = 1e3),
     GAUGE("hamok_peer_lag_entries", "On the leader, the number of entries that a follower (peer) lacks.",
@@ -497,6 +498,8 @@ static const struct metric metrics[] = {
               write_round_trips),
 
     GAUGE("hamok_commit_index", "The last log entry known to be committed.", FIELD("raft_commit_index")),
+    GAUGE("hamok_oldest_uncommitted_entry_seconds", "How long the oldest uncommitted entry has waited, or 0.",
+          FIELD("raft_oldest_uncommitted_ms"), .divisor = 1e3),
     GAUGE("hamok_applied_index", "The last log entry applied on this node.", FIELD("raft_last_applied_index")),
     COUNTER("hamok_commands_applied_total", "Writes applied from the log, from the clients of all nodes.",
             FIELD("raft_commands_applied")),
@@ -519,6 +522,10 @@ static const struct metric metrics[] = {
             FIELD("raft_snapshots_installed")),
     GAUGE("hamok_disk_free_bytes", "Available space on the data directory's file system.", write_disk_free),
     GAUGE("hamok_disk_size_bytes", "The size of that file system.", write_disk_size),
+    GAUGE("hamok_disk_stalled", "1 if this node's disk has completed no write for raft-disk-timeout.",
+          FIELD("raft_disk_state"), .equals = "stalled"),
+    GAUGE("hamok_oldest_disk_write_seconds", "How long the oldest unfinished log or vote write has waited, or 0.",
+          FIELD("raft_oldest_write_ms"), .divisor = 1e3),
     GAUGE("hamok_disk_full", "1 if this node's log has no space, or writes are refused for lack of it.",
           write_disk_full),
     COUNTER("hamok_lapses_total", "Losses of synced entries on this node or its followers.", FIELD("raft_lapses")),

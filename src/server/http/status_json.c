@@ -70,6 +70,8 @@ static void add_member_facts(const struct observation *now, const struct charts 
         if (member->figures.is_self) facts->is_learner = !votes;
         if (member->condition == MEMBER_UNREACHABLE) {
             facts->unreachable |= bit;
+        } else if (member->condition == MEMBER_STALLED) {
+            facts->stalled |= bit;
         } else if (member->condition == MEMBER_NOT_SERVING && facts->has_leader) {
             facts->not_serving |= bit;
         } else {
@@ -112,6 +114,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .has_leader = has_reachable_leader(&now->members),
         .is_ready = now->readiness.is_ready,
         .voters = now->members.voters,
+        .outage = replica_outage(server->replica),
         .source = source_health(storages_source(replica_storages(server->replica))),
         .refuses_writes = server->write_refusal != NULL,
         .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
@@ -191,11 +194,17 @@ static const char *role_name(const struct node_figures *figures) {
     return figures->standing == RAFT_VOTER ? "follower" : "learner";
 }
 
+static void put_disk(struct disk_report disk, struct buffer *out) {
+    if (disk.state != DISK_STATE_UNKNOWN) put_text(out, "disk", status_disk_name(disk.state));
+    if (disk.state == DISK_STATE_STALLED) put_number(out, "disk_wait_ms", disk.waited_us / 1000);
+}
+
 /* What this node does not know is left out. */
 static void put_member(const struct member_status *member, const struct charts *charts,
                        struct buffer *out) {
     static const char *const conditions[] = {[MEMBER_UP] = "up",
                                              [MEMBER_NOT_SERVING] = "not-serving",
+                                             [MEMBER_STALLED] = "failed",
                                              [MEMBER_UNREACHABLE] = "unreachable"};
     const struct node_figures *figures = &member->figures;
     bool lags = member->condition == MEMBER_UP && is_lagging(member, charts);
@@ -206,6 +215,7 @@ static void put_member(const struct member_status *member, const struct charts *
     put_number(out, "port", figures->member.port);
     put_text(out, "role", role_name(figures));
     put_text(out, "condition", lags ? "lagging" : conditions[member->condition]);
+    put_disk(figures->disk, out);
     if (member->version[0] != '\0') put_text(out, "version", member->version);
     if (member->http_port != 0) put_number(out, "http_port", member->http_port);
     if (member->has_lag) put_number(out, "lag_entries", member->lag_entries);

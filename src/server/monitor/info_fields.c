@@ -803,7 +803,16 @@ DEFINE_NUMBER(raft_voter_count, __builtin_popcount(members_voters(facts->members
                                                    members_next_voters(facts->members)))
 DEFINE_NUMBER(raft_current_index, facts->raft == NULL ? 0 : raft_last_index(facts->raft))
 DEFINE_NUMBER(raft_commit, facts->raft == NULL ? 0 : raft_commit_index(facts->raft))
-DEFINE_NUMBER(raft_serves, replica_serves(facts->server->replica))
+DEFINE_NUMBER(raft_serves, status_is_serving(facts->server))
+
+static struct disk_report own_disk(const struct info_facts *facts) {
+    return replica_disk_report(facts->server->replica, facts->server->identity.id);
+}
+static void print_disk_state(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s", status_disk_name(own_disk(facts).state));
+}
+DEFINE_NUMBER(oldest_write_ms, own_disk(facts).waited_us / 1000)
+DEFINE_NUMBER(oldest_uncommitted_ms, replica_uncommitted_us(facts->server->replica) / 1000)
 DEFINE_NUMBER(raft_origin, replica_origin(facts->server->replica))
 DEFINE_NUMBER(raft_origins, replica_origin_count(facts->server->replica))
 DEFINE_NUMBER(raft_turns, facts->server->turns)
@@ -838,7 +847,8 @@ static void print_members(const struct info_facts *facts, struct buffer *out) {
                              (unsigned long long)node->connect_errors,
                              (unsigned long long)node->connects, node->protocol);
         if (node->is_followed) print_progress(node, out);
-        buffer_append_format(out, ",tls=%s\r\n", node->is_encrypted ? "yes" : "no");
+        buffer_append_format(out, ",tls=%s,disk=%s\r\n", node->is_encrypted ? "yes" : "no",
+                             status_disk_name(node->disk.state));
     }
 }
 
@@ -987,6 +997,9 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_snapshots_created", saves),
     NUMBER("raft_snapshots_failed", snapshots_failed),
     NUMBER("raft_serves", raft_serves),
+    TEXT("raft_disk_state", print_disk_state),
+    NUMBER("raft_oldest_write_ms", oldest_write_ms),
+    NUMBER("raft_oldest_uncommitted_ms", oldest_uncommitted_ms),
     NUMBER("raft_origin", raft_origin),
     NUMBER("raft_dedup_sessions", raft_origins),
     NUMBER("raft_inflight_batches", inflight_batches),

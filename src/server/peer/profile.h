@@ -26,7 +26,7 @@ struct profile_announcement {
 };
 
 struct profile {
-    bool serves;      /* it has its data; an election does not change this */
+    bool serves;      /* it has its data and a working disk; an election does not change this */
     bool is_stopping; /* it has begun a clean shutdown */
     uint16_t port, tls_port, sentinel_port, sentinel_tls_port, http_port; /* 0: none */
     uint64_t applied_index;

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/printable.h"
+#include "src/replica/state/availability.h"
 #include "src/replica/state/halt_status.h"
 #include "src/server/psync/handover.h"
 #include "src/server/psync/link.h"
@@ -114,6 +115,7 @@ static const char *why_stalled(struct server *server, uint64_t now_us) {
         psync->leaderless_us = now_us;
     if (replica_is_removed(server->replica)) return "this node was removed from its cluster";
     if (replica_is_unloaded(server->replica)) return "this node is loading a snapshot";
+    if (replica_is_sidelined(server->replica)) return "this node's disk is stalled";
     if (replica_state(server->replica) != REPLICA_RUNNING || replica_is_halted(server->replica))
         return "this node has stopped applying the Raft log";
     uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;

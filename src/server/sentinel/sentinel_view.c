@@ -39,6 +39,7 @@ static void read_node(const struct server *server, const struct node_figures *fi
         .has_profile = has_profile,
         .serves = has_profile ? profile.serves : figures->is_connected,
         .is_stopping = profile.is_stopping,
+        .has_stalled_disk = figures->disk.state == DISK_STATE_STALLED,
         .last_packet_us = profiles_last_packet_us(server, member->id),
         .applied_index = profile.applied_index,
         .data = address_of(profile.host, profile.port, profile.tls_port),

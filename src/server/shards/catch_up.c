@@ -27,6 +27,7 @@ bool catch_up_may_lag(const struct command_call *call) {
 
 bool catch_up_or_refuse(struct command_call *call, bool is_needed) {
     enum catch_up result = catch_up(call, is_needed);
-    if (result == CATCH_UP_TIMED_OUT) reply_error(call->reply, replica_cut_off_text);
+    if (result == CATCH_UP_TIMED_OUT)
+        reply_error(call->reply, replica_unavailable_error(call_server(call)->replica));
     return result == CATCH_UP_DONE;
 }

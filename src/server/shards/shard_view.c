@@ -7,6 +7,7 @@
 #include "src/sentinel/tracker.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/profiles.h"
+#include "src/server/cluster/status.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
 #include "src/server/shards/shard_replies.h"
@@ -75,9 +76,9 @@ bool shard_view_read_node(const struct server *server, const struct client *clie
     shard_format_id(member->uuid, node->id);
     read_address(client, &profile, node);
     bool is_reachable = figures->is_self || read_link(server, member->id, node);
-    bool leads =
-        figures->is_leader && is_reachable && has_profile && replica_serves(server->replica);
-    node->health = !is_reachable             ? SHARD_NODE_FAILED
+    bool is_up = is_reachable && figures->is_available;
+    bool leads = figures->is_leader && is_up && has_profile && status_is_serving(server);
+    node->health = !is_up                    ? SHARD_NODE_FAILED
                    : leads || profile.serves ? SHARD_NODE_ONLINE
                                              : SHARD_NODE_LOADING;
     return leads;
@@ -115,6 +116,7 @@ static enum shard_endpoint preferred_endpoint(const struct server *server) {
 static void init_map(const struct server *server, const struct shard *own, struct shard_map *map) {
     shard_map_init(map, own, storages_shards(replica_storages(server->replica)));
     map->needs_full_coverage = CONFIG_IS_ON(&server->config, CLUSTER_REQUIRE_FULL_COVERAGE);
+    map->has_stalled_disk = replica_outage(server->replica) == OUTAGE_OWN_DISK;
     map->endpoint = preferred_endpoint(server);
 }
 
@@ -137,7 +139,8 @@ void shard_view_print_info(const struct server *server, struct buffer *text) {
 
 bool shard_view_awaits_leader(struct server *server, const struct shard *own, uint64_t waited_us) {
     struct leader_outage *outage = &server->leader_outage;
-    if (own->master != NULL && !own->master->is_stopping) {
+    bool has_outage = replica_outage(server->replica) != OUTAGE_NONE;
+    if (has_outage || (own->master != NULL && !own->master->is_stopping)) {
         outage->since_us = 0;
         return false;
     }

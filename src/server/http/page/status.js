@@ -56,6 +56,7 @@ const CONDITIONS = {
   up: ["ok", "Up"],
   lagging: ["warning", "Lagging"],
   "not-serving": ["warning", "Not serving"],
+  failed: ["critical", "Failed"],
   unreachable: ["critical", "Unreachable"],
   forgotten: ["warning", "Forgotten"],
 };
@@ -116,6 +117,14 @@ function renderFigures(node) {
 
 const withPort = (host, port) => `${host.includes(":") ? `[${host}]` : host}:${port}`;
 
+const DISKS = { ok: "OK", full: "Full", stalled: "Stalled" };
+
+function diskCell({ disk, disk_wait_ms }) {
+  const text = disk_wait_ms ? `${DISKS[disk]} for ${duration(disk_wait_ms)}` : DISKS[disk];
+  return html("td", { class: `number disk ${text ? `disk-${disk}` : "muted unknown"}`, "data-label": "Disk" },
+    text || NONE);
+}
+
 function memberRow(member, node) {
   const [tone, condition] = CONDITIONS[member.condition];
   const isSelf = member.id === node.id, isDown = member.condition === "unreachable";
@@ -135,13 +144,14 @@ function memberRow(member, node) {
     html("td", {}, html("span", { class: `pill ${tone}` }, condition),
       isDown && member.silent_ms ? html("small", {}, `for ${duration(member.silent_ms)}`) : null),
     html("td", { class: member.role }, isDown && member.role === "follower" ? "Voter" : capitalized(member.role)),
+    diskCell(member),
     cell("Lag", lag),
     cell("RTT", member.round_trip_us && !isDown ? micros(member.round_trip_us) : ""),
     cell("Version", member.version));
 }
 
 function renderMembers({ node, members }) {
-  const empty = html("tr", {}, html("td", { class: "muted", colspan: 6 }, "This node is not a member yet."));
+  const empty = html("tr", {}, html("td", { class: "muted", colspan: 7 }, "This node is not a member yet."));
   byId("members").parentNode.className = node.role === "leader" ? "" : "follower"; // only the leader has round trips
   patch(byId("members"), members.length ? members.map((member) => memberRow(member, node)) : [empty]);
 }

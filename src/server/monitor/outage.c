@@ -1,0 +1,76 @@
+/* outage.c: see outage.h. */
+#include "src/server/monitor/outage.h"
+
+#include "src/replica/state/availability.h"
+#include "src/server/cluster/node_figures.h"
+
+static unsigned long long own_wait_ms(const struct server *server) {
+    return replica_disk_report(server->replica, server->identity.id).waited_us / 1000;
+}
+
+/* "node 2 is unreachable, node 3 has a stalled disk" */
+static void describe_missing_voters(const struct node_figures *nodes, uint32_t count,
+                                    struct buffer *out) {
+    const char *separator = "";
+    for (uint32_t i = 0; i < count; i++) {
+        if (nodes[i].standing != RAFT_VOTER || nodes[i].is_available) continue;
+        buffer_append_format(out, "%snode %u %s", separator, nodes[i].member.id,
+                             nodes[i].is_reachable ? "has a stalled disk" : "is unreachable");
+        separator = ", ";
+    }
+}
+
+void outage_describe(const struct server *server, struct buffer *out) {
+    struct replica *replica = server->replica;
+    if (replica_state(replica) != REPLICA_RUNNING || replica_is_removed(replica)) return;
+    enum replica_outage outage = replica_outage(replica);
+    if (outage == OUTAGE_OWN_DISK) {
+        buffer_append_format(out, "The disk of %s is stalled: no write has completed for %llu ms",
+                             server->directory, own_wait_ms(server));
+        return;
+    }
+    struct node_figures nodes[RAFT_NODES_MAX];
+    uint32_t count = node_figures_list(server, nodes), available = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (nodes[i].is_available) available |= 1u << nodes[i].member.id;
+    const struct raft *raft = replica_raft(replica);
+    if (count > 0 && !raft_is_quorum(raft, available)) {
+        buffer_append_format(out, "No quorum: ");
+        describe_missing_voters(nodes, count, out);
+    } else if (raft_leader(raft) == 0) {
+        buffer_append_format(out, "No leader has been elected yet");
+    } else if (outage != OUTAGE_NONE) {
+        buffer_append_format(out, "No entry has been committed for %llu ms",
+                             (unsigned long long)replica_uncommitted_us(replica) / 1000);
+    }
+}
+
+static void log_disk(const struct server *server, uint32_t id, bool is_stalled) {
+    const struct log *log = &server->log;
+    if (id == server->identity.id && is_stalled)
+        log_line(log, LOG_LEVEL_WARNING,
+                 "The disk of %s is stalled: no write has completed for %llu ms. This node counts "
+                 "as failed until one does. Check the volume",
+                 server->directory, own_wait_ms(server));
+    else if (id == server->identity.id)
+        log_line(log, LOG_LEVEL_NOTICE, "The disk of %s completes writes again", server->directory);
+    else if (is_stalled)
+        log_line(log, LOG_LEVEL_WARNING, "Node %u has a stalled disk and counts as failed", id);
+    else if (replica_disk_report(server->replica, id).state != DISK_STATE_UNKNOWN)
+        log_line(log, LOG_LEVEL_NOTICE, "Node %u has a working disk again", id);
+}
+
+void outage_log_update(struct outage_log *logged, const struct server *server) {
+    uint32_t stalled = ~replica_available_nodes(server->replica, UINT32_MAX);
+    if (LIKELY((stalled | logged->stalled) == 0)) return;
+    if (replica_state(server->replica) != REPLICA_RUNNING) return;
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
+        if (((stalled ^ logged->stalled) & 1u << id) != 0)
+            log_disk(server, id, (stalled & 1u << id) != 0);
+    bool is_sidelined = replica_is_sidelined(server->replica);
+    if (is_sidelined && !logged->is_sidelined)
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Releasing this node's clients: its disk is stalled, and a majority of the nodes "
+                 "can serve them");
+    *logged = (struct outage_log){stalled, is_sidelined};
+}

@@ -2,6 +2,7 @@
  * all nodes and all of time. */
 #include "base/hash.h"
 #include "base/memory.h"
+#include "src/replica/state/availability.h"
 #include "storages/keyspace/waiters.h"
 #include "tests/simulator/shards/coordinator.h"
 #include "tests/simulator/world.h"
@@ -485,6 +486,7 @@ void checks_node(struct world *world, struct node *node) {
     if (!node->members_are_known) note_members(world, node);
     check_committed(world, node);
     check_digest(world, node);
+    hanging_check(world, node);
     if (world->coordinator != NULL) ownership_check(world, node);
     note_members(world, node);
     publishing_note_releases(world, node);
@@ -499,6 +501,8 @@ bool checks_converged(struct world *world) {
         struct replica *replica = world->nodes[id].replica;
         if (!world->nodes[id].exists) continue;
         if (replica == NULL || !replica_serves(replica)) return false;
+        bool counts_all = replica_available_nodes(replica, UINT32_MAX) == UINT32_MAX;
+        if (!counts_all || replica_outage(replica) != OUTAGE_NONE) return false;
         if (replica_applied_index(replica) != replica_applied_index(first)) return false;
     }
     uint64_t digest = storages_digest(replica_storages(first));

@@ -1031,7 +1031,7 @@ void clients_act(struct world *world, uint32_t index) {
             client->node = world_any_node(world);
         }
     }
-    bool is_lull = world->now_us < world->lull_until_us && !world->healed;
+    bool is_lull = world->now_us < world->lull_until_us && !(world->healed && client->works);
     if (client->connection != NULL && !is_lull && wants_to_ask(world, client)) {
         pipeline(world, index);
         if (leaves_at_once(world, client)) {

@@ -25,6 +25,7 @@ void faults_choose(struct world *world) {
     }
     choose_apart(world, FAULT_members, 40);
     choose_apart(world, FAULT_sieges, 20);
+    choose_apart(world, FAULT_hung_disks, 20);
     world->result->figures.calm_seeds += world->is_calm;
     /* The one node that has all the trouble misses much: it must be able to catch up in time. */
     struct raft_config *raft = &world->replica_config.raft;
@@ -370,6 +371,24 @@ static void spoil_disk(struct world *world, enum fault fault) {
     end_in(world, fault, world_paced_us(world, 125, 6), EVERYONE, node->id);
 }
 
+static void hang_disk(struct world *world, struct node *node) {
+    world->has_hung = true;
+    simulated_disk_hang(node->disk, true);
+    world_trace(world, node->id, "n%u: the disk hangs", node->id);
+}
+
+/* From well below the time after which a disk counts as stalled to several times as long. The disks
+ * of a cluster may share their storage system. */
+static void hang_disks(struct world *world) {
+    uint32_t chosen = world_chance(world, 150) ? EVERYONE : victim(world)->id;
+    uint64_t us = world_paced_us(world, 2000, 5);
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        if ((chosen != EVERYONE && id != chosen) || !world->nodes[id].exists) continue;
+        hang_disk(world, &world->nodes[id]);
+        end_in(world, FAULT_hung_disks, us + world_paced_us(world, 10, 8), EVERYONE, id);
+    }
+}
+
 static void jump_clock(struct world *world) {
     struct node *node = victim(world);
     int64_t jump = (int64_t)(10 << world_below(world, 18));
@@ -410,6 +429,9 @@ static void strike(struct world *world, enum fault fault) {
     case FAULT_disk_errors:
     case FAULT_full_disks:
         spoil_disk(world, fault);
+        break;
+    case FAULT_hung_disks:
+        hang_disks(world);
         break;
     case FAULT_bit_flips:
     case FAULT_truncations:
@@ -562,6 +584,8 @@ void faults_end(struct world *world, const struct event *event) {
     enum fault fault = (enum fault)event->value;
     if (fault == FAULT_partitions || fault == FAULT_one_way_cuts) {
         join(world, event->from, event->to);
+    } else if (fault == FAULT_hung_disks) {
+        simulated_disk_hang(world->nodes[event->to].disk, false);
     } else if (fault == FAULT_slow_disks || fault == FAULT_disk_errors ||
                fault == FAULT_full_disks) {
         struct node *node = &world->nodes[event->to];
@@ -632,6 +656,11 @@ static void begin_ailment(struct world *world) {
         fill_disk(world, &config);
         simulated_disk_configure(node->disk, &config);
         break;
+    case AILMENT_hung_disk:
+        world->slow_disk_us =
+            world->replica_config.raft.disk_stall_us / 4; /* until it hands over */
+        hang_disk(world, node);
+        break;
     case AILMENT_none:
     case AILMENT_COUNT:
         break;
@@ -670,6 +699,7 @@ void faults_heal(struct world *world, bool leaves_one) {
     world_trace(world, 0, "all is mended");
     world->healed = true;
     world->healings++;
+    world->lull_until_us = 0;
     network_calm(world);
     retain_logs(world);
     for (uint32_t id = 1; id <= world->node_count; id++) {
@@ -693,6 +723,12 @@ void faults_heal(struct world *world, bool leaves_one) {
     }
     choose_ailment(world, leaves_one);
     begin_ailment(world);
+}
+
+/* A node with a blocked client has the most to lose. */
+void faults_hang_one(struct world *world) {
+    uint32_t id = clients_node_of_worker(world);
+    hang_disk(world, id != 0 && world->nodes[id].exists ? &world->nodes[id] : victim(world));
 }
 
 void faults_fall_ill(struct world *world) {

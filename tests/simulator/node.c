@@ -624,7 +624,9 @@ static bool has_stopped(struct world *world, struct node *node) {
 void node_run(struct world *world, struct node *node) {
     do {
         uint64_t submitted = node->submitted, taken = node->taken;
+        hanging_set_running_node(node);
         step(world, node);
+        hanging_set_running_node(NULL);
         world->result->figures.steps++;
         if (node->has_crashed) {
             crashing_kill(world, node);

@@ -136,10 +136,10 @@ static bool is_counted(const struct options *options, const char *name) {
     static const char *const only_with_shards[] = {SHARD_FIGURES(FIGURE_NAME)};
 #undef FIGURE_NAME
     static const char *const only_without[] = {
-        "slot_refusals",    "rights_changed",     "rights_used",        "rights_missed",
-        "transactions",     "messages_published", "messages_heard",     "subscription_events",
-        "rosters_compared", "leader_events",      "member_events",      "apply_crashes",
-        "skips_automatic",  "skips_forced",       "halts_behind_a_peer"};
+        "slot_refusals",    "rights_changed",     "rights_used",         "rights_missed",
+        "transactions",     "messages_published", "messages_heard",      "subscription_events",
+        "rosters_compared", "leader_events",      "member_events",       "apply_crashes",
+        "skips_automatic",  "skips_forced",       "halts_behind_a_peer", "tolerances_checked"};
     bool has_shards = options->world.has_shards;
     size_t count = has_shards ? COUNT_OF(only_without) : COUNT_OF(only_with_shards);
     for (size_t i = 0; i < count; i++)

@@ -175,6 +175,7 @@ static void choose_config(struct world *world) {
         config->raft.lease_margin_us = config->raft.election_us / 10;
     }
     config->raft.busy_max_us = config->raft.election_us * 25 / 2;
+    config->raft.disk_stall_us = config->raft.election_us * 10;
     config->read_mode = world_chance(world, 800) ? REPLICA_READ_LEASE : REPLICA_READ_INDEX;
     config->unsealed_wait_us = world_between(world, 500 * 1000, 5000 * 1000);
     config->silence_us = world_between(world, 300 * 1000, 10 * 1000 * 1000);
@@ -329,7 +330,7 @@ static void choose_founders(struct world *world) {
 
 static void create_registry(struct world *world) {
     world->registry = command_registry_create();
-    storages_register(world->registry);
+    hanging_register_commands(world->registry);
     command_registry_add(world->registry, replica_family());
     command_registry_add(world->registry, &script_family);
     command_registry_add(world->registry, &function_family);
@@ -497,6 +498,13 @@ static bool awaits_level(const struct world *world) {
     return false;
 }
 
+/* A node that joined forgets the versions of later members while it replays earlier configurations,
+ * so a command above the level may wait there before it is refused. */
+static uint64_t level_wait_us(const struct world *world) {
+    bool may_wait = world->fault_on[FAULT_members] && world->peer_protocol < LEVEL_NEWEST;
+    return may_wait ? world->replica_config.unsealed_wait_us : 0;
+}
+
 /* All that are well serve before long. */
 static bool comes_back(struct world *world) {
     clients_spread(world);
@@ -568,14 +576,31 @@ static bool keeps_its_leader(struct world *world) {
     return false;
 }
 
+/* A hang lasts until the others must have noticed it, and clients have had time to meet it. */
+static bool endures(struct world *world) {
+    if (!keeps_its_leader(world)) return false;
+    if (world->ailment == AILMENT_hung_disk)
+        run_until(world, world->now_us + hanging_grace_us(world) + 500 * 1000, NULL);
+    return !world->result->violated;
+}
+
 /* One node stays ill, or falls ill again when all are well. */
 static bool lives_with_an_ailment(struct world *world) {
     bool stays = world_chance(world, 500);
     faults_heal(world, stays);
     if (!comes_back(world)) return false;
-    if (stays) return keeps_its_leader(world);
-    faults_fall_ill(world);
-    return keeps_its_leader(world);
+    if (!stays) faults_fall_ill(world);
+    return endures(world);
+}
+
+/* One disk of a healthy cluster hangs, and all clients but the workers rest until that must have
+ * been noticed, so that workers are blocked then. */
+static bool lives_through_a_hang(struct world *world) {
+    faults_hang_one(world);
+    world->lull_until_us = world->now_us + hanging_grace_us(world) + 100 * 1000;
+    run_until(world, world->lull_until_us + 500 * 1000, NULL);
+    faults_heal(world, false);
+    return comes_back(world);
 }
 
 static void live(struct world *world) {
@@ -588,8 +613,9 @@ static void live(struct world *world) {
     if (has_ailment && !lives_with_an_ailment(world)) return;
     faults_heal(world, false);
     if (!comes_back(world)) return;
+    if (world->fault_on[FAULT_hung_disks] && !lives_through_a_hang(world)) return;
     clients_stop(world);
-    if (!run_until(world, world->now_us + patience_us(world), all_agree)) {
+    if (!run_until(world, world->now_us + patience_us(world) + level_wait_us(world), all_agree)) {
         world_violation(world, "the nodes do not agree in the end, or owe their clients answers");
         return;
     }

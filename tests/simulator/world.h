@@ -16,6 +16,7 @@
  *   crashing.c commands that kill the node that applies them
  *   cluster_mode.c  turns cluster-enabled on and off
  *   pausing.c  sends CLIENT PAUSE and CLIENT UNPAUSE
+ *   hanging.c  what must hold while a disk hangs
  *   checks.c   what must hold after each step
  *   shards/    runs several worlds as the shards of one cluster (coordinator.h)
  *
@@ -61,14 +62,15 @@ enum { GROUPS_MAX = 3 };
     X(decays)                                                                                      \
     X(disconnections)                                                                              \
     X(members)                                                                                     \
-    X(sieges)
+    X(sieges)                                                                                      \
+    X(hung_disks)
 #define FAULT_ENUMERATOR(name) FAULT_##name,
 enum fault { FAULTS(FAULT_ENUMERATOR) FAULT_COUNT };
 #undef FAULT_ENUMERATOR
 
 /* What stays with one node although all else is mended: those that are well have to serve all the
  * same. */
-#define AILMENTS(X) X(none) X(dead) X(flaps) X(deaf) X(mute) X(slow_disk) X(full_disk)
+#define AILMENTS(X) X(none) X(dead) X(flaps) X(deaf) X(mute) X(slow_disk) X(full_disk) X(hung_disk)
 #define AILMENT_ENUMERATOR(name) AILMENT_##name,
 enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
 #undef AILMENT_ENUMERATOR
@@ -149,6 +151,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(skips_automatic)                                                                             \
     X(skips_forced)                                                                                \
     X(halts_behind_a_peer)                                                                         \
+    X(tolerances_checked)                                                                          \
     X(repairs)                                                                                     \
     X(votes_lost_together)                                                                         \
     X(packets_refused)                                                                             \
@@ -278,6 +281,12 @@ enum doom {
 };
 enum doom_place { DOOM_ANYWHERE, DOOM_AT_DISK, DOOM_AT_EVENT, DOOM_PLACES };
 
+/* hanging.c: one node's disk, as another node could know it. */
+struct hang_view {
+    uint64_t since_us;             /* hung and able to report it; 0: not */
+    uint64_t led_term, last_index; /* of the observer when it first led beyond the grace period */
+};
+
 struct node {
     struct world *world;
     uint32_t id;
@@ -341,6 +350,8 @@ struct node {
     int64_t wall_offset_ms;
     bool link_up[NODES_MAX + 1]; /* as this process sees it */
     uint64_t boots, boot_seed;
+
+    struct hang_view hang_views[NODES_MAX + 1];
 
     /* checks.c */
     bool recovered; /* has been compared with what was durable when the process ended */
@@ -414,6 +425,7 @@ struct world {
     uint32_t looked_at;    /* the leader that should stay one */
     uint32_t damaged_max;  /* at a time */
     bool is_hopeless;      /* there were once more than can be supplied */
+    bool has_hung;         /* some disk, at any time */
     bool was_alone;        /* some node was once the only voter */
 
     struct past *past; /* network.c: packets of all times */
@@ -516,6 +528,7 @@ void faults_end(struct world *world, const struct event *event);
 void faults_heal(struct world *world, bool leaves_one);
 /* One node of a cluster that is well falls ill. */
 void faults_fall_ill(struct world *world);
+void faults_hang_one(struct world *world); /* a disk, until the next healing */
 void faults_flap(struct world *world, const struct event *event);
 /* There is a new leader, or a leader begins a change of the members: trouble likes such moments. */
 void faults_when_power_changes(struct world *world);
@@ -749,6 +762,13 @@ void presence_client_lost(struct world *world, uint32_t client);
 /* Called once for each entry, in log order. `image` is NULL if it has left memory. `leader`: of
  * the entry's term. */
 void presence_note_committed(struct world *world, const char *image, uint32_t leader);
+
+/* hanging.c */
+void hanging_register_commands(
+    struct command_registry *registry);           /* storages_register(), watched */
+void hanging_set_running_node(struct node *node); /* NULL: none */
+uint64_t hanging_grace_us(const struct world *world);
+void hanging_check(struct world *world, struct node *node); /* after each step */
 
 /* checks.c */
 struct checks *checks_create(void);

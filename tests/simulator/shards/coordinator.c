@@ -31,6 +31,7 @@ void coordinator_configure(struct world *world) {
     config->raft.election_us = world->coordinator->election_us * world_between(world, 10, 15) / 10;
     config->raft.heartbeat_us = config->raft.election_us / 4; /* Heartbeats are most of the cost. */
     config->raft.lease_margin_us = config->raft.election_us / 10;
+    config->raft.disk_stall_us = config->raft.election_us * 10;
     config->raft.busy_max_us = config->raft.election_us * 25 / 2;
     config->silence_us = world_paced_us(world, 6000, 3);
     if (world_chance(world, 500)) config->give_up_wait_us = world_paced_us(world, 1000, 4);

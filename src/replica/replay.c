@@ -6,7 +6,9 @@
 
 #include "base/memory.h"
 #include "src/replica/node_internal.h"
+#include "storages/effects/effects.h"
 #include "storages/scripts/scripts.h"
+#include "storages/shards/shard_recovery.h"
 
 struct replay {
     struct replica *replica;
@@ -79,4 +81,28 @@ struct applied_state replay_end(struct replay *replay) {
     replica->storages = NULL;
     replay_destroy(replay);
     return state;
+}
+
+/* --- recovery from a lost quorum -------------------------------------------------------------- */
+
+void replay_keep_slots(struct replay *replay) {
+    shard_state_void_copy(storages_shards(replay->replica->storages));
+}
+
+struct storages *replay_recover(struct replay *replay, struct snapshot_head *head) {
+    struct replica *replica = replay->replica;
+    struct storages *storages = replica->storages;
+    struct shard_apply apply = {.storages = storages, .registry = replica->config.registry};
+    struct shard_id shard;
+    memcpy(&shard, head->cluster, sizeof(shard));
+    /* Removes the subscriptions and blocked clients of all old nodes. */
+    origins_close_former(&replica->origins, &head->members, replica_release_origin, replica);
+    if (storages_shards(storages) != NULL && !shards_recover(&apply, &shard)) return NULL;
+    effects_change_id(storages_effects(storages), head->position.hash);
+    storages_mix_digest(storages, head->position.hash);
+    /* A new index, so that the operator's confirmation of the old one cannot match again. */
+    head->position.index = replica->applied_index + 1;
+    head->position.term = replica->applied_term + 1;
+    head->digest = replica_digest(replica);
+    return storages;
 }

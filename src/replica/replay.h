@@ -1,7 +1,8 @@
 /* replay.h: rebuilds a state from a snapshot and log entries, outside any running node.
  *
  * A replay has no clients, no Raft core and no disk, so applying an entry changes only its own
- * state. It serves the reload of a node's data (reload.c) and the offline export.
+ * state. It serves the reload of a node's data (reload.c), the offline export and
+ * the recovery from a lost quorum.
  *
  * Pure. */
 #pragma once
@@ -29,3 +30,13 @@ const struct storages *replay_storages(const struct replay *replay);
 void replay_destroy(struct replay *replay); /* NULL is allowed. */
 /* Destroys the replay and returns its state. */
 struct applied_state replay_end(struct replay *replay);
+
+/* --- recovery from a lost quorum (docs/internals/recovery.md) --------------------------------- */
+
+/* Call it before each entry that is not known to be committed. Such an entry then gives no slots to
+ * another shard: the old group may still return and replace it. */
+void replay_keep_slots(struct replay *replay);
+/* Makes the state that of a new cluster, whose `cluster`, `members` and `position.hash` the caller
+ * has set in `head`, and completes `head`. Returns the storages, lent until the replay ends, for
+ * the cluster's first snapshot. NULL if the shard state has no room for another shard. */
+struct storages *replay_recover(struct replay *replay, struct snapshot_head *head) MUST_USE;

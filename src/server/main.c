@@ -43,6 +43,7 @@ static int print_help(void) {
            "       hamok-server --dir DIR --export FILE [--skip INDEX[:RECORD],...]\n"
            "                    [--until TIME | --until-index N | --before INDEX[:RECORD]]\n"
            "       hamok-server --dir DIR --list\n"
+           "       hamok-server --dir DIR --recover [--confirm INDEX] [--skip INDEX[:RECORD],...]\n"
            "       hamok-server --convert-dump IN OUT --for valkey|redis-7.0\n"
            "                    [--drop-modules] [--rdb-version-check relaxed]\n"
            "       hamok-server -v or --version\n"
@@ -58,7 +59,9 @@ static int print_help(void) {
            "  hamok-server --dir n1 --export dump.rdb  export a node's data\n"
            "  hamok-server --dir n1 --list             find a FLUSHALL in the history\n"
            "  hamok-server --dir n1 --export dump.rdb --until 2023-11-14T22:13:20Z\n"
-           "                                           export the data as it was at that time\n");
+           "                                           export the data as it was at that time\n"
+           "  hamok-server --dir n1 --recover          make the survivor of a lost quorum a\n"
+           "                                           cluster of one (asks for --confirm)\n");
     return 0;
 }
 

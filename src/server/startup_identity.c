@@ -9,6 +9,7 @@
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/former_role.h"
 #include "src/server/persistence/import.h"
+#include "src/server/persistence/recovery_files.h"
 #include "src/server/persistence/restore.h"
 
 static void draw_identity(struct server *server) {
@@ -97,8 +98,25 @@ static bool bootstrap_alone(struct server *server, struct buffer *error) {
     return bootstrap_store(server, &server->identity, bootstrap_own_plan(server), error);
 }
 
+static bool finish_recovery(const struct server *server, struct buffer *error) {
+    char kept[FILE_PATH_SIZE];
+    (void)recovery_files_discard();
+    if (!recovery_files_are_pending()) return true;
+    if (!recovery_files_finish(kept)) {
+        buffer_append_format(error,
+                             "can't complete an interrupted --recover in %s: %s: make it writable "
+                             "by this user, or repair the disk",
+                             server->directory, strerror(errno));
+        return false;
+    }
+    log_line(&server->log, LOG_LEVEL_WARNING,
+             "Completed an interrupted --recover: the old files are in %s/%s", server->directory,
+             kept);
+    return true;
+}
+
 bool startup_open_identity(struct server *server, struct buffer *error) {
-    if (!restore_mend(server, error)) return false;
+    if (!finish_recovery(server, error) || !restore_mend(server, error)) return false;
     enum error wrong = identity_load(&server->identity);
     if (wrong == ERROR_NONE && !speaks_level(server, error)) return false;
     bool begins_anew = false;

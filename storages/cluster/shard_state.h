@@ -82,6 +82,8 @@ struct shard_step {
     uint64_t changes;                    /* of its keys, while frozen: each one voids a copy */
     int64_t given_log_ms, given_wall_ms; /* STEP_GIVEN */
     bool has_leftovers;                  /* STEP_GIVEN: some of its keys are not deleted yet */
+    /* STEP_GIVEN: if the shard was recovered since, the record of the id that it had then. */
+    uint8_t giver;
 };
 
 enum shard_job_state { JOB_WAITING, JOB_RUNNING, JOB_SUCCEEDED, JOB_FAILED, JOB_CANCELLED };
@@ -139,6 +141,11 @@ static inline bool shard_state_owns(const struct shard_state *state, uint16_t sl
 
 static inline bool shard_is_forgotten(const struct shard_record *record) {
     return record->standing % 2 != 0;
+}
+
+/* Whether a recovered shard still has to complete a step under its former id (shard_recovery.h). */
+static inline bool shard_state_uses_former_id(const struct shard_state *state) {
+    return state->step.phase == STEP_GIVEN && state->step.giver != SHARD_SELF;
 }
 
 static inline bool shard_import_is_complete(const struct shard_import *import) {

@@ -2,11 +2,12 @@
  *
  * A format byte, the cluster's id, the records, the slot map, the jobs, the step and the counters,
  * with their fields in the order in which the functions below write them. Format 2 appends the
- * fields of LEVEL_OF_PORTIONS, and is written only if one of them is set. */
+ * fields of LEVEL_OF_PORTIONS, and is written only if one of them is set. Format 3 also appends
+ * the step's giver, and is written only while that is in use. */
 #include "base/hash.h"
 #include "storages/cluster/shard_state.h"
 
-enum { STATE_FORMAT = 1, STATE_FORMAT_WITH_PORTIONS };
+enum { STATE_FORMAT = 1, STATE_FORMAT_WITH_PORTIONS, STATE_FORMAT_WITH_GIVER };
 
 void slot_range_put(struct slot_range range, struct buffer *out) {
     wire_put_u16(out, range.first);
@@ -197,6 +198,7 @@ static void take_step(struct wire *wire, uint32_t record_count, struct shard_ste
 /* --- portions and flushes --------------------------------------------------------------------- */
 
 static uint8_t format_of(const struct shard_state *state) {
+    if (shard_state_uses_former_id(state)) return STATE_FORMAT_WITH_GIVER;
     bool is_newer = state->flushes != 0 || state->step.has_leftovers;
     for (uint32_t i = 0; i < state->record_count; i++)
         is_newer |= state->records[i].import.taken_size != 0;
@@ -248,7 +250,8 @@ void shard_state_save(const struct shard_state *state, struct buffer *out) {
     buffer_append_u64(out, state->last_job);
     put_step(&state->step, out);
     buffer_append(out, &state->counters, sizeof(state->counters));
-    if (format_of(state) == STATE_FORMAT_WITH_PORTIONS) put_portions(state, out);
+    if (format_of(state) >= STATE_FORMAT_WITH_PORTIONS) put_portions(state, out);
+    if (format_of(state) == STATE_FORMAT_WITH_GIVER) wire_put_u8(out, state->step.giver);
 }
 
 struct shard_state *shard_state_load(struct bytes bytes) {
@@ -269,7 +272,9 @@ struct shard_state *shard_state_load(struct bytes bytes) {
     state->last_job = wire_u64(&wire);
     take_step(&wire, state->record_count, &state->step);
     wire_copy(&wire, &state->counters, sizeof(state->counters));
-    if (format == STATE_FORMAT_WITH_PORTIONS) take_portions(&wire, state);
+    if (format >= STATE_FORMAT_WITH_PORTIONS) take_portions(&wire, state);
+    if (format == STATE_FORMAT_WITH_GIVER) state->step.giver = wire_u8(&wire);
+    wire_require(&wire, state->step.giver < state->record_count);
     if (!wire_is_complete(&wire) || format != format_of(state)) {
         shard_state_destroy(state);
         return NULL;

@@ -38,5 +38,6 @@ enum storages_level {
     LEVEL_OF_SENTINEL_RULES = 14, /* ACL rules may name SENTINEL */
     LEVEL_OF_SLOT_QUERIES = 14,   /* scripts may count and list the keys of a slot */
     LEVEL_OF_DISK_STATE = 15,     /* members report whether their disks respond */
+    LEVEL_OF_RECOVERY = 15,       /* a shard that was recovered from one node */
     LEVEL_NEWEST = LEVEL_OF_DISK_STATE,
 };

@@ -3,6 +3,7 @@ storages_sources += files(
   'shard_changes.c',
   'shard_commands.c',
   'shard_entries.c',
+  'shard_recovery.c',
   'shard_report.c',
   'shard_steps.c',
   'slot_format.c',

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/shards/shard_recovery.h"
 #include "storages/shards/shard_report.h"
 #include "storages/shards/shard_steps.h"
 
@@ -60,6 +61,7 @@ static void apply_inherit(const struct shard_apply *apply, struct wire *wire) {
     }
     /* It may have been forgotten while it had no slots. */
     if (shard_is_forgotten(&state->records[SHARD_SELF])) state->records[SHARD_SELF].standing++;
+    if (apply->storages->level >= LEVEL_OF_RECOVERY) shards_delete_foreign_keys(apply->storages);
 }
 
 /* --- dispatch --------------------------------------------------------------------------------- */

@@ -105,3 +105,12 @@ def check_step(step, execute):
             raise AssertionError(f"{step.command}\nexited with {status} and printed:\n{output}"
                                  f"The manual has:\n{step.output}")
         time.sleep(0.05)
+
+
+def check_recovery(inspection, confirmation, execute):
+    """The two steps of --recover. The first must fail, and prints the index for the second. `execute` is as above."""
+    status, output = execute(inspection.command)
+    output = re.sub(r"\S+Z$", "2023-11-14T22:13:20.250Z", output, flags=re.M)
+    assert status == 1 and inspection.accepts(output), f"{inspection.command}: status {status}\n{output}"
+    index = re.search(r"--confirm (\d+)", output)[1]
+    check_step(dataclasses.replace(confirmation, command=confirmation.command.replace("5312", index)), execute)

@@ -71,6 +71,8 @@ if get_option('b_sanitize') == 'none'
   endforeach
   test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200,
     args: [hamok_server, shared_library('other_strtod', 'other_strtod.c')])
+  test('recover_interrupted', find_program('test-recover'), suite: ['cluster', 'once'], timeout: 200,
+    args: [hamok_server, '--interrupted', shared_library('failing_step', 'failing_step.c')])
 endif
 
 # On machines with less room for a process; a sanitizer's build would need more.
@@ -218,6 +220,9 @@ test('cluster_replies_redis_8', find_program('test-cluster-replies'), suite: ['c
   timeout: 200, args: [hamok_server, 'HAMOK_REDIS_8'])
 test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('recover', find_program('test-recover'), suite: 'cluster', timeout: 200, args: [hamok_server])
+test('recover_shards', find_program('test-recover'), suite: ['cluster', 'once'], timeout: 200,
+  args: [hamok_server, '--shards'])
 test('own_address', find_program('test-own-address'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('examples', find_program('test-examples'), suite: ['cluster', 'heavy'], timeout: 200, args: [hamok_server])

@@ -236,7 +236,7 @@ Test(damage, a_node_that_is_alone_has_nobody_to_supply_it) {
     node_start(cluster, 0);
     node_await_log(cluster, 0, "is corrupt at offset ");
     node_await_log(cluster, 0, "there is no other node to recover from");
-    node_await_log(cluster, 0, "export the intact data with hamok-server --export");
+    node_await_log(cluster, 0, "keep the intact data with hamok-server --recover");
     expect_refusal(cluster, 0);
     cluster_destroy(cluster);
 }

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "src/replica/replay.h"
 #include "storages/keyspace/storages.h"
 
 enum { STEP_US = 1000, PATIENCE_STEPS = 20 * 1000, DELAY_US_MAX = 300 * 1000 };
@@ -16,6 +17,7 @@ struct delayed_message {
 static struct shard_box *present;
 
 static struct shard_address address_of(uint32_t group, uint32_t node) {
+    if (present->addresses[group].port != 0) return present->addresses[group];
     return (struct shard_address){.port = (uint16_t)node, .host = {(char)('a' + group)}};
 }
 
@@ -44,6 +46,22 @@ static void configure(struct replica_config *config) {
     }
 }
 
+static struct replica_box *init_group(struct shard_box *box, uint32_t group, uint32_t nodes) {
+    struct replica_box *own = &box->groups[group];
+    replica_box_init(own, nodes);
+    own->configure = configure;
+    own->segment_size = 64 << 10;
+    own->boots = 100 * (uint64_t)group;
+    own->founders = (struct members){0};
+    for (uint32_t node = 1; node <= nodes; node++) {
+        own->uuids[node] += 1000 * (uint64_t)group;
+        struct member member = replica_box_member(own, node);
+        member.flags = MEMBER_VOTER;
+        CHECK(members_put(&own->founders, &member));
+    }
+    return own;
+}
+
 void shard_box_begin(struct shard_box *box, uint32_t groups, uint32_t nodes) {
     shard_box_begin_older(box, groups, nodes, SHARD_BOX_GROUPS_MAX);
 }
@@ -53,19 +71,8 @@ void shard_box_begin_older(struct shard_box *box, uint32_t groups, uint32_t node
     present = box;
     random_init(&box->random, 1);
     for (uint32_t group = 0; group < groups; group++) {
-        struct replica_box *own = &box->groups[group];
-        replica_box_init(own, nodes);
-        own->configure = configure;
+        struct replica_box *own = init_group(box, group, nodes);
         if (group == older) own->protocol = LEVEL_OF_SHARDS;
-        own->segment_size = 64 << 10;
-        own->boots = 100 * (uint64_t)group;
-        own->founders = (struct members){0};
-        for (uint32_t node = 1; node <= nodes; node++) {
-            own->uuids[node] += 1000 * (uint64_t)group;
-            struct member member = replica_box_member(own, node);
-            member.flags = MEMBER_VOTER;
-            CHECK(members_put(&own->founders, &member));
-        }
         (void)replica_box_start(own);
         replica_box_run(own, 100 * 1000);
     }
@@ -91,7 +98,7 @@ static void check_group(struct replica_box *group) {
 
 void shard_box_end(struct shard_box *box) {
     for (uint32_t group = 0; group < box->count; group++)
-        check_group(&box->groups[group]);
+        if (!box->is_lost[group]) check_group(&box->groups[group]);
     for (uint32_t group = 0; group < box->count; group++)
         replica_box_clear(&box->groups[group]);
     struct delayed_message delayed;
@@ -107,12 +114,14 @@ void shard_box_end(struct shard_box *box) {
 /* --- the network ------------------------------------------------------------------------------ */
 
 static uint32_t group_of(const struct shard_message *message) {
+    for (uint32_t group = present->count; group-- > 0;)
+        if (shard_address_equal(&present->addresses[group], &message->to)) return group;
     return (uint32_t)(message->to.host[0] - 'a');
 }
 
 static void deliver(struct shard_box *box, const struct shard_message *message) {
     struct replica_box *group = &box->groups[group_of(message)];
-    uint32_t node = message->to.port;
+    uint32_t node = box->addresses[group_of(message)].port != 0 ? 1 : message->to.port;
     if (box->is_cut[group_of(message)] || group->replicas[node] == NULL || group->cut[node]) return;
     if (box->observe != NULL) box->observe(group_of(message), buffer_bytes(&message->body));
     enum error error = replica_shard_message(group->replicas[node], buffer_bytes(&message->body),
@@ -278,4 +287,78 @@ void shard_box_migrate(struct shard_box *box, uint32_t source, uint32_t target,
     }
     const struct shard_state *state = shard_box_state(box, source);
     CHECK(state->jobs[state->job_count - 1].state == JOB_SUCCEEDED);
+}
+
+/* --- recovery --------------------------------------------------------------------------------- */
+
+static struct replay *load_snapshot(const struct simulated_disk *disk,
+                                    const struct replica_config *config) {
+    struct snapshot_load load = {0};
+    struct bytes file;
+    if (simulated_disk_file(disk, SNAPSHOT_NAME, &file)) {
+        snapshot_load_begin(&load, file.size, 1, config->cluster);
+        CHECK(snapshot_load_feed(&load, file) == NULL);
+    }
+    return replay_create(config, &load);
+}
+
+static void replay_log(struct replay *replay, const struct simulated_disk *original,
+                       const struct journal_config *config) {
+    struct simulated_disk *disk = simulated_disk_copy(original);
+    struct journal *journal = journal_create(config);
+    for (uint64_t now_us = 0; journal_state(journal) == JOURNAL_RECOVERING; now_us += STEP_US) {
+        struct entry entry;
+        bool is_committed;
+        while (journal_recovered(journal, &entry, &is_committed)) {
+            if (entry_index(entry.image) <= config->snapshot_index) continue;
+            if (!is_committed) replay_keep_slots(replay);
+            CHECK(replay_apply(replay, entry.image) == NULL);
+        }
+        for (const struct disk_request *request; (request = journal_next_request(journal));)
+            simulated_disk_submit(disk, request, now_us);
+        for (struct disk_completion done; simulated_disk_poll(disk, now_us, &done);)
+            journal_completed(journal, &done);
+    }
+    CHECK(journal_state(journal) == JOURNAL_READY);
+    journal_destroy(journal);
+    simulated_disk_destroy(disk);
+}
+
+static void write_first_snapshot(struct replay *replay, struct replica_box *group, char cluster) {
+    struct snapshot_head head = {.members = group->founders};
+    memset(head.cluster, cluster, sizeof(head.cluster));
+    struct storages *storages = replay_recover(replay, &head);
+    struct snapshot_writer *writer = snapshot_writer_create(
+        storages, &head, &(struct snapshot_options){.redis_version = BYTES("7.0.15")});
+    struct buffer file = {0};
+    while (!snapshot_writer_next(writer, &file, 1 << 20))
+        continue;
+    simulated_disk_put(group->disks[1], SNAPSHOT_NAME, 0, buffer_bytes(&file));
+    snapshot_writer_destroy(writer);
+    buffer_clear(&file);
+}
+
+uint32_t shard_box_recover(struct shard_box *box, uint32_t group, uint32_t node) {
+    struct replica_box *old = &box->groups[group];
+    if (old->replicas[node] != NULL) replica_box_kill(old, node);
+    struct replica_config config = {.registry = old->registry, .protocol = LEVEL_NEWEST};
+    configure(&config);
+    struct replay *replay = load_snapshot(old->disks[node], &config);
+    struct journal_config journal = {.has_log = true,
+                                     .snapshot_index = replay_position(replay).index};
+    memcpy(journal.cluster, config.cluster, sizeof(journal.cluster));
+    memcpy(journal.node, &old->uuids[node], sizeof(old->uuids[node]));
+    replay_log(replay, old->disks[node], &journal);
+
+    uint32_t recovered = box->count++;
+    CHECK(recovered < SHARD_BOX_GROUPS_MAX);
+    struct replica_box *own = init_group(box, recovered, 1);
+    own->now_us = old->now_us;
+    own->awaits_snapshot = true;
+    write_first_snapshot(replay, own, (char)('A' + recovered));
+    replay_destroy(replay);
+    box->addresses[recovered] = address_of(group, node);
+    box->is_lost[group] = box->is_cut[recovered] = true;
+    (void)replica_box_start(own);
+    return recovered;
 }

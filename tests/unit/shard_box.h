@@ -6,12 +6,15 @@
 #include "storages/cluster/shard_state.h"
 #include "tests/unit/replica_box.h"
 
-enum { SHARD_BOX_GROUPS_MAX = 3 };
+enum { SHARD_BOX_GROUPS_MAX = 5 };
 
 struct shard_box {
     uint32_t count;
     struct replica_box groups[SHARD_BOX_GROUPS_MAX];
-    bool is_cut[SHARD_BOX_GROUPS_MAX]; /* from the other groups */
+    bool is_cut[SHARD_BOX_GROUPS_MAX];  /* from the other groups */
+    bool is_lost[SHARD_BOX_GROUPS_MAX]; /* it need not have a majority at the end */
+    /* Of a group from shard_box_recover(): the survivor's, whose messages it gets. */
+    struct shard_address addresses[SHARD_BOX_GROUPS_MAX];
     /* Of each 100 messages between groups. A repeated one arrives again up to 300 ms later. */
     uint32_t lost_percent, repeated_percent;
     uint64_t bytes_to[SHARD_BOX_GROUPS_MAX]; /* including lost messages */
@@ -59,3 +62,6 @@ const char *shard_box_start_job(struct shard_box *box, uint32_t source, uint32_t
 /* The same, and waits until the job has succeeded. */
 void shard_box_migrate(struct shard_box *box, uint32_t source, uint32_t target,
                        struct slot_range range);
+/* Stops this node, and does with its disk what hamok-server --recover does. Returns the new group
+ * of one node, which is cut off from the others. */
+uint32_t shard_box_recover(struct shard_box *box, uint32_t group, uint32_t node);

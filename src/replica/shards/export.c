@@ -99,6 +99,11 @@ static void tend_given(struct replica *replica, const struct shard_step *step) {
                                   .range = step->range,
                                   .epoch = step->epoch,
                                   .given = {step->given_log_ms, step->given_wall_ms}};
+        /* The target does not answer this TAKE if the old group went on to later steps. Its answer
+         * to a probe shows that it has closed this one. */
+        if (step->giver != SHARD_SELF)
+            shard_piece_write(&(struct shard_piece){0},
+                              shards_send(replica, step->target, MESSAGE_PIECE));
         shard_take_write(&take, shards_send(replica, step->target, MESSAGE_TAKE));
         export->is_taken = shards_are_planted(replica, SHARD_PLANTED_DONE_EARLY);
     }

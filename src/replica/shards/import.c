@@ -138,6 +138,8 @@ bool import_receive_take(struct replica *replica, const struct shard_envelope *e
         answer(replica, shard, go_on);
         return true;
     }
+    /* A recovered shard gets slots only after the others have confirmed its new id. */
+    if (shard_state_uses_former_id(storages_shards(replica->storages))) return true;
     link->take = take;
     link->wants_take = true;
     struct import_finding finding = admission_of_take(replica, shard);

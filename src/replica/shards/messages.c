@@ -19,7 +19,9 @@ static const struct shard_id no_id;
 
 struct shard_id shards_own_id(const struct replica *replica) {
     const struct shard_state *state = storages_shards(replica->storages);
-    if (state != NULL) return state->records[SHARD_SELF].id;
+    if (state != NULL)
+        return state->records[shard_state_uses_former_id(state) ? state->step.giver : SHARD_SELF]
+            .id;
     struct shard_id id;
     _Static_assert(sizeof(id) == sizeof(replica->config.cluster), "one is made from the other");
     memcpy(&id, replica->config.cluster, sizeof(id));
@@ -153,6 +155,8 @@ static bool receive_redirect(struct replica *replica, const struct shard_envelop
 /* A shard that is not known yet, or is lost, can only send reports. */
 static bool receive_as_leader(struct replica *replica, const struct shard_envelope *envelope) {
     const struct shard_state *state = storages_shards(replica->storages);
+    bool begins_something = envelope->kind == MESSAGE_MEET || envelope->kind == MESSAGE_PIECE;
+    if (begins_something && state != NULL && shard_state_uses_former_id(state)) return true;
     if (envelope->kind == MESSAGE_MEET) return meeting_receive_request(replica, envelope);
     shards_wake_at(replica, 0);
     bool is_known = envelope->sender != SHARD_NOBODY &&
@@ -180,12 +184,20 @@ static bool receive_as_leader(struct replica *replica, const struct shard_envelo
     }
 }
 
-static bool receive(struct replica *replica, struct shard_envelope *envelope) {
+/* The address may have belonged to a node of another shard. A recovered shard takes the reports for
+ * its former id, because two that were recovered at the same time know only each other's. */
+static bool is_addressee(const struct replica *replica, const struct shard_envelope *envelope) {
     const struct shard_state *state = storages_shards(replica->storages);
     struct shard_id own = shards_own_id(replica);
+    if (envelope->kind == MESSAGE_MEET || shard_id_equal(&envelope->to, &own)) return true;
+    return envelope->kind == MESSAGE_REPORT && state != NULL &&
+           shards_is_heir_of(state, shard_state_find(state, &envelope->to));
+}
+
+static bool receive(struct replica *replica, struct shard_envelope *envelope) {
+    const struct shard_state *state = storages_shards(replica->storages);
     uint8_t kind = envelope->kind;
-    /* The address may have belonged to a node of another shard. */
-    if (kind != MESSAGE_MEET && !shard_id_equal(&envelope->to, &own)) return true;
+    if (!is_addressee(replica, envelope)) return true;
     if (kind == MESSAGE_WELCOME || kind == MESSAGE_REFUSAL)
         return meeting_receive_answer(replica, envelope);
     if (kind == MESSAGE_REDIRECT && !meeting_receive_answer(replica, envelope)) return false;

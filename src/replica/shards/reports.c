@@ -14,6 +14,12 @@ static void list_members(const struct replica *replica, struct buffer *out) {
     shard_members_encode(&members, out);
 }
 
+/* A report of a recovered shard declares its former id lost, and the target of its last step would
+ * drop the only copy of those keys. */
+static bool may_report(const struct shard_state *state) {
+    return !shard_state_uses_former_id(state);
+}
+
 void reports_write(struct replica *replica, struct buffer *out) {
     struct buffer members = {0};
     list_members(replica, &members);
@@ -74,7 +80,7 @@ bool reports_receive(struct replica *replica, const struct shard_envelope *envel
     if (wire.is_malformed || !shard_report_read(wire.rest, &report) ||
         !shard_id_equal(&report.sender, &envelope->from))
         return false;
-    if (asks) {
+    if (asks && may_report(state)) {
         struct buffer *out = shards_answer(replica, envelope, MESSAGE_REPORT);
         wire_put_u8(out, 0);
         reports_write(replica, out);
@@ -150,7 +156,7 @@ void reports_tend(struct replica *replica) {
         if (state->records[i].standing == STANDING_LOST) continue;
         /* A forgotten shard gets one report, and later only answers. */
         bool is_listed = shard_state_is_listed(state, shard) || state->records[i].import.step != 0;
-        if (is_listed || !link->is_told) tend_shard(replica, shard);
+        if ((is_listed || !link->is_told) && may_report(state)) tend_shard(replica, shard);
         if (is_listed) tend_health(replica, shard);
     }
     links->news = news;

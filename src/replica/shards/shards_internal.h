@@ -159,7 +159,7 @@ void shards_try_next_node(struct replica *replica, uint8_t shard);
 /* The same for a message to a group that need not be a known shard. */
 struct buffer *shards_send_to(struct replica *replica, const struct shard_address *address,
                               const struct shard_id *shard, enum shard_message_kind kind);
-/* This node's group: the id of its shard, or the one that it would get. */
+/* This node's group: the id under which it sends messages, or the one that it would get. */
 struct shard_id shards_own_id(const struct replica *replica);
 
 /* --- leading.c -------------------------------------------------------------------------------- */

@@ -33,8 +33,8 @@ void replica_mend_log(struct replica *replica) {
              size > 0 ? "; and " : "", journal_problem(journal));
     if (is_only_voter(replica)) {
         replica_fail(replica,
-                     "%s: there is no other node to recover from: export the intact data with "
-                     "hamok-server --export, or restore a backup",
+                     "%s: there is no other node to recover from: keep the intact data with "
+                     "hamok-server --recover, or restore a backup",
                      replica->damage);
         return;
     }

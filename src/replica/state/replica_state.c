@@ -144,7 +144,7 @@ void replica_set_storages(struct replica *replica, struct storages *storages) {
 }
 
 uint64_t replica_halt_key(const struct replica *replica) {
-    return hash_bytes(bytes_of(replica->config.cluster, sizeof(replica->config.cluster)), 0);
+    return skips_key(bytes_of(replica->config.cluster, sizeof(replica->config.cluster)));
 }
 
 bool replica_is_halted(const struct replica *replica) {

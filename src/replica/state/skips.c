@@ -93,6 +93,10 @@ uint64_t skips_last_decision(const struct skips *skips, uint64_t index) {
     return last;
 }
 
+uint64_t skips_key(struct bytes cluster) {
+    return hash_bytes(cluster, 0);
+}
+
 void skips_seal(struct buffer *rows, size_t from, uint64_t key) {
     buffer_append_u64(rows, hash_bytes(bytes_slice(buffer_bytes(rows), from, SIZE_MAX), key));
 }

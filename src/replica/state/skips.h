@@ -69,6 +69,8 @@ const struct skip *skips_find_promise(const struct skips *skips, uint64_t index)
 /* The index of the last decision about this entry; 0: none. */
 uint64_t skips_last_decision(const struct skips *skips, uint64_t index);
 
+/* The key of the checksums in a cluster's files and packets. */
+uint64_t skips_key(struct bytes cluster);
 /* Appends the checksum of everything in `rows` from `from` on. */
 void skips_seal(struct buffer *rows, size_t from, uint64_t key);
 /* Appends all rows and their checksum. */

@@ -89,6 +89,18 @@ static bool read_text(const struct server *server, struct auth_cache *cache, str
     return is_good;
 }
 
+bool auth_cache_convert(const struct identity *old, const struct identity *new,
+                        struct buffer *text) {
+    char id[2 * IDENTITY_ID_SIZE + 1];
+    size_t size = sizeof(id) - 1;
+    if (!text_file_read("access", text)) return errno == ENOENT;
+    identity_print_id(old->cluster, IDENTITY_ID_SIZE, id);
+    if (text->size < size || memcmp(text->data, id, size) != 0) text->size = 0;
+    identity_print_id(new->cluster, IDENTITY_ID_SIZE, id);
+    if (text->size > 0) memcpy(text->data, id, size);
+    return true;
+}
+
 static void print_digest(const struct buffer *digest, struct buffer *out) {
     buffer_append_bytes(out, digest->size == 0 ? BYTES("-") : buffer_bytes(digest));
     buffer_append_byte(out, '\n');

@@ -21,6 +21,11 @@ void auth_cache_destroy(struct auth_cache *cache); /* NULL is allowed; behind di
  * requirepass may count. */
 void auth_cache_settle(const struct server *server, struct user *user);
 
+/* For a recovery: reads the file of the node `old`, and gives the text for the node `new`. The text
+ * stays empty if there is no such file. False, with errno, if it cannot be read. */
+bool auth_cache_convert(const struct identity *old, const struct identity *new,
+                        struct buffer *text) MUST_USE;
+
 /* The file judges; and by it: */
 bool auth_cache_judges(const struct server *server);
 bool auth_cache_lets_in(const struct server *server); /* without a password, as "default" */

@@ -4,6 +4,8 @@
 #include <time.h>
 
 #include "src/server/cluster/own_address.h"
+#include "src/server/disk/file_moves.h"
+#include "src/server/disk/own_files.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/host_table.h"
 #include "src/server/state/startup_report.h"
@@ -206,11 +208,11 @@ static bool list_differs(struct host_table *hosts, const struct placement *place
 
 /* A node that began without --cluster has a loopback address. Several such nodes with one list
  * would each serve its own data. With --announce, this is the first pod of a StatefulSet that
- * grows. */
+ * grows. A recovered node keeps the list of its old cluster. */
 static bool may_ignore_list(const struct server *server, struct identity_list known,
                             struct buffer *error) {
     if (!address_is_loopback(known.at[0].host) ||
-        CONFIG_STRING(&server->config, ANNOUNCE)[0] != '\0')
+        CONFIG_STRING(&server->config, ANNOUNCE)[0] != '\0' || file_exists(RECOVERED_FILE_NAME))
         return true;
     buffer_append_format(error,
                          "%s belongs to a single-node cluster: start it without --cluster and add "

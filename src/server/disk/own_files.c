@@ -23,10 +23,18 @@ static size_t size_without_tail(const char *name) {
 }
 
 bool own_files_are_state(const char *name) {
-    static const char *const names[] = {
-        "node",           VOTE_NAME,  VOTE_COPY_NAME,   SNAPSHOT_NAME,   "known-dumps",
-        "access",         SKIPS_NAME, MARKER_FILE_NAME, PROBE_FILE_NAME, BOOTSTRAP_FILE_NAME,
-        HISTORY_DIRECTORY};
+    static const char *const names[] = {"node",
+                                        VOTE_NAME,
+                                        VOTE_COPY_NAME,
+                                        SNAPSHOT_NAME,
+                                        "known-dumps",
+                                        "access",
+                                        SKIPS_NAME,
+                                        MARKER_FILE_NAME,
+                                        PROBE_FILE_NAME,
+                                        BOOTSTRAP_FILE_NAME,
+                                        HISTORY_DIRECTORY,
+                                        RECOVERED_FILE_NAME};
     char plain[DISK_NAME_SIZE];
     uint64_t sequence;
     size_t size = size_without_tail(name);

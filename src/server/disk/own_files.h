@@ -7,6 +7,7 @@
 #define MARKER_FILE_NAME "apply-marker"  /* marker_file.h */
 #define PROBE_FILE_NAME "lua-probe"      /* probe_file.h */
 #define HISTORY_DIRECTORY "raft-history" /* archive.h */
+#define RECOVERED_FILE_NAME "recovered"  /* recovery_files.h */
 #define ADMIN_SOCKET_NAME "admin.sock"
 #define UNSYNCED_STREAM_NAME "unsynced-stream" /* fork_guard.h */
 

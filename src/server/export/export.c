@@ -4,14 +4,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "src/lua/probe.h"
 #include "src/server/commands/registry.h"
 #include "src/server/config/time_text.h"
 #include "src/server/export/export_file.h"
 #include "src/server/export/export_list.h"
+#include "src/server/export/recover.h"
 #include "src/server/history/catalog_scan.h"
 #include "src/server/os/crash.h"
-#include "src/server/persistence/probe_file.h"
 
 struct exporter {
     struct export_options options;
@@ -127,18 +126,6 @@ static bool check_complete(struct exporter *exporter) {
 
 /* --- the whole -------------------------------------------------------------------------------- */
 
-static bool ran_foreign_scripts(const struct exporter *exporter) {
-    struct probe_record stored;
-    uint64_t first_script_index = exporter->replay.first_script_index;
-    if (first_script_index == 0) return false;
-    if (probe_file_read(&exporter->source.identity, &stored) != ERROR_NONE) return false;
-    if (first_script_index <= stored.foreign_script_index) return true;
-    for (uint32_t level = LEVEL_OF_SCRIPTS; level <= LEVEL_NEWEST; level++)
-        if (stored.probes[level] != 0 && stored.probes[level] != probe_programs(NULL, level))
-            return true;
-    return false;
-}
-
 static void print_result(const struct exporter *exporter) {
     const struct export_replay *replay = &exporter->replay;
     int64_t time_ms = export_replay_time_ms(replay);
@@ -153,12 +140,7 @@ static void print_result(const struct exporter *exporter) {
     if (exporter->source.is_running && !replay->reached_limit)
         fprintf(stderr, "hamok-server: warning: the node is running, so the export has only the "
                         "entries that it knew to be committed\n");
-    if (replay->report.lost_entries)
-        fprintf(stderr, "hamok-server: warning: this node was recovering from corruption and may "
-                        "lack writes that it had acknowledged\n");
-    if (ran_foreign_scripts(exporter))
-        fprintf(stderr, "hamok-server: warning: this build's Lua computes differently from the one "
-                        "that ran the log's scripts, so the exported data may differ\n");
+    export_replay_print_warnings(replay);
 }
 
 static bool read_directory(struct exporter *exporter) {
@@ -175,6 +157,7 @@ static bool run(struct exporter *exporter, int count, char **arguments) {
     struct export_options *options = &exporter->options;
     struct buffer *error = &exporter->error;
     if (!export_options_parse(count, arguments, options, error)) return false;
+    if (options->recovers) return recover_directory(options, &exporter->config, error);
     if (!options->lists &&
         !export_file_prepare(&exporter->file, options->file, options->directory, error))
         return false;

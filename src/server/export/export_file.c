@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "src/server/os/directory.h"
+#include "src/server/disk/file_moves.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/os/open_file.h"
 #include "src/server/os/version.h"
@@ -79,13 +79,6 @@ static bool write_rdb(int fd, const void *storages, struct buffer *error) {
     return is_written;
 }
 
-static bool sync_directory(const char *path) {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return false;
-    bool is_synced = directory_sync(fd);
-    return close(fd) == 0 && is_synced;
-}
-
 bool export_file_replace(const struct export_file *file, export_producer *produce,
                          const void *context, struct buffer *error) {
     char temporary[PATH_MAX + sizeof(TEMPORARY_SUFFIX)];
@@ -93,7 +86,7 @@ bool export_file_replace(const struct export_file *file, export_producer *produc
     int fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0) return refuse(file->path, strerror(errno), error);
     bool is_done = produce(fd, context, error) && fsync(fd) == 0 &&
-                   rename(temporary, file->path) == 0 && sync_directory(file->directory);
+                   rename(temporary, file->path) == 0 && file_sync_directory(file->directory);
     if (!is_done) {
         if (error->size == 0) (void)refuse(file->path, strerror(errno), error);
         unlink(temporary);

@@ -12,19 +12,23 @@ enum option {
     OPTION_BEFORE,
     OPTION_SKIP,
     OPTION_LIST,
+    OPTION_RECOVER,
+    OPTION_CONFIRM,
     OPTION_COUNT
 };
 static const char *const option_names[OPTION_COUNT] = {
-    [OPTION_DIR] = "--dir",       [OPTION_EXPORT] = "--export",
-    [OPTION_UNTIL] = "--until",   [OPTION_UNTIL_INDEX] = "--until-index",
-    [OPTION_BEFORE] = "--before", [OPTION_SKIP] = "--skip",
-    [OPTION_LIST] = "--list",
+    [OPTION_DIR] = "--dir",         [OPTION_EXPORT] = "--export",
+    [OPTION_UNTIL] = "--until",     [OPTION_UNTIL_INDEX] = "--until-index",
+    [OPTION_BEFORE] = "--before",   [OPTION_SKIP] = "--skip",
+    [OPTION_LIST] = "--list",       [OPTION_RECOVER] = "--recover",
+    [OPTION_CONFIRM] = "--confirm",
 };
 
 bool export_is_requested(int count, char **arguments) {
     for (int i = 0; i < count; i++)
         if (strcmp(arguments[i], option_names[OPTION_EXPORT]) == 0 ||
-            strcmp(arguments[i], option_names[OPTION_LIST]) == 0)
+            strcmp(arguments[i], option_names[OPTION_LIST]) == 0 ||
+            strcmp(arguments[i], option_names[OPTION_RECOVER]) == 0)
             return true;
     return false;
 }
@@ -36,10 +40,11 @@ static bool collect(int count, char **arguments, const char *values[OPTION_COUNT
         while (option < OPTION_COUNT && strcmp(arguments[i], option_names[option]) != 0)
             option++;
         const char *name = arguments[i];
-        const char *value = option == OPTION_LIST ? "yes" : ++i < count ? arguments[i] : "";
+        bool is_switch = option == OPTION_LIST || option == OPTION_RECOVER;
+        const char *value = is_switch ? "yes" : ++i < count ? arguments[i] : "";
         const char *problem = NULL;
         if (option == OPTION_COUNT)
-            problem = "cannot be used with --export or --list: see --help";
+            problem = "cannot be used with --export, --list or --recover: see --help";
         else if (value[0] == '\0' || strncmp(value, "--", 2) == 0)
             problem = "requires a value";
         else if (values[option] != NULL)
@@ -83,6 +88,20 @@ static bool parse_before(const char *text, struct export_options *options) {
     return true;
 }
 
+/* Returns what is wrong with --recover or --confirm, or NULL. */
+static const char *parse_recovery(const char *values[OPTION_COUNT],
+                                  struct export_options *options) {
+    const char *index = values[OPTION_CONFIRM];
+    if (!options->recovers) return index == NULL ? NULL : "--confirm requires --recover";
+    if (options->directory == NULL) return "--recover requires --dir, the data directory of a node";
+    if (options->lists || options->file != NULL || values[OPTION_UNTIL] != NULL ||
+        values[OPTION_UNTIL_INDEX] != NULL || values[OPTION_BEFORE] != NULL)
+        return "--recover cannot be used with --export, --list, --until, --until-index or --before";
+    if (index != NULL && !number_parse_u64(bytes_of_text(index), &options->confirmed_index))
+        return "--confirm requires the last index, which --recover prints without this option";
+    return NULL;
+}
+
 bool export_options_parse(int count, char **arguments, struct export_options *options,
                           struct buffer *error) {
     const char *values[OPTION_COUNT] = {0};
@@ -90,10 +109,16 @@ bool export_options_parse(int count, char **arguments, struct export_options *op
     *options = (struct export_options){.directory = values[OPTION_DIR],
                                        .file = values[OPTION_EXPORT],
                                        .lists = values[OPTION_LIST] != NULL,
+                                       .recovers = values[OPTION_RECOVER] != NULL,
+                                       .confirmed_index = UINT64_MAX,
                                        .until_index = UINT64_MAX,
                                        .until_ms = INT64_MAX};
     const char *time = values[OPTION_UNTIL], *index = values[OPTION_UNTIL_INDEX];
-    const char *before = values[OPTION_BEFORE], *problem = NULL;
+    const char *before = values[OPTION_BEFORE], *problem = parse_recovery(values, options);
+    if (problem != NULL) {
+        buffer_append_format(error, "%s", problem);
+        return false;
+    }
     if (options->directory == NULL)
         problem = options->lists ? "--list requires --dir, the data directory of a node"
                                  : "--export requires --dir, the data directory of a node";

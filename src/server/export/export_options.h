@@ -1,4 +1,4 @@
-/* export_options.h: the command line of hamok-server --export and --list. */
+/* export_options.h: the command line of hamok-server --export, --list and --recover. */
 #pragma once
 
 #include "base/buffer.h"
@@ -14,6 +14,8 @@ struct export_skip {
 struct export_options {
     const char *directory, *file; /* lent from the arguments */
     bool lists;                   /* --list: there is no file */
+    bool recovers;                /* --recover: likewise */
+    uint64_t confirmed_index;     /* of --confirm; UINT64_MAX: not given */
     uint64_t until_index;         /* the last entry to apply; UINT64_MAX: no limit */
     uint32_t before_record;       /* also apply the records before this one of the next entry */
     struct export_skip skips[EXPORT_SKIPS_MAX];
@@ -21,7 +23,7 @@ struct export_options {
     int64_t until_ms; /* the latest wall time to apply; INT64_MAX: no limit */
 };
 
-/* Whether the arguments, without the program's name, contain --export or --list. */
+/* Whether the arguments, without the program's name, contain --export, --list or --recover. */
 bool export_is_requested(int count, char **arguments);
 /* False, with the reason in `error`, if the arguments are invalid. */
 bool export_options_parse(int count, char **arguments, struct export_options *options,

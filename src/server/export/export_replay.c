@@ -8,9 +8,11 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/lua/probe.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/export/export_units.h"
 #include "src/server/os/crash.h"
+#include "src/server/persistence/probe_file.h"
 #include "storages/structures/source_state.h"
 
 enum { PIECE_SIZE = 1 << 20 };
@@ -46,11 +48,11 @@ static bool load_base(struct export_replay *replay) {
     if (base == NULL || base->kind == HISTORY_EMPTY_STATE)
         return identity->initial == 0 ||
                fail(replay, SNAPSHOT_NAME " is missing, and the log lacks the data that the "
-                                          "cluster started with: export another node's directory");
+                                          "cluster started with: use another node's directory");
     snapshot_load_begin(&replay->load, base->size, replay->config->hash_seed, identity->cluster);
     const char *problem = feed_snapshot(&replay->load, base->fd);
     if (problem != NULL)
-        return fail(replay, "%s%s is corrupt or unreadable (%s): export another node's directory%s",
+        return fail(replay, "%s%s is corrupt or unreadable (%s): use another node's directory%s",
                     base->is_live ? "" : HISTORY_DIRECTORY "/", base->name, problem,
                     base->is_live
                         ? " or, if log-0000000001 still exists, a copy without " SNAPSHOT_NAME
@@ -84,15 +86,18 @@ static bool log_continues_snapshot(const struct export_replay *replay) {
     return !replay->log_differs && replay->last_index >= replay->snapshot.index;
 }
 
+uint64_t export_replay_intact_index(const struct export_replay *replay) {
+    return log_continues_snapshot(replay) ? replay->last_index : replay->snapshot.index;
+}
+
 static bool fail_corrupt(struct export_replay *replay) {
     const struct offline_log_report *report = &replay->report;
     if (report->start.index > replay->snapshot.index || report->error != ERROR_DAMAGED)
-        return fail(replay, "%s: export another node's directory", report->problem);
-    uint64_t intact = log_continues_snapshot(replay) ? replay->last_index : replay->snapshot.index;
+        return fail(replay, "%s: use another node's directory", report->problem);
     return fail(replay,
-                "the Raft log is corrupt (%s): export another node's directory, or accept the loss "
+                "the Raft log is corrupt (%s): use another node's directory, or accept the loss "
                 "of later writes with --until-index %" PRIu64,
-                report->problem, intact);
+                report->problem, export_replay_intact_index(replay));
 }
 
 /* The recovery reports the missing segments after a gap as corruption. Uncommitted entries before
@@ -131,6 +136,7 @@ static bool inspect_log(struct export_replay *replay) {
 
 bool export_replay_prepare(struct export_replay *replay) {
     if (!load_base(replay) || !inspect_log(replay)) return false;
+    export_skips_read_file(&replay->skips, &replay->source->identity);
     replay->replay = replay_create(replay->config, &replay->load);
     return true;
 }
@@ -147,6 +153,8 @@ static bool apply_image(struct export_replay *replay, const char *image) {
     crash_note_applied(entry_index(image) - 1);
     bool may_begin_sync = entry_is_of_kind(image, REPLICA_ENTRY_SOURCE) && !loads_source(replay);
     uint64_t keys = may_begin_sync ? export_count_keys(replay_storages(replay->replay)) : 0;
+    if (replay->options->recovers && entry_index(image) > replay->report.commit_index)
+        replay_keep_slots(replay->replay);
     replay->image = image;
     const char *problem = replay_apply(replay->replay, image);
     replay->image = NULL;
@@ -209,6 +217,27 @@ bool export_replay_run(struct export_replay *replay) {
 int64_t export_replay_time_ms(const struct export_replay *replay) {
     int64_t log_ms = storages_now_ms(replay_storages(replay->replay));
     return log_ms == 0 && replay->base != NULL ? replay->base->wall_ms : wall_ms(replay, log_ms);
+}
+
+static bool ran_foreign_scripts(const struct export_replay *replay) {
+    struct probe_record stored;
+    uint64_t first_script_index = replay->first_script_index;
+    if (first_script_index == 0) return false;
+    if (probe_file_read(&replay->source->identity, &stored) != ERROR_NONE) return false;
+    if (first_script_index <= stored.foreign_script_index) return true;
+    for (uint32_t level = LEVEL_OF_SCRIPTS; level <= LEVEL_NEWEST; level++)
+        if (stored.probes[level] != 0 && stored.probes[level] != probe_programs(NULL, level))
+            return true;
+    return false;
+}
+
+void export_replay_print_warnings(const struct export_replay *replay) {
+    if (replay->report.lost_entries)
+        fprintf(stderr, "hamok-server: warning: this node was recovering from corruption and may "
+                        "lack writes that it had acknowledged\n");
+    if (ran_foreign_scripts(replay))
+        fprintf(stderr, "hamok-server: warning: this build's Lua computes differently from the one "
+                        "that ran the log's scripts, so the data may differ\n");
 }
 
 void export_replay_clear(struct export_replay *replay) {

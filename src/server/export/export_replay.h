@@ -35,10 +35,14 @@ struct export_replay {
 
 /* Loads the base and inspects the log. If it fails, an older base may still work. */
 bool export_replay_prepare(struct export_replay *replay) MUST_USE;
+/* After that: the last entry before the end of the log, or before its corrupt part. */
+uint64_t export_replay_intact_index(const struct export_replay *replay);
 /* Applies the log up to the limit of the options, or to its end. A gap is an end, not an error. */
 bool export_replay_run(struct export_replay *replay) MUST_USE;
 /* The wall time of the state. */
 int64_t export_replay_time_ms(const struct export_replay *replay);
+/* To standard error: the reasons why the state may differ from what the node had. */
+void export_replay_print_warnings(const struct export_replay *replay);
 void export_replay_clear(struct export_replay *replay);
 
 uint64_t export_count_keys(const struct storages *storages);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "src/replica/state/batch.h"
+#include "src/server/os/text_file.h"
 #include "src/server/persistence/marker_file.h"
 
 /* The only command or transaction of an entry. False: it has several, or none. */
@@ -52,6 +53,18 @@ void export_skips_inspect(struct export_skips *skips, const struct export_option
         skips->is_found[i] = true;
         add_requested(skips, options->skips[i], image);
     }
+}
+
+/* Like a node, it continues without a file that is corrupt. */
+void export_skips_read_file(struct export_skips *skips, const struct identity *identity) {
+    struct buffer text = {0};
+    struct skips stored = {0};
+    uint64_t key = skips_key(bytes_of(identity->cluster, sizeof(identity->cluster)));
+    if (text_file_read(SKIPS_NAME, &text)) (void)!skips_read(buffer_bytes(&text), key, &stored);
+    for (uint32_t i = 0; i < stored.count; i++)
+        if (skip_omits_command(&stored.at[i])) (void)skips_add(&skips->skips, &stored.at[i]);
+    skips_clear(&stored);
+    buffer_clear(&text);
 }
 
 const char *export_skips_install(struct export_skips *skips, const struct export_options *options,

@@ -4,6 +4,7 @@
 
 #include "src/replica/replay.h"
 #include "src/server/export/export_options.h"
+#include "src/server/peer/identity.h"
 
 struct export_skips {
     struct skips skips;
@@ -14,6 +15,8 @@ struct export_skips {
 /* For each entry of the first pass. */
 void export_skips_inspect(struct export_skips *skips, const struct export_options *options,
                           const char *image);
+/* Adds the decisions in the file `skips`, which a leader sends ahead of their entries. */
+void export_skips_read_file(struct export_skips *skips, const struct identity *identity);
 /* Before the replay applies its first entry. Returns NULL, or why it cannot omit them (lent). */
 const char *export_skips_install(struct export_skips *skips, const struct export_options *options,
                                  struct replay *replay) MUST_USE;

@@ -12,9 +12,12 @@
 #include "src/server/history/catalog_scan.h"
 #include "src/server/os/open_file.h"
 #include "src/server/persistence/marker_file.h"
+#include "src/server/persistence/recovery_files.h"
 #include "storages/command/levels.h"
 
 enum { ATTEMPTS_MAX = 50, RETRY_NS = 50 * 1000 * 1000 };
+
+static const char no_identity[] = "it is not a node's data directory: the file 'node' is missing";
 
 static bool fail(struct buffer *problem, const char *what, const char *reason) {
     buffer_append_format(problem, "%s%s", what, reason);
@@ -33,13 +36,12 @@ static bool lock_directory(struct export_source *source, struct buffer *problem)
 
 static bool load_identity(struct identity *identity, struct buffer *problem) {
     enum error error = identity_load(identity);
-    if (error == ERROR_NOT_FOUND)
-        return fail(problem, "it is not a node's data directory: the file 'node' is missing", "");
+    if (error == ERROR_NOT_FOUND) return fail(problem, no_identity, "");
     if (error == ERROR_IO) return fail(problem, "node: ", strerror(errno));
     if (error == ERROR_VERSION || (error == ERROR_NONE && identity->level > LEVEL_NEWEST))
-        return fail(problem, "a newer version of Hamok wrote it: export with that version", "");
+        return fail(problem, "a newer version of Hamok wrote it: use that version", "");
     if (error != ERROR_NONE)
-        return fail(problem, "the file 'node' is corrupt: export another node's directory", "");
+        return fail(problem, "the file 'node' is corrupt: use another node's directory", "");
     return identity_is_founded(identity) ||
            fail(problem, "the node never joined a cluster and has no data", "");
 }
@@ -177,14 +179,43 @@ static bool open_running(struct export_source *source, struct buffer *problem) {
            fail(problem, "the running node's Raft log can't be read: ", report.problem);
 }
 
+bool export_source_open_locked(struct export_source *source, struct buffer *problem) {
+    if (recovery_files_are_pending())
+        return fail(problem, "a recovery was interrupted: run --recover again to complete it", "");
+    if (!load_identity(&source->identity, problem)) return false;
+    allow_many_files();
+    return source->is_running ? open_running(source, problem) : open_files(source, problem);
+}
+
 bool export_source_open(struct export_source *source, const char *directory,
                         struct buffer *problem) {
     *source = (struct export_source){.lock = -1, .last_index = UINT64_MAX};
     if (chdir(directory) != 0) return fail(problem, "", strerror(errno));
-    if (!lock_directory(source, problem) || !load_identity(&source->identity, problem))
-        return false;
-    allow_many_files();
-    return source->is_running ? open_running(source, problem) : open_files(source, problem);
+    return lock_directory(source, problem) && export_source_open_locked(source, problem);
+}
+
+/* Files that root creates would be unusable for the server. During an interrupted recovery, `node`
+ * may be missing. */
+static bool become_owner(struct buffer *problem) {
+    struct stat status;
+    if (stat("node", &status) != 0 && stat("lock", &status) != 0)
+        return fail(problem, errno == ENOENT ? no_identity : strerror(errno), "");
+    return geteuid() != 0 || status.st_uid == 0 ||
+           (setgid(status.st_gid) == 0 && setuid(status.st_uid) == 0) ||
+           fail(problem, "run it as the user that owns the files: ", strerror(errno));
+}
+
+bool export_source_lock(struct export_source *source, const char *directory,
+                        struct buffer *problem) {
+    *source = (struct export_source){.lock = -1, .last_index = UINT64_MAX};
+    if (chdir(directory) != 0) return fail(problem, "", strerror(errno));
+    if (!become_owner(problem)) return false;
+    source->lock = open("lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    if (source->lock >= 0 && fcntl(source->lock, F_SETLK, &lock) == 0) return true;
+    if (source->lock >= 0 && (errno == EACCES || errno == EAGAIN))
+        return fail(problem, "it is in use: stop the server first", "");
+    return fail(problem, "lock: ", strerror(errno));
 }
 
 void export_source_close(struct export_source *source) {

@@ -20,6 +20,11 @@ struct export_source {
  * export_source_close() in either case. */
 bool export_source_open(struct export_source *source, const char *directory,
                         struct buffer *problem) MUST_USE;
+/* For --recover, in two steps. The first changes into the directory and locks it as a server does,
+ * and fails if it is in use. */
+bool export_source_lock(struct export_source *source, const char *directory,
+                        struct buffer *problem) MUST_USE;
+bool export_source_open_locked(struct export_source *source, struct buffer *problem) MUST_USE;
 void export_source_close(struct export_source *source);
 
 /* The node's own snapshot, usable or not. NULL if it has none. */

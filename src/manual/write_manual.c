@@ -162,6 +162,10 @@ static bool write_server_page(const char *path) {
     put_item("--list",
              "Print the period that the node in --dir can restore, and each FLUSHALL, FLUSHDB and "
              "SWAPDB in it, with the --before option that makes an export stop before it.");
+    put_item("--recover",
+             "Turn the stopped node in --dir, the survivor of a lost quorum, into a new cluster of "
+             "one node. Acknowledged writes may be lost. It changes nothing unless --confirm names "
+             "the last index, which it prints.");
     put_item("--convert-dump IN OUT",
              "Convert the RDB file IN for another server and write it to OUT. A dump needs this if "
              "it has hash fields with an expiry. --for valkey keeps their expiry in the format of "

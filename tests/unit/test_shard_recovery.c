@@ -233,21 +233,31 @@ Test(shard_recovery, works_for_two_shards_at_once) {
     expect_recovery();
 }
 
-/* Stops the handover of the low slots to group 2 where only that group's log has their keys. */
-static void give_without_take(void) {
-    EXPECT(shard_box_start_job(&box, 0, 2, low), "+OK");
-    AWAIT_SAFELY(shard_import_is_complete(&state_of(2)->records[1].import));
-    struct replica *source = shard_box_replica(&box, 0);
-    AWAIT_SAFELY(raft_last_index(replica_raft(source)) > replica_applied_index(source)); /* GIVE */
-    box.is_cut[2] = true;
-    run(SECOND_US / 10);
-    cr_assert_eq(state_of(0)->step.phase, STEP_GIVEN);
-    cr_assert_eq(slots_of(2), 0);
+/* Starts a job. Returns when only the source's leader has the first GIVE in its log. The source
+ * must be the lower group, or it commits in the same millisecond in which the keys are staged. */
+static void propose_give(uint32_t source, uint32_t target, struct slot_range range) {
+    struct replica_box *own = &box.groups[source];
+    uint32_t leader = shard_box_leader(&box, source);
+    EXPECT(shard_box_start_job(&box, source, target, range), "+OK");
+    AWAIT_SAFELY(state_of(target)->has_arrivals);
+    for (uint32_t node = 1; node <= own->count; node++)
+        own->cut[node] = node != leader;
+    run(SECOND_US / 20);
+    memset(own->cut, 0, sizeof(own->cut));
+}
+
+/* Cuts the target off when only its log has the keys of the first step. */
+static void give_without_take(uint32_t source, uint32_t target, struct slot_range range) {
+    propose_give(source, target, range);
+    box.is_cut[target] = true;
+    run(SECOND_US / 2);
+    cr_assert_eq(state_of(source)->step.phase, STEP_GIVEN);
+    cr_assert(state_of(target)->has_arrivals);
 }
 
 Test(shard_recovery, completes_a_step_that_the_survivor_has_given) {
     begin();
-    give_without_take();
+    give_without_take(0, 2, low);
     cr_assert(replica_box_snapshot(&box.groups[0], SURVIVOR));
     uint32_t recovered = lose_and_recover(0);
     run(2 * SECOND_US);
@@ -259,9 +269,45 @@ Test(shard_recovery, completes_a_step_that_the_survivor_has_given) {
     cr_expect_gt(slots_of(2), 0);
 }
 
+Test(shard_recovery, learns_that_the_old_group_has_completed_that_step) {
+    begin();
+    give_without_take(0, 2, low);
+    replica_box_kill(&box.groups[0], SURVIVOR);
+    box.is_cut[2] = false;
+    shard_box_migrate(&box, 0, 2, (struct slot_range){5000, 6000});
+    (void)lose_and_recover(0);
+    expect_recovery();
+}
+
+Test(shard_recovery, takes_no_slot_while_it_completes_that_step) {
+    begin();
+    give_without_take(1, 2, high);
+    replica_box_kill(&box.groups[1], SURVIVOR);
+    give_without_take(0, 1, low);
+    uint32_t recovered = lose_and_recover(1);
+    run(3 * SECOND_US);
+    cr_expect_eq(slots_of(recovered), 0);
+    box.is_cut[2] = false;
+    AWAIT_SAFELY(all_slots_are_served());
+}
+
+Test(shard_recovery, ignores_a_give_that_the_old_group_has_replaced) {
+    begin();
+    uint32_t leader = shard_box_leader(&box, 0);
+    propose_give(0, 2, low);
+    replica_box_kill(&box.groups[0], leader);
+    box.is_cut[0] = true;
+    EXPECT(SHARD_BOX_CALL(&box, 0, BYTES("RAFT"), BYTES("SHARDS"), BYTES("CANCEL")), "+OK");
+    box.is_cut[0] = false;
+    AWAIT_SAFELY(!state_of(2)->has_arrivals);
+    stop_group(0);
+    (void)recover(0, leader);
+    expect_recovery();
+}
+
 Test(shard_recovery, keeps_the_keys_that_the_survivor_has_staged) {
     begin();
-    give_without_take();
+    give_without_take(0, 2, low);
     uint32_t recovered = lose_and_recover(2);
     expect_recovery();
     cr_expect_gt(slots_of(recovered), 0);

@@ -63,6 +63,8 @@ static bool replay_intact_log(struct recovery *recovery) {
                                      .base = export_source_snapshot(&recovery->source)};
     if (export_replay_prepare(replay)) {
         recovery->options.until_index = export_replay_intact_index(replay);
+        if (recovery->options.until_index == 0)
+            return fail(recovery, "it has no intact log entry: use another node's directory");
         if (export_replay_run(replay)) return true;
     }
     buffer_append_bytes(&recovery->problem, buffer_bytes(&replay->problem));
@@ -97,6 +99,8 @@ static void describe(const struct recovery *recovery) {
     if (replay->report.error != ERROR_NONE)
         warn("the Raft log is corrupt (%s): the writes after index %" PRIu64 " will be lost",
              replay->report.problem, last.index);
+    if (last.index < identity->joined_index)
+        warn("this node had not caught up since it joined: prefer another one");
     if (storages_source(storages)->phase == SOURCE_LOADING)
         warn("the data is incomplete, because a full sync from a Redis was in progress");
     export_replay_print_warnings(replay);

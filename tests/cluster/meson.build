@@ -71,8 +71,11 @@ if get_option('b_sanitize') == 'none'
   endforeach
   test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200,
     args: [hamok_server, shared_library('other_strtod', 'other_strtod.c')])
+  failing_step = shared_library('failing_step', 'failing_step.c')
   test('recover_interrupted', find_program('test-recover'), suite: ['cluster', 'once'], timeout: 200,
-    args: [hamok_server, '--interrupted', shared_library('failing_step', 'failing_step.c')])
+    args: [hamok_server, '--interrupted', failing_step])
+  test('recover_interrupted_long', find_program('test-recover'), suite: ['cluster', 'once', 'long'], timeout: 400,
+    args: [hamok_server, '--interrupted', '--long', failing_step])
 endif
 
 # On machines with less room for a process; a sanitizer's build would need more.

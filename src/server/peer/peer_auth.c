@@ -104,11 +104,11 @@ static const char *member_problem(const struct peers *peers, const struct hello 
                                   uint32_t expected_id) {
     if (hello->id == 0 || hello->id > RAFT_NODES_MAX) return no_member;
     if (expected_id != 0 && expected_id != hello->id) return "is not the expected node";
-    if (memcmp(own(peers)->node, hello->node, IDENTITY_ID_SIZE) == 0)
+    if (hello->id - 1 == peers->self)
         return "claims to be this node: two processes use the same data directory";
     const struct peer *peer = &peers->peer[hello->id - 1];
-    if (!peer->used && hello->id - 1 != peers->self) return no_member;
-    if (peer->used && memcmp(peer->uuid, hello->node, IDENTITY_ID_SIZE) == 0) return NULL;
+    if (!peer->used) return no_member;
+    if (memcmp(peer->uuid, hello->node, IDENTITY_ID_SIZE) == 0) return NULL;
     return "has a different data directory than the member it claims to be: restore the original, "
            "or run " MEND_REPLACE("id");
 }
@@ -201,7 +201,7 @@ bool dialler_takes_hello(struct link *link, struct bytes body) {
 /* A node that replaces a member at the same address dials that address until the member is removed.
  * The nonce distinguishes this process from another one with a copy of its data directory. */
 static bool is_own_connection(const struct peers *peers, const struct hello *hello) {
-    if (hello->purpose != LINK_CONTROL && hello->purpose != LINK_BULK) return false;
+    if (memcmp(own(peers)->node, hello->node, IDENTITY_ID_SIZE) != 0) return false;
     for (const struct peer *peer = peers->peer; peer < peers->peer + RAFT_NODES_MAX; peer++) {
         const struct link *link = hello->purpose == LINK_CONTROL ? &peer->control : &peer->bulk;
         if (peer->used && memcmp(link->nonce, hello->nonce, HANDSHAKE_NONCE_SIZE) == 0) return true;

@@ -58,7 +58,7 @@ bool shards_recover(const struct shard_apply *apply, const struct shard_id *new_
 }
 
 /* Also true for slots that are yet to be inherited, or are being taken in portions. */
-static bool may_have_keys(const struct shard_state *state, uint16_t slot, const bool *is_heir_of) {
+static bool may_have_keys(const struct shard_state *state, uint32_t slot, const bool *is_heir_of) {
     return state->statuses[slot] != SLOT_ELSEWHERE || is_heir_of[state->owners[slot]];
 }
 
@@ -68,12 +68,12 @@ void shards_delete_foreign_keys(struct storages *storages) {
     for (uint32_t i = 0; i < state->record_count; i++)
         is_heir_of[i] = shards_is_heir_of(state, (uint8_t)i);
     shard_state_update_statuses(state);
-    for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
         if (may_have_keys(state, slot, is_heir_of)) continue;
-        struct slot_range range = {.first = slot};
+        struct slot_range range = {.first = (uint16_t)slot};
         while (slot + 1 < SLOT_COUNT && !may_have_keys(state, slot + 1, is_heir_of))
             slot++;
-        range.last = slot;
+        range.last = (uint16_t)slot;
         (void)slot_transfer_delete(storages, range, SLOT_ALL_KEYS);
     }
 }

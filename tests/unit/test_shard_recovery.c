@@ -65,8 +65,8 @@ static void check_owners(void) {
     for (uint32_t group = 0; group < box.count; group++) {
         if (!is_accepted(group)) continue;
         const struct shard_state *state = state_of(group);
-        for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
-            if (!shard_state_owns(state, slot)) continue;
+        for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+            if (!shard_state_owns(state, (uint16_t)slot)) continue;
             if (is_served[slot]) cr_assert_fail("seed %u: slot %u has two owners", seed, slot);
             is_served[slot] = true;
         }

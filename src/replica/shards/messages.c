@@ -155,9 +155,11 @@ static bool receive_redirect(struct replica *replica, const struct shard_envelop
 /* A shard that is not known yet, or is lost, can only send reports. */
 static bool receive_as_leader(struct replica *replica, const struct shard_envelope *envelope) {
     const struct shard_state *state = storages_shards(replica->storages);
-    bool begins_something = envelope->kind == MESSAGE_MEET || envelope->kind == MESSAGE_PIECE;
-    if (begins_something && state != NULL && shard_state_uses_former_id(state)) return true;
-    if (envelope->kind == MESSAGE_MEET) return meeting_receive_request(replica, envelope);
+    /* Under its former id, a recovered shard begins nothing new. */
+    if (envelope->kind == MESSAGE_MEET)
+        return (state != NULL && shard_state_uses_former_id(state)) ||
+               meeting_receive_request(replica, envelope);
+    if (envelope->kind == MESSAGE_PIECE && shard_state_uses_former_id(state)) return true;
     shards_wake_at(replica, 0);
     bool is_known = envelope->sender != SHARD_NOBODY &&
                     state->records[envelope->sender].standing != STANDING_LOST;

@@ -32,6 +32,7 @@ static int remove_entry(const char *path, const struct stat *status, int type, s
 
 bool recovery_files_discard(void) {
     enum { DEPTH = 2 };
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): nftw() is unsafe only with FTW_CHDIR
     return !file_exists(STAGED) || nftw(STAGED, remove_entry, DEPTH, FTW_DEPTH | FTW_PHYS) == 0;
 }
 

@@ -198,9 +198,21 @@ bool dialler_takes_hello(struct link *link, struct bytes body) {
     return link->stream.fd >= 0 && (link->purpose != LINK_SHARD || shard_link_introduce(link));
 }
 
+/* A node that replaces a member at the same address dials that address until the member is removed.
+ * The nonce distinguishes this process from another one with a copy of its data directory. */
+static bool is_own_connection(const struct peers *peers, const struct hello *hello) {
+    if (memcmp(own(peers)->node, hello->node, IDENTITY_ID_SIZE) != 0) return false;
+    for (const struct peer *peer = peers->peer; peer < peers->peer + RAFT_NODES_MAX; peer++) {
+        const struct link *link = hello->purpose == LINK_CONTROL ? &peer->control : &peer->bulk;
+        if (peer->used && memcmp(link->nonce, hello->nonce, HANDSHAKE_NONCE_SIZE) == 0) return true;
+    }
+    return false;
+}
+
 bool acceptor_takes_hello(struct link *link, struct bytes body) {
     struct hello hello;
-    if (handshake_take_hello(body, &hello) != ERROR_NONE) {
+    if (handshake_take_hello(body, &hello) != ERROR_NONE ||
+        is_own_connection(link->peers, &hello)) {
         link_close(link);
         return false;
     }

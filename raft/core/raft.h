@@ -397,6 +397,7 @@ struct raft_peer_status {
     bool is_heard;            /* since then, or just before */
     uint64_t round_trip_us;   /* of heartbeats, smoothed; 0: none was answered yet */
     uint64_t last_round_trip_us, round_trips; /* the latest measurement, and their number */
+    bool is_caught_up; /* its last round of replication took at most an election timeout */
     uint32_t inflight;
     uint32_t unfit;
 };

@@ -59,6 +59,8 @@ struct raft_peer {
     size_t inflight_bytes; /* their sum */
     uint64_t progress_us;  /* last acknowledged, or last asked whether it is still there */
 
+    struct raft_position sent; /* REPLICATE: the last entry of the newest APPEND in flight */
+
     bool probe_open, probe_again; /* again: the last probe was lost; ask without entries */
     uint64_t probe_previous, probe_sent_us;
 

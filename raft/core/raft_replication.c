@@ -230,6 +230,8 @@ static void send_run(struct raft *raft, struct raft_peer *peer, struct run run) 
         peer->inflight_bytes += bytes;
         peer->inflight_count++;
         peer->next_index = run.previous_index + run.count + 1;
+        const char *last = run.entries[run.count - 1].image;
+        peer->sent = (struct raft_position){entry_index(last), entry_term(last), entry_hash(last)};
     }
     send_append(raft, peer, &run);
 }
@@ -362,13 +364,16 @@ static void ask_again(struct raft *raft, struct raft_peer *peer) {
     }
     if (peer->inflight_count == 0 || raft->now_us - peer->progress_us < patience_us) return;
     peer->progress_us = raft->now_us;
-    if (!raft_log_holds(&raft->log, peer->next_index)) {
+    /* A probe sends the whole window again, which would swamp a link that is merely slow. */
+    bool is_silent = raft->now_us - peer->last_contact_us >= patience_us;
+    if (is_silent && !raft_log_holds(&raft->log, peer->next_index)) {
         probe_again(raft, peer);
         return;
     }
-    struct run run = run_in_memory(raft, peer->next_index);
-    run.count = 0;
-    send_append(raft, peer, &run);
+    send_append(raft, peer,
+                &(struct run){.previous_index = peer->sent.index,
+                              .previous_term = peer->sent.term,
+                              .previous_hash = peer->sent.hash});
 }
 
 /* Thesis 6.2: a leader that does not hear from a majority makes room for one that does. */

@@ -41,6 +41,7 @@ void raft_offer_snapshot(struct raft *raft, struct raft_peer *peer) {
     raft_probe_from(peer, peer->match_index + 1);
     peer->state = RAFT_PEER_SNAPSHOT;
     peer->snapshot_told_us = 0;
+    peer->caught_up = false;
 }
 
 void raft_tell_of_snapshot(struct raft *raft, struct raft_peer *peer) {

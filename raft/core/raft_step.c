@@ -744,6 +744,7 @@ uint32_t raft_peers(const struct raft *raft, struct raft_peer_status *peers, uin
             .round_trip_us = peer->round_trip_us,
             .last_round_trip_us = peer->last_round_trip_us,
             .round_trips = peer->round_trips,
+            .is_caught_up = peer->caught_up,
             .inflight = peer->inflight_count,
             .unfit = peer->unfit,
         };

@@ -186,6 +186,8 @@ uint64_t journal_index_before(const struct journal *journal, uint64_t bytes);
 uint64_t journal_last_index(const struct journal *journal); /* written or queued */
 /* Bytes of the segments that hold the log: what compaction is to keep small. */
 uint64_t journal_log_bytes(const struct journal *journal);
+/* Bytes of the log after this index, rounded up by at most LOG_SHAPE_POINT_BYTES and one entry. */
+uint64_t journal_bytes_after(const struct journal *journal, uint64_t index);
 /* Bytes queued or in flight. The core sees to it that they do not become too many: what it commits
  * waits for them then. */
 uint64_t journal_queued_bytes(const struct journal *journal);

@@ -60,6 +60,16 @@ uint64_t journal_log_bytes(const struct journal *journal) {
     return bytes;
 }
 
+uint64_t journal_bytes_after(const struct journal *journal, uint64_t index) {
+    struct log_point point;
+    if (index >= journal->shape.last_index || !log_shape_point(&journal->shape, index + 1, &point))
+        return 0;
+    uint64_t bytes = journal->writer.offset;
+    for (uint32_t i = point.place.segment; i < journal->writer.segment; i++)
+        if (!journal->segments[i].is_void) bytes += journal->segments[i].size;
+    return bytes > point.place.offset ? bytes - point.place.offset : 0;
+}
+
 /* The last segment that the log may begin with, so that no entry above the index is lost. */
 static uint32_t last_start(const struct journal *journal, uint64_t index) {
     if (index > journal->commit_index) index = journal->commit_index;

@@ -30,6 +30,9 @@
  * gone, or somebody else may still read it, it is made of zeros as ever. The old name is gone in
  * any case; if the CREATE fails, it may be.
  *
+ * A RENAME with `old` gives that name to the file that it replaces, if the file system allows it.
+ * After a crash the name may be missing, or be there although nothing was replaced.
+ *
  * Files are named relative to the data directory. Offsets and sizes are in bytes. The request is
  * copied when it is submitted; what it points to (spans and their bytes, the memory to read into)
  * is lent until the completion. */
@@ -63,7 +66,7 @@ struct disk_request {
         sync; /* APPEND, WRITE: false leaves the bytes to the kernel, or to a later one with true */
     char name[DISK_NAME_SIZE];
     char target[DISK_NAME_SIZE]; /* RENAME */
-    char old[DISK_NAME_SIZE];    /* CREATE: empty: none */
+    char old[DISK_NAME_SIZE];    /* CREATE, RENAME: empty: none */
     uint64_t sequence;           /* APPEND: of a segment that has cells; 0: it has none */
     uint64_t offset;             /* APPEND, WRITE, READ */
     uint64_t size;               /* CREATE, READ */

@@ -730,10 +730,9 @@ static void apply_entry(struct replica *replica, const char *image) {
 void replica_apply_entry(struct replica *replica, const char *image) {
     struct apply_marker *marker = replica->halt.marker;
     uint64_t changing_before = replica->statistics.commands_changing;
-    uint64_t (*clock_us)(void) = replica->config.apply_clock_us;
-    uint64_t began_us = clock_us == NULL ? 0 : clock_us();
+    uint64_t began_us = replica_work_clock_us(replica);
     apply_entry(replica, image);
-    uint64_t elapsed_us = clock_us == NULL ? 0 : clock_us() - began_us;
+    uint64_t elapsed_us = replica_work_clock_us(replica) - began_us;
     if (replica->applied_index > marker->completed_index) {
         marker->completed_index = replica->applied_index;
         if (replica->statistics.commands_changing != changing_before)

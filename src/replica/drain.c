@@ -7,6 +7,7 @@
 
 enum {
     APPLY_BYTES_PER_DRAIN = 8 << 20, /* then the loop looks at its sockets again */
+    APPLY_US_PER_TURN = 4000,        /* likewise: 8 MiB of small commands take 250 ms */
     /* A byte of an RDB file takes much longer to apply than a byte of a batch, and a full sync
      * keeps the backlog full for minutes. */
     SOURCE_WEIGHT = 16,
@@ -58,15 +59,19 @@ static uint64_t moved_bytes(const struct replica *replica) {
     return shards == NULL ? 0 : shards->counters.bytes_exported + shards->counters.bytes_imported;
 }
 
+static bool has_time_to_apply(const struct replica *replica) {
+    return replica->snapshots.log_us - replica->turn_log_us < APPLY_US_PER_TURN;
+}
+
 static bool drain_committed(struct replica *replica, size_t *budget) {
     uint64_t commit = raft_commit_index(replica->raft);
     bool has_to_wait = *budget == 0 || replica->digests.verify_phase == VERIFY_DUE ||
-                       replica->is_held || replica->is_unloaded;
+                       replica->is_held || replica->is_unloaded || !has_time_to_apply(replica);
     if (replica->applied_index >= commit || has_to_wait) return false;
     uint64_t applied_before = replica->applied_index;
     replica_look_ahead(replica);
     while (replica->applied_index<commit && * budget> 0 && replica->state == REPLICA_RUNNING &&
-           replica->digests.verify_phase != VERIFY_DUE) {
+           replica->digests.verify_phase != VERIFY_DUE && has_time_to_apply(replica)) {
         struct entry entry;
         bool present = raft_entry_at(replica->raft, replica->applied_index + 1, &entry);
         CHECK(present); /* What is not applied stays in memory. */

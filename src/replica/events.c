@@ -103,6 +103,8 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
         return replica_receive_part(replica, from, body, chunk);
     case PACKET_SNAPSHOT_GONE:
         return replica_receive_gone(replica, from, body);
+    case PACKET_CATCH_UP:
+        return catch_up_receive_report(replica, from, body);
     default:
         return ERROR_MALFORMED;
     }

@@ -62,6 +62,8 @@ replica_sources = files(
   'shards/relay.c',
   'shards/reports.c',
   'shards/settling.c',
+  'snapshot/catch_up.c',
+  'snapshot/catch_up_rate.c',
   'snapshot/compaction.c',
   'snapshot/disk_space.c',
   'snapshot/open_log.c',

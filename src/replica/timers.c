@@ -163,6 +163,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
     replica->more_to_free |= replica_tend_tracking(replica);
     replica_trim_args(replica);
     replica->turn_begun = false;
+    replica->turn_log_us = replica->snapshots.log_us;
 }
 
 static uint64_t snapshots_or_reload_us(const struct replica *replica) {

@@ -156,6 +156,7 @@ server_sources = files(
   'io_threads/io_threads.c',
   'io_threads/message_queue.c',
   'monitor/acl_log.c',
+  'monitor/catch_up_log.c',
   'monitor/clock_warnings.c',
   'monitor/command_log.c',
   'monitor/elections.c',

@@ -28,6 +28,7 @@
 #include "src/server/control/stop.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
+#include "src/server/monitor/catch_up_log.h"
 #include "src/server/monitor/clock_warnings.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/monitor/login_log.h"
@@ -84,6 +85,7 @@ struct event_loop {
     int exit_status;
 
     struct status_log status_log;
+    struct catch_up_log catch_up_log;
     struct leader_notice leader_notice;
     struct repair_log repair_log;
     struct halt_log halt_log;
@@ -180,6 +182,7 @@ static void purge_unloaded_data(struct server *server) {
 
 static void note_transfers(struct server *server) {
     status_log_transfers(&server->event_loop->status_log, server);
+    catch_up_log_update(&server->event_loop->catch_up_log, server);
     if (!replica_is_unloaded(server->replica) && server_source(server)->phase != SOURCE_LOADING)
         server->loaded_us = server->turn_began_us;
     purge_unloaded_data(server);

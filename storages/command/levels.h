@@ -37,6 +37,7 @@ enum storages_level {
     LEVEL_OF_GIVEN_RULES = 14,    /* ACL rules for commands are also stored as they were given */
     LEVEL_OF_SENTINEL_RULES = 14, /* ACL rules may name SENTINEL */
     LEVEL_OF_SLOT_QUERIES = 14,   /* scripts may count and list the keys of a slot */
+    LEVEL_OF_CATCH_UP = 15,       /* members report the progress of a catch-up */
     LEVEL_OF_DISK_STATE = 15,     /* members report whether their disks respond */
     LEVEL_NEWEST = LEVEL_OF_DISK_STATE,
 };

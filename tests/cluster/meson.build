@@ -217,6 +217,8 @@ test('cluster_replies', find_program('test-cluster-replies'), suite: ['cluster',
 test('cluster_replies_redis_8', find_program('test-cluster-replies'), suite: ['cluster', 'once', 'long'],
   timeout: 200, args: [hamok_server, 'HAMOK_REDIS_8'])
 test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
+test('catch_up_slow_link', find_program('test-catch-up'), suite: ['cluster', 'once'], timeout: 300,
+  args: [hamok_server])
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('examples', find_program('test-examples'), suite: ['cluster', 'heavy'], timeout: 200, args: [hamok_server])

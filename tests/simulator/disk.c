@@ -538,8 +538,19 @@ static enum error refusal_of(struct simulated_disk *disk, const struct disk_requ
     return ERROR_DISK_FULL;
 }
 
+/* A copy stands for the hard link, because neither name is written to afterwards. */
+static void link_replaced_file(struct simulated_disk *disk, const struct disk_request *call) {
+    const struct file *replaced = file_of(disk, call->target);
+    if (call->old[0] == '\0' || replaced == NULL || disk->config.lacks_links) return;
+    struct file *file = file_create(disk, call->old, replaced->kernel.size);
+    file_write(file, 0, buffer_bytes(&replaced->kernel));
+    file_sync(file);
+    file->may_vanish = true;
+}
+
 static enum error run_rename(struct simulated_disk *disk, const struct disk_request *call) {
     enum error error = refusal_of(disk, call);
+    if (error == ERROR_NONE && file_of(disk, call->name) != NULL) link_replaced_file(disk, call);
     if (error == ERROR_NONE) error = rename_file(disk, call->name, call->target);
     if (error == ERROR_NONE) sync_names(disk);
     return error;
@@ -659,7 +670,9 @@ static void interrupt_queue(struct simulated_disk *disk, uint32_t queue) {
             interrupt_whole_file(disk, call);
         } else if (call->call == DISK_WRITE) {
             if (run_write(disk, call, false) != ERROR_NONE) break;
-        } else if (call->call == DISK_RENAME && random_below(&disk->random, 2) == 0) {
+        } else if (call->call == DISK_RENAME) {
+            link_replaced_file(disk, call);
+            if (random_below(&disk->random, 2) != 0) continue;
             if (rename_file(disk, call->name, call->target) != ERROR_NONE) break;
         } else if (call->call == DISK_REMOVE && random_below(&disk->random, 2) == 0) {
             if (unlink_file(disk, call->name) != ERROR_NONE) break;

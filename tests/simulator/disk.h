@@ -28,6 +28,7 @@ struct simulated_disk_config {
     uint64_t volume_bytes;
     bool replace_is_full; /* REPLACE says DISK_FULL: it needs room for a second file */
     bool rename_is_full;  /* RENAME does: the directory needs another block */
+    bool lacks_links;     /* RENAME ignores `old` */
 };
 
 struct simulated_disk;

@@ -537,6 +537,9 @@ void faults_when_fed(struct world *world, struct node *node) {
                         status.receive_position.index != node->fed_index;
     if (!is_under_way) return;
     node->fed_index = status.receive_position.index;
+    /* A save replaces the file in transfer. */
+    struct replica *sender = world->nodes[status.receive_node].replica;
+    if (sender != NULL && world_chance(world, 700)) replica_snapshot_ask(sender);
     bool kills = world->fault_on[FAULT_kills], fails = world->fault_on[FAULT_power_losses];
     bool may_end = (kills || fails) && !world->healed && !world->is_calm;
     if (!may_end || node->doom != DOOM_NONE || !world_chance(world, 800)) return;

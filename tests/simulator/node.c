@@ -79,6 +79,7 @@ static void add_statistics(struct world *world, struct node *node) {
     figures->ticks_proposed += statistics->ticks_proposed;
     figures->verifications += statistics->verifications;
     figures->busy_heard += statistics->busy_heard;
+    figures->snapshots_kept += statistics->snapshots_kept;
     figures->snapshots_received += statistics->snapshots_received;
     figures->snapshots_installed += statistics->snapshots_installed;
     figures->reloads += statistics->reloads;

@@ -171,6 +171,7 @@ static uint64_t report(const struct options *options, const struct totals *total
         if (!is_counted(options, rows[i].name)) continue;
         bool is_seldom = strncmp(rows[i].name, "ails: ", 6) == 0 ||
                          strcmp(rows[i].name, "snapshot_parts_resumed") == 0 ||
+                         strcmp(rows[i].name, "snapshots_kept") == 0 ||
                          strcmp(rows[i].name, "member_events") == 0 ||
                          strcmp(rows[i].name, "forgets_refuted") == 0 ||
                          strcmp(rows[i].name, "votes_lost_together") == 0;

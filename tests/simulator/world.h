@@ -105,6 +105,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(snapshots_made)                                                                              \
     X(snapshots_failed)                                                                            \
     X(snapshots_loaded)                                                                            \
+    X(snapshots_kept)                                                                              \
     X(snapshots_received)                                                                          \
     X(snapshots_installed)                                                                         \
     X(reloads)                                                                                     \

@@ -180,6 +180,7 @@ static bool carry_out(struct replica_box *box, uint32_t node) {
     struct replica_packet *packet;
     while ((packet = replica_next_packet(replica)) != NULL) {
         uint32_t to = packet->to;
+        if (box->delays != NULL && box->delays(node, packet)) continue;
         replica_box_deliver(box, node, packet);
         end_turn(box, to);
         any = true;

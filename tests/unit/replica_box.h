@@ -29,6 +29,8 @@ struct replica_box {
     struct raft_position joined[BOX_NODES_MAX + 1]; /* index 0: a founder */
     enum journal_sync sync;                         /* while a node is alone */
     uint32_t planted;
+    /* True: it has taken the packet, to pass it to replica_box_deliver() later. May be NULL. */
+    bool (*delays)(uint32_t from, struct replica_packet *packet);
     uint32_t protocol; /* that its nodes speak */
     /* Packets take no time, so a node that repeats a refused request at once would stop the clock.
      * Time moves on after this many exchanges; 0: no limit. */

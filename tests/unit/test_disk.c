@@ -137,6 +137,30 @@ Test(disk, makes_a_large_file_by_writes_and_a_rename) {
     place_clear(&place);
 }
 
+Test(disk, a_rename_can_keep_the_file_that_it_replaces) {
+    struct place place;
+    place_init(&place);
+    struct bytes parts[] = {BYTES("abc"), BYTES("defg")};
+    char into[100];
+    struct disk_request write = {
+        .number = 1, .call = DISK_WRITE, .name = "made", .spans = parts, .span_count = 1};
+    struct disk_request rename = {
+        .number = 2, .call = DISK_RENAME, .name = "next", .target = "made", .old = "kept"};
+    struct disk_request read = {
+        .number = 3, .call = DISK_READ, .name = "kept", .size = sizeof(into), .into = into};
+    cr_expect_eq(carry_out(&place, &write).error, ERROR_NONE);
+    cr_expect_eq(carry_out(&place, &rename).error, ERROR_NOT_FOUND);
+    cr_expect_eq(carry_out(&place, &read).error, ERROR_NOT_FOUND, "a failure changes nothing");
+    strcpy(write.name, "next");
+    write.span_count = 2;
+    cr_expect_eq(carry_out(&place, &write).error, ERROR_NONE);
+    cr_expect_eq(carry_out(&place, &rename).error, ERROR_NONE);
+    cr_expect_eq(carry_out(&place, &read).size, 3);
+    strcpy(read.name, "made");
+    cr_expect_eq(carry_out(&place, &read).size, 7);
+    place_clear(&place);
+}
+
 /* A file of 100 MiB that has another one put in its place, or is removed. */
 static void lose_name(struct place *place, int directory, bool is_replaced) {
     int fd = openat(directory, "old", O_WRONLY | O_CREAT, 0600);

@@ -365,8 +365,63 @@ Test(driver_calls, a_snapshot_is_due_when_a_replay_would_take_long, .init = begi
         cr_expect_eq(replica_snapshot_is_due(replica), entries >= 5, "%d", entries);
         cr_expect_eq(replica_snapshot_is_late(replica), entries >= 7, "%d", entries);
     }
-    replica->snapshots.size = 1 << 30;
-    cr_expect_not(replica_snapshot_is_due(replica), "loading it takes longer than the replay");
+}
+
+/* Each entry takes 10 ms. */
+static int count_entries_until_due(void) {
+    replica->config.snapshot.replay_ms = 1;
+    int entries = 0;
+    for (; entries < 100 && !replica_snapshot_is_due(replica); entries++)
+        exchange("SET a 1\r\n", "+OK\r\n");
+    return entries;
+}
+
+static void write_snapshot_at_cost(uint64_t cost_us) {
+    char name[DISK_NAME_SIZE];
+    replica_box_write_snapshot(&box, 1, name, ERROR_NONE);
+    replica_snapshot_note_cost(replica, cost_us);
+    replica_box_run(&box, 100 * MS);
+}
+
+Test(driver_calls, a_replay_may_take_twice_the_measured_load_time, .init = begin_one, .fini = end) {
+    write_snapshot_at_cost(50 * MS);
+    cr_expect_eq(count_entries_until_due(), 21, "before any load, from the cost of writing");
+
+    /* The file is loaded in one piece, so in 10 ms. */
+    write_snapshot_at_cost(50 * MS);
+    restart(configure);
+    cr_assert(replica_box_settle(&box));
+    write_snapshot_at_cost(50 * MS);
+    int entries = count_entries_until_due();
+    cr_expect(entries == 2 || entries == 3, "%d", entries);
+
+    exchange("SETRANGE large 1000000 x\r\n", ":1000001\r\n");
+    write_snapshot_at_cost(50 * MS);
+    cr_expect_eq(count_entries_until_due(), 21, "that load was of a much smaller file");
+}
+
+Test(driver_calls, a_backlog_of_slow_entries_is_applied_over_several_turns, .init = begin_one,
+     .fini = end) {
+    enum { ENTRIES = 5 };
+    replica_hold(replica, true);
+    uint64_t applied = replica_applied_index(replica);
+    struct buffer command = {0};
+    buffer_append_format(&command, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$70000\r\n%070000d\r\n%c", 0,
+                         '\0');
+    for (int i = 0; i < ENTRIES; i++)
+        box_client_send(&box, client, command.data);
+    buffer_clear(&command);
+    for (int ms = 0; ms < 1000 && raft_commit_index(replica->raft) < applied + ENTRIES; ms++)
+        replica_box_run(&box, MS);
+    cr_assert_eq(raft_commit_index(replica->raft), applied + ENTRIES);
+
+    replica_hold(replica, false);
+    for (uint64_t turns = 1; turns <= ENTRIES; turns++) {
+        cr_expect_eq(replica_deadline_us(replica), 0);
+        replica_tick(replica, replica_box_moment(&box, 1));
+        replica_turn_end(replica, replica_box_moment(&box, 1));
+        cr_expect_eq(replica_applied_index(replica), applied + turns);
+    }
 }
 
 Test(driver_calls, the_state_can_be_read_for_its_digest, .init = begin_one, .fini = end) {

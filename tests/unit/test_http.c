@@ -54,6 +54,40 @@ static const struct {
     {{THREE_UP, .is_forgotten = true, .unreachable_shards = 1}, "warning", "has been removed"},
 };
 
+Test(http, health_advises_on_a_catch_up) {
+    static const struct {
+        struct health_facts facts;
+        const char *summary, *advice;
+    } cases[] = {
+        {{THREE_UP, .catching_up = 1 << 4, .not_serving = 1 << 4},
+         "Node 4 is catching up;",
+         "No action"},
+        {{THREE_UP, .catching_up = 1 << 4, .unreachable = 1 << 3, .being_replaced = 1 << 3},
+         "Node 4 is catching up to replace node 3;",
+         "No action"},
+        {{THREE_UP, .catching_up = 1 << 4, .unreachable = 1 << 3},
+         "Node 3 is unreachable",
+         "Restart"},
+        {{.state = "loading", .is_catching_up = true, .unreachable = 1 << 3},
+         "This node is catching up",
+         "No action"},
+        {{.state = "halted", .is_catching_up = true}, "halted", "RAFT STATUS"},
+        {{THREE_UP, .catching_up = 1 << 4, .catch_up.slows_writes = true},
+         "Node 4",
+         "at most half"},
+        {{THREE_UP, .catching_up = 1 << 4, .catch_up.falls_behind = true},
+         "Node 4",
+         "reduce the writes"},
+        {{THREE_UP, .catching_up = 1 << 4, .catch_up.lacks_space = true}, "Node 4", "Enlarge"},
+        {{THREE_UP, .catching_up = 1 << 4, .catch_up.is_stalled = true}, "Node 4", "stalled"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct health health = health_assess(&cases[i].facts);
+        cr_expect_not_null(strstr(health.summary, cases[i].summary), "%s", health.summary);
+        cr_expect_not_null(strstr(health.advice, cases[i].advice), "%s", health.advice);
+    }
+}
+
 Test(http, health_names_the_most_serious_problem) {
     for (size_t i = 0; i < COUNT_OF(health_cases); i++) {
         struct health health = health_assess(&health_cases[i].facts);

@@ -502,6 +502,9 @@ Test(transfer, an_answer_that_comes_late_on_a_slow_way_tells_of_no_loss, .init =
     replica_box_run(&box, 10 * 1000);
     box.now_us += patience_us * 6 / 10;
     replica_tick(transfer.replica, replica_box_moment(&box, transfer.behind));
+    cr_expect_eq(count_questions(&transfer), 0, "none is late while parts keep coming");
+    box.now_us += patience_us * 4 / 10 - 10 * 1000;
+    replica_tick(transfer.replica, replica_box_moment(&box, transfer.behind));
     cr_expect_eq(count_questions(&transfer), RECEIVE_WINDOW - 1, "the late ones, once more");
     part_comes(&transfer, 200);
     cr_expect_eq(count_questions(&transfer), 0, "what was asked for last still comes");
@@ -668,7 +671,7 @@ Test(transfer, what_the_log_cannot_give_the_snapshot_gives, .fini = end) {
     cr_expect(await_equal());
 }
 
-Test(transfer, a_newer_snapshot_of_the_sender_starts_it_over, .init = begin, .fini = end) {
+Test(transfer, it_ends_despite_a_newer_snapshot_of_the_sender, .init = begin, .fini = end) {
     uint32_t leader, behind;
     struct replica *replica = a_receiver(&leader, &behind);
     box.cut[behind] = false;
@@ -802,12 +805,13 @@ Test(transfer, receipts_that_are_damaged_count_as_far_as_they_go, .init = begin,
     }
 }
 
-/* The sender has made another snapshot meanwhile: of the old one nothing stays. */
+/* The sender has given up on it and made another snapshot: of the old one nothing stays. */
 Test(transfer, what_has_come_of_another_file_is_removed, .init = begin, .fini = end) {
     uint32_t leader, behind;
     (void)a_receiver(&leader, &behind);
     (void)receive_half(behind);
     end_process(behind);
+    replica_box_run(&box, 61ull * 1000 * 1000);
     struct box_client *client = replica_box_client(&box, leader);
     write_much(client, 60, 10);
     box_client_close(&box, client);

@@ -138,7 +138,9 @@ bool replica_is_full(const struct replica *replica) {
            writes >= replica->disk_space.budget.batch_bytes ||
            /* A deferral makes one batch of all of them. */
            (writes >= OPEN_BATCH_FULL_BYTES && replica->deferral.is_limited) ||
-           (replica->open != NULL && replica->open->body_size >= OPEN_BATCH_FULL_BYTES) ||
+           (replica->open != NULL &&
+            (replica->open->body_size >= OPEN_BATCH_FULL_BYTES ||
+             replica->open->body_size >= replica->disk_space.open_bytes_max)) ||
            (replica->window_count >= replica->config.inflight_batches_max &&
             replica->open != NULL && replica->open->body_size >= CHUNK_SIZE / 4);
 }

@@ -39,6 +39,7 @@ bool replica_read_profile_packet(struct bytes packet, struct bytes *body) {
 uint32_t replica_packet_protocol(const struct replica_packet *packet) {
     const char *head = packet->head.data;
     if (head[0] == PACKET_RAFT) return load_u32(head + 1) > RAFT_SNAPSHOT ? 3 : 2;
+    if (head[0] == PACKET_CATCH_UP) return LEVEL_OF_CATCH_UP;
     if (head[0] >= PACKET_CAPACITY) return LEVEL_OF_MEMORY;
     if (head[0] >= PACKET_SETTLED) return LEVEL_OF_SHARDS;
     if (head[0] >= PACKET_PROFILE) return LEVEL_OF_REPLICATION;

@@ -20,11 +20,27 @@ void replica_send_skips(struct replica *replica, const struct raft_message *appe
     replica_send(replica, packet, 0);
 }
 
+/* A node that is fetching a replaced snapshot is offered that one (snapshot_send.c). Otherwise it
+ * would request the newest one after a restart, and again just after the install. */
+static void encode_offer(const struct replica *replica, struct raft_message offer,
+                         struct buffer *out) {
+    const struct sent_file *sent = &replica->sender.files[offer.to];
+    if (sent->is_replaced) {
+        offer.as.snapshot.index = sent->file.position.index;
+        offer.as.snapshot.last_term = sent->file.position.term;
+        offer.as.snapshot.hash = sent->file.position.hash;
+    }
+    raft_message_encode(&offer, out);
+}
+
 static void send_message(struct replica *replica, const struct raft_message *message) {
     if (UNLIKELY(replica->halt.skips.count > 0) && message->entry_count > 0)
         replica_send_skips(replica, message);
     struct replica_packet *packet = packet_create(message->to, message->bulk, PACKET_RAFT);
-    raft_message_encode(message, &packet->head);
+    if (UNLIKELY(message->type == RAFT_SNAPSHOT))
+        encode_offer(replica, *message, &packet->head);
+    else
+        raft_message_encode(message, &packet->head);
     if (message->entry_count > 0) {
         packet->spans = memory_allocate(message->entry_count * sizeof(struct bytes));
         packet->chunks = memory_allocate(message->entry_count * sizeof(struct chunk *));

@@ -14,7 +14,8 @@ enum {
     UPDATE_US = 10 * 1000,
     LIST_US = 1000 * 1000,
     RETRY_US = 200 * 1000, /* time to remove the file of a failed snapshot */
-    FAILURES_MAX = 2,      /* the second attempt runs without concurrent writes */
+    OPEN_BYTES_MIN = 64 << 10,
+    FAILURES_MAX = 2, /* the second attempt runs without concurrent writes */
     /* For how long one node may slow the cluster down for another, in expected snapshot times. */
     PEER_WAIT_SNAPSHOTS = 16,
     /* For how long a node waits for its own compaction: this, and the time to write at 1 MB/s. */
@@ -27,12 +28,14 @@ static uint64_t lower(uint64_t a, uint64_t b) {
 
 /* --- measuring ------------------------------------------------------------------------------- */
 
-static void compute_budget(struct replica *replica) {
-    struct disk_space *space = &replica->disk_space;
+static struct disk_budget budget_with(const struct replica *replica, uint64_t snapshot_bytes,
+                                      uint64_t kept_bytes) {
+    const struct disk_space *space = &replica->disk_space;
     const struct replica_config *config = &replica->config;
-    space->budget = disk_budget_of(&(struct disk_usage){
-        .capacity = space->is_measured ? space->capacity : DISK_UNLIMITED,
-        .snapshot = replica->snapshots.size,
+    uint64_t capacity = space->capacity - lower(kept_bytes, space->capacity);
+    return disk_budget_of(&(struct disk_usage){
+        .capacity = space->is_measured ? capacity : DISK_UNLIMITED,
+        .snapshot = snapshot_bytes,
         .incoming = replica->receiver.file.size,
         .dump = space->dump_bytes,
         .segment_min = config->journal_segment_size != 0 ? config->journal_segment_size
@@ -42,9 +45,22 @@ static void compute_budget(struct replica *replica) {
     });
 }
 
+static void compute_budget(struct replica *replica) {
+    replica->disk_space.budget =
+        budget_with(replica, replica->snapshots.size, replica_sender_kept_bytes(replica));
+}
+
+struct disk_budget disk_space_budget_if_kept(const struct replica *replica) {
+    return budget_with(replica, replica->snapshots.next_size,
+                       replica_sender_kept_bytes(replica) + replica->snapshots.size);
+}
+
 void disk_space_init(struct replica *replica) {
-    replica->disk_space = (struct disk_space){
-        .lagging_index = UINT64_MAX, .batch_max = DISK_UNLIMITED, .rate = DISK_UNLIMITED};
+    replica->disk_space = (struct disk_space){.lagging_index = UINT64_MAX,
+                                              .batch_max = DISK_UNLIMITED,
+                                              .rate = DISK_UNLIMITED,
+                                              .open_bytes_max = DISK_UNLIMITED};
+    replica->catch_ups.retained_index = UINT64_MAX;
     compute_budget(replica);
 }
 
@@ -106,20 +122,24 @@ static void list_if_due(struct replica *replica) {
 
 /* --- compaction ------------------------------------------------------------------------------ */
 
+bool disk_space_is_urgent(const struct replica *replica) {
+    return journal_is_full(replica->journal) || replica->disk_space.failures > 0;
+}
+
 /* The index before the part of the log that the budget has space to retain. */
 static uint64_t retained_index(const struct replica *replica) {
     const struct disk_space *space = &replica->disk_space;
     uint64_t bytes = lower(replica->config.snapshot.log_retain, space->budget.retain);
-    bool is_urgent =
-        space->is_measured && (journal_is_full(replica->journal) || space->failures > 0);
-    return journal_index_before(replica->journal, is_urgent ? 0 : bytes);
+    bool is_urgent = space->is_measured && disk_space_is_urgent(replica);
+    return lower(journal_index_before(replica->journal, is_urgent ? 0 : bytes),
+                 replica->catch_ups.retained_index);
 }
 
 uint64_t disk_space_compaction_limit(const struct replica *replica) {
     uint64_t configured =
         journal_index_before(replica->journal, replica->config.snapshot.log_retain);
     uint64_t limit = lower(retained_index(replica), replica->disk_space.lagging_index);
-    return limit > configured ? limit : configured;
+    return lower(limit > configured ? limit : configured, replica->catch_ups.retained_index);
 }
 
 static uint64_t waited_us(const struct replica *replica) {
@@ -133,7 +153,8 @@ static bool may_wait_for_peer(const struct replica *replica) {
            waited_us(replica) < PEER_WAIT_SNAPSHOTS * budget->snapshot_us;
 }
 
-/* The lowest match index of the followers that are reachable and have space to catch up. */
+/* The lowest match index of the followers that are reachable and have space to catch up. Waiting
+ * for them may stop the writers, so it leaves out those that catch_up.c tracks. */
 static uint64_t slowest_follower_index(const struct replica *replica) {
     struct raft_peer_status peers[RAFT_NODES_MAX];
     uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
@@ -142,7 +163,8 @@ static uint64_t slowest_follower_index(const struct replica *replica) {
         const struct raft_peer_status *peer = &peers[i];
         bool is_reachable = peer->is_heard && replica->now.now_us - peer->last_contact_us <
                                                   replica->config.raft.election_us;
-        if (is_reachable && !peer->leaving && (peer->unfit & RAFT_UNFIT_FULL) == 0)
+        bool is_tracked = replica->catch_ups.nodes[peer->id].report.phase != CATCH_UP_NONE;
+        if (is_reachable && !is_tracked && !peer->leaving && (peer->unfit & RAFT_UNFIT_FULL) == 0)
             index = lower(index, peer->match_index);
     }
     return index;
@@ -151,8 +173,7 @@ static uint64_t slowest_follower_index(const struct replica *replica) {
 static void update_compaction(struct replica *replica, uint64_t log_bytes) {
     struct disk_space *space = &replica->disk_space;
     const struct disk_budget *budget = &space->budget;
-    uint64_t retained = retained_index(replica);
-    uint64_t reachable = lower(retained, replica->applied_index);
+    uint64_t reachable = lower(retained_index(replica), replica->applied_index);
     /* No new snapshot can be expected before a full sync ends. */
     if (replica_loads_source(replica))
         reachable = lower(reachable, replica->snapshots.position.index);
@@ -166,10 +187,7 @@ static void update_compaction(struct replica *replica, uint64_t log_bytes) {
 
     bool waits = replica->leading && space->failures == 0 && may_wait_for_peer(replica);
     space->lagging_index = waits ? slowest_follower_index(replica) : UINT64_MAX;
-    /* A new snapshot would restart the transfer of the current one. */
-    bool is_sending = space->lagging_index < retained && replica_sender_is_busy(replica);
-    space->wants_snapshot =
-        is_needed && replica->snapshots.position.index < reachable && !is_sending;
+    space->wants_snapshot = is_needed && replica->snapshots.position.index < reachable;
     space->expects_space = is_needed && space->failures < FAILURES_MAX &&
                            waited_us(replica) < OWN_WAIT_US + replica->snapshots.size + log_bytes;
     space->drops_entries = space->expects_space && log_bytes >= budget->files_max;
@@ -207,6 +225,11 @@ static void note_rate(struct replica *replica, uint32_t node, uint64_t rate) {
     for (size_t i = 0; i < COUNT_OF(space->rates); i++)
         if (replica->now.now_us < space->rates[i].until_us)
             space->rate = lower(space->rate, space->rates[i].rate);
+    /* A batch that grew for as long as it waited would make the next one wait even longer. But
+     * a batch that waits for memory must have room for the eviction. */
+    bool is_paced =
+        space->rate != DISK_UNLIMITED && space->rate > 0 && !replica->deferral.is_holding;
+    space->open_bytes_max = is_paced ? OPEN_BYTES_MIN + space->rate / 8 : DISK_UNLIMITED;
 }
 
 static void send_rate(struct replica *replica, uint64_t rate) {
@@ -235,7 +258,8 @@ enum error disk_space_receive_rate(struct replica *replica, uint32_t from, struc
 static void update_admission(struct replica *replica, uint64_t log_bytes) {
     struct disk_space *space = &replica->disk_space;
     uint64_t reserve = 2 * space->budget.segment_size;
-    uint64_t taken = replica->snapshots.size + log_bytes + reserve;
+    uint64_t taken =
+        replica->snapshots.size + replica_sender_kept_bytes(replica) + log_bytes + reserve;
     space->is_nearly_full = log_bytes >= space->budget.log_max;
     space->batch_max = space->capacity > taken + reserve ? space->capacity - taken : reserve;
     if (!space->is_measured) space->batch_max = DISK_UNLIMITED;
@@ -248,7 +272,11 @@ void disk_space_tend(struct replica *replica) {
                   space->updated_generation != replica->snapshots.generation;
     if (LIKELY(!is_due) || replica->stopping) return;
 
+    uint64_t retained_before = replica->catch_ups.retained_index;
     compute_budget(replica);
+    catch_up_tend(replica);
+    compute_budget(replica); /* It may have released a file. */
+    if (replica->catch_ups.retained_index > retained_before) replica_snapshots_look(replica);
     journal_set_limits(replica->journal, &(struct journal_limits){
                                              .segment_size = space->budget.segment_size,
                                              .spares_up_to = space->budget.log_max,
@@ -257,7 +285,7 @@ void disk_space_tend(struct replica *replica) {
     uint64_t log_bytes = journal_log_bytes(replica->journal);
     update_compaction(replica, log_bytes);
     update_admission(replica, log_bytes);
-    uint64_t rate = own_rate(replica, log_bytes);
+    uint64_t rate = lower(own_rate(replica, log_bytes), catch_up_write_rate(replica));
     note_rate(replica, replica->config.raft.id, rate);
     send_rate(replica, rate);
     list_if_due(replica);

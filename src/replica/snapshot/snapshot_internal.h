@@ -97,7 +97,34 @@ void replica_sender_read(struct replica *replica, uint32_t slot,
                          const struct disk_completion *completion);
 /* Somebody is being fed with the present snapshot: it should stay for a while. */
 bool replica_sender_is_busy(const struct replica *replica);
+/* The next snapshot is about to take the name. If the present one is to stay for a node that is
+ * fetching it, `name`, which must be empty, gets its new name. */
+void replica_sender_keep_file(struct replica *replica, char name[DISK_NAME_SIZE]);
+/* That rename has failed. */
+void replica_sender_rename_failed(struct replica *replica);
+/* No file is kept for this node any more. */
+void replica_sender_release(struct replica *replica, uint32_t node);
+/* The size of the replaced snapshots that are kept. */
+uint64_t replica_sender_kept_bytes(const struct replica *replica);
 void replica_sender_clear(struct replica *replica);
+
+/* --- catch_up.c ------------------------------------------------------------------------------- */
+/* Sends reports, and decides what is retained. Part of each update of the disk budget. */
+void catch_up_tend(struct replica *replica);
+enum error catch_up_receive_report(struct replica *replica, uint32_t from,
+                                   struct bytes body) MUST_USE;
+/* A part of a known file is being sent. */
+void catch_up_note_request(struct replica *replica, const struct asked_part *ask);
+/* Whether the log that this node needs is retained under this budget. */
+bool catch_up_retains(struct replica *replica, uint32_t node, const struct disk_budget *budget);
+/* The time over which rates are measured. */
+uint64_t catch_up_window_us(const struct replica *replica);
+/* Until the end of the phase; negative if it is not getting closer. */
+double catch_up_seconds_left(const struct catch_up *catch_up);
+
+/* --- catch_up_rate.c -------------------------------------------------------------------------- */
+/* The rate at which each node may write, in bytes per second, or DISK_UNLIMITED. */
+uint64_t catch_up_write_rate(struct replica *replica);
 
 /* --- snapshot_receive.c ----------------------------------------------------------------------- */
 /* The core needs a snapshot that another node has. */
@@ -165,6 +192,10 @@ void disk_space_tend(struct replica *replica);
 uint64_t disk_space_deadline_us(const struct replica *replica);
 /* The index up to which the log may be compacted once a snapshot covers it. */
 uint64_t disk_space_compaction_limit(const struct replica *replica);
+/* The disk is full or a snapshot has failed for lack of space, so nothing optional is kept. */
+bool disk_space_is_urgent(const struct replica *replica);
+/* The budget after the next snapshot has taken the name, if the present one is kept too. */
+struct disk_budget disk_space_budget_if_kept(const struct replica *replica);
 void disk_space_snapshot_failed(struct replica *replica);
 /* A snapshot is being received, and the volume has no space for a local one beside it. */
 bool disk_space_is_reserved_for_transfer(const struct replica *replica);

@@ -31,6 +31,13 @@ static uint64_t patience_us(const struct replica *replica, uint32_t tries) {
     return replica->config.raft.election_us * PATIENCE_ELECTIONS << tries;
 }
 
+/* While parts keep coming, the others are only waiting their turn on a slow link. */
+static uint64_t late_us(const struct replica *replica, const struct received_part *part) {
+    uint64_t heard_us = replica->receiver.heard_us;
+    return (part->asked_us > heard_us ? part->asked_us : heard_us) +
+           patience_us(replica, part->tries);
+}
+
 static bool parts_are_at_rest(const struct snapshot_receiver *receiver) {
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++)
         if (receiver->parts[i].state == PART_WRITING) return false;
@@ -239,6 +246,7 @@ enum error replica_receive_part(struct replica *replica, uint32_t from, struct b
 
     /* It may be old, or come twice. */
     bool is_awaited = receiver->phase == REPLICA_RECEIVE_FETCHING && from == receiver->node;
+    if (is_awaited) receiver->heard_us = replica->now.now_us;
     struct received_part *part = is_awaited ? part_at(receiver, offset) : NULL;
     if (part == NULL || replica->stopping) return ERROR_NONE;
     if (receiver->file.size == 0 && !adopt_file(replica, &file)) return ERROR_NONE;
@@ -321,7 +329,7 @@ static void ask_next_piece(struct replica *replica, uint32_t at) {
 static void begin_pass(struct replica *replica, enum replica_receive_phase phase) {
     struct snapshot_receiver *receiver = &replica->receiver;
     receiver->phase = phase;
-    receiver->read_asked = receiver->read_fed = 0;
+    receiver->read_asked = receiver->read_fed = receiver->load_us = 0;
     for (uint32_t i = 0; i < SNAPSHOT_READS; i++)
         ask_next_piece(replica, i);
 }
@@ -371,7 +379,9 @@ void replica_receiver_read(struct replica *replica, uint32_t slot,
         wrong = "its file is truncated";
     uint32_t at = slot - SLOT_LOAD;
     struct bytes piece = bytes_of(receiver->rooms[at], completion->size);
+    uint64_t began_us = replica_work_clock_us(replica);
     if (wrong == NULL) wrong = checks ? check_piece(receiver, piece) : load_piece(receiver, piece);
+    receiver->load_us += replica_work_clock_us(replica) - began_us;
     if (wrong != NULL) {
         replica_receiver_fail(replica, wrong);
         return;
@@ -405,9 +415,7 @@ static void ask_again(struct replica *replica) {
     struct snapshot_receiver *receiver = &replica->receiver;
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++) {
         struct received_part *part = &receiver->parts[i];
-        bool is_late = part->state == PART_ASKED &&
-                       replica->now.now_us - part->asked_us >= patience_us(replica, part->tries);
-        if (!is_late) continue;
+        if (part->state != PART_ASKED || replica->now.now_us < late_us(replica, part)) continue;
         part->tries++;
         ask(replica, part);
     }
@@ -453,6 +461,9 @@ static void tend_unloading(struct replica *replica) {
 void replica_receiver_tend(struct replica *replica) {
     struct snapshot_receiver *receiver = &replica->receiver;
     if (replica->stopping) return;
+    /* Until the leader has learned of an install, it goes on offering its newest snapshot. */
+    if (replica->raft != NULL && UNLIKELY(raft_is_restarting(replica->raft)))
+        receiver->retry_us = replica->now.now_us + replica->config.raft.election_us;
     if (receiver->phase == REPLICA_RECEIVE_FETCHING) tend_fetch(replica);
     if (receiver->phase == REPLICA_RECEIVE_UNLOADING) tend_unloading(replica);
     replica_resume_tend(replica);
@@ -495,7 +506,7 @@ uint64_t replica_receiver_deadline_us(const struct replica *replica) {
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++) {
         const struct received_part *part = &receiver->parts[i];
         if (part->state != PART_ASKED) continue;
-        uint64_t at_us = part->asked_us + patience_us(replica, part->tries);
+        uint64_t at_us = late_us(replica, part);
         if (at_us < first) first = at_us;
     }
     return first;

@@ -37,15 +37,21 @@ static bool log_exceeds(const struct replica *replica, double share) {
     return (double)grown > (double)limit * share;
 }
 
+/* The time to load the present snapshot, scaled from the last load if that was of a similar size.
+ * Otherwise the cost of writing it is the only measurement: small keys take twice that to load. */
+static double expected_load_us(const struct snapshots *snapshots) {
+    if (snapshots->load_bytes <= snapshots->size / 2) return 2 * (double)snapshots->cost_us;
+    return (double)snapshots->load_us * (double)snapshots->size / (double)snapshots->load_bytes;
+}
+
 /* Whether replaying the log would take more than this share of the time limit. Scripts and searches
- * take time that their bytes do not show. The load time is estimated from the snapshot's size. */
+ * take time that their bytes do not show. */
 static bool replay_exceeds(const struct replica *replica, double share) {
-    static const double load_byte_ns = 3;
     const struct snapshots *snapshots = &replica->snapshots;
     if (replica->config.snapshot.replay_ms == 0) return false;
     double replay_ns = (double)(snapshots->log_us - snapshots->snapshot_us) * 1e3;
     double limit_ns = (double)replica->config.snapshot.replay_ms * 1e6;
-    double load_ns = (double)snapshots->size * load_byte_ns;
+    double load_ns = expected_load_us(snapshots) * 1e3;
     if (limit_ns < 2 * load_ns) limit_ns = 2 * load_ns;
     return replay_ns > limit_ns * share;
 }
@@ -71,7 +77,7 @@ static bool log_has_grown(const struct replica *replica) {
     /* The snapshot may need the space that is about to be released. */
     if (space->needs_compaction && journal_is_releasing_space(replica->journal)) return false;
     if (space->wants_snapshot) return true;
-    /* A transfer that had to begin anew with each new snapshot might never end. */
+    /* The file in transfer would have to be kept beside the new one, or be sent again. */
     if (replica_sender_is_busy(replica) && !journal_is_full(replica->journal)) return false;
     double share = part_of_limit(replica);
     return (log_exceeds(replica, share) || replay_exceeds(replica, share)) &&

@@ -7,10 +7,11 @@
  *   GONE   the position, size and checksum that were asked for
  *
  * All numbers little-endian. Parts are read off the loop, a few at a time; what is asked beyond
- * SEND_ASKS_MAX is dropped, as if lost on the way. A file that takes the name while a part of it is
- * read makes that part worthless; the receiver is told, and begins anew. Lest that go on for ever,
- * no other snapshot becomes due while a node is being fed and for a while after, in which it goes
- * on with the log; a bounded time, but enough for a slow way.
+ * SEND_ASKS_MAX is dropped, as if lost on the way.
+ *
+ * A file that is replaced during a transfer stays under a temporary name for as long as catch_up.c
+ * retains the log after it. If it cannot stay, the receiver gets GONE and starts again. To save
+ * that space, automatic snapshots are postponed for a limited time while a node is being fed.
  *
  * The disk may have changed a file since it was checked. The receiver finds out, and asks for all
  * of it again; so a file that cannot be read, or that somebody begins anew with who had all of it,
@@ -65,7 +66,11 @@ static void doubt_file(struct replica *replica) {
 /* It begins, perhaps once more. */
 static void note_beginning(struct replica *replica, const struct asked_part *ask) {
     uint64_t *whole = &replica->sender.whole[ask->from];
-    if (*whole == replica->snapshots.generation + 1) doubt_file(replica);
+    const struct sent_file *sent = &replica->sender.files[ask->from];
+    if (sent->is_replaced && *whole == sent->generation + 1)
+        replica_sender_release(replica, ask->from);
+    else if (*whole == replica->snapshots.generation + 1)
+        doubt_file(replica);
     *whole = 0;
 }
 
@@ -79,17 +84,90 @@ static void tell_gone(struct replica *replica, const struct asked_part *ask) {
     replica_send(replica, packet, 0);
 }
 
+/* --- replaced files -------------------------------------------------------------------------- */
+
+/* The first node for which this replaced file is kept, or 0. */
+static uint32_t first_user(const struct snapshot_sender *sender, const struct snapshot_file *file) {
+    for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++)
+        if (sender->files[node].is_replaced && snapshot_file_equal(&sender->files[node].file, file))
+            return node;
+    return 0;
+}
+
+void replica_sender_keep_file(struct replica *replica, char name[DISK_NAME_SIZE]) {
+    struct disk_budget budget = disk_space_budget_if_kept(replica);
+    for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
+        struct sent_file *sent = &replica->sender.files[node];
+        if (sent->file.size == 0 || sent->is_replaced) continue;
+        if (!catch_up_retains(replica, node, &budget)) {
+            *sent = (struct sent_file){0};
+            continue;
+        }
+        sent->is_replaced = true;
+        snapshot_sent_name(name, sent->file.position.index, sent->file.check);
+    }
+    if (name[0] == '\0') return;
+    replica_snapshots_reclaim(replica, name);
+    replica->statistics.snapshots_kept++;
+}
+
+void replica_sender_rename_failed(struct replica *replica) {
+    const struct snapshots *snapshots = &replica->snapshots;
+    struct snapshot_file present = {snapshots->position, snapshots->size, snapshots->check};
+    uint32_t node;
+    while (!snapshots->is_unsure && (node = first_user(&replica->sender, &present)) != 0)
+        replica->sender.files[node].is_replaced = false;
+}
+
+void replica_sender_release(struct replica *replica, uint32_t node) {
+    struct snapshot_sender *sender = &replica->sender;
+    struct sent_file sent = sender->files[node];
+    sender->files[node] = (struct sent_file){0};
+    if (!sent.is_replaced || first_user(sender, &sent.file) != 0) return;
+    char name[DISK_NAME_SIZE];
+    snapshot_sent_name(name, sent.file.position.index, sent.file.check);
+    replica_snapshots_leave(replica, name);
+}
+
+uint64_t replica_sender_kept_bytes(const struct replica *replica) {
+    const struct snapshot_sender *sender = &replica->sender;
+    uint64_t bytes = 0;
+    for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
+        const struct sent_file *sent = &sender->files[node];
+        if (sent->is_replaced && first_user(sender, &sent->file) == node) bytes += sent->file.size;
+    }
+    return bytes;
+}
+
+/* The file that answers this request; size 0: there is none. */
+static struct sent_file find_file(const struct replica *replica, const struct asked_part *ask) {
+    const struct sent_file *sent = &replica->sender.files[ask->from];
+    if (sent->is_replaced && is_the_one(ask, &sent->file)) return *sent;
+    struct snapshot_file present = replica_snapshots_file(replica);
+    if (!is_the_one(ask, &present)) return (struct sent_file){0};
+    return (struct sent_file){.file = present, .generation = replica->snapshots.generation};
+}
+
+/* --- parts ----------------------------------------------------------------------------------- */
+
 static void begin_read(struct replica *replica, uint32_t at, const struct asked_part *ask,
-                       const struct snapshot_file *file) {
+                       const struct sent_file *source) {
+    const struct snapshot_file *file = &source->file;
     uint64_t left = file->size - ask->offset, size = ask->size < left ? ask->size : left;
+    if (ask->file.size > 0) { /* The receiver has settled on this file. */
+        if (!source->is_replaced) replica_sender_release(replica, ask->from);
+        replica->sender.files[ask->from] = *source;
+        catch_up_note_request(replica, ask);
+    }
     replica->sender.reads[at].ask = *ask;
-    replica->sender.reads[at].generation = replica->snapshots.generation;
+    replica->sender.reads[at].source = *source;
     replica->sender.reads[at].chunk = chunk_create(size);
     struct disk_request request = {.call = DISK_READ,
                                    .name = SNAPSHOT_NAME,
                                    .offset = ask->offset,
                                    .size = size,
                                    .into = replica->sender.reads[at].chunk->data};
+    if (source->is_replaced) snapshot_sent_name(request.name, file->position.index, file->check);
     replica_own_request(replica, SLOT_SEND + at, &request);
 }
 
@@ -110,9 +188,11 @@ void replica_sender_tend(struct replica *replica) {
         struct asked_part ask = sender->asks[sender->first];
         sender->first = (sender->first + 1) % SEND_ASKS_MAX;
         sender->count--;
-        if (file.size > 0 && is_the_one(&ask, &file)) {
-            if (ask.file.size == 0) note_beginning(replica, &ask);
-            begin_read(replica, at, &ask, &file);
+        if (ask.file.size == 0 && file.size > 0 && is_the_one(&ask, &file))
+            note_beginning(replica, &ask);
+        struct sent_file source = find_file(replica, &ask);
+        if (source.file.size > 0) {
+            begin_read(replica, at, &ask, &source);
         } else {
             /* A follower that cannot reload its own files needs a newer one (reload.c). */
             bool is_needed = replica->leading && ask.file.size == 0 &&
@@ -123,9 +203,9 @@ void replica_sender_tend(struct replica *replica) {
     }
 }
 
-static void send_part(struct replica *replica, const struct asked_part *ask, struct bytes part,
-                      struct chunk *chunk) {
-    struct snapshot_file file = replica_snapshots_file(replica);
+static void send_part(struct replica *replica, const struct asked_part *ask,
+                      const struct sent_file *source, struct bytes part, struct chunk *chunk) {
+    struct snapshot_file file = source->file;
     struct replica_packet *packet = packet_create(ask->from, true, PACKET_SNAPSHOT_PART);
     snapshot_file_put(&packet->head, &file);
     buffer_append_u64(&packet->head, ask->offset);
@@ -137,8 +217,7 @@ static void send_part(struct replica *replica, const struct asked_part *ask, str
         sender->fed_since_us = replica->now.now_us;
     sender->fed_generation = replica->snapshots.generation;
     sender->sent_us = replica->now.now_us;
-    if (ask->offset + part.size == file.size)
-        sender->whole[ask->from] = replica->snapshots.generation + 1;
+    if (ask->offset + part.size == file.size) sender->whole[ask->from] = source->generation + 1;
     replica->statistics.snapshot_parts_sent++;
 }
 
@@ -148,13 +227,16 @@ void replica_sender_read(struct replica *replica, uint32_t slot,
     uint32_t at = slot - SLOT_SEND;
     struct chunk *chunk = sender->reads[at].chunk;
     struct asked_part ask = sender->reads[at].ask;
+    struct sent_file source = sender->reads[at].source;
     sender->reads[at].chunk = NULL;
     uint64_t wanted = replica->snapshots.requests[slot].request.size;
     bool is_whole = completion->error == ERROR_NONE && completion->size == wanted;
-    if (sender->reads[at].generation == replica->snapshots.generation) {
+    if (source.is_replaced || source.generation == replica->snapshots.generation) {
         chunk->used = wanted;
         if (is_whole)
-            send_part(replica, &ask, bytes_of(chunk->data, wanted), chunk);
+            send_part(replica, &ask, &source, bytes_of(chunk->data, wanted), chunk);
+        else if (source.is_replaced)
+            replica_sender_release(replica, ask.from); /* Its next request gets GONE. */
         else
             replica_snapshots_want(replica); /* No receiver's fault, however soon it comes again. */
     }

@@ -233,7 +233,10 @@ static void note_check(struct snapshots *snapshots, struct bytes piece) {
 
 static void take_piece(struct replica *replica, struct bytes piece) {
     struct snapshots *snapshots = &replica->snapshots;
+    uint64_t began_us = replica_work_clock_us(replica);
     enum error error = rdb_reader_feed(snapshots->reader, piece);
+    snapshots->load_us += replica_work_clock_us(replica) - began_us;
+    snapshots->load_bytes += piece.size;
     note_check(snapshots, piece);
     snapshots->fed += piece.size;
     if (error == ERROR_NONE && snapshots->fed == snapshots->size)

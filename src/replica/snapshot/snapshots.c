@@ -67,7 +67,8 @@ void replica_snapshots_reclaim(struct replica *replica, const char *name) {
 
 const struct disk_request *replica_snapshots_request(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
-    if (snapshots->phase == REPLICA_SNAPSHOT_IDLE) remove_leftover(snapshots);
+    if (snapshots->phase == REPLICA_SNAPSHOT_IDLE || snapshots->phase == REPLICA_SNAPSHOT_WRITING)
+        remove_leftover(snapshots);
     /* In the order of asking: whoever reads ahead relies on it. */
     struct own_request *first = NULL;
     for (uint32_t slot = 0; slot < OWN_SLOTS; slot++) {
@@ -111,6 +112,7 @@ struct snapshot_writer *replica_snapshot_begin(struct replica *replica,
     snapshots->phase = REPLICA_SNAPSHOT_WRITING;
     snapshots->looked_bytes = LOOK_SOON;
     snapshots->next_is_received = false;
+    snapshots->next_cost_us = 0;
     snapshots->is_out_of_step = snapshots->asked_for;
     snapshots->asked_for = false;
     snapshots->has_one_reason =
@@ -185,6 +187,10 @@ static enum error judge_file(const struct snapshots *snapshots) {
     return same ? ERROR_NONE : ERROR_DAMAGED;
 }
 
+void replica_snapshot_note_cost(struct replica *replica, uint64_t cost_us) {
+    replica->snapshots.next_cost_us = cost_us;
+}
+
 void replica_snapshot_written(struct replica *replica, enum error error, uint64_t size,
                               struct replica_moment moment) {
     struct snapshots *snapshots = &replica->snapshots;
@@ -254,6 +260,7 @@ static void take_over(struct replica *replica) {
     snapshots->size = snapshots->next_size;
     snapshots->snapshot_bytes = snapshots->next_bytes;
     snapshots->snapshot_us = snapshots->next_us;
+    snapshots->cost_us = snapshots->next_cost_us;
     snapshots->phase = REPLICA_SNAPSHOT_IDLE;
     snapshots->is_known = snapshots->is_wanted = false;
     if (snapshots->next_is_received) {
@@ -280,6 +287,7 @@ static void on_checked(struct replica *replica) {
 static void on_renamed(struct replica *replica, enum error error) {
     struct snapshots *snapshots = &replica->snapshots;
     if (error != ERROR_NONE) {
+        replica_sender_rename_failed(replica);
         give_up(replica, error); /* The name is what it was: raft/types/disk.h. */
         return;
     }
@@ -305,6 +313,7 @@ static void rename_next(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
     struct disk_request request = {.call = DISK_RENAME, .target = SNAPSHOT_NAME};
     memcpy(request.name, snapshots->next_name, DISK_NAME_SIZE);
+    replica_sender_keep_file(replica, request.old);
     snapshots_request(snapshots, SLOT_FILE, &request);
     snapshots->is_damaged = false; /* It is not there any more. */
     snapshots->generation++;
@@ -332,6 +341,8 @@ void replica_snapshots_adopt(struct replica *replica) {
     snapshots->next_size = receiver->file.size;
     snapshots->next_bytes = snapshots->log_bytes;
     snapshots->next_us = snapshots->log_us;
+    snapshots->load_us = receiver->load_us;
+    snapshots->load_bytes = receiver->file.size;
     memcpy(snapshots->next_name, receiver->name, DISK_NAME_SIZE);
     rename_next(replica);
 }

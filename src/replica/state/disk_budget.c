@@ -39,16 +39,18 @@ struct disk_budget disk_budget_of(const struct disk_usage *usage) {
     if (space < space_min) space = space_min;
 
     uint64_t eighth = space / 8, segment_size = segment_size_for(usage, space);
+    bool is_cramped = !fits || 2 * eighth < next / AMPLIFICATION_MAX;
     return (struct disk_budget){
         .segment_size = segment_size,
         .batch_bytes = segment_size < usage->segment_max ? segment_size : DISK_UNLIMITED,
         .snapshot_after = 2 * eighth,
         .retain = fits ? 2 * eighth : 0,
+        .catch_up_max = is_cramped ? 0 : 4 * eighth,
         .throttle_from = fits ? 3 * eighth : DISK_UNLIMITED,
         .log_max = 5 * eighth,
         .files_max = 6 * eighth,
         .snapshot_us = SNAPSHOT_BASE_US + next / SNAPSHOT_BYTES_PER_US,
-        .is_cramped = !fits || 2 * eighth < next / AMPLIFICATION_MAX,
+        .is_cramped = is_cramped,
     };
 }
 

@@ -25,6 +25,7 @@ struct disk_budget {
     uint64_t batch_bytes;    /* of this node's writes that are not applied yet */
     uint64_t snapshot_after; /* log growth that triggers a snapshot */
     uint64_t retain;         /* log that is kept for lagging followers */
+    uint64_t catch_up_max;   /* log that is kept for a node that is catching up */
     uint64_t throttle_from;  /* log size at which writes slow down */
     uint64_t log_max;        /* log size at which writes wait; no optional spares beyond it */
     uint64_t files_max;      /* log files with spares; beyond it spares shrink, followers pause */

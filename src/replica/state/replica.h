@@ -19,6 +19,7 @@
 #include "raft/core/raft.h"
 #include "raft/journal/journal.h"
 #include "raft/types/disk.h"
+#include "src/replica/state/catch_up_status.h"
 #include "src/replica/state/halt_status.h"
 #include "src/replica/state/session.h"
 #include "src/replica/state/shard_config.h"
@@ -188,8 +189,9 @@ struct replica_config {
      * sent is to wait for the next one, since the peers have to hear something (SAFETY 16). It only
      * decides when commands run. NULL: never. */
     bool (*turn_is_long)(const struct session *session);
-    /* A monotonic clock that times each entry. It only decides when a snapshot is due
-     * (replica_snapshot_limits.replay_ms). NULL: entries take no time. */
+    /* A monotonic clock that times each entry and the load of a snapshot. It only decides when a
+     * snapshot is due (replica_snapshot_limits.replay_ms), and how many entries one event-loop
+     * iteration applies. NULL: they take no time. */
     uint64_t (*apply_clock_us)(void);
     /* The bytes that the driver holds for a client. NULL: none. */
     size_t (*driver_memory)(const struct session *session);
@@ -496,6 +498,8 @@ void replica_snapshot_put_off(struct replica *replica);
 void replica_snapshot_abandon(struct replica *replica);
 /* Nothing is applied while it is held. */
 void replica_hold(struct replica *replica, bool is_held);
+/* Optional, before replica_snapshot_written(): the CPU time that the file took to write. */
+void replica_snapshot_note_cost(struct replica *replica, uint64_t cost_us);
 /* The file is written and durable, or it is not: DISK_FULL, IO, …. */
 void replica_snapshot_written(struct replica *replica, enum error error, uint64_t size,
                               struct replica_moment moment);
@@ -685,6 +689,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(snapshot_parts_sent)                                                                         \
     X(snapshot_parts_received)                                                                     \
     X(snapshot_parts_resumed)                                                                      \
+    X(snapshots_kept)                                                                              \
     X(snapshots_received)                                                                          \
     X(snapshots_installed)                                                                         \
     X(reloads)                                                                                     \

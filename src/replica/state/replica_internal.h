@@ -123,13 +123,15 @@ struct snapshots {
     bool is_out_of_step; /* the newest one: the next comes at this node's part of the limit */
     uint64_t next_size, next_bytes; /* of the file; log_bytes when it was begun */
     char next_name[DISK_NAME_SIZE];
-    uint64_t log_bytes;            /* of the entries applied so far */
-    uint64_t snapshot_bytes;       /* of log_bytes the snapshot covers */
-    uint64_t log_us;               /* the time that applying the entries has taken so far */
-    uint64_t snapshot_us, next_us; /* log_us when the present and the next snapshot began */
-    uint32_t ask_count;            /* replica_snapshot_ask() since the last one began */
-    bool has_one_reason;           /* the one under way: a single request, and nothing else */
-    bool asked_for;                /* by an operator: at once, but */
+    uint64_t log_bytes;             /* of the entries applied so far */
+    uint64_t snapshot_bytes;        /* of log_bytes the snapshot covers */
+    uint64_t log_us;                /* the time that applying the entries has taken so far */
+    uint64_t snapshot_us, next_us;  /* log_us when the present and the next snapshot began */
+    uint64_t cost_us, next_cost_us; /* CPU time to write the present and the next one; 0: unknown */
+    uint64_t load_us, load_bytes;   /* the time and the size of the last load */
+    uint32_t ask_count;             /* replica_snapshot_ask() since the last one began */
+    bool has_one_reason;            /* the one under way: a single request, and nothing else */
+    bool asked_for;                 /* by an operator: at once, but */
     uint64_t asked_barrier;  /* with all that was committed then: behind this one (0: not begun), */
     uint64_t asked_until_us; /* or without it from then on, where no leader answers */
     bool is_wanted;          /* for what was found out, until there is one; see retry_us */
@@ -185,14 +187,22 @@ struct asked_part {
     uint32_t size;
 };
 
+/* The snapshot that another node is fetching. */
+struct sent_file {
+    struct snapshot_file file; /* size 0: none */
+    bool is_replaced;          /* it is no longer SNAPSHOT_NAME, but has snapshot_sent_name() */
+    uint64_t generation;       /* of struct snapshots, while it had that name */
+};
+
 /* snapshot_send.c */
 struct snapshot_sender {
-    struct asked_part asks[SEND_ASKS_MAX]; /* a ring */
+    struct sent_file files[RAFT_NODES_MAX + 1]; /* by node */
+    struct asked_part asks[SEND_ASKS_MAX];      /* a ring */
     uint32_t first, count;
     struct {
         struct asked_part ask;
         struct chunk *chunk; /* it is read into; NULL: free */
-        uint64_t generation; /* of the file when it was asked for */
+        struct sent_file source;
     } reads[SEND_READS];
     uint64_t sent_us; /* when a part was last sent; 0: never */
     /* By node: the generation of the file whose end it was sent last, plus one. */
@@ -248,6 +258,7 @@ struct snapshot_receiver {
     char name[DISK_NAME_SIZE];   /* that it is written under */
     uint64_t next_offset, written;
     uint64_t progress_us; /* when a part came */
+    uint64_t heard_us;    /* the same, or a duplicate of one */
     struct received_part parts[RECEIVE_WINDOW];
     struct snapshot_receipts receipts;
     struct snapshot_kept kept;
@@ -257,11 +268,46 @@ struct snapshot_receiver {
     uint64_t stored_check; /* from the file's last bytes */
     struct snapshot_load load;
     uint64_t read_asked, read_fed;
+    uint64_t load_us; /* spent in the second pass */
     char *rooms[SNAPSHOT_READS];
 
     uint64_t retry_us; /* not before that, after a failure */
     char problem[256]; /* of the last failure */
     uint64_t failed;   /* how many there were */
+};
+
+/* catch_up.c */
+struct catch_up_report {
+    enum catch_up_phase phase;
+    uint64_t index;       /* the node needs the log after it */
+    uint64_t done, total; /* bytes of this phase */
+};
+struct catch_up_sample {
+    uint64_t at_us, left_bytes;
+    uint64_t log_bytes; /* snapshots.log_bytes */
+};
+struct catch_up {
+    struct catch_up_report report; /* the latest one */
+    /* Rates are measured from `older` to `latest`, over one to two windows of the same phase. */
+    struct catch_up_sample older, newer, latest;
+    uint64_t progress_us;
+    bool reports_itself;
+    bool is_retained; /* the log after report.index */
+    bool lacks_space; /* it was refused for that reason, at any time during this catch-up */
+};
+/* catch_up_rate.c */
+struct slowdown {
+    uint32_t node; /* 0: writes are not slowed down */
+    enum catch_up_phase phase;
+    uint64_t rate;                /* of the whole log, in bytes per second */
+    uint64_t began_us, log_bytes; /* snapshots.log_bytes at that time */
+};
+struct catch_ups {
+    struct catch_up nodes[RAFT_NODES_MAX + 1];
+    uint64_t reported_us;
+    uint64_t retained_index; /* the lowest one that is retained; UINT64_MAX: none */
+    struct slowdown slowdown;
+    uint64_t throttled_us; /* when writes were last throttled, for any reason */
 };
 
 /* reload.c */
@@ -312,6 +358,7 @@ struct disk_space {
     } rates[RAFT_NODES_MAX + 1];
     bool has_sent_rate;
     uint64_t rate;                  /* the lowest valid one */
+    uint64_t open_bytes_max;        /* of the open batch, which grows while it is throttled */
     uint64_t sealed_bytes;          /* of all batches of this node */
     uint64_t batch_us, batch_bytes; /* the last throttled batch */
 };
@@ -488,11 +535,13 @@ struct replica {
     struct origins origins; /* replicated state */
     uint64_t applied_index;
     uint64_t applied_term, applied_hash; /* of that entry */
+    uint64_t turn_log_us;                /* snapshots.log_us at the end of the last turn */
     uint64_t memory_index; /* the index applied when memory was looked at for a refusal */
     struct snapshots snapshots;
     struct disk_space disk_space;
     struct snapshot_sender sender;
     struct snapshot_receiver receiver;
+    struct catch_ups catch_ups;
     struct reload reload;
     struct halt halt;
     struct state_digests digests;
@@ -643,6 +692,11 @@ static inline bool replica_loads_source(const struct replica *replica) {
     return storages_source(replica->storages)->phase == SOURCE_LOADING;
 }
 
+/* replica_config.apply_clock_us, or 0 without one. */
+static inline uint64_t replica_work_clock_us(const struct replica *replica) {
+    return replica->config.apply_clock_us == NULL ? 0 : replica->config.apply_clock_us();
+}
+
 /* --- packets.c -------------------------------------------------------------------------------- */
 
 /* The numbers are the wire's: new ones at the end, and presence.c says since which version. */
@@ -672,6 +726,7 @@ enum packet_kind {
     PACKET_PROFILE = 80,   /* the sender's client addresses; the driver writes and reads it */
     PACKET_SETTLED = 90,   /* index, changes: no write from before them is in flight (settling.c) */
     PACKET_CAPACITY = 100, /* the sender's struct member_memory (smallest_member.h) */
+    PACKET_CATCH_UP = 105, /* the progress of a node that is catching up (catch_up.c) */
 };
 
 enum { PACKET_FORWARD_HEAD = 8 };

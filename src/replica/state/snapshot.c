@@ -254,6 +254,11 @@ void snapshot_received_name(char name[DISK_NAME_SIZE], uint64_t index, uint64_t 
              index);
 }
 
+void snapshot_sent_name(char name[DISK_NAME_SIZE], uint64_t index, uint64_t check) {
+    snprintf(name, DISK_NAME_SIZE, TEMPORARY_HEAD "s%08x-%" PRIx64 TEMPORARY_TAIL, (uint32_t)check,
+             index);
+}
+
 void snapshot_receipts_name(char name[DISK_NAME_SIZE], uint64_t index, uint64_t check) {
     snprintf(name, DISK_NAME_SIZE, TEMPORARY_HEAD "p%08x-%" PRIx64 TEMPORARY_TAIL, (uint32_t)check,
              index);

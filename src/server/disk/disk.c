@@ -436,9 +436,12 @@ static enum error write_file(struct disk *disk, const struct disk_request *reque
 
 static enum error rename_file(struct disk *disk, const struct disk_request *request) {
     offer_to_keeper(disk, request->target);
+    bool is_linked = request->old[0] != '\0' && linkat(disk->directory, request->target,
+                                                       disk->directory, request->old, 0) == 0;
     int old = shrink_open(disk->directory, request->target);
     if (renameat(disk->directory, request->name, disk->directory, request->target) != 0) {
         enum error error = error_of_errno();
+        if (is_linked) unlinkat(disk->directory, request->old, 0);
         if (old >= 0) close(old);
         return error;
     }

@@ -169,7 +169,50 @@ static struct health assess_shards(const struct health_facts *facts) {
     return describe_unreachable_shards(facts);
 }
 
+static struct health advise_on_catch_up(const struct catch_up_status *status, const char *level) {
+    struct health health = {"warning", "", "", "operate/membership.md"};
+    if (status->is_stalled) {
+        health.advice = "The catch-up has stalled. Check that node's server log, its disk and its "
+                        "link to the leader.";
+    } else if (status->lacks_space) {
+        health.advice = "The leader lacks the disk space to keep what that node needs. Enlarge its "
+                        "volume, or reduce writes and saves.";
+    } else if (status->falls_behind) {
+        health.advice = "Writes arrive faster than that node receives them. If this lasts, reduce "
+                        "the writes, or check its link, disk and CPU.";
+    } else {
+        health.level = level;
+        health.advice = status->slows_writes
+                            ? "Writes are slowed down by at most half until it has caught up. Do "
+                              "not restart any node meanwhile."
+                            : "No action is needed. Do not restart any node until it has finished.";
+    }
+    return health;
+}
+
+static bool describes_own_catch_up(const struct health_facts *facts) {
+    return facts->is_catching_up &&
+           (strcmp(facts->state, "up") == 0 || strcmp(facts->state, "loading") == 0);
+}
+
+static struct health describe_own_catch_up(const struct health_facts *facts) {
+    struct health health = advise_on_catch_up(&facts->catch_up, "starting");
+    snprintf(health.summary, sizeof(health.summary), "This node is catching up with the leader.");
+    return health;
+}
+
+static struct health describe_catch_up(const struct health_facts *facts) {
+    char problem[48] = "catching up";
+    if (__builtin_popcount(facts->being_replaced) == 1)
+        snprintf(problem, sizeof(problem), "catching up to replace node %d",
+                 __builtin_ctz(facts->being_replaced));
+    return describe_nodes(facts, facts->catching_up, problem,
+                          advise_on_catch_up(&facts->catch_up, "warning"));
+}
+
 static struct health assess_members(const struct health_facts *facts) {
+    if (facts->catching_up != 0 && (facts->unreachable & ~facts->being_replaced) == 0)
+        return describe_catch_up(facts);
     if (facts->unreachable != 0)
         return describe_nodes(
             facts, facts->unreachable, "unreachable",
@@ -194,6 +237,7 @@ static struct health assess_members(const struct health_facts *facts) {
 struct health health_assess(const struct health_facts *facts) {
     if (facts->is_stopping)
         return (struct health){"warning", "This node is shutting down.", "", ""};
+    if (describes_own_catch_up(facts)) return describe_own_catch_up(facts);
     for (size_t i = 0; i < COUNT_OF(state_cases); i++)
         if (strcmp(facts->state, state_cases[i].state) == 0) return state_cases[i].health;
     if (!facts->has_leader) return describe_leaderless(facts);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "src/replica/state/catch_up_status.h"
 
 /* The link to a Redis that the cluster replicates from. */
 enum health_source {
@@ -23,6 +24,10 @@ struct health_facts {
     enum health_source source;
     bool refuses_writes; /* for lack of disk space */
     bool is_disk_low, is_out_of_memory, has_failed_save, has_expiring_certificate;
+    /* Nodes that are catching up, and the unreachable nodes that they will replace. */
+    uint32_t catching_up, being_replaced;
+    bool is_catching_up;             /* this node is one of them, and knows a leader */
+    struct catch_up_status catch_up; /* the flags that any of them has */
     /* With several shards. */
     uint32_t unreachable_shards, unavailable_slots;
     bool is_forgotten, has_unconfirmed_slots, has_failed_migration;

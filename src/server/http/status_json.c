@@ -79,6 +79,27 @@ static void add_member_facts(const struct observation *now, const struct charts 
     }
 }
 
+/* A new node is not among the members that it knows of until it has loaded a snapshot. */
+static void add_catch_up_facts(const struct observation *now, struct health_facts *facts) {
+    const struct server *server = now->server;
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
+        struct catch_up_status status = replica_catch_up_status(server->replica, id);
+        if (status.phase == CATCH_UP_NONE) continue;
+        facts->catching_up |= 1u << id;
+        facts->catch_up.is_stalled |= status.is_stalled;
+        facts->catch_up.falls_behind |= status.falls_behind;
+        facts->catch_up.slows_writes |= status.slows_writes;
+        facts->catch_up.lacks_space |= status.lacks_space;
+        if (id == server->identity.id)
+            facts->is_catching_up = info_values_number(&now->info, "raft_leader_id") != 0;
+    }
+    for (uint32_t i = 0; i < now->members.count; i++) {
+        const struct member *member = &now->members.at[i].figures.member;
+        if (facts->catching_up & 1u << member->id)
+            facts->being_replaced |= facts->unreachable & 1u << member->replaces;
+    }
+}
+
 static enum health_source source_health(const struct source_state *source) {
     if (!source_is_followed(source)) return HEALTH_SOURCE_NONE;
     if (source_is_changing_roles(source))
@@ -123,6 +144,7 @@ static void put_health(const struct observation *now, const struct charts *chart
     };
     add_member_facts(now, charts, &facts);
     add_shard_facts(server, &facts);
+    add_catch_up_facts(now, &facts);
     struct health health = health_assess(&facts);
     put_raw(out, "health", "{");
     put_text(out, "level", health.level);
@@ -215,6 +237,24 @@ static void put_member(const struct member_status *member, const struct charts *
     buffer_append_byte(out, '}');
 }
 
+static void put_catch_ups(const struct server *server, struct buffer *out) {
+    put_raw(out, "catch_ups", "[");
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
+        struct catch_up_status status = replica_catch_up_status(server->replica, id);
+        if (status.phase == CATCH_UP_NONE) continue;
+        separate(out);
+        buffer_append_byte(out, '{');
+        put_number(out, "id", id);
+        put_text(out, "phase", catch_up_phase_name(status.phase));
+        put_number(out, "done_bytes", status.done_bytes);
+        put_number(out, "total_bytes", status.total_bytes);
+        if (status.seconds_left >= 0) put_number(out, "eta_seconds", (uint64_t)status.seconds_left);
+        put_flag(out, "slows_writes", status.slows_writes);
+        buffer_append_byte(out, '}');
+    }
+    buffer_append_byte(out, ']');
+}
+
 static void put_election(const struct election *election, struct buffer *out) {
     separate(out);
     buffer_append_byte(out, '{');
@@ -294,6 +334,7 @@ void status_json_write(const struct observation *now, const struct charts *chart
     put_node(now, out);
     put_source(storages_source(replica_storages(now->server->replica)), out);
     put_shards(now, out);
+    put_catch_ups(now->server, out);
     put_raw(out, "members", "[");
     for (uint32_t i = 0; i < now->members.count; i++)
         put_member(&now->members.at[i], charts, out);

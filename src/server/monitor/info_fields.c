@@ -928,6 +928,20 @@ static void print_transfer(const struct info_facts *facts, struct buffer *out) {
                          (unsigned long long)status.verified);
 }
 
+static void print_catch_ups(const struct info_facts *facts, struct buffer *out) {
+    for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
+        struct catch_up_status status = replica_catch_up_status(facts->server->replica, node);
+        if (status.phase == CATCH_UP_NONE) continue;
+        buffer_append_format(out,
+                             "raft_catch_up%u:phase=%s,done_bytes=%llu,total_bytes=%llu,"
+                             "eta_seconds=%lld,slows_writes=%s\r\n",
+                             node, catch_up_phase_name(status.phase),
+                             (unsigned long long)status.done_bytes,
+                             (unsigned long long)status.total_bytes, (long long)status.seconds_left,
+                             status.slows_writes ? "yes" : "no");
+    }
+}
+
 static void print_halt(const struct info_facts *facts, struct buffer *out) {
     halt_print_info(facts->server, out);
 }
@@ -974,6 +988,7 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_history_bytes", raft_history_bytes),
     NUMBER("raft_history_gaps", raft_history_gaps),
     LINES(print_transfer),
+    LINES(print_catch_ups),
     NUMBER("raft_current_index", raft_current_index),
     NUMBER("raft_durable_index", raft_persisted),
     NUMBER("raft_commit_index", raft_commit),

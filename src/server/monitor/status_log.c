@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "src/server/monitor/catch_up_log.h"
 
 static const uint64_t progress_every_us = 1000 * 1000;
 
@@ -145,6 +146,8 @@ static void note_receipt(struct status_log *logged, const struct server *server,
     logged->receive_phase = status->receive_phase;
     if (!is_due) return;
     logged->progress_us = now_us;
+    struct catch_up_status catch_up = replica_catch_up_status(server->replica, server->identity.id);
+    if (is_new) catch_up.seconds_left = -1; /* It is still that of the previous step. */
     switch (status->receive_phase) {
     case REPLICA_RECEIVE_NOTHING:
         return;
@@ -158,19 +161,21 @@ static void note_receipt(struct status_log *logged, const struct server *server,
     case REPLICA_RECEIVE_FETCHING:
         log_line(log, LOG_LEVEL_NOTICE,
                  "The entries that this node needs were compacted: receiving a snapshot from node "
-                 "%u, up to index %llu: %llu of %llu MiB",
+                 "%u, up to index %llu: %llu of %llu MiB%s",
                  status->receive_node, (unsigned long long)status->receive_position.index,
                  (unsigned long long)(status->received >> 20),
-                 (unsigned long long)megabytes(status->receive_total));
+                 (unsigned long long)megabytes(status->receive_total),
+                 catch_up_time_left(&catch_up).text);
         return;
     case REPLICA_RECEIVE_UNLOADING:
         log_line(log, LOG_LEVEL_NOTICE, "Freeing this node's data to load the received snapshot");
         return;
     default:
-        log_line(log, LOG_LEVEL_NOTICE, "%s the received snapshot: %llu of %llu MiB",
+        log_line(log, LOG_LEVEL_NOTICE, "%s the received snapshot: %llu of %llu MiB%s",
                  status->receive_phase < REPLICA_RECEIVE_LOADING ? "Verifying" : "Loading",
                  (unsigned long long)(status->verified >> 20),
-                 (unsigned long long)megabytes(status->receive_total));
+                 (unsigned long long)megabytes(status->receive_total),
+                 catch_up_time_left(&catch_up).text);
     }
 }
 

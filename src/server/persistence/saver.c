@@ -67,6 +67,7 @@ static void end_writing(struct saver *saver) {
                  report->error == ERROR_CANCELLED ? error_text(report->error)
                                                   : strerror(report->error_number));
     saver->figures.last_early_bytes = report->early_bytes;
+    replica_snapshot_note_cost(server->replica, report->cost_us);
     replica_snapshot_written(server->replica, report->error, report->size, server_moment(server));
 }
 

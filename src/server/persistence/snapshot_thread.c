@@ -36,6 +36,7 @@ struct snapshot_thread {
     struct snapshot_thread_options options;
     struct snapshot_writer *writer; /* the loop's */
     bool reads;                     /* the state: it has not been read to its end */
+    uint64_t read_us;               /* the loop's time for that */
     char *name;
     pthread_t thread;
     bool has_thread;
@@ -183,6 +184,7 @@ static void work(struct snapshot_thread *snapshot) {
     if (is_file && (!paced_writer_finish(&snapshot->file) || fsync(snapshot->file.fd) != 0))
         fail(snapshot);
     struct rdb_encoder_figures figures = rdb_encoder_figures(snapshot->encoder);
+    snapshot->report.cost_us = thread_us();
     snapshot->report.size = figures.bytes;
     snapshot->report.digest = figures.digest;
     snapshot->report.spilled_bytes = figures.spilled_bytes;
@@ -252,7 +254,9 @@ static void send_piece(struct snapshot_thread *snapshot) {
     uint32_t sent = atomic_load(&snapshot->sent);
     struct buffer *piece = &snapshot->pieces[sent % PIECES];
     trim_free_pieces(snapshot);
+    uint64_t began_us = clock_us();
     bool is_last = snapshot_writer_take(snapshot->writer, PIECE_SIZE, piece);
+    snapshot->read_us += clock_us() - began_us;
     snapshot->is_last[sent % PIECES] = is_last;
     atomic_store(&snapshot->sent, sent + 1);
     sem_post(&snapshot->waiting);
@@ -289,6 +293,7 @@ bool snapshot_thread_tend(struct snapshot_thread *snapshot, struct snapshot_thre
     report->digest = snapshot_writer_digest(snapshot->writer, report->digest);
     report->early_bytes = figures.early_bytes;
     report->keys = figures.keys;
+    report->cost_us += snapshot->read_us;
     return true;
 }
 

@@ -34,6 +34,7 @@ struct snapshot_thread_report {
     uint64_t digest;  /* replica_full_digest() of the state */
     uint64_t spilled_bytes, early_bytes;
     uint64_t keys;
+    uint64_t cost_us; /* the CPU time of the thread, and the time that the loop spent reading */
 };
 /* Once a turn: hands over what there is room for. True when the thread has ended: then the report
  * is there, and the snapshot thread is to be destroyed. */

@@ -82,6 +82,28 @@ function renderProgress(node) {
     html("small", {}, `${percent} % · ${bytes(node.loaded_bytes)} of ${bytes(node.loading_total_bytes)}`));
 }
 
+const CATCH_UP_PHASES = {
+  transfer: "receiving the snapshot", verify: "verifying the snapshot", load: "loading the snapshot",
+  log: "receiving the Raft log",
+};
+
+function catchUpRow({ id, phase, done_bytes, total_bytes, eta_seconds, slows_writes }) {
+  const percent = total_bytes ? Math.floor((100 * done_bytes) / total_bytes) : 0;
+  const bar = html("div", {});
+  bar.style.width = `${percent}%`;
+  const facts = [`Node ${id}: ${CATCH_UP_PHASES[phase]}`];
+  if (total_bytes) facts.push(`${percent} %`, `${bytes(done_bytes)} of ${bytes(total_bytes)}`);
+  if (eta_seconds) facts.push(`about ${duration(1000 * eta_seconds)} left`);
+  if (slows_writes) facts.push("writes are slowed down");
+  return html("div", {}, html("div", { class: "meter" }, bar), html("small", {}, facts.join(" · ")));
+}
+
+function renderCatchUps({ node, catch_ups }) {
+  byId("catch-ups").hidden = catch_ups.length === 0;
+  byId("catch-ups").replaceChildren(...catch_ups.map(catchUpRow));
+  if (catch_ups.some(({ id }) => id === node.id)) byId("progress").hidden = true; // it would show the same load
+}
+
 // The members on a circle, with lines from the leader or, without one, from this node.
 function renderTopology({ node, members }) {
   const radius = members.length === 1 ? 0 : 46, size = Math.min(17, 120 / members.length);
@@ -337,6 +359,7 @@ function render(status) {
     });
   }
   renderProgress(node);
+  renderCatchUps(status);
   renderTopology(status);
   renderFigures(node);
   renderMembers(status);
@@ -350,6 +373,7 @@ function render(status) {
 function renderOffline() {
   renderFreshness("critical", latest ? `${duration(Date.now() - receivedAt)} old` : "No data");
   byId("progress").hidden = true;
+  byId("catch-ups").hidden = true;
   renderHealth({
     level: "critical", summary: "This node is not responding.",
     advice: "It may be down, starting or unreachable from here. Open another member's page to see the cluster's state.",

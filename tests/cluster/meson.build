@@ -226,6 +226,8 @@ test('cluster_replies', find_program('test-cluster-replies'), suite: ['cluster',
 test('cluster_replies_redis_8', find_program('test-cluster-replies'), suite: ['cluster', 'once', 'long'],
   timeout: 200, args: [hamok_server, 'HAMOK_REDIS_8'])
 test('bootstrap', find_program('test-bootstrap'), suite: ['cluster', 'users'], timeout: 200, args: [hamok_server])
+test('catch_up_slow_link', find_program('test-catch-up'), suite: ['cluster', 'once'], timeout: 300,
+  args: [hamok_server])
 test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('recover', find_program('test-recover'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('recover_shards', find_program('test-recover'), suite: ['cluster', 'once'], timeout: 200,

@@ -175,6 +175,9 @@ struct raft {
     uint64_t transfer_deadline_us;
     uint64_t give_way_us; /* not before this time once more, of its own accord */
 
+    uint64_t in_the_way_us; /* since when commits wait for its own disk alone; 0: they do not */
+    uint64_t submitted_when_written; /* submitted_index at written_us */
+
     struct raft_pending_read *pending;
     uint32_t pending_count, pending_capacity;
 

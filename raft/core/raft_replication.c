@@ -393,6 +393,30 @@ static bool others_disks_are_better(const struct raft *raft) {
     return false;
 }
 
+/* Commits have run ahead of its own disk as far as memory allows, and the others, who are a quorum,
+ * have stored still more. They have begun and finished a write since this disk last finished one,
+ * which disks that are all equally slow do not. */
+static bool waits_for_own_disk(const struct raft *raft) {
+    if (!is_ahead_of_its_disk(raft) || raft->commit_index <= raft->submitted_when_written)
+        return false;
+    uint32_t ahead = 0;
+    for (uint32_t i = 0; i < raft->peer_count; i++)
+        if (raft->peers[i].match_index > raft->commit_index) ahead |= 1u << raft->peers[i].id;
+    return raft_is_quorum(raft, ahead);
+}
+
+/* Every client of the cluster waits then, so this takes less time than to declare a stall. */
+static void step_aside_if_in_the_way(struct raft *raft) {
+    if (raft->role != RAFT_LEADER || !waits_for_own_disk(raft)) {
+        raft->in_the_way_us = 0;
+    } else if (raft->in_the_way_us == 0) {
+        raft->in_the_way_us = raft->now_us;
+    } else if (raft->now_us - raft->in_the_way_us >= raft->config.election_us / 2) {
+        raft_because(raft, RAFT_CAUSE_DISK_STALLS, 0, 0);
+        raft_step_aside(raft);
+    }
+}
+
 /* Since when no majority was heard. */
 static uint64_t quorum_silent_us(const struct raft *raft) {
     struct raft_tally tally = {0};
@@ -414,6 +438,7 @@ void raft_leader_tick(struct raft *raft) {
         raft_because(raft, RAFT_CAUSE_DISK_STALLS, 0, 0);
         raft_step_aside(raft);
     }
+    if (!was_absent) step_aside_if_in_the_way(raft);
     bool is_due = raft->now_us >= raft->heartbeat_due_us;
     if (raft->role != RAFT_LEADER || !is_due) return;
     beat(raft);

@@ -496,10 +496,12 @@ static void take_event(struct raft *raft, const struct raft_event *event) {
         break;
     case RAFT_EVENT_PERSISTED:
         raft->written_us = raft->now_us;
+        raft->submitted_when_written = raft->submitted_index;
         on_persisted(raft, event->number);
         break;
     case RAFT_EVENT_WRITTEN:
         raft->written_us = raft->now_us;
+        raft->submitted_when_written = raft->submitted_index;
         break;
     case RAFT_EVENT_APPLIED:
         on_applied(raft, event->index);

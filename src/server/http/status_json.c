@@ -2,10 +2,13 @@
  * as INFO's source_error are left out, because they may quote keys and paths. */
 #include "src/server/http/status_json.h"
 
+#include <stdlib.h>
+
 #include "src/server/cluster/status.h"
 #include "src/server/http/health.h"
 #include "src/server/http/quoted.h"
 #include "src/server/monitor/elections.h"
+#include "src/server/monitor/observer.h"
 #include "src/server/psync/psync.h"
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_summary.h"
@@ -150,6 +153,7 @@ static void put_node(const struct observation *now, struct buffer *out) {
         {"term", "raft_current_term"},
         {"commit_index", "raft_commit_index"},
         {"clients", "connected_clients"},
+        {"blocked_clients", "blocked_clients"},
         {"maxmemory_bytes", "maxmemory"},
         {"system_memory_bytes", "total_system_memory"},
         {"loaded_bytes", "loading_loaded_bytes"},
@@ -226,6 +230,56 @@ static void put_election(const struct election *election, struct buffer *out) {
     buffer_append_byte(out, '}');
 }
 
+/* --- slow commands --------------------------------------------------------------------------- */
+
+enum { SLOW_ENTRIES_READ = 128, SLOW_COMMANDS_SHOWN = 5 };
+
+struct slow_command {
+    const char *name;
+    uint64_t count, longest_us, last_s;
+};
+
+/* Sums up the newest entries of the slow log by command. Returns the number of commands. */
+static size_t gather_slow_commands(const struct command_log *log,
+                                   struct slow_command commands[static SLOW_ENTRIES_READ]) {
+    size_t count = 0, read = 0;
+    for (const struct logged_command *entry = log->newest;
+         entry != NULL && read++ < SLOW_ENTRIES_READ; entry = entry->older) {
+        size_t i = 0;
+        while (i < count && commands[i].name != entry->command)
+            i++;
+        if (i == count)
+            commands[count++] =
+                (struct slow_command){.name = entry->command, .last_s = entry->time_s};
+        commands[i].count++;
+        if (entry->value > commands[i].longest_us) commands[i].longest_us = entry->value;
+    }
+    return count;
+}
+
+static int slowest_first(const void *one, const void *other) {
+    const struct slow_command *a = one, *b = other;
+    return (a->longest_us < b->longest_us) - (a->longest_us > b->longest_us);
+}
+
+/* Names only: the page needs no login, so it shows no key, argument or client. */
+static void put_slow_commands(struct observer *observer, struct buffer *out) {
+    struct slow_command commands[SLOW_ENTRIES_READ];
+    size_t count = gather_slow_commands(observer_command_log(observer, COMMAND_LOG_SLOW), commands);
+    qsort(commands, count, sizeof(commands[0]), slowest_first);
+    put_raw(out, "slow_commands", "[");
+    for (size_t i = 0; i < count && i < SLOW_COMMANDS_SHOWN; i++) {
+        separate(out);
+        buffer_append_byte(out, '{');
+        put_text(out, "name", commands[i].name);
+        put_number(out, "count", commands[i].count);
+        put_number(out, "longest_us", commands[i].longest_us);
+        put_number(out, "time_ms", commands[i].last_s * 1000);
+        buffer_append_byte(out, '}');
+    }
+    buffer_append_byte(out, ']');
+}
+
 /* --- shards and migrations ------------------------------------------------------------------- */
 
 static void put_shard(const struct observation *now, const struct shard_state *state, uint8_t index,
@@ -298,6 +352,7 @@ void status_json_write(const struct observation *now, const struct charts *chart
     for (uint32_t i = 0; i < now->members.count; i++)
         put_member(&now->members.at[i], charts, out);
     buffer_append_byte(out, ']');
+    put_slow_commands(now->server->observer, out);
     const struct elections *elections = now->server->elections;
     put_raw(out, "elections", "[");
     for (uint32_t i = 0; i < elections->count; i++)

@@ -13,6 +13,7 @@ enum command_log_kind {
 };
 
 struct logged_command {
+    const char *command; /* the name in its row, never what the client typed */
     uint64_t id;
     uint64_t time_s; /* wall clock, when the command ended */
     uint64_t value;  /* microseconds in the slow log, bytes in the others */

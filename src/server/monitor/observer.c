@@ -151,6 +151,7 @@ static void log_command(const struct session *session, const struct replica_obse
     struct logged_command *entry =
         command_log_add(log, observed->count < args_max ? observed->count : args_max);
     char address[CLIENT_ADDRESS_SIZE];
+    entry->command = observed->command->name;
     entry->value = value;
     entry->time_s = wall_clock_ms() / 1000;
     copy_arguments(server, entry, observed);

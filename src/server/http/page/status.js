@@ -104,14 +104,15 @@ function renderTopology({ node, members }) {
 function renderFigures(node) {
   const figures = [
     ["Keys", node.keys < 1e6 ? integer(node.keys) : count(node.keys)],
-    ["Clients", integer(node.clients)],
+    ["Clients", integer(node.clients), html("small", { id: "blocked" }, `${integer(node.blocked_clients)} blocked`)],
     ["Term", integer(node.term)],
     node.restorable_since ? ["History", duration(node.time_ms - 1000 * node.restorable_since)]
       : ["Commit index", node.commit_index < 1e7 ? integer(node.commit_index) : count(node.commit_index)],
     ["Last save", node.saves ? `${duration(node.time_ms - 1000 * node.last_save_time)} ago` : NONE],
     ["Uptime", duration(node.uptime_ms)],
   ];
-  patch(byId("figures"), figures.map(([name, value]) => html("div", {}, html("dt", {}, name), html("dd", {}, value))));
+  patch(byId("figures"), figures.map(([name, ...value]) =>
+    html("div", {}, html("dt", {}, name), html("dd", {}, ...value))));
 }
 
 const withPort = (host, port) => `${host.includes(":") ? `[${host}]` : host}:${port}`;
@@ -171,6 +172,18 @@ function renderElections({ node, elections }) {
     html("span", { class: "muted" }, describeCause(election.cause || "first leader seen after start-up")),
     html("span", { class: "muted" }, election.leaderless_ms ? `took ${micros(1000 * election.leaderless_ms)}` : "")));
   patch(byId("elections"), rows.length ? rows : [html("li", {}, html("span", { class: "muted" }, "None yet."))]);
+}
+
+// --- slow commands ---
+
+function renderSlowCommands({ node, slow_commands: commands }) {
+  const cell = (label, text) => html("td", { class: "number", "data-label": label }, text);
+  byId("slow").hidden = commands.length === 0;
+  patch(byId("slow-commands"), commands.map((command) => html("tr", {},
+    html("td", {}, html("b", {}, command.name.replace("|", " ").toUpperCase())),
+    cell("Longest", micros(command.longest_us)),
+    cell("Slow calls", integer(command.count)),
+    cell("Last", `${duration(node.time_ms - command.time_ms)} ago`))));
 }
 
 // --- shards and migrations ---
@@ -343,6 +356,7 @@ function render(status) {
   renderShards(status);
   renderRedisLinks(status);
   renderCharts();
+  renderSlowCommands(status);
   renderElections(status);
   byId("details").hidden = false;
 }

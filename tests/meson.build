@@ -28,6 +28,7 @@ if get_option('tests') and not get_option('fuzzing')
     'disk_space': [replica],
     'driver_calls': [replica],
     'engine': [engine],
+    'exit_record': [server],
     'founding': [founding],
     'gather': [replica],
     'glob': [base],
@@ -145,6 +146,7 @@ if get_option('tests') and not get_option('fuzzing')
     'users': [server],
     'waiters': [storages],
     'watch': [replica],
+    'watchdog': [server],
   }
   # What a test has besides its own file.
   command_lines = ['unit/storages_fixture.c', 'unit/view_box.c', 'unit/feed_model.c', 'unit/shadow.c']

@@ -299,7 +299,7 @@ static void apply_in_group(struct apply *apply, const struct command_record *rec
     if (apply->group_left > 0) return;
     storages_unit_end(replica->storages);
     if (apply->outbox->count > 0) replica_deliver(replica);
-    apply->marker->running = 0;
+    replica_mark_running(replica, 0);
     if (apply->group_session != NULL) {
         replica->statistics.error_replies += reply->errors;
         session_end_reply(replica, apply->group_session, reply);
@@ -400,7 +400,7 @@ static void apply_record(struct apply *apply, const struct command_record *recor
     bool omitted = UNLIKELY(apply->has_skips) && is_omitted(apply, session, &reply);
     if (record->id == RECORD_EXEC) { /* before its forecast, which runs commands too */
         apply->marker->command = ID_EXEC;
-        apply->marker->running = apply->ordinal + 1;
+        replica_mark_running(replica, apply->ordinal + 1);
         if (replica_is_in_cluster_mode(replica) && !omitted)
             omitted = replica_slots_refuse_group(replica, session,
                                                  bytes_slice(apply->rest, record->size, SIZE_MAX),
@@ -428,9 +428,9 @@ static void apply_record(struct apply *apply, const struct command_record *recor
         if (apply->outbox->count > 0) replica_deliver(replica);
     } else if (record->id != RECORD_CANCELLED && !omitted) {
         const struct command *command = command_by_id(replica->config.registry, record->id);
-        apply->marker->running = apply->ordinal + 1;
+        replica_mark_running(replica, apply->ordinal + 1);
         bool is_answered = run_record(apply, record, command, session, &reply, false);
-        apply->marker->running = 0;
+        replica_mark_running(replica, 0);
         if (UNLIKELY(!is_answered)) session_park(replica, session, record->flags & RECORD_SILENT);
     }
     if (session != NULL) {
@@ -738,6 +738,8 @@ void replica_apply_entry(struct replica *replica, const char *image) {
         marker->completed_index = replica->applied_index;
         if (replica->statistics.commands_changing != changing_before)
             marker->written_index = replica->applied_index;
+        if (replica->config.marker_completed != NULL)
+            replica->config.marker_completed(replica->config.driver);
     }
     if (UNLIKELY(storages_outbox(replica->storages)->count > 0)) replica_deliver(replica);
     if (replica_pause_is_open(replica)) replica_tend_pause(replica);

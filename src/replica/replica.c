@@ -121,6 +121,8 @@ void replica_found(struct replica *replica, const struct replica_config *config)
     replica->config.sync = config->sync;
     replica->config.awaits_snapshot = config->awaits_snapshot;
     replica->config.apply_marker = config->apply_marker;
+    replica->config.marker_completed = config->marker_completed;
+    replica->config.marker_running = config->marker_running;
     replica->config.foreign_script_index = config->foreign_script_index;
     replica->config.sync_shared = config->sync_shared;
     journal_destroy(replica->journal); /* It was asked for nothing. */

@@ -159,6 +159,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
             fail_all(replica);
             end_listeners(replica);
         }
+        replica_pump_asking(replica, true); /* No tick does it in these states. */
     }
     replica->more_to_free |= replica_tend_tracking(replica);
     replica_trim_args(replica);

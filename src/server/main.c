@@ -309,6 +309,7 @@ int main(int count, char **arguments) {
     }
     if (server->has_begun) daemon_remove_pid(&server->config);
     server_close(server);
+    if (!log_clear(&server->log)) _exit(status);
     memory_release(server);
     buffer_clear(&error);
     return status;

@@ -14,8 +14,8 @@ bootstrap_plan = declare_dependency(link_with: bootstrap_plan_lib, dependencies:
 
 # The disk's threads; on its own so that its test links it alone.
 threads = dependency('threads')
-disk_lib = static_library('disk', files('disk/append_file.c', 'disk/disk.c', 'os/log.c', 'os/open_file.c', 'os/priority.c',
-    'os/shrink.c', 'os/thread.c'), include_directories: root,
+disk_lib = static_library('disk', files('disk/append_file.c', 'disk/disk.c', 'os/log.c', 'os/log_queue.c',
+    'os/open_file.c', 'os/priority.c', 'os/shrink.c', 'os/thread.c'), include_directories: root,
   dependencies: [threads])
 disk = declare_dependency(link_with: disk_lib, include_directories: root,
   dependencies: [base, threads])
@@ -70,6 +70,7 @@ server_sources = files(
   'acl/user_files.c',
   'acl/user_lines.c',
   'client/client.c',
+  'client/file_command.c',
   'client/hold.c',
   'client/io_setup.c',
   'client/leader_notice.c',
@@ -176,7 +177,9 @@ server_sources = files(
   'net/tls_worker.c',
   'os/clock.c',
   'os/crash.c',
+  'os/exit_record.c',
   'os/file_access.c',
+  'os/file_job.c',
   'os/init_process.c',
   'os/memory_usage.c',
   'os/stopwatch.c',

@@ -42,6 +42,7 @@
 #include "src/server/os/stopwatch.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
+#include "src/server/persistence/marker_file.h"
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
@@ -78,7 +79,6 @@ struct event_loop {
     uint32_t slices_left;       /* of the replies to the last commit */
 
     uint64_t heartbeat_ms, election_ms; /* in force, as told last; 0: not yet */
-    uint64_t level_tried_us; /* when the level was last to be written into the identity */
     bool unloaded_data_is_purged;
     bool trouble_told;
     int exit_status;
@@ -269,39 +269,12 @@ static void note_vote_and_log(struct server *server) {
     log_line(&server->log, LOG_LEVEL_WARNING,
              "Can't write %s/node: %s: free disk space or repair the disk, then restart",
              server->directory, error_text(error));
+    log_flush();
     _exit(1);
 }
 
-/* A version that does not know the level must not take this directory for a damaged one: it is told
- * before a snapshot is made that needs the level. */
-static bool note_level(struct server *server) {
-    struct event_loop *state = server->event_loop;
-    struct identity *identity = &server->identity;
-    uint32_t level = storages_level(replica_storages(server->replica));
-    if (LIKELY(level <= LEVEL_RELEASED || level == identity->level)) return true;
-    if (replica_state(server->replica) != REPLICA_RUNNING) return false;
-    uint64_t now_us = clock_us(), again_us = 1000 * 1000;
-    if (state->level_tried_us != 0 && now_us - state->level_tried_us < again_us) return false;
-    state->level_tried_us = now_us;
-    struct identity wanted = *identity;
-    wanted.level = level;
-    enum error error = identity_store(&wanted);
-    if (error == ERROR_NONE) {
-        identity->level = level;
-        log_line(&server->log, LOG_LEVEL_NOTICE,
-                 "All members support peer protocol version %u: its features are enabled, and a "
-                 "downgrade is no longer possible",
-                 level);
-        return true;
-    }
-    log_line(&server->log, LOG_LEVEL_WARNING,
-             "Can't write %s/node: %s: snapshots and log compaction are suspended until it can be "
-             "written",
-             server->directory, error_text(error));
-    return false;
-}
-
 static void hand_out(struct server *server) {
+    marker_file_update(server);
     note_vote_and_log(server);
     hand_out_disk_requests(server);
     hand_out_packets(server);
@@ -325,7 +298,7 @@ static void end_turn(struct server *server) {
         hand_out(server);
         flushed = flush_sessions(server, moment);
     }
-    if (note_level(server)) saver_tend(server->saver);
+    if (membership_note_level(server)) saver_tend(server->saver);
     verifier_tend(server->verifier);
     server->ring_bytes =
         saver_progress(server->saver).ring_bytes + verifier_ring_bytes(server->verifier);
@@ -435,6 +408,7 @@ static void on_disk(struct ev_loop *loop, struct ev_io *watcher, int events) {
     while (disk_poll(server->disk, &completion)) {
         if (membership_completed(server, &completion)) continue;
         if (auth_cache_completed(server, &completion)) continue;
+        if (bootstrap_completed(server, &completion)) continue;
         replica_disk_completed(server->replica, &completion, server_moment(server));
     }
     journal_note_room(replica_journal(server->replica), disk_awaits_room(server->disk));

@@ -8,6 +8,7 @@
 #include "src/server/acl/log_arguments.h"
 #include "src/server/acl/logins.h"
 #include "src/server/client/client.h"
+#include "src/server/client/file_command.h"
 #include "src/server/client/io_setup.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/admission.h"
@@ -183,7 +184,7 @@ static void make_run_id(struct server *server) {
 }
 
 static bool open_credentials(struct server *server, struct buffer *error) {
-    server->credentials = credentials_create(&server->config, &server->log);
+    server->credentials = credentials_create(&server->config, &server->log, server->loop);
     struct credentials_contexts contexts;
     if (!credentials_read(&server->config, &contexts, error)) return false;
     credentials_use(server->credentials, &contexts);
@@ -222,6 +223,7 @@ bool server_open(struct server *server, struct buffer *error) {
     }
     if (disk_open(server->directory, &server->log, &server->disk, error) != ERROR_NONE)
         return false;
+    log_start_thread(&server->log);
     server->history = history_create(server);
     /* Before the identity: a start that fails at a command's name, at its users, at a certificate
      * or at a busy port must not found a cluster of one. */
@@ -259,7 +261,7 @@ bool server_open(struct server *server, struct buffer *error) {
     if (!described.is_unfounded && !probe_check(server, &described.foreign_script_index, error))
         return false;
     if (!described.is_unfounded && !marker_file_open(server, error)) return false;
-    described.apply_marker = server->apply_marker;
+    marker_file_configure(server, &described);
     commands_allow_crash(CONFIG_NUMBER(&server->config, ENABLE_DEBUG_COMMAND) != 0);
     server->replica = replica_create(&described, server_moment(server));
     server->saver = saver_create(server);
@@ -279,7 +281,7 @@ bool server_open(struct server *server, struct buffer *error) {
         if (server->stopping) return true;
         if (!marker_file_open(server, error)) return false;
         described = describe_replica(server);
-        described.apply_marker = server->apply_marker;
+        marker_file_configure(server, &described);
         if (!probe_check(server, &described.foreign_script_index, error)) return false;
         replica_found(server->replica, &described);
     }
@@ -297,6 +299,7 @@ bool server_open(struct server *server, struct buffer *error) {
 void server_close(struct server *server) {
     http_close(server);
     if (server->replica != NULL) clients_close_all(server);
+    file_commands_finish(server);
     io_threads_destroy(server->io_threads);
     if (server->loop != NULL) listeners_close(server);
     sentinel_close(server);
@@ -318,12 +321,12 @@ void server_close(struct server *server) {
     import_destroy(server->import);
     bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
                     replica_state(server->replica) == REPLICA_RUNNING;
+    marker_file_close(server);
     if (server->disk != NULL) disk_close(server->disk);
     history_destroy(server->history);
     if (is_clean) unsynced_end();
     psync_close(server, is_clean);
     if (server->replica != NULL) replica_destroy(server->replica);
-    marker_file_close(server);
     script_memory_close(server);
     if (server->registry != NULL) command_registry_destroy(server->registry);
     observer_destroy(server->observer);
@@ -342,5 +345,4 @@ void server_close(struct server *server) {
     stop_destroy(server->stop);
     buffer_clear(&server->config_path);
     config_clear(&server->config);
-    log_clear(&server->log);
 }

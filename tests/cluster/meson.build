@@ -119,6 +119,14 @@ test('jobs', find_program('test-jobs'), suite: libraries_too, timeout: 200, args
 test('leader_notice', find_program('test-leader-notice'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])
 
+# The event loop and the disk. A sanitizer's runtime opens files of its own.
+test('loop_and_disk', find_program('test-loop-and-disk'), suite: ['cluster', 'threaded'], timeout: 200,
+  args: [hamok_server])
+if microhttpd.found()
+  test('loop_and_disk_traced', find_program('test-loop-and-disk'), suite: ['cluster', 'once'], timeout: 300,
+    args: [hamok_server, '--traced'])
+endif
+
 # The Sentinel ports.
 test('sentinel_ports', find_program('test-sentinel'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('java_clients', find_program('test-java-clients'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])

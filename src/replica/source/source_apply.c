@@ -175,10 +175,10 @@ static void apply_unless_skipped(struct replica *replica, const struct entry_hea
     marker->index = header->index;
     marker->hash = header->hash;
     marker->command = RECORD_CANCELLED;
-    marker->running = 1;
+    replica_mark_running(replica, 1);
     apply_step(replica, header, entry);
     storages_unit_end(replica->storages);
-    marker->running = 0;
+    replica_mark_running(replica, 0);
 }
 
 void source_apply_entry(struct replica *replica, const struct entry_header *header,

@@ -1,9 +1,9 @@
 /* apply_marker.h: what a node is applying and how far it got, in memory that outlives its process.
  *
- * The driver owns the memory: the server maps a file, the simulator keeps it beside the node. The
- * replica updates it with plain stores, so a process that is killed without warning leaves it
- * current. It is never synced: the driver resets it whenever it may have lost stores, for example
- * after a reboot. See docs/internals/crash-handling.md. */
+ * The driver owns the memory: the server has the kernel save it when the process ends, the
+ * simulator keeps it beside the node. A process that is killed without warning leaves it current.
+ * It is never synced: the driver resets it whenever it may have lost stores, for example after a
+ * reboot. See docs/internals/crash-handling.md. */
 #pragma once
 
 #include "base/bytes.h"

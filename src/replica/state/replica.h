@@ -146,6 +146,10 @@ struct replica_config {
     uint64_t foreign_script_index;
     /* Outlives the process, if the node is to survive commands that crash it. May be NULL. */
     struct apply_marker *apply_marker;
+    /* For a driver that keeps a copy of it: an entry is complete, and a command begins or ends.
+     * Other changes only have to be copied before the next output. Both or neither may be NULL. */
+    void (*marker_completed)(void *driver);
+    void (*marker_running)(void *driver);
     const struct command_registry *registry; /* outlives the replica */
     enum replica_read_mode read_mode;
     uint32_t protocol; /* the newest version of the peer protocol that this node speaks */

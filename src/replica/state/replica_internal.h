@@ -681,6 +681,13 @@ void packet_add_span(struct replica_packet *packet, struct bytes span, struct ch
 /* Queues the held packets whose log writes are durable now. */
 void replica_release_held(struct replica *replica);
 
+/* apply_marker.running */
+static inline void replica_mark_running(struct replica *replica, uint32_t running) {
+    replica->halt.marker->running = running;
+    if (replica->config.marker_running != NULL)
+        replica->config.marker_running(replica->config.driver);
+}
+
 /* --- replica_state.c -------------------------------------------------------------------------- */
 void replica_fail(struct replica *replica, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Scratch for `count` decoded arguments and the name. */

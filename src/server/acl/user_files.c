@@ -167,22 +167,30 @@ bool user_files_read_text(const char *name, struct bytes text, const struct user
     return read_text(name, text, by, arguments, &implies_default, errors);
 }
 
-bool user_files_read(const char *name, const struct user_rules *by, struct log_arguments *arguments,
-                     bool *implies_default, struct buffer *errors) {
+bool user_files_fetch(const char *name, struct buffer *lines, struct buffer *errors) {
     struct buffer text = {0};
     bool is_read = text_file_read(name, &text);
     if (!is_read)
         buffer_append_format(errors, "Error loading ACLs, opening file '%s': %s", name,
                              strerror(errno));
-    struct bytes lines = {0};
-    if (is_read && !config_begin_text(&text, &lines)) {
+    struct bytes rest = {0};
+    if (is_read && !config_begin_text(&text, &rest)) {
         buffer_append_format(errors,
                              "the ACL file '%s' is saved as UTF-16 or UTF-32: save it as UTF-8, or "
                              "convert it with iconv",
                              name);
         is_read = false;
     }
-    is_read = is_read && read_text(name, lines, by, arguments, implies_default, errors);
+    if (is_read) buffer_append_bytes(lines, rest);
     buffer_clear(&text);
+    return is_read;
+}
+
+bool user_files_read(const char *name, const struct user_rules *by, struct log_arguments *arguments,
+                     bool *implies_default, struct buffer *errors) {
+    struct buffer lines = {0};
+    bool is_read = user_files_fetch(name, &lines, errors) &&
+                   read_text(name, buffer_bytes(&lines), by, arguments, implies_default, errors);
+    buffer_clear(&lines);
     return is_read;
 }

@@ -14,3 +14,5 @@ bool user_files_read_text(const char *name, struct bytes text, const struct user
  * "default" out, and the last argument is the line for it. */
 bool user_files_read(const char *name, const struct user_rules *by, struct log_arguments *arguments,
                      bool *implies_default, struct buffer *errors) MUST_USE;
+/* Only reads the file, for user_files_read_text(). Any thread may call it. */
+bool user_files_fetch(const char *name, struct buffer *lines, struct buffer *errors) MUST_USE;

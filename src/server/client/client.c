@@ -22,6 +22,7 @@
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/watches.h"
 #include "src/server/acl/logins.h"
+#include "src/server/client/file_command.h"
 #include "src/server/client/release.h"
 #include "src/server/cluster/config_transaction.h"
 #include "src/server/disk/own_files.h"
@@ -199,6 +200,7 @@ static void close_now(struct client *client) {
     migrations_forget(server, client->session);
     promotions_forget(server, client->session);
     config_transaction_forget(server, client->session);
+    file_commands_forget(server, client->session);
     replica_client_close(server->replica, client->session);
     if (client->connection != NULL)
         io_connection_close(client->connection);

@@ -18,6 +18,9 @@ struct membership {
     struct buffer text;
     struct bytes span;
     bool is_writing, is_stale;
+    uint32_t level_in_text;
+    bool awaits_level; /* the file does not have the identity's level yet */
+    uint64_t level_warned_us;
 };
 
 struct membership *membership_create(void) {
@@ -108,6 +111,7 @@ static void write_identity(struct server *server) {
     if (membership->is_writing || !membership->is_stale || server->stopping) return;
     membership->is_writing = true;
     membership->is_stale = false;
+    membership->level_in_text = server->identity.level;
     membership->text.size = 0;
     identity_encode(&server->identity, &membership->text);
     membership->span = buffer_bytes(&membership->text);
@@ -120,11 +124,44 @@ static void write_identity(struct server *server) {
     disk_submit(server->disk, &request);
 }
 
+bool membership_note_level(struct server *server) {
+    struct membership *membership = server->membership;
+    uint32_t level = storages_level(replica_storages(server->replica));
+    if (LIKELY(level <= LEVEL_RELEASED || level == server->identity.level))
+        return !membership->awaits_level;
+    if (replica_state(server->replica) != REPLICA_RUNNING) return false;
+    server->identity.level = level;
+    membership->awaits_level = membership->is_stale = true;
+    write_identity(server);
+    return false;
+}
+
+static void note_level_written(struct server *server, enum error error) {
+    const uint64_t warn_again_us = 1000L * 1000;
+    struct membership *membership = server->membership;
+    if (!membership->awaits_level) return;
+    if (error == ERROR_NONE && membership->level_in_text == server->identity.level) {
+        membership->awaits_level = false;
+        log_line(&server->log, LOG_LEVEL_NOTICE,
+                 "All members support peer protocol version %u: its features are enabled, and a "
+                 "downgrade is no longer possible",
+                 server->identity.level);
+    } else if (error != ERROR_NONE && clock_us() - membership->level_warned_us >= warn_again_us) {
+        membership->level_warned_us = clock_us();
+        log_line(&server->log, LOG_LEVEL_WARNING,
+                 "Can't write %s/node: %s: snapshots and log compaction are suspended until it can "
+                 "be written",
+                 server->directory, error_text(error));
+    }
+}
+
 bool membership_completed(struct server *server, const struct disk_completion *completion) {
     if (completion->number != IDENTITY_REQUEST) return false;
     server->membership->is_writing = false;
     /* A full disk: it is only where a start begins to look. The cron tries again. */
     if (completion->error != ERROR_NONE) server->membership->is_stale = true;
+    note_level_written(server, completion->error);
+    if (completion->error == ERROR_NONE) write_identity(server);
     return true;
 }
 

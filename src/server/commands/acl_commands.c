@@ -2,7 +2,6 @@
  *
  * SETUSER is on its way into the log here: passwords become digests, and RAFT USER stands there in
  * its place. */
-#include <errno.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
@@ -10,6 +9,7 @@
 #include "src/server/acl/log_arguments.h"
 #include "src/server/acl/logins.h"
 #include "src/server/acl/user_files.h"
+#include "src/server/client/file_command.h"
 #include "src/server/commands/commands.h"
 #include "src/server/monitor/acl_log.h"
 #include "src/server/os/text_file.h"
@@ -283,50 +283,69 @@ static bool has_file(struct command_call *call) {
     return false;
 }
 
+static void name_file(struct file_work *work, const void *call) {
+    const char *name = CONFIG_STRING(&call_server(call)->config, ACLFILE);
+    buffer_append(&work->path, name, strlen(name) + 1);
+}
+
+static bool read_file(struct file_work *work) {
+    return user_files_fetch(work->path.data, &work->text, &work->error);
+}
+
 static void run_load(struct command_call *call) {
     struct server *server = call_server(call);
     struct log_arguments *arguments = server->user_arguments;
     bool is_open = is_open_to_channels(call);
     struct user_rules by = {rights_of(call), is_open};
-    struct buffer errors = {0};
-    bool implies_default;
     if (!has_file(call)) return;
+    struct file_work *work =
+        file_command_run(call, (struct file_steps){name_file, read_file}, call);
+    if (work == NULL) return;
     log_arguments_clear(arguments);
     log_arguments_add(arguments, BYTES("raft"));
     log_arguments_add(arguments, BYTES("users"));
     log_arguments_add(arguments, BYTES("all"));
     log_arguments_add(arguments, is_open ? BYTES("allchannels") : BYTES("resetchannels"));
-    if (user_files_read(CONFIG_STRING(&server->config, ACLFILE), &by, arguments, &implies_default,
-                        &errors)) {
+    if (work->has_succeeded && user_files_read_text(work->path.data, buffer_bytes(&work->text), &by,
+                                                    arguments, &work->error)) {
         log_arguments_end(arguments);
         call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_USERS);
         call->instead_args = arguments->args;
         call->instead_count = arguments->count;
     } else {
-        reply_error_format(call->reply, "ERR %.*s", (int)errors.size, errors.data);
+        reply_error_format(call->reply, "ERR %.*s", (int)work->error.size, work->error.data);
     }
-    buffer_clear(&errors);
+    file_work_destroy(work);
+}
+
+static void prepare_save(struct file_work *work, const void *call) {
+    name_file(work, call);
+    acl_print_users(call, &work->text);
+}
+
+static bool write_file(struct file_work *work) {
+    return text_file_replace(work->path.data, buffer_bytes(&work->text), 0644);
 }
 
 static void run_save(struct command_call *call) {
     const struct server *server = call_server(call);
-    const char *name = CONFIG_STRING(&server->config, ACLFILE);
-    struct buffer text = {0};
     if (!has_file(call)) return;
     if (!server_knows_users(server)) {
         reply_error(call->reply, commands_still_loading);
         return;
     }
-    acl_print_users(call, &text);
-    if (text_file_replace(name, buffer_bytes(&text), 0644)) {
+    struct file_work *work =
+        file_command_run(call, (struct file_steps){prepare_save, write_file}, call);
+    if (work == NULL) return;
+    if (work->has_succeeded) {
         reply_ok(call->reply);
     } else {
-        log_line(&server->log, LOG_LEVEL_WARNING, "ACL SAVE can't write %s: %s", name,
-                 strerror(errno));
+        log_line(&server->log, LOG_LEVEL_WARNING, "ACL SAVE can't write %s: %s", work->path.data,
+                 strerror(work->error_number));
         reply_error(call->reply, "ERR There was an error trying to save the ACLs. Please check the "
                                  "server logs for more information");
     }
-    buffer_clear(&text);
+    file_work_destroy(work);
 }
 
 /* --- categories and passwords ----------------------------------------------------------------- */
@@ -573,6 +592,7 @@ static const struct command acl_commands[] = {
      .run = run_load,
      .arity = 2,
      .place = COMMAND_SESSION,
+     .waits = true,
      .level = LEVEL_OF_USERS,
      .flags = ADMIN_FLAGS,
      .group = "server",
@@ -584,6 +604,7 @@ static const struct command acl_commands[] = {
      .run = run_save,
      .arity = 2,
      .place = COMMAND_LOCAL,
+     .waits = true,
      .script_level = 5,
      .flags = ADMIN_FLAGS | COMMAND_LOGS_IN,
      .group = "server",

@@ -235,15 +235,21 @@ static void change(struct command_call *call, const struct config *wanted, bool 
     struct config before;
     struct buffer error = {0};
     enum config_id wrong = 0;
+    struct file_work *tls_files = server_read_tls_files(call, wanted);
+    if (call->later) {
+        call->instead_count = 0;
+        return;
+    }
     config_init(&before);
     config_copy(&before, &server->config);
-    if (!server_reconfigure(server, wanted, &wrong, &error))
+    if (!server_reconfigure(server, wanted, tls_files, &wrong, &error))
         refuse_set(call, bytes_of_text(config_rows[wrong].name), buffer_bytes(&error));
     else
         answer_set(call);
     if (call->instead != NULL && is_mixed && !call->in_group) wait_for_log(call, &before);
     buffer_clear(&error);
     config_clear(&before);
+    file_work_destroy(tls_files);
 }
 
 /* Only this client waits for the host names in `bind`. A transaction cannot be suspended. */
@@ -317,7 +323,7 @@ static void run_resetstat(struct command_call *call) {
 
 /* The users in force take the place of the file's lines, but where an ACL file has them. Nothing is
  * said of "default" as long as requirepass says it all. While a node loads, the lines stay. */
-static void refresh_users(struct command_call *call) {
+static void refresh_users(const struct command_call *call) {
     struct server *server = call_server(call);
     struct config *config = &server->config;
     bool are_told = storages_users(call->storages)->changes > 0;
@@ -329,29 +335,41 @@ static void refresh_users(struct command_call *call) {
     buffer_clear(&text);
 }
 
-static bool store_config(const struct server *server, struct buffer *error) {
+static void prepare_rewrite(struct file_work *work, const void *call) {
+    struct server *server = call_server(call);
+    refresh(server);
+    refresh_users(call);
+    config_copy(&work->config, &server->config);
+    work->config.system_memory = server->config.system_memory;
+    buffer_append(&work->path, server->config_path.data, strlen(server->config_path.data) + 1);
+}
+
+static bool store_config(struct file_work *work) {
     struct config_validator validator = user_validator_create();
-    bool is_stored = config_store(&server->config, &validator, server->config_path.data, error);
+    bool is_stored = config_store(&work->config, &validator, work->path.data, &work->error);
     user_validator_destroy(&validator);
     return is_stored;
 }
 
 static void run_rewrite(struct command_call *call) {
     struct server *server = call_server(call);
-    struct buffer error = {0};
-    refresh(server);
-    refresh_users(call);
     if (server->config_path.size == 0) {
         reply_error(call->reply, "ERR The server is running without a config file");
-    } else if (store_config(server, &error)) {
+        return;
+    }
+    struct file_work *work =
+        file_command_run(call, (struct file_steps){prepare_rewrite, store_config}, call);
+    if (work == NULL) return;
+    const struct buffer *error = &work->error;
+    if (work->has_succeeded) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "CONFIG REWRITE executed with success.");
         reply_ok(call->reply);
     } else {
-        log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG REWRITE failed: %.*s", (int)error.size,
-                 error.data);
-        reply_error_format(call->reply, "ERR %.*s", (int)error.size, error.data);
+        log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG REWRITE failed: %.*s", (int)error->size,
+                 error->data);
+        reply_error_format(call->reply, "ERR %.*s", (int)error->size, error->data);
     }
-    buffer_clear(&error);
+    file_work_destroy(work);
 }
 
 static void run_help(struct command_call *call) {
@@ -419,6 +437,7 @@ static const struct command config_commands[] = {
      .run = run_rewrite,
      .arity = 2,
      .place = COMMAND_LOCAL,
+     .waits = true,
      .flags = CONFIG_FLAGS,
      .group = "server",
      .since = "2.8.0",

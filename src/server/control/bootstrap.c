@@ -1,8 +1,6 @@
 /* bootstrap.c: see bootstrap.h. */
 #include "src/server/control/bootstrap.h"
 
-#include <errno.h>
-
 #include "src/server/acl/initial_users.h"
 #include "src/server/client/client.h"
 #include "src/server/config/config_text.h"
@@ -10,6 +8,9 @@
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/more_databases.h"
 #include "src/server/disk/own_files.h"
+
+/* After those of membership.c and auth_cache.c. */
+static const uint64_t REMOVAL_REQUEST = (1ull << 62) + 2;
 
 static void adopt_setting(struct server *server, enum config_id id) {
     const struct planned_setting *setting = &server->plan->settings[id];
@@ -48,7 +49,15 @@ void bootstrap_tend(struct server *server) {
     if (!server->has_served || server->founding_waits || initial_users_are_pending(server)) return;
     if (server->initial_source.is_pending) return;
     server->plan = NULL;
-    if (!bootstrap_remove_file())
+    struct disk_request request = {
+        .number = REMOVAL_REQUEST, .call = DISK_REMOVE, .name = BOOTSTRAP_FILE_NAME};
+    disk_submit(server->disk, &request);
+}
+
+bool bootstrap_completed(struct server *server, const struct disk_completion *completion) {
+    if (completion->number != REMOVAL_REQUEST) return false;
+    if (completion->error != ERROR_NONE && completion->error != ERROR_NOT_FOUND)
         log_line(&server->log, LOG_LEVEL_WARNING, "Can't remove %s/" BOOTSTRAP_FILE_NAME ": %s",
-                 server->directory, strerror(errno));
+                 server->directory, error_text(completion->error));
+    return true;
 }

@@ -8,3 +8,5 @@
 bool bootstrap_resume(struct server *server, struct buffer *error) MUST_USE;
 /* While server->plan is set: removes the plan when it has been carried out. */
 void bootstrap_tend(struct server *server);
+/* True if this was the completion of that removal. */
+bool bootstrap_completed(struct server *server, const struct disk_completion *completion);

@@ -216,23 +216,52 @@ static const enum config_id tls_rows[] = {
     CONFIG_TLS_SESSION_CACHE_TIMEOUT_ROW,
 };
 
-static enum config_id changed_tls_row(const struct server *server, const struct config *wanted) {
+static enum config_id differing_tls_row(const struct config *one, const struct config *other) {
     for (size_t i = 0; i < COUNT_OF(tls_rows); i++)
-        if (!config_is_equal(&server->config, wanted, tls_rows[i])) return tls_rows[i];
-    return wanted->names_contents ? CONFIG_TLS_CERT_FILE_ROW : CONFIG_ROW_COUNT;
+        if (!config_is_equal(one, other, tls_rows[i])) return tls_rows[i];
+    return CONFIG_ROW_COUNT;
 }
 
-/* Reads the files before anything changes. False with an error in Redis's words. */
-static bool read_credentials(const struct server *server, const struct config *wanted,
-                             struct credentials_contexts *contexts, struct buffer *error) {
-    struct buffer reason = {0};
-    bool done = credentials_read(wanted, contexts, &reason);
-    if (!done)
+static enum config_id changed_tls_row(const struct server *server, const struct config *wanted) {
+    enum config_id id = differing_tls_row(&server->config, wanted);
+    return id == CONFIG_ROW_COUNT && wanted->names_contents ? CONFIG_TLS_CERT_FILE_ROW : id;
+}
+
+static void copy_config(struct file_work *work, const void *config) {
+    config_copy(&work->config, config);
+}
+
+static bool read_tls_files(struct file_work *work) {
+    return credentials_read(&work->config, &work->contexts, &work->error);
+}
+
+struct file_work *server_read_tls_files(struct command_call *call, const struct config *wanted) {
+    if (changed_tls_row(call_server(call), wanted) == CONFIG_ROW_COUNT) return NULL;
+    const struct file_steps steps = {copy_config, read_tls_files};
+    struct file_work *work = file_command_run(call, steps, wanted);
+    if (work == NULL || differing_tls_row(&work->config, wanted) == CONFIG_ROW_COUNT) return work;
+    file_work_destroy(work); /* Another client has changed a TLS directive meanwhile. */
+    return file_command_run(call, steps, wanted);
+}
+
+/* Before anything changes. False with an error in Redis's words. */
+static bool take_credentials(const struct server *server, const struct config *wanted,
+                             struct file_work *files, struct credentials_contexts *contexts,
+                             struct buffer *error) {
+    struct file_work own = {0};
+    if (files == NULL) {
+        files = &own;
+        own.has_succeeded = credentials_read(wanted, &own.contexts, &own.error);
+    }
+    *contexts = files->contexts;
+    files->contexts = (struct credentials_contexts){0};
+    if (!files->has_succeeded)
         buffer_append_format(error, "Unable to update TLS configuration. Check server logs.");
-    if (reason.size > 0)
-        log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)reason.size, reason.data);
-    buffer_clear(&reason);
-    return done;
+    if (files->error.size > 0)
+        log_line(&server->log, LOG_LEVEL_WARNING, "%.*s", (int)files->error.size,
+                 files->error.data);
+    buffer_clear(&own.error);
+    return files->has_succeeded;
 }
 
 /* A file may have such a value, so that existing configurations start. It may be set again. */
@@ -246,8 +275,8 @@ static enum config_id new_invalid_host(const struct server *server, const struct
 
 /* All hooks of directives that differ between the config and `wanted`; undone in reverse order when
  * one fails. */
-bool server_reconfigure(struct server *server, const struct config *wanted, enum config_id *wrong,
-                        struct buffer *error) {
+bool server_reconfigure(struct server *server, const struct config *wanted,
+                        struct file_work *tls_files, enum config_id *wrong, struct buffer *error) {
     size_t count = COUNT_OF(hooks), i = 0;
     bool listened = false;
     struct credentials_contexts contexts = {0};
@@ -258,7 +287,7 @@ bool server_reconfigure(struct server *server, const struct config *wanted, enum
     }
     *wrong = changed_tls_row(server, wanted);
     bool renews = *wrong != CONFIG_ROW_COUNT;
-    if (renews && !read_credentials(server, wanted, &contexts, error)) return false;
+    if (renews && !take_credentials(server, wanted, tls_files, &contexts, error)) return false;
     for (; i < count; i++) {
         if (config_is_equal(&server->config, wanted, hooks[i].id)) continue;
         if (hooks[i].apply == apply_listen && listened) continue;
@@ -296,7 +325,7 @@ void server_undo(struct server *server, const struct config *before, const struc
         if (is_meant) config_copy_value(&wanted, before, id);
     }
     bool is_about_password = !config_is_equal(&server->config, &wanted, CONFIG_REQUIREPASS_ROW);
-    if (!server_reconfigure(server, &wanted, &wrong, &error))
+    if (!server_reconfigure(server, &wanted, NULL, &wrong, &error))
         log_line(&server->log, LOG_LEVEL_WARNING, "CONFIG SET could not be rolled back: %s: %.*s",
                  config_rows[wrong].name, (int)error.size, error.data);
     else if (is_about_password)

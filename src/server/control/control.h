@@ -1,10 +1,16 @@
 /* control.h: what commands do to the whole server: change directives. Stopping: stop.h. */
 #pragma once
 
+#include "src/server/client/file_command.h"
 #include "src/server/state/server_state.h"
 
-/* Applies the values of `wanted` that differ; on failure all is as before. */
-bool server_reconfigure(struct server *server, const struct config *wanted, enum config_id *wrong,
+/* Reads the TLS files of `wanted` on a thread. NULL: the change needs none, or call->later is set.
+ * The caller destroys the result. */
+struct file_work *server_read_tls_files(struct command_call *call, const struct config *wanted);
+/* Applies the values of `wanted` that differ; on failure all is as before. If `tls_files` is NULL
+ * and the change needs them, they are read here. */
+bool server_reconfigure(struct server *server, const struct config *wanted,
+                        struct file_work *tls_files, enum config_id *wrong,
                         struct buffer *error) MUST_USE;
 /* Sets back what differs between the two, but for what was changed again since. */
 void server_undo(struct server *server, const struct config *before, const struct config *after);

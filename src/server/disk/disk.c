@@ -96,6 +96,7 @@ __attribute__((noreturn)) static void end_process(const struct disk *disk, const
              "%s of %s failed: %s. The state of the disk is unknown, so this node exits. Repair "
              "the disk and restart the node.",
              call, name, strerror(errno));
+    log_flush();
     _exit(1);
 }
 

@@ -1,26 +1,17 @@
 /* credentials.c: see credentials.h. */
 #include "src/server/net/credentials.h"
 
-#include <sys/stat.h>
-
 #include "base/memory.h"
 #include "src/server/os/clock.h"
-
-/* What tells one state of a file from another. */
-struct stamp {
-    dev_t device;
-    ino_t inode;
-    off_t size;
-    struct timespec modified;
-    struct timespec changed; /* also by chown, chmod and setfacl */
-};
+#include "src/server/os/file_job.h"
 
 static const enum config_id file_rows[] = {
     CONFIG_TLS_CERT_FILE_ROW,       CONFIG_TLS_KEY_FILE_ROW,     CONFIG_TLS_CLIENT_CERT_FILE_ROW,
     CONFIG_TLS_CLIENT_KEY_FILE_ROW, CONFIG_TLS_CA_CERT_FILE_ROW, CONFIG_TLS_CA_CERT_DIR_ROW,
     CONFIG_TLS_DH_PARAMS_FILE_ROW,
 };
-enum { FILES = COUNT_OF(file_rows) };
+enum { FILES = CREDENTIALS_FILES };
+_Static_assert(COUNT_OF(file_rows) == FILES, "a stamp for each file");
 
 /* The certificates that a node shows. */
 enum certificate { SERVER_CERTIFICATE, CLIENT_CERTIFICATE, CERTIFICATES };
@@ -32,17 +23,31 @@ static const uint64_t look_us = 1000 * 1000;
 static const int64_t day_s = 24 * 60 * 60;
 static const int64_t warning_days = 30;
 
+/* A look at the files, or a reload, on a thread. */
+struct file_check {
+    struct file_job job;
+    struct config config; /* a copy */
+    bool reads, is_retry;
+    bool is_outdated; /* CONFIG SET has replaced the contexts meanwhile */
+    bool is_read;
+    struct credentials_contexts contexts; /* only the stamps, unless it reads */
+    struct buffer error;
+};
+
 struct credentials {
     const struct config *config;
     const struct log *log;
     struct credentials_contexts contexts;
-    struct stamp loaded[FILES], seen[FILES];
+    struct file_stamp loaded[FILES], seen[FILES];
+    struct ev_loop *loop;
+    struct file_check check;
+    bool wants_renewal;
     uint64_t looked_us;
     int64_t retry_at_s; /* Unix time at which a failed reload is repeated; 0: none has failed */
     int64_t told_day[CERTIFICATES]; /* the last day on which its expiry was logged */
 };
 
-static void stamp_files(const struct config *config, struct stamp stamps[static FILES]) {
+static void stamp_files(const struct config *config, struct file_stamp stamps[static FILES]) {
     memset(stamps, 0, FILES * sizeof(stamps[0]));
     for (size_t i = 0; i < FILES; i++) {
         struct stat status;
@@ -56,10 +61,13 @@ static void stamp_files(const struct config *config, struct stamp stamps[static 
     }
 }
 
-struct credentials *credentials_create(const struct config *config, const struct log *log) {
+struct credentials *credentials_create(const struct config *config, const struct log *log,
+                                       struct ev_loop *loop) {
     struct credentials *credentials = memory_allocate_zeroed(sizeof(*credentials));
     credentials->config = config;
     credentials->log = log;
+    credentials->loop = loop;
+    config_init(&credentials->check.config);
     return credentials;
 }
 
@@ -67,11 +75,15 @@ void credentials_clear(struct credentials_contexts *contexts) {
     tls_context_destroy(contexts->clients);
     tls_context_destroy(contexts->accepting);
     tls_context_destroy(contexts->dialling);
-    *contexts = (struct credentials_contexts){0};
+    contexts->clients = contexts->accepting = contexts->dialling = NULL;
 }
 
 void credentials_destroy(struct credentials *credentials) {
     if (credentials == NULL) return;
+    credentials->check.is_outdated = true;
+    credentials->wants_renewal = false;
+    file_job_finish(&credentials->check.job);
+    config_clear(&credentials->check.config);
     credentials_clear(&credentials->contexts);
     memory_release(credentials);
 }
@@ -129,6 +141,7 @@ bool credentials_read(const struct config *config, struct credentials_contexts *
     bool may_accept = CONFIG_STRING(config, TLS_CERT_FILE)[0] != '\0' && has_authority(config);
     struct tls_settings settings = settings_of(config);
     *contexts = (struct credentials_contexts){0};
+    stamp_files(config, contexts->stamps);
     if (serves_clients) contexts->clients = tls_context_create(&settings, error);
     bool is_good = !serves_clients || contexts->clients != NULL;
     if (is_good && (dials || may_accept)) is_good = read_for_nodes(config, contexts, error);
@@ -142,7 +155,8 @@ void credentials_use(struct credentials *credentials, const struct credentials_c
     credentials->contexts = *contexts;
     credentials->retry_at_s = 0;
     memset(credentials->told_day, 0, sizeof(credentials->told_day));
-    stamp_files(credentials->config, credentials->loaded);
+    credentials->check.is_outdated = true;
+    memcpy(credentials->loaded, contexts->stamps, sizeof(credentials->loaded));
     memcpy(credentials->seen, credentials->loaded, sizeof(credentials->seen));
 }
 
@@ -215,30 +229,70 @@ static bool check_validity(const struct credentials *credentials,
     return true;
 }
 
+static void run_check(void *context) {
+    struct file_check *check = &((struct credentials *)context)->check;
+    if (check->reads)
+        check->is_read = credentials_read(&check->config, &check->contexts, &check->error);
+    else
+        stamp_files(&check->config, check->contexts.stamps);
+}
+
+static void end_check(void *context);
+
+static void begin_check(struct credentials *credentials, bool reads, bool is_retry) {
+    struct file_check *check = &credentials->check;
+    config_copy(&check->config, credentials->config);
+    check->reads = reads;
+    check->is_retry = is_retry;
+    check->is_outdated = false;
+    check->job = (struct file_job){.work = run_check, .done = end_check, .context = credentials};
+    file_job_start(&check->job, credentials->loop);
+}
+
 /* A retry that fails again logs nothing. */
-static void reload(struct credentials *credentials, bool is_retry) {
-    struct credentials_contexts contexts;
-    struct buffer error = {0};
-    struct stamp before[FILES]; /* so that a change during the read causes another reload */
-    stamp_files(credentials->config, before);
+static void end_reload(struct credentials *credentials) {
+    struct file_check *check = &credentials->check;
     credentials->retry_at_s = now_s() + retry_s;
-    if (credentials_read(credentials->config, &contexts, &error) && error.size == 0 &&
-        check_validity(credentials, &contexts, &credentials->retry_at_s, &error)) {
-        credentials_use(credentials, &contexts);
+    memcpy(credentials->loaded, check->contexts.stamps, sizeof(credentials->loaded));
+    if (check->is_read && check->error.size == 0 &&
+        check_validity(credentials, &check->contexts, &credentials->retry_at_s, &check->error)) {
+        credentials_use(credentials, &check->contexts);
+        check->contexts = (struct credentials_contexts){0};
         tell_of_use(credentials);
-    } else {
-        credentials_clear(&contexts);
-        if (!is_retry)
-            log_line(credentials->log, LOG_LEVEL_WARNING,
-                     "Can't reload the TLS files, keeping the previous certificates: %.*s",
-                     (int)error.size, error.data);
+    } else if (!check->is_retry) {
+        log_line(credentials->log, LOG_LEVEL_WARNING,
+                 "Can't reload the TLS files, keeping the previous certificates: %.*s",
+                 (int)check->error.size, check->error.data);
     }
-    memcpy(credentials->loaded, before, sizeof(before));
-    buffer_clear(&error);
+}
+
+static void end_look(struct credentials *credentials) {
+    const struct file_stamp *now = credentials->check.contexts.stamps;
+    /* Whoever replaces a certificate and its key does it one after the other. */
+    bool rests = memcmp(now, credentials->seen, sizeof(credentials->seen)) == 0;
+    memcpy(credentials->seen, now, sizeof(credentials->seen));
+    bool has_changed = memcmp(now, credentials->loaded, sizeof(credentials->loaded)) != 0;
+    bool is_retry_due = credentials->retry_at_s != 0 && now_s() >= credentials->retry_at_s;
+    if (rests && (has_changed || is_retry_due)) begin_check(credentials, true, !has_changed);
+}
+
+static void end_check(void *context) {
+    struct credentials *credentials = context;
+    struct file_check *check = &credentials->check;
+    bool is_current = !check->is_outdated;
+    if (is_current && check->reads) end_reload(credentials);
+    credentials_clear(&check->contexts);
+    buffer_clear(&check->error);
+    if (credentials->wants_renewal)
+        credentials_renew(credentials);
+    else if (is_current && !check->reads)
+        end_look(credentials);
 }
 
 void credentials_renew(struct credentials *credentials) {
-    if (names_certificate(credentials)) reload(credentials, false);
+    credentials->wants_renewal = credentials->check.job.is_running;
+    if (!credentials->wants_renewal && names_certificate(credentials))
+        begin_check(credentials, true, false);
 }
 
 /* Once a day. */
@@ -262,14 +316,7 @@ void credentials_cron(struct credentials *credentials) {
     uint64_t now_us = clock_us();
     if (!names_certificate(credentials) || now_us - credentials->looked_us < look_us) return;
     credentials->looked_us = now_us;
-    struct stamp now[FILES];
-    stamp_files(credentials->config, now);
-    /* Whoever replaces a certificate and its key does it one after the other. */
-    bool rests = memcmp(now, credentials->seen, sizeof(now)) == 0;
-    memcpy(credentials->seen, now, sizeof(now));
-    bool has_changed = memcmp(now, credentials->loaded, sizeof(now)) != 0;
-    bool is_retry_due = credentials->retry_at_s != 0 && now_s() >= credentials->retry_at_s;
-    if (rests && (has_changed || is_retry_due)) reload(credentials, !has_changed);
+    if (!credentials->check.job.is_running) begin_check(credentials, false, false);
     for (enum certificate which = 0; which < CERTIFICATES; which++)
         tell_of_expiry(credentials, which);
 }

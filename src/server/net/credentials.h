@@ -8,6 +8,9 @@
  */
 #pragma once
 
+#include <ev.h>
+#include <sys/stat.h>
+
 #include "src/server/config/config.h"
 #include "src/server/net/tls.h"
 #include "src/server/os/log.h"
@@ -15,18 +18,31 @@
 struct credentials;
 
 /* `config` and `log` must outlive the result. */
-struct credentials *credentials_create(const struct config *config, const struct log *log);
+struct credentials *credentials_create(const struct config *config, const struct log *log,
+                                       struct ev_loop *loop);
 void credentials_destroy(struct credentials *credentials); /* NULL is allowed. */
+
+/* What tells one state of a file from another. */
+struct file_stamp {
+    dev_t device;
+    ino_t inode;
+    off_t size;
+    struct timespec modified;
+    struct timespec changed; /* also by chown, chmod and setfacl */
+};
+enum { CREDENTIALS_FILES = 7 };
 
 /* Each is NULL where there is none. */
 struct credentials_contexts {
     struct tls_context *clients;   /* who come to tls-port */
     struct tls_context *accepting; /* other nodes that dial this one */
     struct tls_context *dialling;  /* other nodes: as tls-cluster wants it */
+    /* From before the files were read, so that a change meanwhile causes a reload. */
+    struct file_stamp stamps[CREDENTIALS_FILES];
 };
 
 /* What `config` names. False with one line in `error`. True with such a line: nothing that is
- * wanted needs the files, but they can't be used. */
+ * wanted needs the files, but they can't be used. Any thread may call it. */
 bool credentials_read(const struct config *config, struct credentials_contexts *contexts,
                       struct buffer *error) MUST_USE;
 void credentials_clear(struct credentials_contexts *contexts);
@@ -38,5 +54,6 @@ const struct credentials_contexts *credentials_contexts(const struct credentials
 int64_t credentials_expiry(const struct credentials *credentials);
 /* SIGHUP. */
 void credentials_renew(struct credentials *credentials);
-/* About once a second: looks at the files, and tells of a certificate that soon expires. */
+/* About once a second: has a thread look at the files, and tells of a certificate that soon
+ * expires. */
 void credentials_cron(struct credentials *credentials);

@@ -135,6 +135,7 @@ static void write_frame(int fd, void *frame, const ucontext_t *context) {
 static void speak(const siginfo_t *info, const ucontext_t *context) {
     struct line line = {.size = 0};
     describe(&line, info, context);
+    log_flush();
     bool to_file = log_path[0] != '\0';
     int fd =
         to_file ? open(log_path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644) : STDOUT_FILENO;
@@ -149,8 +150,6 @@ static void speak(const siginfo_t *info, const ucontext_t *context) {
 
 /* The signal is blocked until this returns; then it comes again and takes its course. */
 static void on_fault(int number, siginfo_t *info, void *context) {
-    bool may_be_marker = number == SIGBUS && info->si_code > 0 && watched.rescue != NULL;
-    if (may_be_marker && watched.rescue(watched.marker, info->si_addr)) return;
     (void)sigaction(number, before_of(number), NULL);
     bool is_first = !atomic_exchange(&speaks, true);
     if (is_first && atomic_load(&is_enabled)) speak(info, context);

@@ -7,8 +7,7 @@
  * them. Only async-signal-safe calls are made before the line is written, and no memory is
  * allocated behind it. Syslog is told nothing: it may not be called there.
  *
- * One process has one log and ends once, so this file has the server's only variables that belong
- * to nobody. */
+ * One process has one log and ends once, so this file has variables that belong to nobody. */
 #pragma once
 
 #include <stdbool.h>
@@ -30,8 +29,5 @@ struct command_registry;
 struct crash_apply {
     struct apply_marker *marker; /* NULL: there is none */
     const struct command_registry *registry;
-    /* Called for SIGBUS, unless NULL. True: the fault was at the marker and is fixed, so the
-     * process goes on. */
-    bool (*rescue)(struct apply_marker *marker, const void *address);
 };
 void crash_watch_apply(const struct crash_apply *apply);

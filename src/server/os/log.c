@@ -12,6 +12,7 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "base/printable.h"
+#include "src/server/os/log_queue.h"
 
 static char *copy_of(const char *text) {
     size_t size = strlen(text) + 1;
@@ -29,13 +30,6 @@ void log_set_syslog(struct log *log, const char *ident, int facility) {
     openlog(log->syslog_ident, LOG_PID | LOG_NDELAY | LOG_NOWAIT, facility);
 }
 
-void log_clear(struct log *log) {
-    if (log->syslog_ident != NULL) closelog();
-    memory_release(log->syslog_ident);
-    memory_release(log->path);
-    log->syslog_ident = log->path = NULL;
-}
-
 static void append_head(const struct log *log, enum log_level level, struct buffer *line) {
     static const char marks[] = ".-*#";
     struct timespec now;
@@ -48,17 +42,20 @@ static void append_head(const struct log *log, enum log_level level, struct buff
                          (int)(now.tv_nsec / 1000000), marks[level]);
 }
 
-static void write_line(const struct log *log, const struct buffer *line) {
+static void write_line(const struct log *log, const struct log_entry *line) {
+    struct bytes rest = buffer_bytes(&line->text);
+    if (log->syslog_ident != NULL)
+        syslog(line->priority, "%.*s", (int)(rest.size - line->head_size - 1),
+               rest.data + line->head_size);
     bool to_file = log->path != NULL;
     int fd =
         to_file ? open(log->path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644) : STDOUT_FILENO;
     if (fd < 0) return;
-    size_t written = 0;
-    while (written < line->size) {
-        ssize_t count = write(fd, line->data + written, line->size - written);
+    while (rest.size > 0) {
+        ssize_t count = write(fd, rest.data, rest.size);
         if (count < 0 && errno == EINTR) continue;
         if (count <= 0) break; /* nowhere left to complain to */
-        written += (size_t)count;
+        rest = bytes_slice(rest, (size_t)count, SIZE_MAX);
     }
     if (to_file) close(fd);
 }
@@ -66,18 +63,40 @@ static void write_line(const struct log *log, const struct buffer *line) {
 void log_line(const struct log *log, enum log_level level, const char *format, ...) {
     static const int priorities[] = {LOG_DEBUG, LOG_INFO, LOG_NOTICE, LOG_WARNING};
     if (level < log->least) return;
-    struct buffer line = {0}, text = {0};
-    append_head(log, level, &line);
-    size_t head = line.size;
+    struct log_entry line = {.priority = priorities[level]};
+    struct buffer text = {0};
+    append_head(log, level, &line.text);
+    line.head_size = line.text.size;
     va_list arguments;
     va_start(arguments, format);
     buffer_append_format_list(&text, format, arguments);
     va_end(arguments);
-    printable_append(&line, buffer_bytes(&text));
+    printable_append(&line.text, buffer_bytes(&text));
     buffer_clear(&text);
-    if (log->syslog_ident != NULL)
-        syslog(priorities[level], "%.*s", (int)(line.size - head), line.data + head);
-    buffer_append_byte(&line, '\n');
-    write_line(log, &line);
-    buffer_clear(&line);
+    buffer_append_byte(&line.text, '\n');
+    if (!log_queue_add(&line)) write_line(log, &line);
+    buffer_clear(&line.text);
+}
+
+static void report_loss(const struct log *log, uint64_t count) {
+    log_line(log, LOG_LEVEL_WARNING,
+             "Dropped %llu log lines, because the log's file, pipe or syslog was blocked",
+             (unsigned long long)count);
+}
+
+void log_start_thread(const struct log *log) {
+    log_queue_start((struct log_output){write_line, report_loss, log});
+}
+
+void log_flush(void) {
+    (void)log_queue_flush();
+}
+
+bool log_clear(struct log *log) {
+    if (!log_queue_stop()) return false;
+    if (log->syslog_ident != NULL) closelog();
+    memory_release(log->syslog_ident);
+    memory_release(log->path);
+    log->syslog_ident = log->path = NULL;
+    return true;
 }

@@ -3,10 +3,11 @@
  * One log per process; a struct all the same, handed to whoever writes. Each line opens the file
  * and is one write, so a rotated file is simply made again. The loop and the disk's threads write:
  * what changes while they run is atomic, and the names are the log's own, so that no CONFIG SET
- * frees them. */
+ * frees them. In a running server, a thread does the writing (log_queue.h). */
 #pragma once
 
 #include <stdatomic.h>
+#include <stdbool.h>
 
 #include "base/check.h"
 
@@ -28,7 +29,12 @@ struct log {
 /* Both before the first thread starts. An empty path is standard output. */
 void log_set_path(struct log *log, const char *path);
 void log_set_syslog(struct log *log, const char *ident, int facility);
-void log_clear(struct log *log); /* when no thread writes any more */
+/* From now on, log_line() does not wait for an output that is blocked. */
+void log_start_thread(const struct log *log);
+/* Before the process exits: waits a few seconds at most for queued lines. Async-signal-safe. */
+void log_flush(void);
+/* When no thread logs any more. False: the output is still blocked, so `log` must not be freed. */
+bool log_clear(struct log *log) MUST_USE;
 
 /* Always writes one line: the text is escaped (base/printable.h), so it may come from a client. */
 PRINTF_LIKE(3, 4)

@@ -1,11 +1,15 @@
 /* thread.c: see thread.h. */
 #include "src/server/os/thread.h"
 
+#include <fcntl.h>
 #include <signal.h>
+#include <string.h>
+#include <unistd.h>
 
-enum { RELEASED_MAX = 16 };
+#include "base/memory.h"
 
-static pthread_t released[RELEASED_MAX];
+/* Without a limit: a hung disk can hold any number of them. */
+static pthread_t *released;
 static unsigned released_count;
 
 const int thread_faults[THREAD_FAULTS] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP};
@@ -32,7 +36,7 @@ bool thread_start(pthread_t *thread, const char *name, void *(*run)(void *), voi
 }
 
 void thread_release(pthread_t thread) {
-    if (released_count == RELEASED_MAX) pthread_join(released[--released_count], NULL);
+    released = memory_resize(released, (released_count + 1) * sizeof(*released));
     released[released_count++] = thread;
     for (unsigned i = released_count; i-- > 0;)
         if (pthread_tryjoin_np(released[i], NULL) == 0) released[i] = released[--released_count];
@@ -41,4 +45,19 @@ void thread_release(pthread_t thread) {
 void thread_join_released(void) {
     while (released_count > 0)
         pthread_join(released[--released_count], NULL);
+    memory_release(released);
+    released = NULL;
+}
+
+int thread_open_state(void) {
+    return open("/proc/thread-self/stat", O_RDONLY | O_CLOEXEC);
+}
+
+/* The file reads "id (name) state ...", and the name may contain anything. */
+enum thread_state thread_read_state(int fd) {
+    char text[64];
+    ssize_t size = fd < 0 ? -1 : pread(fd, text, sizeof(text), 0);
+    const char *name_end = size > 0 ? memrchr(text, ')', (size_t)size) : NULL;
+    if (name_end == NULL || name_end + 2 >= text + size) return THREAD_OTHER;
+    return name_end[2] == 'R' ? THREAD_RUNNABLE : name_end[2] == 'D' ? THREAD_IN_IO : THREAD_OTHER;
 }

@@ -25,3 +25,12 @@ bool thread_start(pthread_t *thread, const char *name, void *(*run)(void *),
 void thread_release(pthread_t thread);
 /* Waits for all released threads. Call it before freeing a watcher that they may still signal. */
 void thread_join_released(void);
+
+enum thread_state {
+    THREAD_RUNNABLE, /* computes, or waits for a CPU */
+    THREAD_IN_IO,    /* in uninterruptible sleep: waits for a disk or a frozen file system */
+    THREAD_OTHER,    /* sleeps, or its state is unknown */
+};
+/* A descriptor from which other threads can read the caller's state; -1 without /proc. */
+int thread_open_state(void);
+enum thread_state thread_read_state(int fd);

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 #include <sys/socket.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/memory.h"
 #include "src/server/os/clock.h"
@@ -25,6 +26,7 @@ struct watchdog {
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t wake;
+    int loop_state;                 /* thread_open_state() */
     _Atomic uint64_t turn_began_us; /* 0: the loop waits */
     _Atomic uint64_t said;
     _Atomic bool turn_is_long;
@@ -63,6 +65,8 @@ static void look(struct watchdog *watchdog) {
     if (busy_us < watchdog->heartbeat_us / 2) return;
     atomic_store_explicit(&watchdog->turn_is_long, true, memory_order_relaxed);
     if (busy_us > RAFT_BUSY_MAX_US || watchdog->presence.term == 0) return;
+    /* A command ends, but a disk may never answer. A short wait costs one message of several. */
+    if (thread_read_state(watchdog->loop_state) == THREAD_IN_IO) return;
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++)
         say(watchdog, node, busy_us);
 }
@@ -92,6 +96,7 @@ static void *watchdog_run(void *argument) {
 struct watchdog *watchdog_create(uint64_t heartbeat_us) {
     struct watchdog *watchdog = memory_allocate_zeroed(sizeof(*watchdog));
     watchdog->heartbeat_us = heartbeat_us;
+    watchdog->loop_state = thread_open_state();
     pthread_condattr_t attributes;
     pthread_condattr_init(&attributes);
     pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
@@ -109,6 +114,7 @@ void watchdog_destroy(struct watchdog *watchdog) {
     pthread_cond_signal(&watchdog->wake);
     pthread_mutex_unlock(&watchdog->lock);
     pthread_join(watchdog->thread, NULL);
+    if (watchdog->loop_state >= 0) close(watchdog->loop_state);
     for (uint32_t node = 0; node <= RAFT_NODES_MAX; node++)
         buffer_clear(&watchdog->lines[node].rest);
     buffer_clear(&watchdog->frame);

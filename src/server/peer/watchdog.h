@@ -4,7 +4,8 @@
  * A thread looks at it once a heartbeat; if the present turn has lasted for most of one, it writes
  * BUSY messages to the other nodes, once a heartbeat, for RAFT_BUSY_MAX_US from the turn's
  * beginning at most. What they are worth is raft_busy.c's to say. A process that stands still as a
- * whole has no watchdog either, and is replaced as a dead one.
+ * whole has no watchdog either, and is replaced as a dead one. So is one whose loop waits for a
+ * disk: the watchdog is silent then.
  *
  * It writes to the loop's own control connections, between two frames of the loop: a lock keeps
  * frames whole. The loop takes it for its writes to these connections only, and for its reads where

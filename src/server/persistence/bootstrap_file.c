@@ -120,7 +120,7 @@ void bootstrap_prefer_redis_8(struct server *server) {
 
 /* --- the file --------------------------------------------------------------------------------- */
 
-bool bootstrap_remove_file(void) {
+static bool remove_file(void) {
     return unlink(BOOTSTRAP_FILE_NAME) == 0 ? known_dumps_sync_names() : errno == ENOENT;
 }
 
@@ -139,7 +139,7 @@ bool bootstrap_store(struct server *server, const struct identity *identity,
         is_done = text_file_replace(BOOTSTRAP_FILE_NAME, buffer_bytes(&text), 0600);
         buffer_clear(&text);
     } else {
-        is_done = bootstrap_remove_file();
+        is_done = remove_file();
     }
     if (!is_done)
         buffer_append_format(error,

@@ -36,5 +36,3 @@ bool bootstrap_store(struct server *server, const struct identity *identity,
 /* Sets server->plan to the stored plan, if there is one. Returns false with one line in `error` if
  * the file cannot be used. */
 bool bootstrap_load(struct server *server, struct buffer *error) MUST_USE;
-/* Returns false and sets errno on failure. A missing file is not an error. */
-bool bootstrap_remove_file(void) MUST_USE;

@@ -1,6 +1,7 @@
 /* fork_guard.c: see fork_guard.h. */
 #include "src/server/psync/fork_guard.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -33,7 +34,6 @@ bool fork_guard_tend(struct fork_guard *guard, struct server *server, uint64_t n
     return true;
 }
 
-/* The loop waits for the disk here, at most once in the life of the process. */
 static bool create_marker(void) {
     int file = open(UNSYNCED_STREAM_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (file < 0) return false;
@@ -45,15 +45,34 @@ static bool create_marker(void) {
     return is_synced;
 }
 
-bool fork_guard_permits_streaming(struct fork_guard *guard, const struct server *server) {
-    if (guard->has_marker || CONFIG_NUMBER(&server->config, APPENDFSYNC) == CONFIG_SYNC_ALWAYS)
-        return true;
-    /* A member of a larger cluster refuses to start if it may have lost writes (unsynced.h). */
-    if (replica_members(server->replica)->count > 1) return true;
-    guard->has_marker = create_marker();
-    return guard->has_marker;
+static void run_creation(void *context) {
+    struct fork_guard *guard = context;
+    guard->creation_error = create_marker() ? 0 : errno;
 }
 
-void fork_guard_note_clean_stop(const struct fork_guard *guard) {
-    if (guard->has_marker && !guard->needs_new_id) (void)unlink(UNSYNCED_STREAM_NAME);
+static void end_creation(void *context) {
+    struct fork_guard *guard = context;
+    guard->has_marker = guard->creation_error == 0;
+}
+
+enum fork_guard_verdict fork_guard_check(struct fork_guard *guard, const struct server *server) {
+    if (guard->has_marker || CONFIG_NUMBER(&server->config, APPENDFSYNC) == CONFIG_SYNC_ALWAYS)
+        return FORK_GUARD_STREAM;
+    /* A member of a larger cluster refuses to start if it may have lost writes (unsynced.h). */
+    if (replica_members(server->replica)->count > 1) return FORK_GUARD_STREAM;
+    if (guard->creation.is_running) return FORK_GUARD_WAIT;
+    if (guard->creation_error != 0) {
+        errno = guard->creation_error;
+        guard->creation_error = 0;
+        return FORK_GUARD_FAILED;
+    }
+    guard->creation =
+        (struct file_job){.work = run_creation, .done = end_creation, .context = guard};
+    file_job_start(&guard->creation, server->loop);
+    return FORK_GUARD_WAIT;
+}
+
+void fork_guard_close(struct fork_guard *guard, bool is_clean) {
+    file_job_finish(&guard->creation);
+    if (is_clean && guard->has_marker && !guard->needs_new_id) (void)unlink(UNSYNCED_STREAM_NAME);
 }

@@ -526,10 +526,11 @@ bool link_tend(struct psync_link *link, uint64_t now_us) {
     else if (link->state == LINK_SNAPSHOTTING)
         await_snapshot(link);
 
-    bool may_send =
-        link->cursor == NULL ||
-        fork_guard_permits_streaming(&client->server->psync_links->fork_guard, client->server);
-    if (!may_send) {
+    struct fork_guard *guard = &client->server->psync_links->fork_guard;
+    enum fork_guard_verdict verdict =
+        link->cursor == NULL ? FORK_GUARD_STREAM : fork_guard_check(guard, client->server);
+    if (verdict == FORK_GUARD_WAIT) return false;
+    if (verdict == FORK_GUARD_FAILED) {
         link_fail(link, "can't create a file in the data directory: %s", strerror(errno));
         return true;
     }

@@ -38,7 +38,7 @@ void psync_close(struct server *server, bool is_clean) {
     if (server->psync == NULL) return;
     struct psync_links *links = server->psync_links;
     CHECK(links->first == NULL);
-    if (is_clean) fork_guard_note_clean_stop(&links->fork_guard);
+    fork_guard_close(&links->fork_guard, is_clean);
     own_command_cancel(server, &links->fork_guard.command);
     own_command_cancel(server, &server->psync->renewal);
     own_command_cancel(server, &server->psync->getack);

@@ -8,6 +8,7 @@
 #include <netinet/in.h>
 
 #include "base/number.h"
+#include "src/replica/state/apply_marker.h"
 #include "src/replica/state/replica.h"
 #include "src/server/config/config.h"
 #include "src/server/disk/disk.h"
@@ -29,6 +30,7 @@ struct cluster_settings;
 struct credentials;
 struct elections;
 struct event_loop;
+struct file_command;
 struct history;
 struct http;
 struct handover;
@@ -36,6 +38,7 @@ struct initial_users;
 struct io_threads;
 struct log_arguments;
 struct login_log;
+struct marker_file;
 struct membership;
 struct observer;
 struct peers;
@@ -154,7 +157,8 @@ struct server {
     struct sentinel *sentinel; /* NULL: no Sentinel port */
     struct command_registry *registry;
     struct replica *replica;
-    struct apply_marker *apply_marker; /* marker_file.h; NULL: there is no file */
+    struct marker_file *marker_file;  /* NULL: there is no file */
+    struct apply_marker apply_marker; /* the replica's, if there is one */
     struct disk *disk;
     struct saver *saver;
     struct history *history;
@@ -190,6 +194,7 @@ struct server {
     struct bytes replicaof_args[5];            /* scratch of replicaof_commands.c */
     struct migration *migrations;              /* under way: migration.h */
     struct config_transaction *joint_settings; /* likewise: config_transaction.h */
+    struct file_command *file_commands;        /* likewise: file_command.h */
     const char *redis_log; /* aof_import.h; NULL: there is none, or it does not count */
     char redis_log_name[512];
 

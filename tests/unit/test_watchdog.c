@@ -1,0 +1,52 @@
+/* The watchdog reports a busy event loop, but not one that waits for a disk. Real nodes:
+ * cluster/test_busy.c. */
+#include <criterion/criterion.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+
+#include "src/server/os/clock.h"
+#include "src/server/peer/watchdog.h"
+
+enum { HEARTBEAT_US = 10 * 1000, BLOCKED_HEARTBEATS = 30 };
+
+/* The parent of a vfork is in uninterruptible sleep, like a thread that waits for a disk. The child
+ * discards what was sent before that, and returns whether anything follows. */
+static bool sends_during_uninterruptible_sleep(int peer) {
+    pid_t child = (pid_t)syscall(SYS_clone, CLONE_VFORK | SIGCHLD, 0, 0, 0, 0);
+    if (child == 0) {
+        struct pollfd input = {.fd = peer, .events = POLLIN};
+        char bytes[4096];
+        bool is_sent = true;
+        for (int attempt = 0; attempt < 20 && is_sent; attempt++) {
+            (void)syscall(SYS_recvfrom, peer, bytes, sizeof(bytes), MSG_DONTWAIT, NULL, NULL);
+            struct timespec limit = {.tv_nsec = 1000L * HEARTBEAT_US * BLOCKED_HEARTBEATS};
+            is_sent = syscall(SYS_ppoll, &input, 1, &limit, NULL, 0) != 0;
+        }
+        syscall(SYS_exit_group, is_sent);
+    }
+    int status = 0;
+    cr_assert_eq(waitpid(child, &status, 0), child);
+    return status != 0;
+}
+
+Test(watchdog, is_silent_while_the_loop_waits_for_a_disk) {
+    int pair[2];
+    cr_assert_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, pair), 0);
+    struct stream line = {.fd = pair[0]};
+    struct watchdog *watchdog = watchdog_create(HEARTBEAT_US);
+    watchdog_open_line(watchdog, 2, &line);
+    (void)watchdog_turn_ends(watchdog, &(struct replica_presence){.term = 1, .id = 1});
+
+    watchdog_turn_begins(watchdog, clock_us());
+    cr_expect_not(sends_during_uninterruptible_sleep(pair[1]));
+
+    uint64_t said = watchdog_said(watchdog);
+    watchdog_turn_begins(watchdog, clock_us());
+    for (int i = 0; i < 400 && watchdog_said(watchdog) == said; i++)
+        usleep(HEARTBEAT_US);
+    cr_expect_gt(watchdog_said(watchdog), said, "any other long iteration is reported");
+    watchdog_destroy(watchdog);
+}

@@ -334,6 +334,18 @@ static void end_stall(struct faults *faults, struct fault *fault) {
     EACH_BEFALLEN(node) atomic_store(&faults->nodes->at[node].board->sync_stall_ms, 0);
 }
 
+static void begin_freeze(struct faults *faults, struct fault *fault) {
+    EACH_BEFALLEN(node) place_freeze(faults->nodes->at[node].place);
+}
+
+static void begin_hang(struct faults *faults, struct fault *fault) {
+    EACH_BEFALLEN(node) place_hang(faults->nodes->at[node].place);
+}
+
+static void thaw_befallen(struct faults *faults, struct fault *fault) {
+    EACH_BEFALLEN(node) place_thaw(faults->nodes->at[node].place);
+}
+
 #define SHIM_NAME(name) #name,
 static const char *const shim_names[] = {SHIM_CALLS(SHIM_NAME)};
 #undef SHIM_NAME
@@ -425,6 +437,9 @@ static const struct fault_kind node_kinds[] = {
     {"power cut", begin_power_loss, end_power_loss, NULL, 100, 1000, ALL_NODES, false},
     {"full disk", begin_full_disk, end_full_disk, NULL, 500, 2500, ANY_NODES, true},
     {"disk stall", begin_stall, end_stall, NULL, 800, 3000, ANY_NODES, false},
+    /* Both also last longer than it takes to declare a disk failed. */
+    {"frozen file system", begin_freeze, thaw_befallen, NULL, 500, 7000, ANY_NODES, false},
+    {"hung disk", begin_hang, thaw_befallen, NULL, 500, 7000, ANY_NODES, false},
     {"failed call", begin_call_error, end_call_error, NULL, 800, 2500, ANY_NODES, false},
     {"flipped bit", begin_damage, end_nothing, NULL, 300, 1500, ONE_NODE, false, are_befallen_up},
 };

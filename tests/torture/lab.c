@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <linux/if_tun.h>
 #include <linux/loop.h>
 #include <net/if.h>
@@ -35,6 +36,7 @@ enum {
 
 static const char root_prefix[] = "hamok-torture-";
 static const char owner_name[] = "owner";
+static const char no_loop_devices[] = "ext4 on loop devices (/dev/loop-control, mount)";
 
 /* ext4's: shut down without flushing the journal. */
 #define SHUTDOWN_CALL _IOR('X', 125, uint32_t)
@@ -193,11 +195,10 @@ static int open_loop(char *path, size_t size) {
 
 /* A descriptor of a loop device over the image, which goes with the last of its users. Others look
  * for a free one at the same time. */
-static int attach(const struct place *place, char *path, size_t size) {
+static int attach(int image, char *path, size_t size) {
     for (int tries = 0; tries < LOOP_TRIES; tries++) {
         int loop = open_loop(path, size);
-        struct loop_config config = {.fd = (uint32_t)place->image,
-                                     .info.lo_flags = LO_FLAGS_AUTOCLEAR};
+        struct loop_config config = {.fd = (uint32_t)image, .info.lo_flags = LO_FLAGS_AUTOCLEAR};
         if (loop < 0 || ioctl(loop, LOOP_CONFIGURE, &config) == 0) return loop;
         int reason = errno;
         close(loop);
@@ -207,23 +208,43 @@ static int attach(const struct place *place, char *path, size_t size) {
     return -1;
 }
 
-static bool try_mount(struct place *place) {
+static bool mount_image(int image, const char *target) {
     char path[64];
-    int loop = attach(place, path, sizeof(path));
+    int loop = attach(image, path, sizeof(path));
     if (loop < 0) return false;
-    place->mounted = mount(path, place->mount, "ext4", MS_NOATIME | MS_NOSUID, "") == 0;
+    bool is_mounted = mount(path, target, "ext4", MS_NOATIME | MS_NOSUID, "") == 0;
     close(loop);
+    return is_mounted;
+}
+
+static bool try_mount(struct place *place) {
+    place->mounted = mount_image(place->image, place->mount);
     return place->mounted;
 }
 
-static bool try_format(struct place *place, uint32_t mebibytes) {
-    if (place->image >= 0) close(place->image);
-    place->image = memfd_create("hamok-torture", MFD_CLOEXEC);
+static bool format_image(int image, uint32_t mebibytes, const char *journal) {
     char path[64];
-    snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)getpid(), place->image);
-    bool sized = place->image >= 0 && ftruncate(place->image, (off_t)mebibytes << 20) == 0;
-    const char *const arguments[] = {"mkfs.ext4", "-q", "-F", "-m", "0", path, NULL};
-    return sized && run_quietly(arguments);
+    snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)getpid(), image);
+    const char *const arguments[] = {"mkfs.ext4", "-q", "-F", "-m", "0", "-O", journal, path, NULL};
+    return image >= 0 && ftruncate(image, (off_t)mebibytes << 20) == 0 && run_quietly(arguments);
+}
+
+/* The image gets a file system of its own, because freezing that makes the place's device hang. It
+ * is detached at once and lives as long as the image is open. NULL, or what is lacking. */
+static const char *try_format(struct place *place, uint32_t mebibytes) {
+    static const char no_mkfs[] = "mkfs.ext4 (package e2fsprogs)";
+    if (place->image >= 0) close(place->image);
+    place->image = -1;
+    int outer = memfd_create("hamok-torture", MFD_CLOEXEC);
+    bool is_formatted = format_image(outer, 2 * mebibytes, "^has_journal");
+    bool is_mounted = is_formatted && mount_image(outer, place->mount);
+    if (outer >= 0) close(outer);
+    if (!is_mounted) return is_formatted ? no_loop_devices : no_mkfs;
+    char path[2 * TORTURE_PATH_MAX];
+    snprintf(path, sizeof(path), "%s/image", place->mount);
+    place->image = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (umount2(place->mount, MNT_DETACH) != 0) give_up("%s: %s", place->mount, strerror(errno));
+    return format_image(place->image, mebibytes, "has_journal") ? NULL : no_mkfs;
 }
 
 void place_mount(struct place *place) {
@@ -234,7 +255,8 @@ void place_mount(struct place *place) {
 
 void place_format(struct place *place, uint32_t mebibytes) {
     if (place->mounted) place_unmount(place);
-    if (!try_format(place, mebibytes)) give_up("mkfs.ext4 for %s failed", place->mount);
+    const char *lacks = try_format(place, mebibytes);
+    if (lacks != NULL) give_up("%s can't be formatted: %s failed", place->mount, lacks);
     place_mount(place);
 }
 
@@ -284,6 +306,55 @@ void place_free(struct place *place) {
     close(fd);
 }
 
+/* A frozen file system would outlive the program, with servers in it that cannot be killed. So a
+ * process of its own freezes it, and thaws it when its link to the program closes. */
+_Noreturn static void keep_frozen(int file, int link) {
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, NULL);
+    (void)setsid();
+    if (dup2(file, STDIN_FILENO) < 0 || dup2(link, STDOUT_FILENO) < 0) _exit(1);
+    closefrom(STDERR_FILENO);
+    if (ioctl(STDIN_FILENO, FIFREEZE, 0) != 0) _exit(1);
+    char byte = 0;
+    if (write(STDOUT_FILENO, &byte, 1) == 1) (void)recv(STDOUT_FILENO, &byte, 1, 0);
+    _exit(ioctl(STDIN_FILENO, FITHAW, 0) != 0);
+}
+
+/* Freezes the file system that `file` is in. */
+static void freeze(struct place *place, int file) {
+    CHECK(place->mounted && place->freezer == 0); /* Otherwise it might be the machine's own. */
+    int link[2];
+    char byte;
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, link) != 0 ||
+        (place->freezer = fork()) < 0)
+        give_up("no process to freeze %s: %s", place->mount, strerror(errno));
+    if (place->freezer == 0) keep_frozen(file, link[1]);
+    close(link[1]);
+    place->freezer_link = link[0];
+    if (read(link[0], &byte, 1) != 1) give_up("%s can't be frozen (FIFREEZE)", place->mount);
+}
+
+void place_freeze(struct place *place) {
+    int fd = open(place->mount, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) give_up("%s: %s", place->mount, strerror(errno));
+    freeze(place, fd);
+    close(fd);
+}
+
+void place_hang(struct place *place) {
+    freeze(place, place->image);
+}
+
+void place_thaw(struct place *place) {
+    if (place->freezer == 0) return;
+    int status;
+    close(place->freezer_link);
+    if (waitpid(place->freezer, &status, 0) != place->freezer || status != 0)
+        give_up("%s can't be thawed", place->mount);
+    place->freezer = 0;
+}
+
 /* --- life ------------------------------------------------------------------------------------ */
 
 static void name_files(const struct lab *lab, struct place *place, int number) {
@@ -295,8 +366,9 @@ static void name_files(const struct lab *lab, struct place *place, int number) {
 /* One small file system, made and mounted and shut down: then all others will do too. */
 static const char *try_disk(struct place *place) {
     enum { TRIAL_MEBIBYTES = 16 };
-    if (!try_format(place, TRIAL_MEBIBYTES)) return "mkfs.ext4 (package e2fsprogs)";
-    if (!try_mount(place)) return "ext4 on loop devices (/dev/loop-control, mount)";
+    const char *lacks = try_format(place, TRIAL_MEBIBYTES);
+    if (lacks != NULL) return lacks;
+    if (!try_mount(place)) return no_loop_devices;
     place_unmount(place);
     return NULL;
 }

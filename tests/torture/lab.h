@@ -24,10 +24,12 @@ struct place {
     int device;       /* TUN */
     uint32_t address; /* IPv4, in the machine's byte order */
     char host[16];    /* the same as text */
-    int image;        /* a file in memory: the disk */
+    int image;        /* the disk: a file of an unmounted outer file system, which is in memory */
     char mount[TORTURE_PATH_MAX];
     char data[TORTURE_PATH_MAX]; /* the server's directory, on the mount */
     bool mounted;
+    pid_t freezer; /* the process that keeps it frozen or hung; 0: none */
+    int freezer_link;
 };
 
 struct lab {
@@ -52,6 +54,12 @@ void place_lose_power(struct place *place);
 /* A file takes all the room there is; and gives it back. */
 void place_fill(struct place *place);
 void place_free(struct place *place);
+/* As fsfreeze does for a backup: every change to the file system waits. */
+void place_freeze(struct place *place);
+/* As a cloud volume may: the device completes no write. */
+void place_hang(struct place *place);
+/* Ends either, if there is one. So does the end of the program. */
+void place_thaw(struct place *place);
 
 /* A TCP socket, not connected, within that place's network. */
 int place_socket(const struct lab *lab, const struct place *place);

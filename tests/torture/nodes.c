@@ -66,6 +66,7 @@ void nodes_destroy(struct nodes *nodes) {
     if (nodes == NULL) return;
     for (int i = 0; i < nodes->count; i++) {
         struct node *node = &nodes->at[i];
+        place_thaw(node->place);
         if (node->pid != 0) node_kill(nodes, i);
         munmap(node->board, sizeof(*node->board));
         if (node->place->mounted && !nodes->lab->keep) place_unmount(node->place);

@@ -501,11 +501,55 @@ static bool flipped_bit_is_repaired(const struct stage *stage) {
     return true;
 }
 
+/* Writes through a follower until another node leads. The limit on the pause is far above that of a
+ * failover, but below the time after which a disk counts as failed. */
+static bool others_go_on(const struct stage *stage, void (*stop_disk)(struct place *place),
+                         size_t value_bytes) {
+    enum { PAUSE_MAX_MS = 3000 };
+    static const char value[BULK_BYTES];
+    int leader = leader_of(stage), now = leader;
+    redisContext *client = node_connect_for_data(stage->nodes, (leader + 1) % SCENARIO_NODES);
+    if (client == NULL) return fail(stage, "a follower accepts no client");
+    stop_disk(stage->nodes->at[leader].place);
+    uint64_t written_us = clock_us(), until_us = written_us + (uint64_t)SERVING_MS * 1000;
+    bool passed = true;
+    while (passed && (now == leader || now < 0)) {
+        now = nodes_leader(stage->nodes);
+        redisReply *reply = redisCommand(client, "SET value %b", value, value_bytes);
+        uint64_t pause_ms = (clock_us() - written_us) / 1000;
+        written_us = clock_us();
+        if (reply == NULL || reply->type == REDIS_REPLY_ERROR)
+            passed = fail(stage, "a write fails: %s", reply == NULL ? client->errstr : reply->str);
+        else if (pause_ms > PAUSE_MAX_MS)
+            passed = fail(stage, "writes pause for %llu ms", (unsigned long long)pause_ms);
+        else if (written_us > until_us)
+            passed = fail(stage, "no other node takes over");
+        if (reply != NULL) freeReplyObject(reply);
+        sleep_ms(10);
+    }
+    redisFree(client);
+    char role[32];
+    if (passed && !node_info(stage->nodes, leader, "raft_role", role, sizeof(role)))
+        passed = fail(stage, "the former leader's event loop is blocked");
+    place_thaw(stage->nodes->at[leader].place);
+    return passed && all_serve_and_equal(stage);
+}
+
+static bool frozen_leader_stops_nobody(const struct stage *stage) {
+    return others_go_on(stage, place_freeze, 1);
+}
+
+static bool hung_leader_under_load_stops_nobody(const struct stage *stage) {
+    return others_go_on(stage, place_hang, BULK_BYTES);
+}
+
 /* --- the table ------------------------------------------------------------------------------- */
 
 static const char *const no_syncs[] = {"--raft-fsync", "no", NULL};
 /* So that a busy machine does not decide. */
 static const char *const patient[] = {"--raft-election-timeout", "1500", NULL};
+static const char *const log_in_directory[] = {"--logfile", "server.log", NULL};
+static const char *const little_log_memory[] = {"--raft-log-memory", "1mb", NULL};
 static const char *const local_reads[] = {"--raft-read-mode", "local", NULL};
 
 static const struct scenario {
@@ -527,6 +571,10 @@ static const struct scenario {
     {"a failed write of the log ends the node, a restart mends it", failed_log_write_ends_the_node,
      NULL},
     {"a flipped bit is named, and the others supply what is lost", flipped_bit_is_repaired, NULL},
+    {"the leader's file system is frozen: the others go on", frozen_leader_stops_nobody,
+     log_in_directory},
+    {"the leader's disk hangs under load: the others go on", hung_leader_under_load_stops_nobody,
+     little_log_memory},
 };
 
 const char *scenario_name(size_t number) {

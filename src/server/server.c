@@ -239,6 +239,7 @@ static void exit_if_stalled(struct server *server) {
     log_line(&server->log, LOG_LEVEL_WARNING,
              "Exiting without closing the Raft log, because the disk of %s is stalled",
              server->directory);
+    log_flush();
     _exit(1);
 }
 

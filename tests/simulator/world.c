@@ -498,13 +498,6 @@ static bool awaits_level(const struct world *world) {
     return false;
 }
 
-/* A node that joined forgets the versions of later members while it replays earlier configurations,
- * so a command above the level may wait there before it is refused. */
-static uint64_t level_wait_us(const struct world *world) {
-    bool may_wait = world->fault_on[FAULT_members] && world->peer_protocol < LEVEL_NEWEST;
-    return may_wait ? world->replica_config.unsealed_wait_us : 0;
-}
-
 /* All that are well serve before long. */
 static bool comes_back(struct world *world) {
     clients_spread(world);
@@ -615,7 +608,7 @@ static void live(struct world *world) {
     if (!comes_back(world)) return;
     if (world->fault_on[FAULT_hung_disks] && !lives_through_a_hang(world)) return;
     clients_stop(world);
-    if (!run_until(world, world->now_us + patience_us(world) + level_wait_us(world), all_agree)) {
+    if (!run_until(world, world->now_us + patience_us(world), all_agree)) {
         world_violation(world, "the nodes do not agree in the end, or owe their clients answers");
         return;
     }

@@ -100,6 +100,22 @@ Test(replica_members, one_grows_to_three_while_it_serves) {
     replica_box_clear(&box);
 }
 
+/* A link reports its peer's version only once, and the log adds the peer after that. */
+Test(replica_members, a_new_node_keeps_the_versions_of_members_that_its_log_adds_later) {
+    struct replica_box box;
+    replica_box_begin(&box, 1);
+    for (uint32_t node = 2; node <= 4; node++) {
+        grow(&box, 1, node);
+        await_voter(&box, node);
+    }
+    for (uint32_t node = 1; node <= 3; node++)
+        cr_expect_eq(box.replicas[4]->speaks[node], LEVEL_NEWEST, "of node %u", node);
+    expect_removed(&box, 1, 3);
+    expect_equal(&box, 1, 4);
+    cr_expect_eq(box.replicas[4]->speaks[3], 0, "another node may get the id of a removed one");
+    replica_box_clear(&box);
+}
+
 /* SAFETY 14: what a lone node acknowledged without a sync is synced before anybody joins. */
 Test(replica_members, a_node_that_was_alone_syncs_from_the_first_learner_on) {
     static const enum journal_sync lax[] = {JOURNAL_SYNC_EVERYSEC, JOURNAL_SYNC_NEVER};

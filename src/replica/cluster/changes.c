@@ -80,8 +80,11 @@ static void forget_what_was_told(struct replica *replica, const struct members *
         if (id == replica->config.raft.id || members_find(members, id) != NULL) continue;
         compare_forget(&replica->digests.compare, id);
         compare_forget(&replica->digests.verified, id);
-        replica->speaks[id] = 0;
+        /* A node that catches up is connected to members that its log has yet to add. */
+        bool has_left = (replica->membership.known & 1u << id) != 0;
+        if (has_left || !replica->link_up[id]) replica->speaks[id] = 0;
     }
+    replica->membership.known = members_all(members);
 }
 
 void replica_note_members(struct replica *replica) {

@@ -473,6 +473,7 @@ struct log_time {
 /* changes.c */
 struct membership {
     bool members_changed; /* to be told to the driver */
+    uint32_t known;       /* the members of the last configuration, as bits 1 << id */
     struct open_change changes[CHANGES_MAX];
     struct awaited_member awaited[CHANGES_MAX];
     uint64_t next_ticket;

@@ -5,7 +5,7 @@
  *   <name>.slow     each read takes its time
  *   <name>.late     each durable write takes its time
  *                   (300 ms, or as many milliseconds as the file says)
- *   <name>.hung     no durable write or sync returns while the file exists
+ *   <name>.hung     no durable write, sync or statvfs() returns while the file exists
  *   <name>.full     no file finds room for more than it has, but for the one block that a replaced
  *                   file has left: ENOSPC
  *   <name>.copying  it copies on write, and is full: nothing can be written to a log file: ENOSPC
@@ -23,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -155,6 +156,16 @@ int fdatasync(int fd) {
 static bool is_directory(int fd) {
     struct stat status;
     return fstat(fd, &status) == 0 && S_ISDIR(status.st_mode);
+}
+
+/* As on a network file system. */
+int statvfs(const char *path, struct statvfs *volume) {
+    wait_while_hung();
+    int fd = open(path, O_PATH | O_CLOEXEC);
+    if (fd < 0) return -1;
+    int result = fstatvfs(fd, volume);
+    close(fd);
+    return result;
 }
 
 int fsync(int fd) {

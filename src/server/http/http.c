@@ -10,6 +10,7 @@
 #include "src/server/http/routes.h"
 #include "src/server/http/status_json.h"
 #include "src/server/monitor/info.h"
+#include "src/server/os/file_job.h"
 #include "src/server/shards/shard_view.h"
 
 enum { TICK_US = 100 * 1000, REPORT_INTERVAL_US = 1000 * 1000, BACKLOG = 128 };
@@ -29,10 +30,13 @@ struct http {
     struct duration_buckets round_trips[RAFT_NODES_MAX + 1];
     uint64_t sampled_replies[RAFT_NODES_MAX + 1];
 
+    /* A hung volume may block statvfs(), which must delay neither the loop nor a probe. */
+    struct file_job volume_job;
+    struct volume_space measured; /* the job's */
+
     /* Shared. The thread that takes a report out of `mailbox` owns it. */
     _Atomic(struct http_report *) mailbox;
     _Atomic uint64_t ticked_us;
-    _Atomic uint64_t free_bytes, size_bytes;
 
     /* The HTTP thread's. */
     struct http_report *current;
@@ -63,16 +67,22 @@ static void respond(void *context, const struct http_request *request,
     routes_respond(&inputs, request, response);
 }
 
-/* Here because the event loop must not wait for a file system. */
+/* --- on the volume job's thread --------------------------------------------------------------- */
+
 static void measure_volume(void *context) {
     struct http *http = context;
     struct statvfs volume;
     if (statvfs(".", &volume) != 0) return;
-    atomic_store(&http->free_bytes, (uint64_t)volume.f_bavail * volume.f_frsize);
-    atomic_store(&http->size_bytes, (uint64_t)volume.f_blocks * volume.f_frsize);
+    http->measured.free_bytes = (uint64_t)volume.f_bavail * volume.f_frsize;
+    http->measured.size_bytes = (uint64_t)volume.f_blocks * volume.f_frsize;
 }
 
 /* --- on the event loop ----------------------------------------------------------------------- */
+
+static void take_volume(void *context) {
+    struct http *http = context;
+    http->observation.volume = http->measured;
+}
 
 /* Records each follower's latest round trip, if there has been one since the last tick. */
 static void sample_round_trips(struct http *http) {
@@ -97,8 +107,6 @@ static void observe(struct http *http) {
     if (server_is_cluster_mode(http->server)) shard_view_print_info(http->server, &http->info_text);
     info_values_parse(&now->info, buffer_bytes(&http->info_text));
     member_statuses_gather(http->server, &now->members);
-    now->volume.size_bytes = atomic_load(&http->size_bytes); /* is stored last */
-    now->volume.free_bytes = atomic_load(&http->free_bytes);
 }
 
 static void publish(struct http *http) {
@@ -131,6 +139,7 @@ static void update(struct http *http) {
     if (is_point_due) {
         charts_add_point(&http->charts, &http->observation);
         http->next_point_us = now_us + REPORT_INTERVAL_US - TICK_US / 2;
+        if (!http->volume_job.is_running) file_job_start(&http->volume_job, http->server->loop);
     }
     publish(http);
     http->published_summary = summary;
@@ -167,8 +176,11 @@ bool http_open(struct server *server, struct buffer *error) {
     ev_timer_init(&http->timer, on_tick, 0, TICK_US / 1e6);
     http->timer.data = http;
     ev_timer_start(server->loop, &http->timer);
-    struct http_handler handler = {
-        .context = http, .respond = respond, .each_second = measure_volume};
+    http->volume_job =
+        (struct file_job){.work = measure_volume, .done = take_volume, .context = http};
+    measure_volume(http);
+    take_volume(http);
+    struct http_handler handler = {.context = http, .respond = respond};
     http->thread = http_server_start(&listeners, handler, error);
     if (http->thread == NULL) return false;
     if (listeners.count > 0)
@@ -180,6 +192,7 @@ void http_close(struct server *server) {
     struct http *http = server->http;
     if (http == NULL) return;
     http_server_stop(http->thread);
+    file_job_finish(&http->volume_job);
     ev_timer_stop(server->loop, &http->timer);
     report_destroy(atomic_load(&http->mailbox));
     report_destroy(http->current);

@@ -200,13 +200,8 @@ static void *run_thread(void *argument) {
     for (uint32_t i = 0; i < count; i++)
         fds[i].events = POLLIN;
 
-    uint64_t next_second_us = 0;
     uint64_t first = 0;
     while (true) {
-        if (clock_us() >= next_second_us) {
-            server->handler.each_second(server->handler.context);
-            next_second_us = clock_us() + 1000000;
-        }
         if (poll(fds, count, poll_timeout_ms(server)) < 0) continue;
         if (fds[STOP].revents != 0) return NULL;
         uint32_t room = HTTP_CONNECTIONS_MAX - server->connection_count;

@@ -25,12 +25,11 @@ struct http_response {
     struct buffer body;          /* the server releases it */
 };
 
-/* Both functions run on the HTTP thread. */
+/* `respond` runs on the HTTP thread. */
 struct http_handler {
     void *context;
     void (*respond)(void *context, const struct http_request *request,
                     struct http_response *response);
-    void (*each_second)(void *context); /* also once before the first request */
 };
 
 struct http_server;

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -200,8 +201,9 @@ static bool become_owner(struct buffer *problem) {
     struct stat status;
     if (stat("node", &status) != 0 && stat("lock", &status) != 0)
         return fail(problem, errno == ENOENT ? no_identity : strerror(errno), "");
-    return geteuid() != 0 || status.st_uid == 0 ||
-           (setgid(status.st_gid) == 0 && setuid(status.st_uid) == 0) ||
+    if (geteuid() != 0 || status.st_uid == 0) return true;
+    (void)setgroups(0, NULL); /* A user namespace may forbid it. */
+    return (setgid(status.st_gid) == 0 && setuid(status.st_uid) == 0) ||
            fail(problem, "run it as the user that owns the files: ", strerror(errno));
 }
 

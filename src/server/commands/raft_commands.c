@@ -228,12 +228,12 @@ static void reply_node(struct reply *reply, const struct node_figures *node) {
     reply_bulk_text(reply, node_role(node));
     reply_bulk_text(reply, "connected");
     reply_boolean(reply, node->is_connected);
-    reply_bulk_text(reply, "disk");
-    reply_bulk_text(reply, status_disk_name(node->disk.state));
     for (size_t i = 0; i < COUNT_OF(node_rows) && node->is_followed; i++) {
         reply_bulk_text(reply, node_rows[i].name);
         reply_integer(reply, (int64_t)node_value(node, &node_rows[i]));
     }
+    reply_bulk_text(reply, "disk");
+    reply_bulk_text(reply, status_disk_name(node->disk.state));
 }
 
 static void reply_page(struct reply *reply, const struct page *page) {

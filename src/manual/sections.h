@@ -401,7 +401,7 @@
     DIRECTIVE(RAFT_INFLIGHT_BYTES, "The maximum total size of this node's in-flight batches.")     \
     DIRECTIVE(RAFT_DISK_TIMEOUT,                                                                   \
         "How long the disk may complete no log write before the node counts as failed, in "        \
-        "milliseconds. 0 means ten election timeouts, and at least 4 seconds.")                    \
+        "milliseconds (500 or more). 0 means ten election timeouts, and at least 4 seconds.")                    \
     DIRECTIVE(RAFT_UNSEALED_TIMEOUT,                                                               \
         "How long a command waits for a leader before it fails with CLUSTERDOWN, in "              \
         "milliseconds.")                                                                           \

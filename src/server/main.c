@@ -140,6 +140,18 @@ static bool check_timing(const struct config *config, struct buffer *error) {
     return false;
 }
 
+/* A shorter limit would take an ordinary sync for a failure. */
+static bool check_disk_timeout(const struct config *config, struct buffer *error) {
+    enum { MIN_MS = 500 };
+    int64_t timeout_ms = CONFIG_NUMBER(config, RAFT_DISK_TIMEOUT);
+    if (timeout_ms == 0 || timeout_ms >= MIN_MS) return true;
+    buffer_append_format(error,
+                         "raft-disk-timeout %lld is too short: set it to at least %d "
+                         "milliseconds, or to 0 for the default",
+                         (long long)timeout_ms, MIN_MS);
+    return false;
+}
+
 /* What would be refused if it said anything but what is so, says just that. */
 static bool is_without_effect(const struct config *config, enum config_id id) {
     bool is_so = (config_rows[id].flags & CONFIG_REFUSED) != 0;
@@ -231,7 +243,8 @@ static bool load_config(struct server *server, int count, char **arguments, stru
     bool is_loaded = config_load(config, &validator, count, arguments, &server->config_path, error);
     user_validator_destroy(&validator);
     config_hide_secrets(count, arguments);
-    return is_loaded && check_port(config, error) && check_timing(config, error);
+    return is_loaded && check_port(config, error) && check_timing(config, error) &&
+           check_disk_timeout(config, error);
 }
 
 static bool start(struct server *server, struct buffer *error) {

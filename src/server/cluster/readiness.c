@@ -58,9 +58,9 @@ void readiness_tend(struct server *server) {
 
 static bool is_serving(const struct server *server) {
     const struct replica *replica = server->replica;
-    return server->ready_announced && replica_state(replica) == REPLICA_RUNNING &&
-           !replica_is_removed(replica) && !replica_is_unloaded(replica) &&
-           !replica_is_halted(replica);
+    return server->ready_announced && !server->startup_gate.is_closed &&
+           replica_state(replica) == REPLICA_RUNNING && !replica_is_removed(replica) &&
+           !replica_is_unloaded(replica) && !replica_is_halted(replica);
 }
 
 static bool is_voter(const struct server *server) {

@@ -54,6 +54,9 @@ static void apply_inherit(const struct shard_apply *apply, struct wire *wire) {
     struct shard_state *state = apply->storages->shards;
     uint8_t index = read_shard(state, wire);
     if (!wire_is_complete(wire) || !shards_is_heir_of(state, index)) return;
+    /* The leader repeats this entry as long as the lost shard has slots. */
+    if (apply->storages->level >= LEVEL_OF_RECOVERY && !shards_delete_foreign_keys(apply->storages))
+        return;
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
         if (state->owners[slot] != index) continue;
         state->owners[slot] = SHARD_SELF;
@@ -61,7 +64,6 @@ static void apply_inherit(const struct shard_apply *apply, struct wire *wire) {
     }
     /* It may have been forgotten while it had no slots. */
     if (shard_is_forgotten(&state->records[SHARD_SELF])) state->records[SHARD_SELF].standing++;
-    if (apply->storages->level >= LEVEL_OF_RECOVERY) shards_delete_foreign_keys(apply->storages);
 }
 
 /* --- dispatch --------------------------------------------------------------------------------- */

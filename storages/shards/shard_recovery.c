@@ -4,6 +4,8 @@
 #include "storages/keyspace/storages.h"
 #include "storages/shards/slot_transfer.h"
 
+enum { FOREIGN_PORTION_BYTES = 512 << 10 }; /* Changing it needs a feature level. */
+
 /* The source may have deleted these keys, and its TAKE will never come. They are served only if the
  * slots turn out to belong to the old shard. TAKE would have brought the source's clocks, so this
  * assumes that its log time equals wall time. */
@@ -62,7 +64,8 @@ static bool may_have_keys(const struct shard_state *state, uint32_t slot, const 
     return state->statuses[slot] != SLOT_ELSEWHERE || is_heir_of[state->owners[slot]];
 }
 
-void shards_delete_foreign_keys(struct storages *storages) {
+bool shards_delete_foreign_keys(struct storages *storages) {
+    uint64_t portion_bytes = FOREIGN_PORTION_BYTES;
     struct shard_state *state = storages_shards(storages);
     bool is_heir_of[SHARD_NOBODY + 1] = {false};
     for (uint32_t i = 0; i < state->record_count; i++)
@@ -74,6 +77,9 @@ void shards_delete_foreign_keys(struct storages *storages) {
         while (slot + 1 < SLOT_COUNT && !may_have_keys(state, slot + 1, is_heir_of))
             slot++;
         range.last = (uint16_t)slot;
-        (void)slot_transfer_delete(storages, range, SLOT_ALL_KEYS);
+        uint64_t deleted_bytes = slot_transfer_delete(storages, range, portion_bytes).load.bytes;
+        if (deleted_bytes >= portion_bytes) return false;
+        portion_bytes -= deleted_bytes;
     }
+    return true;
 }

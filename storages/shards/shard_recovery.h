@@ -12,5 +12,6 @@
  * room for another record. */
 bool shards_recover(const struct shard_apply *apply, const struct shard_id *new_id) MUST_USE;
 
-/* In the apply, after slots were inherited: deletes the keys of slots that belong to others. */
-void shards_delete_foreign_keys(struct storages *storages);
+/* In the apply, before slots are inherited: deletes one portion of the keys of slots that belong to
+ * others. False if more may remain. */
+bool shards_delete_foreign_keys(struct storages *storages) MUST_USE;

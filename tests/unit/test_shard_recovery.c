@@ -186,6 +186,32 @@ Test(shard_recovery, learns_of_moves_that_the_survivor_lacks) {
     cr_expect_eq(slots_of(recovered), high.first - low.last - 1u);
 }
 
+Test(shard_recovery, deletes_the_keys_of_those_slots_in_portions) {
+    begin();
+    EXPECT(SHARD_BOX_CALL(&box, 0, BYTES("EVAL"),
+                          BYTES("for i = 1, 8 do redis.call('SETRANGE', '{b}' .. i, 6e5, 'x') end"),
+                          BYTES("0")),
+           "$-1");
+    run(SECOND_US / 5);
+    replica_box_kill(&box.groups[0], SURVIVOR);
+    shard_box_migrate(&box, 0, 2, low);
+    EXPECT(SHARD_BOX_CALL(&box, 2, BYTES("EVAL"),
+                          BYTES("for i = 1, 8 do redis.call('DEL', '{b}' .. i) end"), BYTES("0")),
+           "$-1");
+    uint32_t recovered = lose_and_recover(0);
+    uint64_t keys = storages_db_size(storages_of(recovered), 0);
+    const struct replica *replica = box.groups[recovered].replicas[1];
+    uint64_t index_before = 0;
+    for (uint32_t ms = 0; slots_of(recovered) == 0; ms++) {
+        cr_assert_lt(ms, 20000);
+        if (storages_db_size(storages_of(recovered), 0) == keys)
+            index_before = replica_applied_index(replica);
+        run(1000);
+    }
+    cr_expect_geq(replica_applied_index(replica) - index_before, 8, "one entry for each large key");
+    expect_recovery();
+}
+
 Test(shard_recovery, takes_the_slots_from_the_old_group_when_that_returns) {
     begin();
     box.is_cut[0] = true;
@@ -289,6 +315,26 @@ Test(shard_recovery, takes_no_slot_while_it_completes_that_step) {
     cr_expect_eq(slots_of(recovered), 0);
     box.is_cut[2] = false;
     AWAIT_SAFELY(all_slots_are_served());
+}
+
+Test(shard_recovery, works_for_two_shards_that_have_given_slots_to_each_other) {
+    begin();
+    give_without_take(0, 1, low);
+    replica_box_kill(&box.groups[0], SURVIVOR);
+    box.is_cut[1] = false;
+    AWAIT_SAFELY(shard_state_open_job(state_of(0)) == NULL);
+    EXPECT(shard_box_start_job(&box, 1, 0, high), "+OK");
+    AWAIT_SAFELY(state_of(1)->step.phase == STEP_GIVEN);
+    box.is_cut[0] = true;
+    run(SECOND_US / 2);
+    stop_group(0);
+    stop_group(1);
+    uint32_t one = shard_box_recover(&box, 0, SURVIVOR), other = recover(1, SURVIVOR);
+    cr_assert(shard_state_uses_former_id(state_of(one)));
+    cr_assert(shard_state_uses_former_id(state_of(other)));
+    box.is_cut[one] = false;
+    AWAIT_SAFELY(all_slots_are_served());
+    cr_expect_eq(slots_of(other), low.last + 1u);
 }
 
 Test(shard_recovery, ignores_a_give_that_the_old_group_has_replaced) {

@@ -25,12 +25,19 @@ static enum condition condition_of(const struct shard_record *record) {
     return record->is_unreachable ? UNREACHABLE : REACHABLE;
 }
 
+/* The state does not record which of the two has happened. */
+static const char *removal_cause(const struct shard_record *record) {
+    return record->standing == STANDING_LOST ? "CLUSTER FORGET FORCE, or replaced with --recover"
+                                             : "CLUSTER FORGET";
+}
+
 static void log_own_shard(struct server *server, const struct shard_state *state) {
     struct shard_summary summary;
     shard_summary_read(state, server->wall_ms, &summary);
     if (summary.is_forgotten)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "This shard was removed from the cluster with CLUSTER FORGET: stop its nodes");
+                 "This shard was removed from the cluster with %s: stop its nodes",
+                 removal_cause(&state->records[SHARD_SELF]));
     else
         log_line(&server->log, LOG_LEVEL_NOTICE,
                  "This group is shard %s of a sharded cluster, and owns %u slots", summary.id,
@@ -45,8 +52,8 @@ static void log_other_shard(struct server *server, const struct shard_state *sta
     shard_outline_read(&state->records[index], &shard);
     if (now == FORGOTTEN) {
         if (before != UNKNOWN)
-            log_line(&server->log, LOG_LEVEL_NOTICE, "Shard %s was removed with CLUSTER FORGET",
-                     shard.id);
+            log_line(&server->log, LOG_LEVEL_NOTICE, "Shard %s was removed with %s", shard.id,
+                     removal_cause(&state->records[index]));
     } else if (now == UNREACHABLE) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "Shard %s is unreachable: it owns %u slots, and its last leader was %s:%u",

@@ -53,6 +53,14 @@ static struct box_client *hang(uint32_t nodes, uint32_t writer) {
     return send_to(writer, "SET a 1\r\n");
 }
 
+static void hang_and_fall_behind(uint32_t node) {
+    struct box_client *filler = hang(1u << node, leader);
+    for (int i = 0; i < 100; i++) { /* more than the leader sends without an acknowledgement */
+        EXPECT_REPLY(filler, "+OK\r\n");
+        box_client_send(&box, filler, "SET a 1\r\n");
+    }
+}
+
 static void resume(uint32_t node) {
     simulated_disk_hang(box.disks[node], false);
 }
@@ -116,13 +124,23 @@ Test(stalled_disk, clients_are_released_to_a_majority_that_works, .init = begin,
     EXPECT_REPLY(send_to(first, "LLEN k\r\nEXISTS b\r\n"), ":1\r\n:0\r\n");
 }
 
+/* Probes and exporters open a connection and log in each time, with a timeout. */
+Test(stalled_disk, a_login_does_not_wait_for_entries_that_the_node_cannot_get, .init = begin,
+     .fini = end) {
+    hang_and_fall_behind(first);
+    replica_box_run(&box, 5 * SECOND);
+    struct box_client *client = send_to(first, "");
+    cr_expect_not(session_is_outdated(box.replicas[first], client->session));
+    replica_box_run(&box, 6 * SECOND);
+    replica_session_confirm_login(box.replicas[first], client->session);
+    box_client_send(&box, client, "MULTI\r\nEXEC\r\n");
+    EXPECT_REPLY(client, "+OK\r\n-EXECABORT Transaction discarded because of: CLUSTERDOWN this "
+                         "node's disk is stalled: not executed\r\n");
+}
+
 Test(stalled_disk, a_write_that_the_node_cannot_apply_has_an_unknown_outcome, .init = begin,
      .fini = end) {
-    struct box_client *filler = hang(1u << first, leader);
-    for (int i = 0; i < 100; i++) { /* more than the leader sends without an acknowledgement */
-        EXPECT_REPLY(filler, "+OK\r\n");
-        box_client_send(&box, filler, "SET a 1\r\n");
-    }
+    hang_and_fall_behind(first);
     struct box_client *writer = send_to(first, "SET b 1\r\n");
     replica_box_run(&box, 11 * SECOND);
     EXPECT_REPLY(writer, "-UNKNOWN this node's disk is stalled: this write may or may not have "

@@ -25,7 +25,8 @@ static bool needs_leader(const struct replica *replica, const struct session *se
 }
 
 const char *provisional_login_await(struct replica *replica, const struct session *session) {
-    bool is_cut_off = replica->known_leader == 0 && replica_is_cut_off(replica);
+    bool is_cut_off = replica_is_sidelined(replica) ||
+                      (replica->known_leader == 0 && replica_is_cut_off(replica));
     uint64_t waited_us = replica->now.now_us - session->last_active_us;
     if (!is_cut_off && waited_us < replica->config.unsealed_wait_us) return session_not_yet;
     replica->statistics.clusterdown_replies++;

@@ -5,9 +5,9 @@ const char session_not_yet[] = "";
 
 bool session_is_outdated(struct replica *replica, struct session *session) {
     if (session->pending_count > 0) return true;
-    bool has_leader = replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
-                      !replica_is_halted(replica);
-    if (!has_leader || replica_may_read_at_once(replica)) return false;
+    bool can_catch_up = replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
+                        !replica_is_halted(replica) && replica_outage(replica) != OUTAGE_OWN_DISK;
+    if (!can_catch_up || replica_may_read_at_once(replica)) return false;
     /* One question serves all that was read from the client before it was asked. */
     if (session->memory_barrier == 0 || session->memory_asked_us < session->last_active_us) {
         session->memory_barrier = replica_barrier_begin(replica);

@@ -237,8 +237,9 @@ static void note_outage(struct server *server) {
 static void exit_if_stalled(struct server *server) {
     if (replica_outage(server->replica) != OUTAGE_OWN_DISK) return;
     log_line(&server->log, LOG_LEVEL_WARNING,
-             "Exiting without closing the Raft log, because the disk of %s is stalled",
-             server->directory);
+             "Exiting without closing the Raft log, because the disk of %s is %s",
+             server->directory,
+             disk_report_fault(replica_disk_report(server->replica, server->identity.id)));
     log_flush();
     _exit(1);
 }

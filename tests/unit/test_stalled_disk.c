@@ -312,12 +312,14 @@ Test(stalled_disk, older_members_get_no_reports, .fini = end) {
 
 Test(stalled_disk, a_malformed_report_is_refused, .init = begin, .fini = end) {
     const struct bytes bodies[] = {BYTES(""), BYTES("\3"),
-                                   BYTES("\4"
+                                   BYTES("\4\0"
+                                         "12345678"),
+                                   BYTES("\3\2"
                                          "12345678")};
     for (size_t i = 0; i < COUNT_OF(bodies); i++)
         cr_expect_eq(disk_watch_receive_report(box.replicas[leader], first, bodies[i]),
                      ERROR_MALFORMED);
-    const struct bytes stalled = BYTES("\3"
+    const struct bytes stalled = BYTES("\3\0"
                                        "12345678");
     cr_expect_eq(disk_watch_receive_report(box.replicas[leader], leader, stalled), ERROR_FOREIGN);
     expect_available(ALL);

@@ -108,7 +108,10 @@ static void release_if_sidelined(struct replica *replica) {
     replica_fail_unsealed(replica);
     replica_fail_old_reads(replica, 0);
     end_subscribers(replica);
-    replica_abandon_parked(replica, "UNBLOCKED this node's disk is stalled: nothing was taken");
+    replica_abandon_parked(replica,
+                           replica_lacks_space(replica)
+                               ? "UNBLOCKED this node's disk is full: nothing was taken"
+                               : "UNBLOCKED this node's disk is stalled: nothing was taken");
 }
 
 /* What they wait for may come to be elsewhere, and nobody here would hear of it. That is not so if

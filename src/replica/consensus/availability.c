@@ -12,6 +12,14 @@ struct disk_report replica_disk_report(const struct replica *replica, uint32_t n
     return replica->availability.members[node].disk;
 }
 
+bool replica_lacks_space(const struct replica *replica) {
+    return replica_disk_report(replica, replica->config.raft.id).lacks_space;
+}
+
+const char *disk_report_fault(struct disk_report disk) {
+    return disk.lacks_space ? "full" : "stalled";
+}
+
 enum replica_outage replica_outage(const struct replica *replica) {
     return replica->availability.outage;
 }
@@ -25,6 +33,7 @@ bool replica_is_sidelined(const struct replica *replica) {
 }
 
 const char *replica_unavailable_error(const struct replica *replica) {
+    if (replica_lacks_space(replica)) return "CLUSTERDOWN this node's disk is full: not executed";
     if (replica_outage(replica) == OUTAGE_OWN_DISK)
         return "CLUSTERDOWN this node's disk is stalled: not executed";
     if (replica_outage(replica) == OUTAGE_DISKS)

@@ -6,7 +6,7 @@
 #include "src/replica/consensus/consensus_internal.h"
 
 enum {
-    REPORT_SIZE = 9,
+    REPORT_SIZE = 10,
     /* One iteration adds at most this part of the limit to a timer: while the process was paused or
      * busy, it could not notice any progress. */
     STEP_MAX_DIVISOR = 4,
@@ -27,18 +27,21 @@ void disk_watch_send_report(struct replica *replica, uint32_t peer) {
     struct disk_report disk = replica_disk_report(replica, replica->config.raft.id);
     struct replica_packet *packet = packet_create(peer, false, PACKET_DISK);
     buffer_append_byte(&packet->head, (char)disk.state);
+    buffer_append_byte(&packet->head, (char)disk.lacks_space);
     buffer_append_u64(&packet->head, disk.waited_us);
     replica_send(replica, packet, 0);
 }
 
 enum error disk_watch_receive_report(struct replica *replica, uint32_t from, struct bytes body) {
-    if (body.size != REPORT_SIZE || (uint8_t)body.data[0] > DISK_STATE_STALLED)
+    if (body.size != REPORT_SIZE || (uint8_t)body.data[0] > DISK_STATE_STALLED ||
+        (uint8_t)body.data[1] > 1)
         return ERROR_MALFORMED;
     if (from == replica->config.raft.id) return ERROR_FOREIGN;
     if (replica->config.planted & REPLICA_PLANTED_REPORT_TO_LEADER && !replica->leading)
         return ERROR_NONE;
     set_report(&replica->availability, from,
-               (struct disk_report){(enum disk_state)body.data[0], load_u64(body.data + 1)});
+               (struct disk_report){(enum disk_state)body.data[0], body.data[1] == 1,
+                                    load_u64(body.data + 2)});
     return ERROR_NONE;
 }
 
@@ -76,6 +79,7 @@ static void report_own_disk(struct replica *replica, uint64_t limit_us) {
     disk.state = disk.waited_us > limit_us           ? DISK_STATE_STALLED
                  : journal_is_full(replica->journal) ? DISK_STATE_FULL
                                                      : DISK_STATE_OK;
+    disk.lacks_space = disk.state == DISK_STATE_STALLED && journal_is_exhausted(replica->journal);
     bool has_changed = disk.state != replica_disk_report(replica, self).state;
     set_report(&replica->availability, self, disk);
     if (LIKELY(!has_changed)) return;

@@ -145,6 +145,9 @@ void replica_origin_closed(struct replica *replica, uint64_t last) {
 #define UNKNOWN_STALLED                                                                            \
     "UNKNOWN this node's disk is stalled: this write may or may not have been executed"
 
+#define UNKNOWN_FULL                                                                               \
+    "UNKNOWN this node's disk is full: this write may or may not have been executed"
+
 #define UNKNOWN_SKIPPED                                                                            \
     "UNKNOWN this node has skipped a part of the log by a snapshot: this write may or may not "    \
     "have "                                                                                        \
@@ -177,7 +180,10 @@ void replica_fail_sealed(struct replica *replica, uint64_t wait_us) {
             if (session == NULL) continue;
             batch->slots[i].session = NULL;
             bool is_stalled = replica_outage(replica) == OUTAGE_OWN_DISK;
-            tell_unknown(replica, session, is_stalled ? UNKNOWN_STALLED : UNKNOWN_IN_TIME);
+            tell_unknown(replica, session,
+                         replica_lacks_space(replica) ? UNKNOWN_FULL
+                         : is_stalled                 ? UNKNOWN_STALLED
+                                                      : UNKNOWN_IN_TIME);
             session_let_go(session);
         }
     }

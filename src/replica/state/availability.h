@@ -17,6 +17,7 @@ enum disk_state { DISK_STATE_UNKNOWN, DISK_STATE_OK, DISK_STATE_FULL, DISK_STATE
 
 struct disk_report {
     enum disk_state state; /* UNKNOWN: the member has not reported, or runs an older version */
+    bool lacks_space;      /* it is stalled because it is full; only messages depend on this */
     uint64_t waited_us;    /* for its oldest unfinished write; 0: there is none */
 };
 
@@ -57,6 +58,10 @@ struct availability {
  */
 uint32_t replica_available_nodes(const struct replica *replica, uint32_t reachable);
 struct disk_report replica_disk_report(const struct replica *replica, uint32_t node);
+/* Whether this node's disk is stalled because it is full. */
+bool replica_lacks_space(const struct replica *replica);
+/* The word for a stalled disk in messages: "stalled" or "full". */
+const char *disk_report_fault(struct disk_report disk);
 enum replica_outage replica_outage(const struct replica *replica);
 /* For how long the oldest uncommitted entry of this node's log has been the oldest; 0: none. */
 uint64_t replica_uncommitted_us(const struct replica *replica);

@@ -17,12 +17,12 @@ bool status_is_serving(const struct server *server) {
     return server_serves(server) && replica_outage(server->replica) == OUTAGE_NONE;
 }
 
-const char *status_disk_name(enum disk_state state) {
+const char *status_disk_name(struct disk_report disk) {
     static const char *const names[] = {[DISK_STATE_UNKNOWN] = "unknown",
                                         [DISK_STATE_OK] = "ok",
                                         [DISK_STATE_FULL] = "full",
                                         [DISK_STATE_STALLED] = "stalled"};
-    return names[state];
+    return names[disk.lacks_space ? DISK_STATE_FULL : disk.state];
 }
 
 const char *status_state_name(const struct server *server) {

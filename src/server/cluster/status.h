@@ -11,7 +11,7 @@ bool status_is_master(const struct server *server);
 /* Whether this node knows a leader and has no outage. */
 bool status_is_serving(const struct server *server);
 
-const char *status_disk_name(enum disk_state state);
+const char *status_disk_name(struct disk_report disk);
 const char *status_state_name(const struct server *server);
 const char *status_role_name(const struct server *server);
 const char *status_snapshot_phase(enum replica_snapshot_phase phase);

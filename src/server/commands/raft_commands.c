@@ -181,7 +181,8 @@ static void print_headline(const struct page *page, struct buffer *out) {
 
 static const char *link_name(const struct node_figures *node) {
     if (node->is_self) return "self";
-    if (node->disk.state == DISK_STATE_STALLED) return "disk-stalled";
+    if (node->disk.state == DISK_STATE_STALLED)
+        return node->disk.lacks_space ? "disk-full" : "disk-stalled";
     return node->is_connected ? "connected" : "disconnected";
 }
 
@@ -233,7 +234,7 @@ static void reply_node(struct reply *reply, const struct node_figures *node) {
         reply_integer(reply, (int64_t)node_value(node, &node_rows[i]));
     }
     reply_bulk_text(reply, "disk");
-    reply_bulk_text(reply, status_disk_name(node->disk.state));
+    reply_bulk_text(reply, status_disk_name(node->disk));
 }
 
 static void reply_page(struct reply *reply, const struct page *page) {

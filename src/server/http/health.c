@@ -108,15 +108,20 @@ static struct health describe_leaderless(const struct health_facts *facts) {
 
 static const char stalled_advice[] =
     "Check the volume and its storage system. A node returns by itself when its disk does.";
+static const char full_advice[] =
+    "Free disk space or enlarge the volume. A full node returns by itself.";
 
 static struct health describe_outage(const struct health_facts *facts) {
     if (facts->outage == OUTAGE_NO_COMMIT)
         return (struct health){"critical", "Writes are waiting: no entry is being committed.",
                                "Check the disks of all nodes and the network between them.",
                                "operate/disks.md"};
-    struct health health = {"critical", "", stalled_advice, "operate/disks.md"};
+    bool is_full = facts->outage == OUTAGE_OWN_DISK ? facts->lacks_space : facts->full != 0;
+    struct health health = {"critical", "", is_full ? full_advice : stalled_advice,
+                            "operate/disks.md"};
     if (facts->outage == OUTAGE_OWN_DISK)
-        snprintf(health.summary, sizeof(health.summary), "This node's disk is stalled, %s.",
+        snprintf(health.summary, sizeof(health.summary), "This node's disk is %s, %s.",
+                 is_full ? "full" : "stalled",
                  facts->voters_available > facts->voters / 2 ? "so clients must use the other nodes"
                                                              : "and writes cannot be committed");
     else
@@ -233,6 +238,9 @@ static struct health describe_catch_up(const struct health_facts *facts) {
 }
 
 static struct health assess_members(const struct health_facts *facts) {
+    if (facts->full != 0)
+        return describe_nodes(facts, facts->full, "down with a full disk",
+                              (struct health){"warning", "", full_advice, "operate/disks.md"});
     if (facts->stalled != 0)
         return describe_nodes(facts, facts->stalled, "down with a stalled disk",
                               (struct health){"warning", "", stalled_advice, "operate/disks.md"});

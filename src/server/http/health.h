@@ -23,6 +23,8 @@ struct health_facts {
     uint32_t voters, voters_available; /* available: reachable, and serving if there is a leader */
     uint32_t unreachable, not_serving, lagging;
     uint32_t stalled; /* reachable, with a stalled disk */
+    uint32_t full;    /* those of them whose disk is stalled because it is full */
+    bool lacks_space; /* this node is one of those */
     enum replica_outage outage;
     enum health_source source;
     bool refuses_writes; /* for lack of disk space */

@@ -75,6 +75,7 @@ static void add_member_facts(const struct observation *now, const struct charts 
             facts->unreachable |= bit;
         } else if (member->condition == MEMBER_STALLED) {
             facts->stalled |= bit;
+            if (member->figures.disk.lacks_space) facts->full |= bit;
         } else if (member->condition == MEMBER_NOT_SERVING && facts->has_leader) {
             facts->not_serving |= bit;
         } else {
@@ -140,6 +141,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .voters = now->members.voters,
         .outage = replica_outage(server->replica),
         .source = source_health(storages_source(replica_storages(server->replica))),
+        .lacks_space = replica_lacks_space(server->replica),
         .refuses_writes = server->write_refusal != NULL,
         .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
         .is_out_of_memory = server->over_memory,
@@ -221,7 +223,7 @@ static const char *role_name(const struct node_figures *figures) {
 }
 
 static void put_disk(struct disk_report disk, struct buffer *out) {
-    if (disk.state != DISK_STATE_UNKNOWN) put_text(out, "disk", status_disk_name(disk.state));
+    if (disk.state != DISK_STATE_UNKNOWN) put_text(out, "disk", status_disk_name(disk));
     if (disk.state == DISK_STATE_STALLED) put_number(out, "disk_wait_ms", disk.waited_us / 1000);
 }
 

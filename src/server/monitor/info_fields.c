@@ -809,7 +809,7 @@ static struct disk_report own_disk(const struct info_facts *facts) {
     return replica_disk_report(facts->server->replica, facts->server->identity.id);
 }
 static void print_disk_state(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", status_disk_name(own_disk(facts).state));
+    buffer_append_format(out, "%s", status_disk_name(own_disk(facts)));
 }
 DEFINE_NUMBER(oldest_write_ms, own_disk(facts).waited_us / 1000)
 DEFINE_NUMBER(oldest_uncommitted_ms, replica_uncommitted_us(facts->server->replica) / 1000)
@@ -848,7 +848,7 @@ static void print_members(const struct info_facts *facts, struct buffer *out) {
                              (unsigned long long)node->connects, node->protocol);
         if (node->is_followed) print_progress(node, out);
         buffer_append_format(out, ",tls=%s,disk=%s\r\n", node->is_encrypted ? "yes" : "no",
-                             status_disk_name(node->disk.state));
+                             status_disk_name(node->disk));
     }
 }
 

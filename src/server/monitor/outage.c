@@ -4,6 +4,10 @@
 #include "src/replica/state/availability.h"
 #include "src/server/cluster/node_figures.h"
 
+static const char *fault_of(const struct server *server, uint32_t id) {
+    return disk_report_fault(replica_disk_report(server->replica, id));
+}
+
 static unsigned long long own_wait_ms(const struct server *server) {
     return replica_disk_report(server->replica, server->identity.id).waited_us / 1000;
 }
@@ -14,8 +18,11 @@ static void describe_missing_voters(const struct node_figures *nodes, uint32_t c
     const char *separator = "";
     for (uint32_t i = 0; i < count; i++) {
         if (nodes[i].standing != RAFT_VOTER || nodes[i].is_available) continue;
-        buffer_append_format(out, "%snode %u %s", separator, nodes[i].member.id,
-                             nodes[i].is_reachable ? "has a stalled disk" : "is unreachable");
+        buffer_append_format(out, "%snode %u ", separator, nodes[i].member.id);
+        if (nodes[i].is_reachable)
+            buffer_append_format(out, "has a %s disk", disk_report_fault(nodes[i].disk));
+        else
+            buffer_append_format(out, "is unreachable");
         separator = ", ";
     }
 }
@@ -25,8 +32,9 @@ void outage_describe(const struct server *server, struct buffer *out) {
     if (replica_state(replica) != REPLICA_RUNNING || replica_is_removed(replica)) return;
     enum replica_outage outage = replica_outage(replica);
     if (outage == OUTAGE_OWN_DISK) {
-        buffer_append_format(out, "The disk of %s is stalled: no write has completed for %llu ms",
-                             server->directory, own_wait_ms(server));
+        buffer_append_format(out, "The disk of %s is %s: no write has completed for %llu ms",
+                             server->directory, fault_of(server, server->identity.id),
+                             own_wait_ms(server));
         return;
     }
     struct node_figures nodes[RAFT_NODES_MAX];
@@ -49,13 +57,14 @@ static void log_disk(const struct server *server, uint32_t id, bool is_stalled) 
     const struct log *log = &server->log;
     if (id == server->identity.id && is_stalled)
         log_line(log, LOG_LEVEL_WARNING,
-                 "The disk of %s is stalled: no write has completed for %llu ms. This node counts "
+                 "The disk of %s is %s: no write has completed for %llu ms. This node counts "
                  "as failed until one does. Check the volume",
-                 server->directory, own_wait_ms(server));
+                 server->directory, fault_of(server, id), own_wait_ms(server));
     else if (id == server->identity.id)
         log_line(log, LOG_LEVEL_NOTICE, "The disk of %s completes writes again", server->directory);
     else if (is_stalled)
-        log_line(log, LOG_LEVEL_WARNING, "Node %u has a stalled disk and counts as failed", id);
+        log_line(log, LOG_LEVEL_WARNING, "Node %u has a %s disk and counts as failed", id,
+                 fault_of(server, id));
     else if (replica_disk_report(server->replica, id).state != DISK_STATE_UNKNOWN)
         log_line(log, LOG_LEVEL_NOTICE, "Node %u has a working disk again", id);
 }
@@ -70,7 +79,8 @@ void outage_log_update(struct outage_log *logged, const struct server *server) {
     bool is_sidelined = replica_is_sidelined(server->replica);
     if (is_sidelined && !logged->is_sidelined)
         log_line(&server->log, LOG_LEVEL_WARNING,
-                 "Releasing this node's clients: its disk is stalled, and a majority of the nodes "
-                 "can serve them");
+                 "Releasing this node's clients: its disk is %s, and a majority of the nodes "
+                 "can serve them",
+                 fault_of(server, server->identity.id));
     *logged = (struct outage_log){stalled, is_sidelined};
 }

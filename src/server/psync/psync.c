@@ -115,7 +115,9 @@ static const char *why_stalled(struct server *server, uint64_t now_us) {
         psync->leaderless_us = now_us;
     if (replica_is_removed(server->replica)) return "this node was removed from its cluster";
     if (replica_is_unloaded(server->replica)) return "this node is loading a snapshot";
-    if (replica_is_sidelined(server->replica)) return "this node's disk is stalled";
+    if (replica_is_sidelined(server->replica))
+        return replica_lacks_space(server->replica) ? "this node's disk is full"
+                                                    : "this node's disk is stalled";
     if (replica_state(server->replica) != REPLICA_RUNNING || replica_is_halted(server->replica))
         return "this node has stopped applying the Raft log";
     uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;

@@ -22,8 +22,10 @@ static const char *endpoint_of(const struct shard_map *map, const struct shard_n
 
 static bool refuse_without_master(const struct shard_map *map, struct reply *reply) {
     if (map->shards[0].master != NULL) return false;
-    reply_error(reply, map->has_stalled_disk ? "CLUSTERDOWN this node's disk is stalled"
-                                             : "CLUSTERDOWN no leader is known to this node");
+    if (map->disk_fault != NULL)
+        reply_error_format(reply, "CLUSTERDOWN this node's disk is %s", map->disk_fault);
+    else
+        reply_error(reply, "CLUSTERDOWN no leader is known to this node");
     return true;
 }
 

@@ -116,7 +116,8 @@ static enum shard_endpoint preferred_endpoint(const struct server *server) {
 static void init_map(const struct server *server, const struct shard *own, struct shard_map *map) {
     shard_map_init(map, own, storages_shards(replica_storages(server->replica)));
     map->needs_full_coverage = CONFIG_IS_ON(&server->config, CLUSTER_REQUIRE_FULL_COVERAGE);
-    map->has_stalled_disk = replica_outage(server->replica) == OUTAGE_OWN_DISK;
+    struct disk_report disk = replica_disk_report(server->replica, server->identity.id);
+    map->disk_fault = disk.state == DISK_STATE_STALLED ? disk_report_fault(disk) : NULL;
     map->endpoint = preferred_endpoint(server);
 }
 

@@ -28,8 +28,8 @@
     DIRECTIVE(RAFT_SECRET_FILE,                                                                    \
         "A file that contains raft-secret. It is read at start-up, without one trailing newline.") \
     DIRECTIVE(RAFT_PRIORITY,                                                                       \
-        "If 0, the node votes and serves clients, but is the leader only when no other node can "  \
-        "be.")                                                                                     \
+        "If 0, the node votes and serves clients, but leads only if it is the only voter, or "     \
+        "until it has replicated entries that no other candidate has.")                            \
     DIRECTIVE(RAFT_READ_MODE,                                                                      \
         "How reads are kept linearizable. lease: the leader answers immediately, which requires "  \
         "clocks that run at the same rate. index: each read waits for a round of heartbeats. "     \

@@ -6,6 +6,7 @@
  * usage: write_manual server HELP   HELP: a file with the server's answer to --help
  *        write_manual conf
  *        write_manual rows          the directives as a table, for tests/purity/directives.py
+ *        write_manual descriptions  the contents of hamok.conf(5) as a table, for the same
  *        write_manual check         which directives lack a summary; status 1 if any */
 #include <ctype.h>
 #include <stdio.h>
@@ -188,55 +189,68 @@ static bool write_server_page(const char *path) {
 
 /* --- hamok.conf(5) --------------------------------------------------------------------------- */
 
-static void put_range(const struct config_row *row) {
+static void append_range(struct buffer *text, const struct config_row *row) {
     bool has_top =
         row->maximum != INT64_MAX && row->maximum != INT32_MAX && row->maximum != UINT32_MAX;
-    printf("Takes a %s", row->kind == CONFIG_INTEGER ? "number" : "size");
+    buffer_append_format(text, "a %s", row->kind == CONFIG_INTEGER ? "number" : "size");
     if (has_top)
-        printf(" from %lld to %lld", (long long)row->minimum, (long long)row->maximum);
+        buffer_append_format(text, " from %lld to %lld", (long long)row->minimum,
+                             (long long)row->maximum);
     else if (row->minimum != INT32_MIN)
-        printf(" of at least %lld", (long long)row->minimum);
+        buffer_append_format(text, " of at least %lld", (long long)row->minimum);
 }
 
-static void put_choices(const struct config_choice *choice) {
-    for (const char *before = "Takes "; choice->name != NULL; choice++) {
-        fputs(before, stdout);
-        put(choice->name);
+static void append_choices(struct buffer *text, const struct config_choice *choice) {
+    for (const char *before = ""; choice->name != NULL; choice++) {
+        buffer_append_format(text, "%s%s", before, choice->name);
         before = choice[1].name != NULL && choice[2].name == NULL ? " or " : ", ";
     }
 }
 
-/* "Takes a number from 0 to 65535 (default: 6379)." Of a free text the default alone, if any. */
-static void put_values(const struct config_row *row) {
-    const char *before = " (default: ", *behind = ").\n";
+/* A C string such as "a number from 0 to 65535". It is empty for free text. */
+static struct buffer accepted_values(const struct config_row *row) {
+    struct buffer text = {0};
     switch (row->kind) {
     case CONFIG_INTEGER:
     case CONFIG_MEMORY:
-        put_range(row);
+        append_range(&text, row);
         break;
     case CONFIG_MEMORY_OR_PERCENT:
-        fputs("Takes a size or a percentage", stdout);
+        buffer_append_format(&text, "a size or a percentage");
         break;
     case CONFIG_OCTAL:
-        fputs("Takes an octal number", stdout);
+        buffer_append_format(&text, "an octal number");
         break;
     case CONFIG_BOOLEAN:
-        fputs("Takes yes or no", stdout);
+        buffer_append_format(&text, "yes or no");
         break;
     case CONFIG_CHOICE:
-        put_choices(row->choices);
+        append_choices(&text, row->choices);
         break;
     case CONFIG_EVENTS:
     case CONFIG_TEXT:
     case CONFIG_LIST:
-        if (row->standard[0] == '\0') return;
-        before = "Default: \"";
-        behind = "\".\n";
         break;
     }
-    fputs(before, stdout);
-    put(row->standard);
-    fputs(behind, stdout);
+    buffer_append_byte(&text, '\0');
+    return text;
+}
+
+/* "Takes a number from 0 to 65535 (default: 6379)." Of a free text the default alone, if any. */
+static void put_values(const struct config_row *row) {
+    struct buffer values = accepted_values(row);
+    if (values.data[0] != '\0') {
+        fputs("Takes ", stdout);
+        put(values.data);
+        fputs(" (default: ", stdout);
+        put(row->standard);
+        puts(").");
+    } else if (row->standard[0] != '\0') {
+        fputs("Default: \"", stdout);
+        put(row->standard);
+        puts("\".");
+    }
+    buffer_clear(&values);
 }
 
 static void put_directive(enum config_id id, const char *summary) {
@@ -332,9 +346,9 @@ static void write_conf_page(void) {
     puts(".BR hamok\\-server (1)");
 }
 
-/* --- The table for docs/reference/directives.md ---------------------------------------------- */
+/* --- The tables for tests/purity/directives.py ----------------------------------------------- */
 
-/* The list of that page in which a directive belongs. */
+/* The part of docs/reference/directives.md that applies to a directive. */
 static const char *list_of(enum config_id id) {
     uint32_t flags = config_rows[id].flags;
     if (!works(id)) return is_refused(id) ? "REJECTED" : "WITHOUT EFFECT";
@@ -352,6 +366,22 @@ static void write_rows(void) {
         printf("%s\t%s\t%s\n", list_of(id), config_rows[id].name,
                works(id) ? "" : config_rows[id].note);
     put_unknown(put_rejected_row);
+}
+
+/* One line per directive that has an effect, in the order of hamok.conf(5): section, name, alias,
+ * list, accepted values, default and summary, separated by tabs. */
+static void write_descriptions(void) {
+    const char *section = "";
+    for (size_t i = 0; i < COUNT_OF(lines); i++) {
+        if (lines[i].title != NULL) section = lines[i].title;
+        if (lines[i].title != NULL || !works(lines[i].id)) continue;
+        const struct config_row *row = &config_rows[lines[i].id];
+        struct buffer values = accepted_values(row);
+        printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n", section, row->name,
+               row->alias == NULL ? "" : row->alias, list_of(lines[i].id), values.data,
+               row->standard, lines[i].summary);
+        buffer_clear(&values);
+    }
 }
 
 static int check(void) {
@@ -376,7 +406,11 @@ int main(int count, char **arguments) {
         write_rows();
         return 0;
     }
+    if (count == 2 && strcmp(page, "descriptions") == 0) {
+        write_descriptions();
+        return 0;
+    }
     if (count == 3 && strcmp(page, "server") == 0) return write_server_page(arguments[2]) ? 0 : 1;
-    fprintf(stderr, "usage: write_manual server HELP | conf | rows | check\n");
+    fprintf(stderr, "usage: write_manual server HELP | conf | rows | descriptions | check\n");
     return 2;
 }

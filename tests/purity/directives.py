@@ -1,58 +1,92 @@
 #!/usr/bin/env python3
-"""The lists in docs/reference/directives.md match the server's table of directives.
+"""The generated parts of docs/reference/directives.md and docs/reference/directive-list.md match the server's
+table of directives and their descriptions in src/manual.
 
 usage: directives.py WRITE_MANUAL [--write]
-  WRITE_MANUAL  the program built from src/manual, which prints the table
-  --write       updates the lists in the page
+  WRITE_MANUAL  the program built from src/manual, which prints both
+  --write       updates the pages
 """
 import collections
 import pathlib
+import re
 import subprocess
 import sys
 import textwrap
 
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/directives.md"
-# Their flags do not tell the whole story, so the page describes them in prose.
-DESCRIBED_IN_PROSE = {"databases", "dbfilename", "requirepass"}
+REFERENCE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference"
+# Their flags or notes do not tell the whole story, so directives.md describes them in prose.
+DESCRIBED_IN_PROSE = {"activedefrag", "databases", "dbfilename", "requirepass"}
+SCOPES = {"CLUSTER": "Cluster setting.", "NODE": "Node setting.", "START-UP": "Start-up setting."}
+SPECIAL_SCOPE = "See [special cases](directives.md#special-cases)."
+
+
+def read_table(write_manual, table):
+    rows = subprocess.run([write_manual, table], capture_output=True, text=True, check=True).stdout
+    return [row.split("\t") for row in rows.splitlines()]
 
 
 def read_lists(write_manual):
     """{list: {reason: [name, ...]}}. The reason is empty for a directive that has an effect."""
-    rows = subprocess.run([write_manual, "rows"], capture_output=True, text=True, check=True).stdout
     lists = collections.defaultdict(lambda: collections.defaultdict(list))
-    for row in rows.splitlines():
-        title, name, reason = row.split("\t")
+    for title, name, reason in read_table(write_manual, "rows"):
         if name not in DESCRIBED_IN_PROSE:
             lists[title][reason].append(name)
     return lists
 
 
-def render(names_by_reason):
+def wrap(text, indent="  "):
+    return textwrap.wrap(text, 120, subsequent_indent=indent, break_on_hyphens=False)
+
+
+def render_list(names_by_reason):
     lines = []
     for reason, names in names_by_reason.items():
         quoted = ", ".join(f"`{name}`" for name in sorted(names))
-        text, indent = (f"* {quoted}: {reason}.", "  ") if reason else (quoted, "")
-        lines += textwrap.wrap(text, 120, subsequent_indent=indent, break_on_hyphens=False)
-    return "\n".join(lines) + "\n"
+        lines += wrap(f"* {quoted}: {reason}.") if reason else wrap(quoted, "")
+    return lines
 
 
-def with_lists(page, lists):
-    for title, names_by_reason in lists.items():
+def render_descriptions(rows):
+    lines, last_section = [], None
+    for section, name, alias, scope, values, default, summary in rows:
+        if section != last_section:
+            lines += ["", f"## {section}", ""]
+            last_section = section
+        title = f"**`{name}`**" + (f" (alias `{alias}`)" if alias else "")
+        facts = [f"Default: `{default}`." if default else "Empty by default.",
+                 SPECIAL_SCOPE if name in DESCRIBED_IN_PROSE else SCOPES[scope]]
+        if values:
+            facts.insert(1, f"Takes {values}.")
+        lines += wrap(f"* {title}: " + re.sub(r"[_*<$]", r"\\\g<0>", summary) + "<br>")
+        lines += wrap("  " + " ".join(facts))
+    return [*lines, ""]
+
+
+def with_blocks(page, blocks):
+    for title, lines in blocks.items():
         marker = f"<!-- {title} -->\n"
         start = page.index(marker) + len(marker)
-        page = page[:start] + render(names_by_reason) + page[page.index("<!-- END -->", start):]
+        page = page[:start] + "\n".join(lines) + "\n" + page[page.index("<!-- END -->", start):]
     return page
 
 
 def main():
-    page = PAGE.read_text(encoding="utf-8")
-    expected = with_lists(page, read_lists(sys.argv[1]))
-    if "--write" in sys.argv:
-        PAGE.write_text(expected, encoding="utf-8")
-    elif page != expected:
-        print(f"docs/reference/directives.md is out of date. Run: {__file__} {sys.argv[1]} --write")
-        return 1
-    return 0
+    write_manual = sys.argv[1]
+    lists = read_lists(write_manual)
+    blocks_by_page = {
+        "directives.md": {title: render_list(lists[title]) for title in ("CLUSTER", "WITHOUT EFFECT", "REJECTED")},
+        "directive-list.md": {"DIRECTIVES": render_descriptions(read_table(write_manual, "descriptions"))},
+    }
+    status = 0
+    for name, blocks in blocks_by_page.items():
+        page = (REFERENCE / name).read_text(encoding="utf-8")
+        expected = with_blocks(page, blocks)
+        if "--write" in sys.argv:
+            (REFERENCE / name).write_text(expected, encoding="utf-8")
+        elif page != expected:
+            print(f"docs/reference/{name} is out of date. Run: {__file__} {write_manual} --write")
+            status = 1
+    return status
 
 
 if __name__ == "__main__":

@@ -243,6 +243,7 @@ test('recover_shards', find_program('test-recover'), suite: ['cluster', 'once'],
 test('own_address', find_program('test-own-address'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('examples', find_program('test-examples'), suite: ['cluster', 'heavy'], timeout: 200, args: [hamok_server])
+test('recipes', find_program('test-recipes'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
 test('examples_shards', find_program('test-examples'), suite: ['cluster', 'once', 'full'], timeout: 300,
   args: [hamok_server, '--shards'])
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])

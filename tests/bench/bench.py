@@ -324,8 +324,8 @@ def machine():
     redis = next((word[2:] for word in version.split() if word.startswith("v=")), "?")
     disk = subprocess.run(["df", "--output=fstype", servers.DISK], capture_output=True, text=True)
     return (f"{os.cpu_count()} cores of {model}, Linux {'.'.join(platform.release().split('.')[:2])}, "
-            f"{disk.stdout.split()[-1]}, redis-server {redis}, "
-            f"{time.strftime('%Y-%m-%d')}")
+            f"{disk.stdout.split()[-1]}, {time.strftime('%Y-%m-%d')}.\n"
+            f"Where a table gives no other version of Redis, it is {redis}")
 
 
 def choices(allowed, convert=str):

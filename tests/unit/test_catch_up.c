@@ -353,6 +353,10 @@ Test(catch_up, nothing_is_kept_for_a_removed_receiver, .init = begin_keeping) {
     struct replica_change change = {.kind = REPLICA_REMOVE, .id = NEW};
     cr_assert_eq(replica_box_change(&box, leader, &change).state, REPLICA_CHANGE_DONE);
     expect_nothing_kept();
+    replica_note_removed(box.replicas[NEW], raft_members_index(box.replicas[leader]->raft));
+    run_seconds(4);
+    cr_expect_eq(replica_snapshot_status(box.replicas[NEW]).receive_phase, REPLICA_RECEIVE_NOTHING);
+    cr_expect_eq(status_on(NEW).phase, CATCH_UP_NONE);
 }
 
 Test(catch_up, a_restarted_sender_removes_the_kept_file, .init = begin_keeping) {

@@ -432,7 +432,7 @@ static void tend_fetch(struct replica *replica) {
     /* The log has come all the same. */
     bool has_come = has_applied(replica, receiver->wanted.index);
     if (is_silent && !has_come) replica_resume_set_aside(replica);
-    if (has_come || is_silent) {
+    if (has_come || is_silent || replica->is_removed) {
         replica_receiver_end(replica, false);
         return;
     }

@@ -115,10 +115,15 @@ static struct health describe_outage(const struct health_facts *facts) {
                                "Check the disks of all nodes and the network between them.",
                                "operate/disks.md"};
     struct health health = {"critical", "", stalled_advice, "operate/disks.md"};
+    bool has_quorum = facts->voters_available > facts->voters / 2;
+    if (!has_quorum && facts->unreachable != 0)
+        health.advice =
+            "Restart the unreachable nodes or repair the network, and check the stalled volumes. "
+            "Service resumes automatically when a majority works.";
     if (facts->outage == OUTAGE_OWN_DISK)
         snprintf(health.summary, sizeof(health.summary), "This node's disk is stalled, %s.",
-                 facts->voters_available > facts->voters / 2 ? "so clients must use the other nodes"
-                                                             : "and writes cannot be committed");
+                 has_quorum ? "so clients must use the other nodes"
+                            : "and writes cannot be committed");
     else
         snprintf(health.summary, sizeof(health.summary),
                  "No quorum: only %u of %u voters %s reachable and %s a working disk.",
@@ -233,11 +238,12 @@ static struct health describe_catch_up(const struct health_facts *facts) {
 }
 
 static struct health assess_members(const struct health_facts *facts) {
+    uint32_t failed = facts->unreachable | facts->stalled;
+    if (facts->catching_up != 0 && (failed & ~facts->being_replaced) == 0)
+        return describe_catch_up(facts);
     if (facts->stalled != 0)
         return describe_nodes(facts, facts->stalled, "down with a stalled disk",
                               (struct health){"warning", "", stalled_advice, "operate/disks.md"});
-    if (facts->catching_up != 0 && (facts->unreachable & ~facts->being_replaced) == 0)
-        return describe_catch_up(facts);
     if (facts->unreachable != 0)
         return describe_nodes(
             facts, facts->unreachable, "unreachable",

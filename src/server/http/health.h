@@ -27,7 +27,7 @@ struct health_facts {
     enum health_source source;
     bool refuses_writes; /* for lack of disk space */
     bool is_disk_low, is_out_of_memory, has_failed_save, has_expiring_certificate;
-    /* Nodes that are catching up, and the unreachable nodes that they will replace. */
+    /* Nodes that are catching up, and the failed nodes that they will replace. */
     uint32_t catching_up, being_replaced;
     bool is_catching_up;             /* this node is one of them, and knows a leader */
     struct catch_up_status catch_up; /* the flags that any of them has */

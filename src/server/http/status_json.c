@@ -101,7 +101,7 @@ static void add_catch_up_facts(const struct observation *now, struct health_fact
     for (uint32_t i = 0; i < now->members.count; i++) {
         const struct member *member = &now->members.at[i].figures.member;
         if (facts->catching_up & 1u << member->id)
-            facts->being_replaced |= facts->unreachable & 1u << member->replaces;
+            facts->being_replaced |= (facts->unreachable | facts->stalled) & 1u << member->replaces;
     }
 }
 

@@ -10,6 +10,7 @@
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
+#include "src/server/monitor/catch_up_log.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/monitor/outage.h"
 #include "src/server/persistence/saver.h"
@@ -107,6 +108,15 @@ static void print_trouble(const struct page *page, struct buffer *out) {
     halt_describe(page->server, out);
     if (out->size == 0) outage_describe(page->server, out);
 }
+static void print_catch_ups(const struct page *page, struct buffer *out) {
+    for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
+        struct catch_up_status status = replica_catch_up_status(page->server->replica, node);
+        if (status.phase == CATCH_UP_NONE) continue;
+        buffer_append_format(out, "%snode %u: %s%s", out->size == 0 ? "" : "; ", node,
+                             catch_up_describe(&status).text,
+                             status.slows_writes ? ", writes are slowed down" : "");
+    }
+}
 
 static const struct status_row {
     const char *name;
@@ -139,7 +149,11 @@ static const struct status_row {
     {"snapshot-bytes", snapshot_bytes, NULL},
     {"snapshot-state", NULL, print_snapshot_state},
     {"inflight-bytes", inflight_bytes, NULL},
+    {"catch-up", NULL, print_catch_ups},
 };
+/* The map has this many rows before the members. Newer rows follow them, so that no released field
+ * moves. */
+enum { ROWS_BEFORE_NODES = 26 };
 
 /* Of a member; what only its leader knows is left out elsewhere. */
 static const struct node_row {
@@ -236,24 +250,28 @@ static void reply_node(struct reply *reply, const struct node_figures *node) {
     reply_bulk_text(reply, status_disk_name(node->disk.state));
 }
 
+static void reply_row(struct reply *reply, const struct page *page, const struct status_row *row) {
+    reply_bulk_text(reply, row->name);
+    if (row->number != NULL) {
+        reply_integer(reply, (int64_t)row->number(page));
+        return;
+    }
+    struct buffer value = {0};
+    row->text(page, &value);
+    reply_bulk(reply, buffer_bytes(&value));
+    buffer_clear(&value);
+}
+
 static void reply_page(struct reply *reply, const struct page *page) {
     reply_map(reply, COUNT_OF(status_rows) + 1);
-    for (size_t i = 0; i < COUNT_OF(status_rows); i++) {
-        const struct status_row *row = &status_rows[i];
-        reply_bulk_text(reply, row->name);
-        if (row->number != NULL) {
-            reply_integer(reply, (int64_t)row->number(page));
-            continue;
-        }
-        struct buffer value = {0};
-        row->text(page, &value);
-        reply_bulk(reply, buffer_bytes(&value));
-        buffer_clear(&value);
-    }
+    for (size_t i = 0; i < ROWS_BEFORE_NODES; i++)
+        reply_row(reply, page, &status_rows[i]);
     reply_bulk_text(reply, "nodes");
     reply_array(reply, page->node_count);
     for (uint32_t i = 0; i < page->node_count; i++)
         reply_node(reply, &page->nodes[i]);
+    for (size_t i = ROWS_BEFORE_NODES; i < COUNT_OF(status_rows); i++)
+        reply_row(reply, page, &status_rows[i]);
 }
 
 static void run_status(struct command_call *call) {

@@ -293,6 +293,20 @@ static void write_followers(const struct metric *metric, const struct observatio
     }
 }
 
+/* For each node that is catching up, a part of its line in INFO. An unknown time has no sample. */
+static void write_catch_ups(const struct metric *metric, const struct observation *now,
+                            struct buffer *out) {
+    struct info_value node;
+    for (size_t i = 0; i < now->info.count; i++) {
+        if (!is_in_family(metric, &now->info.at[i], &node) || bytes_equal(node.value, BYTES("-1")))
+            continue;
+        struct sample sample = begin_sample(metric, "", out);
+        add_label(&sample, "peer", node.name);
+        add_label(&sample, "phase", info_value_part(now->info.at[i].value, "phase"));
+        end_with_info(&sample, metric, node.value);
+    }
+}
+
 /* For each other shard, a part of its line in INFO. */
 static void write_shards(const struct metric *metric, const struct observation *now,
                          struct buffer *out) {
@@ -496,6 +510,12 @@ static const struct metric metrics[] = {
           FAMILY(write_followers, "raft_node", "lag_entries")),
     HISTOGRAM("hamok_peer_round_trip_time_seconds", "Sampled heartbeat round trips to a follower (peer).",
               write_round_trips),
+    GAUGE("hamok_catch_up_done_bytes", "For a node (peer) that is catching up, the bytes done in its phase.",
+          FAMILY(write_catch_ups, "raft_catch_up", "done_bytes")),
+    GAUGE("hamok_catch_up_size_bytes", "The total bytes of that phase.",
+          FAMILY(write_catch_ups, "raft_catch_up", "total_bytes")),
+    GAUGE("hamok_catch_up_remaining_seconds", "The time left in that phase, if it can be estimated.",
+          FAMILY(write_catch_ups, "raft_catch_up", "eta_seconds")),
 
     GAUGE("hamok_commit_index", "The last log entry known to be committed.", FIELD("raft_commit_index")),
     GAUGE("hamok_oldest_uncommitted_entry_seconds", "How long the oldest uncommitted entry has waited, or 0.",

@@ -15,17 +15,18 @@ struct time_left catch_up_time_left(const struct catch_up_status *status) {
     return left;
 }
 
-static void log_progress(const struct server *server, uint32_t node,
-                         const struct catch_up_status *status) {
+struct catch_up_text catch_up_describe(const struct catch_up_status *status) {
     static const char *const activities[CATCH_UP_PHASES] = {
         [CATCH_UP_TRANSFER] = "receiving the snapshot",
         [CATCH_UP_VERIFY] = "verifying the snapshot",
         [CATCH_UP_LOAD] = "loading the snapshot",
         [CATCH_UP_LOG] = "receiving the Raft log"};
-    log_line(&server->log, LOG_LEVEL_NOTICE, "Node %u is catching up: %s, %llu of %llu MiB%s", node,
+    struct catch_up_text progress;
+    snprintf(progress.text, sizeof(progress.text), "%s, %llu of %llu MiB%s",
              activities[status->phase], (unsigned long long)(status->done_bytes >> 20),
              (unsigned long long)((status->total_bytes + (1 << 20) - 1) >> 20),
              catch_up_time_left(status).text);
+    return progress;
 }
 
 static void log_remedies(struct catch_up_logged *logged, const struct server *server, uint32_t node,
@@ -64,7 +65,8 @@ void catch_up_log_update(struct catch_up_log *logged, const struct server *serve
             last->progress_us = now_us;
         } else if (now_us - last->progress_us >= PROGRESS_EVERY_US) {
             last->progress_us = now_us;
-            log_progress(server, node, &status);
+            log_line(&server->log, LOG_LEVEL_NOTICE, "Node %u is catching up: %s", node,
+                     catch_up_describe(&status).text);
         }
     }
 }

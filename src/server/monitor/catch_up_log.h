@@ -20,3 +20,9 @@ struct time_left {
 };
 /* ", about 12 s left", or empty if that is not known. */
 struct time_left catch_up_time_left(const struct catch_up_status *status);
+
+struct catch_up_text {
+    char text[128];
+};
+/* "receiving the snapshot, 4 of 17 MiB, about 12 s left". The phase must not be NONE. */
+struct catch_up_text catch_up_describe(const struct catch_up_status *status);

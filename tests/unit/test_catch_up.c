@@ -485,6 +485,19 @@ Test(catch_up, the_disk_budget_wins) {
     RUN_UNTIL(is_voter(NEW), 10);
 }
 
+Test(catch_up, writers_are_not_slowed_for_a_transfer_that_keeps_starting_again) {
+    begin_with(LEVEL_NEWEST, 2400 * 1000);
+    write_on(leader, 2);
+    uint64_t usual = run_seconds(2);
+    add_node(NEW, LINK_RATE / 8);
+    saves = false;
+    RUN_UNTIL(status_on(leader).slows_writes, 8);
+    RUN_UNTIL(status_on(leader).lacks_space && !status_on(leader).slows_writes, 30);
+    for (int i = 0; i < 6; i++)
+        cr_expect_geq(run_seconds(2), usual * 9 / 10, "round %d", i);
+    cr_expect_eq(statistics(NEW)->snapshots_installed, 0);
+}
+
 /* --- reports ---------------------------------------------------------------------------------- */
 
 Test(catch_up, malformed_reports_are_refused, .init = begin) {

@@ -300,6 +300,7 @@ struct catch_up {
 struct slowdown {
     uint32_t node; /* 0: writes are not slowed down */
     enum catch_up_phase phase;
+    uint64_t index;               /* of the node's report when it began */
     uint64_t rate;                /* of the whole log, in bytes per second */
     uint64_t began_us, log_bytes; /* snapshots.log_bytes at that time */
 };
@@ -308,7 +309,8 @@ struct catch_ups {
     uint64_t reported_us;
     uint64_t retained_index; /* the lowest one that is retained; UINT64_MAX: none */
     struct slowdown slowdown;
-    uint64_t throttled_us; /* when writes were last throttled, for any reason */
+    uint64_t throttled_us;    /* when writes were last throttled, for any reason */
+    uint64_t paused_until_us; /* no slowdown for a snapshot begins before this time */
 };
 
 /* reload.c */

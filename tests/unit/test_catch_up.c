@@ -353,6 +353,10 @@ Test(catch_up, nothing_is_kept_for_a_removed_receiver, .init = begin_keeping) {
     struct replica_change change = {.kind = REPLICA_REMOVE, .id = NEW};
     cr_assert_eq(replica_box_change(&box, leader, &change).state, REPLICA_CHANGE_DONE);
     expect_nothing_kept();
+    replica_note_removed(box.replicas[NEW], raft_members_index(box.replicas[leader]->raft));
+    run_seconds(4);
+    cr_expect_eq(replica_snapshot_status(box.replicas[NEW]).receive_phase, REPLICA_RECEIVE_NOTHING);
+    cr_expect_eq(status_on(NEW).phase, CATCH_UP_NONE);
 }
 
 Test(catch_up, a_restarted_sender_removes_the_kept_file, .init = begin_keeping) {
@@ -479,6 +483,19 @@ Test(catch_up, the_disk_budget_wins) {
     cr_expect_eq(simulated_disk_figures(box.disks[leader]).full, 0);
     links[NEW].rate = 10 * LINK_RATE;
     RUN_UNTIL(is_voter(NEW), 10);
+}
+
+Test(catch_up, writers_are_not_slowed_for_a_transfer_that_keeps_starting_again) {
+    begin_with(LEVEL_NEWEST, 2400 * 1000);
+    write_on(leader, 2);
+    uint64_t usual = run_seconds(2);
+    add_node(NEW, LINK_RATE / 8);
+    saves = false;
+    RUN_UNTIL(status_on(leader).slows_writes, 8);
+    RUN_UNTIL(status_on(leader).lacks_space && !status_on(leader).slows_writes, 30);
+    for (int i = 0; i < 6; i++)
+        cr_expect_geq(run_seconds(2), usual * 9 / 10, "round %d", i);
+    cr_expect_eq(statistics(NEW)->snapshots_installed, 0);
 }
 
 /* --- reports ---------------------------------------------------------------------------------- */

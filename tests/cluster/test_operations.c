@@ -360,10 +360,10 @@ Test(operations, settings_of_a_node_are_undone_where_nobody_knows_of_the_others,
     redisFree(client);
 }
 
-/* After a file that took long to read, the log's part has to wait for the loop's next turn. */
-Test(operations, settings_change_together_after_a_long_turn, .init = begin, .fini = end) {
-    int node = cluster_follower(cluster), other = (node + 1) % 3, fd = -1;
-    long long heard = node_info(cluster, other, "raft_busy_heard");
+/* The node serves other clients while it reads the file, and changes the cluster's setting after.
+ */
+Test(operations, settings_change_together_after_a_slow_file, .init = begin, .fini = end) {
+    int node = cluster_follower(cluster), fd = -1;
     char path[CLUSTER_PATH_MAX + 16], command[2 * sizeof(path)];
     snprintf(path, sizeof(path), "%s/certificate", cluster->root);
     cr_assert_eq(mkfifo(path, 0600), 0);
@@ -373,7 +373,7 @@ Test(operations, settings_change_together_after_a_long_turn, .init = begin, .fin
              path);
     redisContext *client = send_on(node_connect(cluster, node), command);
     AWAIT((fd = open(path, O_WRONLY | O_NONBLOCK | O_CLOEXEC)) >= 0); /* The node reads it. */
-    AWAIT(node_info(cluster, other, "raft_busy_heard") > heard);
+    cr_expect(has_setting(node, "maxmemory-policy", "noeviction"));
     cr_assert_eq(unlink(path), 0); /* It is not read again. */
     close(fd);
     redisReply *reply = NULL;

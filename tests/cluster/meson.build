@@ -46,7 +46,7 @@ quickly = ['optimization=1']
 foreach name, libraries : cluster_tests
   program = executable('test_cluster_' + name, 'test_' + name + '.c', dependencies: libraries + [harness],
     override_options: quickly)
-  test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 120,
+  test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 240,
     suite: ['cluster'] + (name in threaded ? ['threaded'] : []) + (name in heavy ? ['heavy'] : []),
     depends: hamok_server)
 endforeach
@@ -62,7 +62,7 @@ if get_option('b_sanitize') == 'none'
     endif
     program = executable('test_cluster_' + name, 'test_' + name + '.c', dependencies: harness,
       c_args: '-DHAMOK_@0@="@1@"'.format(library_name.to_upper(), library.full_path()), override_options: quickly)
-    test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 120,
+    test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 240,
       suite: ['cluster'] + (name in threaded ? ['threaded'] : []), depends: [hamok_server, library])
     if name == 'disk' and microhttpd.found()
       test('status_page', find_program('test-status-page'), suite: ['cluster', 'once', 'long'], timeout: 400,

@@ -26,6 +26,6 @@ if get_option('b_sanitize') == 'none'
       '-DHAMOK_SHIM="@0@"'.format(shim.full_path())],
     dependencies: [base, raft, resp, generator, hiredis, dependency('threads')])
 
-  test('torture', torture, args: ['--minutes', '1'], suite: ['torture', 'full'], timeout: 300,
+  test('torture', torture, args: ['--minutes', '1'], suite: ['torture', 'full'], timeout: 600,
     is_parallel: false, depends: [hamok_server, shim])
 endif

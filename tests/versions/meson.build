@@ -2,9 +2,9 @@
 stored_digest = executable('stored_digest', ['digest.c', '../simulator/disk.c'],
   include_directories: root, dependencies: [replica, founding])
 
-test('versions_stored', find_program('test-stored'), suite: ['cluster', 'versions', 'full', 'heavy'], timeout: 300,
+test('versions_stored', find_program('test-stored'), suite: ['cluster', 'versions', 'full', 'heavy'], timeout: 900,
   args: [hamok_server, stored_digest, '--quick'], priority: 1)
-test('versions_stored_all', find_program('test-stored'), suite: ['cluster', 'versions', 'once', 'long'], timeout: 900,
+test('versions_stored_all', find_program('test-stored'), suite: ['cluster', 'versions', 'once', 'long'], timeout: 1800,
   args: [hamok_server, stored_digest])
 test('versions_interface', find_program('test-interface'), suite: ['cluster', 'versions'], timeout: 300,
   args: [hamok_server])

@@ -37,9 +37,13 @@ def timeout_error(text, watched):
     return TimeoutError(text) if has_exited else HarnessTimeout(text)
 
 
+def is_marked(error):
+    """A timeout that follows another exception is not."""
+    return isinstance(error, HarnessTimeout) and error.__context__ is None
+
+
 def report_uncaught(kind, error, trace):
-    """A timeout that follows another exception is not marked."""
-    if kind is HarnessTimeout and error.__context__ is None:
+    if is_marked(error):
         traceback.print_tb(trace)
         print(f"TIMED OUT: {error}")
     else:

@@ -12,7 +12,7 @@ import threading
 import time
 
 import nodes
-from talking import Connection
+from talking import Connection, wait_until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CERTIFICATES = os.path.join(HERE, "..", "..", "scripts", "certificates")
@@ -20,16 +20,6 @@ NAME = "mymaster"
 # "redis" is node-redis. The names of Node's libraries are those in clients/package.json.
 LIBRARIES = ("redis-py", "sidekiq", "ioredis", "redis")
 NEWER_LIBRARIES = ("ioredis-6", "redis-6")
-
-
-def wait_until(condition, what, watched=None):
-    """Returns the condition's first true value. With `watched`, a failure is a nodes.timeout_error()."""
-    deadline = time.monotonic() + nodes.PATIENCE_SECONDS
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(what) if watched is None else nodes.timeout_error(what, watched)
-        time.sleep(0.01)
-    return value
 
 
 def ask(address, line):

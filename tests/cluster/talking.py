@@ -6,17 +6,27 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 
 import nodes
 
 counts = {True: 0, False: 0}
+counting = threading.Lock()
+current = threading.local()  # `case`, `has_failed`: see cases.py
+
+
+def count(passed):
+    with counting:
+        counts[passed] += 1
+    if not passed:
+        current.has_failed = True
 
 
 def check(fact, text):
-    counts[bool(fact)] += 1
+    count(bool(fact))
     if not fact:
-        print(f"FAILED {text}")
+        print(f"FAILED {current.case}: {text}" if hasattr(current, "case") else f"FAILED {text}")
 
 
 def expect(got, wanted, text):
@@ -40,6 +50,16 @@ def await_fact(fact, text):
     check(True, text)
 
 
+def wait_until(condition, what, watched=None):
+    """Returns the condition's first true value. With `watched`, a failure is a nodes.timeout_error()."""
+    deadline = time.monotonic() + nodes.PATIENCE_SECONDS
+    while not (value := condition()):
+        if time.monotonic() > deadline:
+            raise TimeoutError(what) if watched is None else nodes.timeout_error(what, watched)
+        time.sleep(0.01)
+    return value
+
+
 class Connection:
     """RESP2. Replies: "+OK", "-ERR …", numbers, None, lists; bulk strings as text."""
 
@@ -57,7 +77,7 @@ class Connection:
         self.file = self.socket.makefile("rb")
 
     def send(self, *words):
-        parts = [str(word).encode() for word in words]
+        parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]
         self.socket.sendall(b"*%d\r\n" % len(parts)
                             + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts))
 
@@ -99,6 +119,12 @@ class Connection:
     def close(self):
         self.file.close()
         self.socket.close()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
 
 
 class RedisServer:

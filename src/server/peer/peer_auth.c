@@ -50,6 +50,11 @@ static bool proof_holds(const struct link *link, struct bytes proof) {
     return handshake_proof_holds(&terms, other_side(link), proof);
 }
 
+static void remember_nonce(struct peers *peers, const void *nonce) {
+    size_t place = peers->dialled_count++ % COUNT_OF(peers->dialled_nonces);
+    memcpy(peers->dialled_nonces[place], nonce, HANDSHAKE_NONCE_SIZE);
+}
+
 /* The acceptor has heard the dialler's, and proves itself with its own. */
 void send_hello(struct link *link) {
     const struct identity *identity = own(link->peers);
@@ -62,6 +67,7 @@ void send_hello(struct link *link) {
     memcpy(hello.cluster, identity->cluster, IDENTITY_ID_SIZE);
     memcpy(hello.node, identity->node, IDENTITY_ID_SIZE);
     memcpy(hello.nonce, link->nonce, HANDSHAKE_NONCE_SIZE);
+    if (!link->accepted && is_between_members(link)) remember_nonce(link->peers, link->nonce);
     if (link->accepted) make_proof(link, hello.proof);
     struct buffer body = {0};
     handshake_put_hello(&hello, own_side(link), &body);
@@ -202,10 +208,8 @@ bool dialler_takes_hello(struct link *link, struct bytes body) {
  * The nonce distinguishes this process from another one with a copy of its data directory. */
 static bool is_own_connection(const struct peers *peers, const struct hello *hello) {
     if (memcmp(own(peers)->node, hello->node, IDENTITY_ID_SIZE) != 0) return false;
-    for (const struct peer *peer = peers->peer; peer < peers->peer + RAFT_NODES_MAX; peer++) {
-        const struct link *link = hello->purpose == LINK_CONTROL ? &peer->control : &peer->bulk;
-        if (peer->used && memcmp(link->nonce, hello->nonce, HANDSHAKE_NONCE_SIZE) == 0) return true;
-    }
+    for (size_t i = 0; i < COUNT_OF(peers->dialled_nonces) && i < peers->dialled_count; i++)
+        if (memcmp(peers->dialled_nonces[i], hello->nonce, HANDSHAKE_NONCE_SIZE) == 0) return true;
     return false;
 }
 

@@ -190,7 +190,9 @@ void catch_up_tend(struct replica *replica) {
     catch_ups->retained_index = UINT64_MAX;
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
         struct catch_up *catch_up = &catch_ups->nodes[node];
-        if (node == replica->config.raft.id) continue;
+        bool is_idle = catch_up->report.phase == CATCH_UP_NONE && !catch_up->is_retained &&
+                       replica->sender.files[node].file.size == 0;
+        if (LIKELY(is_idle) || node == replica->config.raft.id) continue;
         bool is_over =
             (members & 1u << node) == 0 ||
             replica->now.now_us - catch_up->latest.at_us >= patience_us(&catch_up->report);

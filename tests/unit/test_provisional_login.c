@@ -36,7 +36,21 @@ static void run_late_write(struct command_call *call) {
     call->instead_count = COUNT_OF(args);
 }
 
-static const struct command rows[] = {{.id = 990,
+/* Like CONFIG SET, it is allowed while the node loads, and continues as a command of the log. */
+static void run_setting(struct command_call *call) {
+    static const struct bytes args[] = {BYTES("set"), BYTES("a"), BYTES("1")};
+    call->instead = command_find(call->registry, args[0]);
+    call->instead_args = args;
+    call->instead_count = COUNT_OF(args);
+}
+
+static const struct command rows[] = {{.id = 991,
+                                       .name = "setting",
+                                       .run = run_setting,
+                                       .arity = 1,
+                                       .place = COMMAND_SESSION,
+                                       .flags = COMMAND_LOADING},
+                                      {.id = 990,
                                        .name = "latewrite",
                                        .run = run_late_write,
                                        .arity = 1,
@@ -146,4 +160,28 @@ Test(provisional_login, refuses_the_write_of_a_waiting_command_on_a_partitioned_
     begin_late_write();
     replica_box_run(&box, 6 * 1000 * 1000);
     cr_expect(box_client_expect(&box, guest, NO_LEADER));
+}
+
+/* The follower restarts, and the guest connects while it loads its log. */
+static void send_transaction_while_loading(void) {
+    replica_box_boot(&box, follower);
+    cr_assert_eq(replica_state(box.replicas[follower]), REPLICA_RECOVERING);
+    connect_guest(follower);
+    box_client_send(&box, guest, "MULTI\r\nSETTING\r\nEXEC\r\n");
+}
+
+Test(provisional_login, delays_a_transaction_on_a_loading_node) {
+    replica_box_kill(&box, follower);
+    send_transaction_while_loading();
+    cr_expect(box_client_expect(&box, guest, "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n"));
+}
+
+Test(provisional_login, refuses_a_transaction_on_a_loading_node_when_revoked) {
+    replica_box_kill(&box, follower);
+    close_default_user();
+    send_transaction_while_loading();
+    cr_expect(box_client_expect(
+        &box, guest,
+        "+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: " NOAUTH "\r\n"));
+    exchange(admin, "GET a\r\n", "$-1\r\n");
 }

@@ -35,9 +35,14 @@ const char *provisional_login_await(struct replica *replica, const struct sessio
 
 const char *provisional_login_refusal(struct replica *replica, const struct session *session,
                                       const struct command *command) {
-    /* What such a node still allows is local to it. */
-    if (replica->state != REPLICA_RUNNING || replica->is_removed || replica_is_halted(replica))
-        return NULL;
+    if (replica->is_removed || replica->state > REPLICA_RUNNING) return NULL;
+    /* What such a node still allows is local to it. A transaction, however, goes into the log, and
+     * its node-local commands may have substitutes there. */
+    if (replica->state < REPLICA_RUNNING || replica_is_halted(replica)) {
+        bool may_log_substitute = command->id == ID_EXEC && session->multi_runs_alone &&
+                                  !subscriptions_are_early(replica);
+        return may_log_substitute ? provisional_login_await(replica, session) : NULL;
+    }
     if (needs_leader(replica, session, command)) return provisional_login_await(replica, session);
     /* Operators must be able to inspect and stop a node that cannot catch up. */
     bool is_in_time = replica->now.now_us - session->login_us < LOCAL_WAIT_US;

@@ -171,7 +171,7 @@ foreach name, variable : {'': [], '_redis_8': ['HAMOK_REDIS_8'], '_valkey': ['HA
     suite: ['cluster', 'once', 'long'], args: [hamok_server] + variable)
 endforeach
 foreach name, options : {'': [], '_thorough': ['--thorough'], '_valkey': ['--thorough', '--valkey']}
-  test('rebalance' + name, find_program('test-rebalance'), timeout: 900,
+  test('rebalance' + name, find_program('test-rebalance'), timeout: 600,
     suite: ['cluster', 'libraries', 'once', name == '' ? 'full' : 'long'],
     args: [hamok_server, meson.project_build_root() / 'npm'] + options)
 endforeach

@@ -102,6 +102,7 @@ replica_sources = files(
   'state/snapshot.c',
   'state/snapshot_load.c',
   'state/source_entry.c',
+  'state/task.c',
   'state/tickets.c',
   'state/tracked_keys.c',
   'state/watches.c',

@@ -5,6 +5,7 @@
 #include "base/table.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/shards/relay.h"
+#include "src/replica/state/task.h"
 #include "storages/scripts/scripts.h"
 
 void replica_config_defaults(struct replica_config *config) {
@@ -159,6 +160,7 @@ void replica_destroy(struct replica *replica) {
     while (table_size(replica->sessions) > 0) {
         struct session *session =
             table_remove(replica->sessions, table_size(replica->sessions) - 1);
+        session_release_task(session);
         session_unwatch(replica, session);
         session_untrack(replica, session);
         session->closed = true;

@@ -2,10 +2,12 @@
  * for WAITAOF, the snapshot schedule, logins, and commands that run on the client's node. */
 #include <criterion/criterion.h>
 
+#include "base/memory.h"
 #include "src/replica/node_internal.h"
 #include "src/replica/replay.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/source_entry.h"
+#include "src/replica/state/task.h"
 #include "storages/acl/users.h"
 #include "tests/unit/replica_box.h"
 
@@ -23,13 +25,17 @@ static void run_ok(struct command_call *call) {
     reply_ok(call->reply);
 }
 
+static bool poll_wait(struct task *task, struct command_call *call) {
+    if (task->unblocked == UNBLOCK_NOT) return false;
+    reply_integer(call->reply, 0);
+    return true;
+}
+
 /* Like WAIT for replicas that never answer. */
 static void run_wait(struct command_call *call) {
-    struct session *session = call->session;
-    call->later = session->unblocked == UNBLOCK_NOT;
-    session->wait_index = call->later;
-    session->unblocked = UNBLOCK_NOT;
-    if (!call->later) reply_integer(call->reply, 0);
+    struct task *task = memory_allocate(sizeof(*task));
+    *task = (struct task){.poll = poll_wait, .release = task_free, .is_unblockable = true};
+    task_start(call, task);
 }
 
 /* Like CONFIG SET of a cluster-wide setting. */

@@ -10,6 +10,7 @@
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
+#include "src/replica/state/task.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/slots/key_slot.h"
 
@@ -147,10 +148,9 @@ void replica_release_followers(struct replica *replica) {
 bool replica_unblock(struct replica *replica, uint64_t client, enum command_unblocking how) {
     if (waiters_unblock(storages_followers(replica->storages), 0, client, how)) return true;
     struct session *session = table_get(replica->sessions, bytes_of(&client, sizeof(client)));
-    if (session == NULL || !session->waits_locally || session->wait_index == 0 ||
-        session->unblocked != UNBLOCK_NOT)
-        return false;
-    session->unblocked = (uint8_t)how; /* Its command answers when it is asked again. */
+    struct task *task = session == NULL ? NULL : session->task;
+    if (task == NULL || !task->is_unblockable || task->unblocked != UNBLOCK_NOT) return false;
+    task->unblocked = how;
     session->ask_us = 0;
     return true;
 }

@@ -83,7 +83,7 @@ static bool run_at_once(struct replica *replica, struct session *session,
     struct reply_extent added = reply_since(&immediate.reply, before);
     immediate_end(replica, session, &immediate);
     CHECK(!call.later || request->command->waits);
-    if (UNLIKELY(call.later)) {
+    if (UNLIKELY(call.later || session->task != NULL)) {
         wait_in_line(replica, session, request);
         return true;
     }

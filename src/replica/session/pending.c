@@ -13,6 +13,7 @@
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
+#include "src/replica/state/task.h"
 
 /* --- life ------------------------------------------------------------------------------------ */
 
@@ -220,6 +221,7 @@ void session_end_subscriber(struct replica *replica, struct session *session) {
 void session_clear_pending(struct replica *replica, struct session *session) {
     while (session->pending_count > 0)
         session_pop(replica, session, 0);
+    session_release_task(session);
     session->is_parked = session->follows = session->waits_locally = false;
     session->unsealed_writes = 0;
 }
@@ -254,9 +256,8 @@ void immediate_end(struct replica *replica, struct session *session, struct imme
 void session_end_wait(struct replica *replica, struct session *session) {
     replica_change_forget(replica, session->wait_change);
     replica_operation_forget(replica, session->wait_operation);
-    session->wait_index = session->wait_save = session->wait_change = 0;
+    session->wait_save = session->wait_change = 0;
     session->wait_number = session->wait_operation = 0;
-    session->unblocked = UNBLOCK_NOT;
 }
 
 static void note_compatibility(const struct replica *replica, struct command_call *call) {
@@ -349,10 +350,13 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     struct replica_witness witness;
     if (UNLIKELY((command->flags & COMMAND_SCRIPTED) != 0))
         replica_lend_witness(replica, session, &call, request->name_case, began_ns, &witness);
-    storages_run(&call);
+    if (UNLIKELY(command->waits) && session->task != NULL)
+        session_poll_task(&call);
+    else
+        storages_run(&call);
     CHECK(!call.later || command->waits);
     if (UNLIKELY(command->waits)) {
-        if (call.later) return false;
+        if (call.later || session->task != NULL) return false;
         session_end_wait(replica, session);
     }
     if (UNLIKELY(call.instead != NULL) && !write_substitute(replica, session, request, &call))

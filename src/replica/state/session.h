@@ -21,6 +21,7 @@ struct watch;
 struct batch;
 struct chunk;
 struct shard_member;
+struct task;
 
 /* Why a session is to be closed by the driver once its output has been written. */
 enum session_ending {
@@ -167,9 +168,8 @@ struct session {
     bool asks;               /* in the list of those whose such commands are run again */
     uint64_t ask_us;         /* not before that */
     uint32_t waiting_locals; /* those in the FIFO that parsing stops behind */
+    struct task *task;       /* of the command that waits for its reply (task.h); or NULL */
     /* A waiting command's progress, down to wait_operation. session_end_wait() clears it. */
-    uint64_t wait_index;     /* WAIT: the index it waits for on other nodes; 0: none */
-    uint8_t unblocked;       /* WAIT: enum command_unblocking */
     uint64_t wait_save;      /* SAVE: the attempt that it waits for, counted from 1; 0: none */
     uint64_t wait_change;    /* RAFT REMOVE and kin: the ticket of the change; 0: none */
     uint64_t wait_number;    /* RAFT …: what its command waits for; 0: it has not begun */

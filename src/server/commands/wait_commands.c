@@ -1,5 +1,7 @@
 /* wait_commands.c: WAIT counts the other nodes that have a client's writes, and WAITAOF the nodes
  * that have synced them. The counts are lower bounds. */
+#include "base/memory.h"
+#include "src/replica/state/task.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/commands/commands.h"
 #include "src/server/psync/psync.h"
@@ -27,24 +29,36 @@ static int64_t count_holders(const struct server *server, uint32_t nodes, uint64
     return holders;
 }
 
-/* The client's earlier writes are applied here, so the index is fixed at the first call. */
-static uint64_t awaited_index(const struct command_call *call) {
-    struct session *session = call->session;
-    if (session->wait_index == 0)
-        session->wait_index = replica_applied_index(call_server(call)->replica);
-    return session->wait_index;
+struct wait_task {
+    struct task task;
+    struct wait_arguments wanted;
+    uint64_t index;         /* in the log: the client's earlier writes are applied up to it */
+    bool has_offset;        /* WAIT: `stream_offset` is set */
+    uint64_t stream_offset; /* WAIT: the same position in the stream to Redis replicas */
+    uint64_t sync_ticket;   /* WAITAOF: see replica_has_synced() */
+};
+
+static void start_wait(struct command_call *call, struct wait_arguments wanted,
+                       bool (*poll)(struct task *task, struct command_call *call)) {
+    struct wait_task *wait = memory_allocate(sizeof(*wait));
+    *wait = (struct wait_task){
+        .task = {.poll = poll, .release = task_free, .is_unblockable = true},
+        .wanted = wanted,
+        .index = replica_applied_index(call_server(call)->replica),
+    };
+    task_start(call, &wait->task);
 }
 
-/* True if the caller is to reply with its counts now. */
-static bool end_wait(struct command_call *call, const struct wait_arguments *wanted,
-                     bool is_satisfied) {
-    const struct session *session = call->session;
-    bool in_time = wanted->timeout_ms == 0 || call->waited_us / 1000 < (uint64_t)wanted->timeout_ms;
-    uint8_t unblocked = session->unblocked;
-    call->later = !is_satisfied && in_time && unblocked == UNBLOCK_NOT && !call->in_group;
-    if (call->later) return false;
-    if (unblocked == UNBLOCK_WITH_ERROR) reply_error(call->reply, REPLY_UNBLOCKED);
-    return unblocked != UNBLOCK_WITH_ERROR;
+static bool may_go_on(const struct wait_task *wait, const struct command_call *call) {
+    uint64_t timeout_ms = (uint64_t)wait->wanted.timeout_ms;
+    bool is_in_time = timeout_ms == 0 || call->waited_us / 1000 < timeout_ms;
+    return is_in_time && wait->task.unblocked == UNBLOCK_NOT && !call->in_group;
+}
+
+/* True after an error reply. */
+static bool refuse_unblocked(const struct task *task, struct command_call *call) {
+    if (task->unblocked == UNBLOCK_WITH_ERROR) reply_error(call->reply, REPLY_UNBLOCKED);
+    return task->unblocked == UNBLOCK_WITH_ERROR;
 }
 
 /* The members that INFO lists as replicas. A follower lists none. */
@@ -66,48 +80,62 @@ static struct online_members find_online_members(const struct server *server, ui
 
 /* They count only after the members that INFO lists. A fast Redis replica therefore cannot replace
  * a slow member, and WAIT can still reach connected_slaves. */
-static int64_t count_redis_replicas(const struct command_call *call, int64_t members,
-                                    const struct wait_arguments *wanted) {
+static int64_t count_redis_replicas(struct wait_task *wait, const struct command_call *call,
+                                    int64_t members) {
     struct server *server = call_server(call);
-    struct session *session = call->session;
     if (replica_members(server->replica) == NULL || call->in_group) return 0;
-    bool is_first_call = session->wait_number == 0;
-    if (is_first_call) session->wait_number = psync_stream_offset(server) + 1;
+    bool is_first = !wait->has_offset;
+    if (is_first) wait->stream_offset = psync_stream_offset(server);
+    wait->has_offset = true;
     if (psync_replica_count(server) == 0) return 0;
-    struct online_members online = find_online_members(server, awaited_index(call));
-    if (is_first_call && wanted->replicas > members && wanted->replicas > online.count)
+    struct online_members online = find_online_members(server, wait->index);
+    if (is_first && wait->wanted.replicas > members && wait->wanted.replicas > online.count)
         psync_request_acknowledgements(server);
-    return online.have_index ? psync_count_acknowledged(server, session->wait_number - 1) : 0;
+    return online.have_index ? psync_count_acknowledged(server, wait->stream_offset) : 0;
+}
+
+static bool poll_wait(struct task *task, struct command_call *call) {
+    struct wait_task *wait = (struct wait_task *)task;
+    int64_t holders = count_holders(call_server(call), UINT32_MAX, wait->index);
+    holders += count_redis_replicas(wait, call, holders);
+    if (holders < wait->wanted.replicas && may_go_on(wait, call)) return false;
+    if (!refuse_unblocked(task, call)) reply_integer(call->reply, holders);
+    return true;
 }
 
 static void run_wait(struct command_call *call) {
     struct wait_arguments wanted;
-    if (!wait_arguments_parse(call->args, call->count, call->reply, &wanted)) return;
-    int64_t holders = count_holders(call_server(call), UINT32_MAX, awaited_index(call));
-    holders += count_redis_replicas(call, holders, &wanted);
-    if (end_wait(call, &wanted, holders >= wanted.replicas)) reply_integer(call->reply, holders);
+    if (wait_arguments_parse(call->args, call->count, call->reply, &wanted))
+        start_wait(call, wanted, poll_wait);
 }
 
-static void run_waitaof(struct command_call *call) {
+static bool poll_waitaof(struct task *task, struct command_call *call) {
+    struct wait_task *wait = (struct wait_task *)task;
     const struct server *server = call_server(call);
-    struct session *session = call->session;
-    struct wait_arguments wanted;
-    if (!wait_arguments_parse(call->args, call->count, call->reply, &wanted)) return;
     /* Without raft-fsync a node discards its directory after a power loss, even what was synced. */
     bool syncs = CONFIG_IS_ON(&server->config, RAFT_FSYNC);
-    if (wanted.local > 0 && !syncs) {
+    if (wait->wanted.local > 0 && !syncs) {
         reply_error(call->reply,
                     "ERR WAITAOF cannot be used when numlocal is set but raft-fsync is disabled.");
-        return;
+        return true;
     }
     /* In a transaction it runs before the transaction's writes are in the log. */
-    uint64_t index = call->in_group ? UINT64_MAX : awaited_index(call);
-    int64_t local = syncs && replica_has_synced(server->replica, index, &session->wait_number);
+    uint64_t index = call->in_group ? UINT64_MAX : wait->index;
+    int64_t local = syncs && replica_has_synced(server->replica, index, &wait->sync_ticket);
     int64_t holders = count_holders(server, replica_syncing_peers(server->replica), index);
-    if (!end_wait(call, &wanted, local >= wanted.local && holders >= wanted.replicas)) return;
+    bool is_satisfied = local >= wait->wanted.local && holders >= wait->wanted.replicas;
+    if (!is_satisfied && may_go_on(wait, call)) return false;
+    if (refuse_unblocked(task, call)) return true;
     reply_array(call->reply, 2);
     reply_integer(call->reply, local);
     reply_integer(call->reply, holders);
+    return true;
+}
+
+static void run_waitaof(struct command_call *call) {
+    struct wait_arguments wanted;
+    if (wait_arguments_parse(call->args, call->count, call->reply, &wanted))
+        start_wait(call, wanted, poll_waitaof);
 }
 
 static const struct command commands[] = {

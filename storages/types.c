@@ -37,6 +37,7 @@ static const struct storages_type types[] = {
     [ITEM_MAP] = {&map_class, &map_codec},
     [ITEM_STREAM] = {&stream_class, &stream_codec},
 };
+_Static_assert(COUNT_OF(types) - 1 <= ITEM_TYPE_MAX, "an item cannot hold so many types");
 
 /* COMMAND and ACL CAT list the commands in this order. */
 /* clang-format off */

@@ -3,10 +3,7 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
-#include "storages/acl/foreign_commands.h"
 #include "storages/command/levels.h"
-
-_Static_assert(COMMAND_IDS + FOREIGN_COMMANDS_MAX <= RIGHTS_NUMBERS, "they fit");
 
 /* --- what texts of rows say --------------------------------------------------------------------
  */

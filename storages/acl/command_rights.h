@@ -9,13 +9,16 @@
  */
 #pragma once
 
+#include "storages/acl/foreign_commands.h"
 #include "storages/command/command.h"
 
+/* A command's number is its id. Those that Hamok does not have are numbered from COMMAND_IDS on.
+ * These numbers differ between releases, so they must never be stored, sent or digested. */
 enum {
-    RIGHTS_NUMBERS = 1152, /* a command's id; above COMMAND_IDS those that Hamok does not have */
-    RIGHTS_WORDS = RIGHTS_NUMBERS / 64,
+    RIGHTS_WORDS = (COMMAND_IDS + FOREIGN_COMMANDS_MAX + 63) / 64,
+    RIGHTS_NUMBERS = RIGHTS_WORDS * 64,
 };
-_Static_assert(RIGHTS_NUMBERS % 64 == 0 && RIGHTS_NUMBERS > (int)COMMAND_IDS, "whole words");
+_Static_assert(RIGHTS_NUMBERS <= UINT16_MAX, "numbers have 16 bits");
 
 enum key_access { KEY_READ = 1 << 0, KEY_WRITE = 1 << 1 };
 static const uint8_t KEY_ALL = KEY_READ | KEY_WRITE;

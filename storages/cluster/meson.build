@@ -2,5 +2,6 @@ storages_sources += files(
   'shard_members.c',
   'shard_state.c',
   'shard_state_codec.c',
+  'slot_clocks.c',
   'slot_rules.c',
 )

@@ -15,7 +15,8 @@ struct command_family;
 struct command_registry;
 struct command_call;
 
-/* Flags as COMMAND INFO shows them (names in command.c), and where a command runs. */
+/* Flags as COMMAND INFO shows them (names in command_docs.c), and where a command runs. A row has
+ * 64 of them: write those from bit 32 on as UINT64_C(1) << n. They are never stored. */
 enum command_flag {
     COMMAND_WRITE = 1u << 0,
     COMMAND_READONLY = 1u << 1,
@@ -170,13 +171,15 @@ struct command_call {
 
 typedef void command_function(struct command_call *call);
 
-enum { COMMAND_IDS = 1000 }; /* ids are below it */
+/* Ids are below this. It can rise, because it is never stored: a record has 16 bits for its id, and
+ * ACL rules are stored as text. Only the size of some arrays and bit sets depends on it. */
+enum { COMMAND_IDS = 1500 };
 
 struct command {
     /* Stable for ever: stands in the log. Unique; 0 is none. Strings, bitmaps, HyperLogLog and geo
      * 1-99, keys 100-199, maps 200-299, queues 300-399, sets 400-499, sorted sets 500-599, emitter
      * 600-649, COMMAND 650-669, RAFT 670-689, connection, server and session 700-899, streams
-     * 900-999. */
+     * 900-999. The ids from 1000 on are free: a new type takes a multiple of 50 of them. */
     uint16_t id;
     const char *name;      /* lower case; subcommands "client|list" */
     command_function *run; /* NULL: a container, which only the rows of its subcommands run */
@@ -200,7 +203,7 @@ struct command {
     /* LOG, or NULL: says that it has only read so far. Then it is tried as a READ first where
      * nobody has to wait for that (command_call.is_trial). */
     bool (*likely_reads)(const struct storages *storages, const struct bytes *args, uint32_t count);
-    uint32_t flags; /* enum command_flag */
+    uint64_t flags; /* enum command_flag */
     /* With COMMAND_MAY_REPLICATE, or NULL: true if its first argument names what writes nothing.
      * May make the node find out what that is. */
     bool (*only_reads)(struct storages *storages, struct bytes first);

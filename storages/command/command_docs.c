@@ -24,7 +24,7 @@
 
 /* In the order in which Redis lists them. */
 static const struct {
-    uint32_t flag;
+    uint64_t flag;
     const char *name;
 } flag_names[] = {
     {COMMAND_WRITE, "write"},
@@ -50,7 +50,7 @@ static const struct {
 
 /* In the order in which Redis lists them, with the flag that implies each. */
 static const struct {
-    uint32_t implied_by;
+    uint64_t implied_by;
     const char *name;
 } category_names[] = {
     {0, "keyspace"},

@@ -4,17 +4,17 @@
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
-#include "storages/map/map_effects.h"
 #include "storages/rdb/rdb_effect.h"
 
-static const struct map *map_with_deadlines(const struct item *item) {
-    bool has_some = item_type(item) == ITEM_MAP && map_has_deadlines(item_value(item));
-    return has_some ? item_value(item) : NULL;
+uint64_t restore_effect_commands(const struct storages *storages, const struct item *item) {
+    if (item_type(item) == ITEM_RECORD) return 0;
+    const struct item_class *class = storages_class(storages, item_type(item));
+    return class->rebuild_commands == NULL ? 0 : class->rebuild_commands(item_value(item));
 }
 
 bool restore_effect_is_affordable(struct command_call *call, const struct item *item) {
-    const struct map *map = map_with_deadlines(item);
-    return map == NULL || effects_are_affordable(call, map_size(map), call->args[1].size);
+    uint64_t commands = restore_effect_commands(call->storages, item);
+    return commands == 0 || effects_are_affordable(call, commands, call->args[1].size);
 }
 
 static bool has_option(const struct command_call *call, const char *word) {
@@ -44,13 +44,11 @@ void restore_effect(struct command_call *call) {
     if (!effects_are_on(call->storages)) return;
     struct bytes key = call->args[1];
     const struct item *item = keyspace_physical(call->storages, call->db, key);
-    const struct map *map = map_with_deadlines(item);
-    if (map == NULL) {
+    if (restore_effect_commands(call->storages, item) == 0) {
         emit_restore(call, item);
         return;
     }
-    /* Redis and Valkey have different payloads for expiring fields, but the same commands. */
-    map_effect_whole(call, map);
+    storages_class(call->storages, item_type(item))->emit_rebuild(call, item_value(item));
     if (item_deadline(item).at_ms >= 0)
         EFFECT(call, BYTES("PEXPIREAT"), key, EFFECT_EXPIRY(call, item_deadline(item)));
 }

@@ -5,4 +5,5 @@
 #include "base/sha1.h"
 #include "storages/keyspace/item.h"
 
-void value_digest(const struct item *item, char digest[static SHA1_SIZE]);
+void value_digest(const struct storages *storages, const struct item *item,
+                  char digest[static SHA1_SIZE]);

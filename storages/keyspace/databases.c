@@ -195,14 +195,10 @@ uint64_t keyspace_item_digest(const struct storages *storages, const struct item
 
 uint64_t keyspace_value_logical_size(const struct storages *storages, enum item_type type,
                                      const void *value) {
-    const uint64_t block_bytes = 64;
     const struct item_class *class = storages_class(storages, type);
     uint64_t size = class->logical_size(value);
-    /* Nodes split a list into blocks differently, so the setting stands in for their number. */
-    int64_t block_items = storages->settings.list_max_listpack_size;
-    if (type != ITEM_QUEUE || block_items < 0) return size;
-    uint64_t length = class->extent(value).packed;
-    return size + length / (uint64_t)(block_items == 0 ? 1 : block_items) * block_bytes;
+    if (class->overhead_size != NULL) size += class->overhead_size(value, &storages->settings);
+    return size;
 }
 
 uint64_t keyspace_logical_size(const struct storages *storages, const struct item *item) {
@@ -255,8 +251,10 @@ static void add_to_deadlines(struct storages *storages, uint8_t db, struct item 
 
 /* The value goes, whatever comes in its place: some who wait for a stream want to know. */
 static inline void note_loss(struct storages *storages, uint8_t db, struct item *item) {
-    if (item_type_of(item) == ITEM_MAP) field_schedule_remove(storages, db, item);
-    if (UNLIKELY(storages->is_waited_for) && item_type_of(item) == ITEM_STREAM)
+    if (item_type_of(item) == ITEM_RECORD) return;
+    field_schedule_remove(storages, db, item);
+    if (UNLIKELY(storages->is_waited_for) &&
+        storages_class(storages, item_type_of(item))->wakes_on_removal)
         waiters_note_key(storages, db, item_key_span(item));
 }
 
@@ -371,7 +369,7 @@ bool keyspace_load(struct storages *storages, uint8_t db, struct item *item, uin
     if (table_find_hashed(database->table, item_key_span(item), hash) != TABLE_NONE) return false;
     link_item(storages, db, item, hash);
     if (item->flags & ITEM_DEADLINE) add_to_deadlines(storages, db, item);
-    if (item_type_of(item) == ITEM_MAP) field_schedule_update(storages, db, item);
+    if (item_type_of(item) != ITEM_RECORD) field_schedule_update(storages, db, item);
     return true;
 }
 
@@ -535,7 +533,7 @@ static struct item *set_deadline(struct storages *storages, uint8_t db, struct i
 struct item *keyspace_set_deadline(struct command_call *call, struct item *item,
                                    struct deadline deadline) {
     item = set_deadline(call->storages, call->db, item, deadline);
-    if (item_type_of(item) == ITEM_MAP) field_schedule_update(call->storages, call->db, item);
+    if (item_type_of(item) != ITEM_RECORD) field_schedule_update(call->storages, call->db, item);
     return item;
 }
 
@@ -571,7 +569,7 @@ static void put_with_deadline(struct storages *storages, uint8_t db, struct item
                               struct deadline deadline) {
     put_item(storages, db, item, true); /* as in Redis: RENAME, COPY, MOVE */
     if (deadline.at_ms >= 0) item = set_deadline(storages, db, item, deadline);
-    if (item_type_of(item) == ITEM_MAP) field_schedule_update(storages, db, item);
+    if (item_type_of(item) != ITEM_RECORD) field_schedule_update(storages, db, item);
 }
 
 void keyspace_move(struct command_call *call, struct item *item, uint8_t db, struct bytes key) {

@@ -8,12 +8,16 @@
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/subkey_events.h"
 
-static const struct field_expiry_class *hash_class(const struct storages *storages) {
-    return storages_class(storages, ITEM_MAP)->field_expiry;
+/* NULL if the type has no fields that expire. */
+static const struct field_expiry_class *class_of(const struct storages *storages,
+                                                 const struct item *item) {
+    if (item_type_of(item) == ITEM_RECORD) return NULL;
+    return storages_class(storages, item_type_of(item))->field_expiry;
 }
 
 static struct schedule_link *link_of(const struct storages *storages, const struct item *item) {
-    return item_type_of(item) == ITEM_MAP ? hash_class(storages)->link(item_value(item)) : NULL;
+    const struct field_expiry_class *class = class_of(storages, item);
+    return class == NULL ? NULL : class->link(item_value(item));
 }
 
 static struct item *item_at(const uint32_t *place, bool is_date) {
@@ -65,7 +69,7 @@ static void unlink_hash(struct field_schedule *schedule, struct schedule_link *l
 void field_schedule_update(struct storages *storages, uint8_t db, struct item *item) {
     struct schedule_link *link = link_of(storages, item);
     if (link == NULL) return;
-    const struct field_expiry_class *class = hash_class(storages);
+    const struct field_expiry_class *class = class_of(storages, item);
     struct field_schedule *schedule = &storages->databases[db].fields;
     struct deadline ttl = {class->earliest_ms(item_value(item), false), false};
     struct deadline date = {class->earliest_ms(item_value(item), true), true};
@@ -103,7 +107,7 @@ static int64_t log_time_of(const struct storages *storages, struct deadline dead
 
 int64_t field_schedule_item_next_ms(const struct storages *storages, const struct item *item) {
     if (link_of(storages, item) == NULL) return INT64_MAX;
-    const struct field_expiry_class *class = hash_class(storages);
+    const struct field_expiry_class *class = class_of(storages, item);
     struct deadline ttl = {class->earliest_ms(item_value(item), false), false};
     struct deadline date = {class->earliest_ms(item_value(item), true), true};
     return earlier(log_time_of(storages, ttl), log_time_of(storages, date));
@@ -166,15 +170,16 @@ static uint32_t expire_fields(struct storages *storages, uint8_t db, struct item
     struct subkeys names = subkeys_init(&storages->settings);
     names.is_enabled |= effects_are_on(storages);
     names.feeds = changes_feeds_of(storages, db, item_key_span(item));
-    struct expired_fields expired = hash_class(storages)->expire(
-        item_value(item), present_of(storages, is_date), budget, &names);
+    struct expired_fields expired =
+        class_of(storages, item)
+            ->expire(item_value(item), present_of(storages, is_date), budget, &names);
     field_schedule_note_expired(storages, db, item, expired, &names);
     return expired.count;
 }
 
 void field_schedule_expire_item(struct storages *storages, uint8_t db, struct item *item,
                                 uint64_t *budget) {
-    int64_t ttl_ms = hash_class(storages)->earliest_ms(item_value(item), false);
+    int64_t ttl_ms = class_of(storages, item)->earliest_ms(item_value(item), false);
     bool is_date = ttl_ms < 0 || ttl_ms > storages->now_ms;
     (void)expire_fields(storages, db, item, is_date, budget);
 }
@@ -219,7 +224,8 @@ size_t field_schedule_memory(const struct field_schedule *schedule) {
 /* Returns whether the hash is in the heap of this kind. */
 static bool check_place(const struct storages *storages, const struct field_schedule *schedule,
                         const struct schedule_link *link, bool is_date) {
-    int64_t earliest_ms = hash_class(storages)->earliest_ms(item_value(link->item), is_date);
+    int64_t earliest_ms =
+        class_of(storages, link->item)->earliest_ms(item_value(link->item), is_date);
     CHECK((earliest_ms < 0) == (link->places[is_date] == SCHEDULE_NO_PLACE));
     if (earliest_ms < 0) return false;
     struct deadline_entry entry =

@@ -39,9 +39,9 @@ static struct bytes key_at(const struct forecast_command *queued, const struct b
 /* Bytes. An argument may become an element with its overhead, or a key with an empty table. */
 enum { ARGUMENT_BYTES = 128, FIXED_BYTES = 16 << 10 };
 
-/* An element of a packed set or sorted set takes up to this many times more in a large sorted set;
- * one of a large set, twice as much. */
-enum { PACKED_EXPANSION = 24, SET_EXPANSION = 2 };
+/* An element of a packed set or sorted set takes up to this many times more in a large sorted set.
+ */
+enum { PACKED_EXPANSION = 24 };
 
 struct bound {
     unsigned __int128 added;   /* by arguments and padding */
@@ -57,7 +57,7 @@ static uint64_t expanded_size(const struct storages *storages, const struct item
     const struct item_class *class = storages_class(storages, type);
     if (class->elements == NULL) return size;
     if (class->elements(item_value(item)) == NULL) return size * PACKED_EXPANSION;
-    return type == ITEM_SET ? size * SET_EXPANSION : size;
+    return class->copy_expansion == 0 ? size : size * class->copy_expansion;
 }
 
 /* The byte that an offset argument points to. "#n" counts fields of up to eight bytes. */
@@ -195,7 +195,8 @@ static bool matters(const struct dry_run *run, uint8_t db, struct bytes key) {
     if (table_get(run->names, key) != NULL) return true;
     if (!run->has_patterns) return false;
     const struct item *item = keyspace_physical(run->original, db, key);
-    return item == NULL || item_type_of(item) == ITEM_RECORD || item_type_of(item) == ITEM_MAP;
+    if (item == NULL || item_type_of(item) == ITEM_RECORD) return true;
+    return storages_class(run->original, item_type_of(item))->is_read_by_patterns;
 }
 
 /* Copies the keys that the command may change in place. False if it need not run. */

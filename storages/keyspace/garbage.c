@@ -51,7 +51,10 @@ static void free_newest(struct storages *storages, uint64_t *budget) {
     size_t at = storages->garbage.size - sizeof(garbage);
     memcpy(&garbage, storages->garbage.data + at, sizeof(garbage));
     if (garbage.class != NULL) {
-        if (!garbage.class->destroy_some(garbage.value, budget)) return;
+        if (garbage.class->destroy_some == NULL) /* An open snapshot kept the value. */
+            garbage.class->destroy(garbage.value);
+        else if (!garbage.class->destroy_some(garbage.value, budget))
+            return;
         storages->garbage.size = at;
         storages->statistics.freed_later++;
         return;

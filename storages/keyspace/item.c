@@ -6,11 +6,12 @@
 #include "base/memory_sized.h"
 #include "base/number.h"
 
-enum { VALUE_SIZE_MASK = 0x7fff };
+static bool is_external(unsigned flags) {
+    return (flags & (ITEM_AGGREGATE | ITEM_WORD | ITEM_INTEGER)) == ITEM_WORD;
+}
 
 static bool record_is_external(const struct item *item) {
-    return item_type_of(item) == ITEM_RECORD &&
-           (item->flags & (ITEM_WORD | ITEM_INTEGER)) == ITEM_WORD;
+    return is_external(item->flags);
 }
 
 static char *external_text(const struct item *item) {
@@ -60,22 +61,25 @@ uint64_t item_record_digest(const struct item *item) {
 }
 
 /* These flags with ITEM_LONG, if such an item needs it, or without. */
-static unsigned layout_of(enum item_type type, unsigned flags, size_t key_size) {
-    bool is_external = type == ITEM_RECORD && (flags & (ITEM_WORD | ITEM_INTEGER)) == ITEM_WORD;
-    flags &= ITEM_FLAGS & ~(unsigned)ITEM_LONG;
-    return key_size > UINT16_MAX || is_external ? flags | ITEM_LONG : flags;
+static unsigned layout_of(unsigned flags, size_t key_size) {
+    flags &= ~(unsigned)ITEM_LONG;
+    return key_size > UINT16_MAX || is_external(flags) ? flags | ITEM_LONG : flags;
 }
 
 struct item *item_create(struct bytes key, enum item_type type, unsigned flags, uint64_t word,
                          struct bytes value) {
-    flags = layout_of(type, flags, key.size);
-    size_t inline_size = flags & ITEM_WORD ? 0 : value.size;
+    size_t inline_size = flags & ITEM_WORD ? 0 : value.size, value_size = inline_size;
+    if (type != ITEM_RECORD) {
+        flags |= ITEM_AGGREGATE;
+        value_size = type - ITEM_FIRST_AGGREGATE;
+    }
+    flags = layout_of(flags, key.size);
     size_t offset = item_key_offset(flags);
     CHECK(inline_size <= ITEM_INLINE_MAX && key.size <= UINT32_MAX);
     struct item *item = memory_allocate_sized(sizeof(*item) + offset + key.size + inline_size);
-    *item = (struct item){.flags = (uint8_t)(flags | (unsigned)type << ITEM_TYPE_SHIFT),
+    *item = (struct item){.flags = (uint8_t)flags,
                           .key_size = (uint16_t)key.size,
-                          .value_size = inline_size & VALUE_SIZE_MASK};
+                          .value_size = value_size & ITEM_VALUE_SIZE_MASK};
     if (flags & ITEM_WORD) item_set_word(item, word);
     if (flags & ITEM_LONG) store_u64(item->rest + offset - 8, key.size);
     if (key.size > 0) memcpy(item->rest + offset, key.data, key.size);
@@ -145,8 +149,7 @@ struct item *item_take_value(struct item *item, struct bytes key) {
     }
     item_set_access(taken, item_access(item));
     /* An "integer" owns nothing, so nothing of the value is released with the shell. */
-    item->flags &= ITEM_FLAGS;
-    item->flags |= ITEM_RECORD << ITEM_TYPE_SHIFT;
+    item->flags &= (uint8_t)~ITEM_AGGREGATE;
     if (item->flags & ITEM_WORD) item->flags |= ITEM_INTEGER;
     return taken;
 }
@@ -156,9 +159,8 @@ struct item *item_take_value(struct item *item, struct bytes key) {
  * external size. Header fields other than flags and value_size stay. */
 static struct item *item_reshape(struct item *item, unsigned flags, size_t inline_size) {
     size_t key_size = item_key_span(item).size;
-    enum item_type type = item_type_of(item);
-    flags = layout_of(type, flags, key_size);
-    bool has_that_shape = flags == (item->flags & ITEM_FLAGS) && inline_size == item->value_size;
+    flags = layout_of(flags, key_size);
+    bool has_that_shape = flags == item->flags && inline_size == item->value_size;
     if (has_that_shape) return item;
     size_t old_size = item_block_size(item);
     size_t old_offset = item_key_offset(item->flags), offset = item_key_offset(flags);
@@ -176,17 +178,20 @@ static struct item *item_reshape(struct item *item, unsigned flags, size_t inlin
         item = memory_resize_sized(item, old_size, size);
     }
     if (offset > old_offset) memmove(item->rest + offset, item->rest + old_offset, kept);
-    item->flags = (uint8_t)(flags | (unsigned)type << ITEM_TYPE_SHIFT);
-    item->value_size = inline_size & VALUE_SIZE_MASK;
+    item->flags = (uint8_t)flags;
+    item->value_size = inline_size & ITEM_VALUE_SIZE_MASK;
     if (flags & ITEM_DEADLINE) *item_expiry(item) = expiry;
     if (flags & ITEM_LONG) store_u64(item->rest + offset - 8, (uint64_t)external << 32 | key_size);
     return item;
 }
 
 static struct item *item_change_deadline(struct item *item, unsigned flags) {
-    uint64_t word = item->flags & ITEM_WORD ? item_word(item) : 0;
-    item = item_reshape(item, flags, item->flags & ITEM_WORD ? 0 : item->value_size);
-    if (flags & ITEM_WORD) item_set_word(item, word);
+    if (!(flags & ITEM_WORD)) return item_reshape(item, flags, item->value_size);
+    uint64_t word = item_word(item);
+    unsigned stored_type = item->value_size;
+    item = item_reshape(item, flags, 0);
+    item_set_word(item, word);
+    item->value_size = stored_type & ITEM_VALUE_SIZE_MASK;
     return item;
 }
 

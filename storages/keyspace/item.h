@@ -2,7 +2,7 @@
  *
  * Used by the keyspace, records and keys; the other families see struct item through keyspace.h.
  *
- *     8 bytes   type and flags, last access, key size, size of the value behind the key
+ *     8 bytes   flags, last access, key size, and the size of a record or the type of an aggregate
  *    12 bytes   deadline and its place in the heap of deadlines   (ITEM_DEADLINE)
  *     8 bytes   the word: a large integer, or a pointer to the value   (ITEM_WORD)
  *     8 bytes   sizes of key and value, if one needs more than 16 bits   (ITEM_LONG)
@@ -19,18 +19,18 @@ enum item_flag {
     ITEM_DEADLINE = 1 << 0,
     ITEM_WORD = 1 << 1, /* with ITEM_RECORD: what, says ITEM_INTEGER */
     ITEM_LONG = 1 << 2,
-    ITEM_INTEGER = 1 << 3, /* a record whose value is an integer: see item_integer() */
-    ITEM_RAW = 1 << 4,     /* a record that OBJECT ENCODING calls "raw" at any size */
+    ITEM_INTEGER = 1 << 3,   /* a record whose value is an integer: see item_integer() */
+    ITEM_RAW = 1 << 4,       /* a record that OBJECT ENCODING calls "raw" at any size */
+    ITEM_AGGREGATE = 1 << 5, /* not a record: the word points to the value */
 };
 
-enum { ITEM_FLAGS = 0x1f, ITEM_TYPE_SHIFT = 5 };
-
 struct item {
-    uint8_t flags;            /* enum item_flag; above them its enum item_type */
-    uint8_t access[3];        /* key_usage.h; node-local, outside of digests */
-    uint16_t key_size;        /* unless ITEM_LONG */
-    uint16_t value_size : 15; /* bytes behind the key: of a record that has no word */
-    bool has_date : 1;        /* with ITEM_DEADLINE: `is_date` of its struct deadline */
+    uint8_t flags;     /* enum item_flag */
+    uint8_t access[3]; /* key_usage.h; node-local, outside of digests */
+    uint16_t key_size; /* unless ITEM_LONG */
+    /* A record without a word: the bytes after the key. An aggregate: see item_type_of(). */
+    uint16_t value_size : 15;
+    bool has_date : 1; /* with ITEM_DEADLINE: `is_date` of its struct deadline */
     char rest[];
 };
 _Static_assert(sizeof(struct item) == 8, "SAFETY 30");
@@ -46,8 +46,14 @@ struct __attribute__((packed, aligned(4))) item_expiry {
     uint32_t heap_index;
 };
 
+/* An aggregate stores its type minus this, so that the compiler can reduce a comparison with
+ * ITEM_RECORD to a test of one flag. */
+enum { ITEM_FIRST_AGGREGATE = ITEM_RECORD + 1, ITEM_VALUE_SIZE_MASK = 0x7fff };
+_Static_assert(ITEM_TYPE_MAX - ITEM_FIRST_AGGREGATE <= ITEM_VALUE_SIZE_MASK, "every type fits");
+
 static inline enum item_type item_type_of(const struct item *item) {
-    return item->flags >> ITEM_TYPE_SHIFT;
+    if (!(item->flags & ITEM_AGGREGATE)) return ITEM_RECORD;
+    return (enum item_type)(ITEM_FIRST_AGGREGATE + item->value_size);
 }
 static inline uint32_t item_access(const struct item *item) {
     return load_u32(item) >> 8;
@@ -102,7 +108,7 @@ uint64_t item_text_digest(struct bytes text, bool is_raw);
 uint64_t item_text_seed(bool is_raw); /* that hash's */
 
 /* A new item; `word` counts if the flags have ITEM_WORD, else `value` is copied behind the key.
- * Flags other than ITEM_LONG, which it sets itself. */
+ * It sets ITEM_LONG and ITEM_AGGREGATE itself. An aggregate requires ITEM_WORD. */
 struct item *item_create(struct bytes key, enum item_type type, unsigned flags, uint64_t word,
                          struct bytes value);
 struct item *item_create_integer(struct bytes key, int64_t value, unsigned flags);

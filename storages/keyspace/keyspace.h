@@ -14,6 +14,7 @@
 
 #include "storages/command/command.h"
 #include "storages/command/levels.h"
+#include "storages/structures/content_digest.h"
 
 /* Values of up to this many elements are freed at once, larger ones in pieces. */
 enum { KEYSPACE_FREE_AT_ONCE = 64 };
@@ -27,9 +28,12 @@ enum { COMMAND_ID_SMOVE = 408 };
 struct block_view;
 struct extent;
 struct field_expiry_class;
+struct slot_clocks;
+struct storages_settings;
 struct table;
 struct item; /* one key with its value; see databases.c for the layout */
 
+/* The numbers enter the state digest, so new types go at the end. */
 enum item_type {
     ITEM_RECORD = 1, /* "string" */
     ITEM_QUEUE,      /* "list" */
@@ -38,6 +42,7 @@ enum item_type {
     ITEM_MAP,        /* "hash" */
     ITEM_STREAM,     /* "stream" */
 };
+enum { ITEM_TYPE_MAX = UINT8_MAX }; /* command.blocks_on holds a type in one byte */
 
 /* What an aggregate type tells the keyspace about its values: one row per type, in the type's own
  * file, collected in types.c. The value of an aggregate is one pointer. */
@@ -55,6 +60,10 @@ struct item_class {
     void *(*copy)(const void *value); /* an equal value in the same encoding and order: COPY */
     /* Digest of all contents in array order, with the encoding. Pure and seed-free. */
     uint64_t (*digest)(const void *value);
+    /* DEBUG DIGEST-VALUE: Redis's number for the type, and a function that adds the contents.
+     * Unlike `digest`, the result must not depend on the encoding or on the order of a table. */
+    enum content_type content_type;
+    void (*digest_contents)(struct content_digest *digest, const void *value);
     const char *(*encoding)(const void *value); /* OBJECT ENCODING */
     size_t (*memory)(const void *value);        /* MEMORY USAGE, bytes */
     /* An estimate of the value's memory in bytes, in constant time. It is equal on all nodes,
@@ -70,6 +79,26 @@ struct item_class {
     struct block_view *(*viewed_blocks)(const void *value); /* the view that is open, or NULL */
     void (*check)(const void *value);                       /* invariants; tests */
     const struct field_expiry_class *field_expiry;          /* of hashes: field_schedule.h */
+
+    /* Most types leave the remaining members zero. */
+
+    /* Whether Redis 8 would keep the value in a listpack, although `encoding` names another. */
+    bool (*fits_listpack)(struct storages *storages, const void *value);
+    /* Bytes to add to `logical_size` that depend on a cluster setting. */
+    uint64_t (*overhead_size)(const void *value, const struct storages_settings *settings);
+    /* For forecast.h: how many times larger the value can get when a command stores the elements
+     * of its table as another type. 0 means 1. */
+    uint8_t copy_expansion;
+    bool is_read_by_patterns; /* the BY and GET patterns of SORT can read the value */
+    bool wakes_on_removal;    /* clients blocked on the key are checked when the value is removed */
+    /* Converts the log times in a value that arrives from another shard (slot_clocks.h). Returns
+     * false if the whole value had expired. */
+    bool (*convert_times)(void *value, const struct slot_clocks *clocks);
+    /* For values that have no DUMP payload which every Redis replica accepts: the largest number
+     * of commands that emit_rebuild() needs, each of which repeats the key. If that is 0, the
+     * replicas get RESTORE. emit_rebuild() emits commands that replace the key call->args[1]. */
+    uint64_t (*rebuild_commands)(const void *value);
+    void (*emit_rebuild)(struct command_call *call, const void *value);
 };
 
 /* When a key expires. What a client gives as a span (EX, EXPIRE) is a moment of log time, which

@@ -521,6 +521,18 @@ static struct extent map_extent(const void *value) {
     return extent;
 }
 
+static void class_digest_contents(struct content_digest *digest, const void *map) {
+    struct map_walk walk = map_walk(map);
+    for (struct map_pair pair; map_walk_next(&walk, &pair);)
+        content_digest_combine_pair(digest, pair.field, pair.value,
+                                    map_walk_deadline(&walk).at_ms >= 0);
+}
+
+/* Redis and Valkey have different payloads for expiring fields, but the same commands. */
+static uint64_t class_rebuild_commands(const void *map) {
+    return map_has_deadlines(map) ? map_size(map) : 0;
+}
+
 const struct item_class map_class = {
     .type = ITEM_MAP,
     .name = "hash",
@@ -529,6 +541,8 @@ const struct item_class map_class = {
     .fill_holes = class_fill_holes,
     .copy = class_copy,
     .digest = class_digest,
+    .content_type = CONTENT_HASH,
+    .digest_contents = class_digest_contents,
     .encoding = class_encoding,
     .memory = class_memory,
     .logical_size = class_logical_size,
@@ -537,4 +551,8 @@ const struct item_class map_class = {
     .elements = class_elements,
     .check = class_check,
     .field_expiry = &map_field_expiry,
+    .is_read_by_patterns = true,
+    .convert_times = map_convert_times,
+    .rebuild_commands = class_rebuild_commands,
+    .emit_rebuild = map_effect_whole,
 };

@@ -5,6 +5,7 @@
  * move. An open snapshot reads an entry's deadline when the entry is touched, so the table changes
  * or is touched before the tree changes. */
 #include "base/table.h"
+#include "storages/cluster/slot_clocks.h"
 #include "storages/effects/feeds.h"
 #include "storages/keyspace/subkey_events.h"
 #include "storages/map/map_internal.h"
@@ -304,3 +305,21 @@ const struct field_expiry_class map_field_expiry = {
     .expire = class_expire,
     .release_link = class_release_link,
 };
+
+/* --- slot migration --------------------------------------------------------------------------- */
+
+/* From the end, because a deletion moves the fields behind it. */
+bool map_convert_times(void *map, const struct slot_clocks *clocks) {
+    if (!map_has_deadlines(map)) return true;
+    for (uint32_t position = map_size(map); position-- > 0;) {
+        struct deadline deadline = map_deadline_at(map, position);
+        struct map_pair pair;
+        if (deadline.at_ms < 0) continue;
+        if (slot_clocks_convert_expiry(clocks, &deadline.at_ms, deadline.is_date,
+                                       FIELD_DEADLINE_MAX_MS))
+            map_set_deadline_at(map, position, deadline);
+        else if (map_at(map, position, &pair))
+            (void)map_delete(map, pair.field, false);
+    }
+    return map_size(map) > 0;
+}

@@ -3,6 +3,7 @@
 
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/field_schedule.h"
+#include "storages/map/map_internal.h"
 
 /* "NAME key option FIELDS count", to which the caller adds `words` arguments. */
 static struct effects *open_with_fields(struct command_call *call, struct bytes name,
@@ -77,7 +78,7 @@ void map_effect_persist(const struct map_write *write, uint32_t count) {
     }
 }
 
-void map_effect_whole(struct command_call *call, const struct map *map) {
+void map_effect_whole(struct command_call *call, const void *map) {
     struct map_pair pair;
     (void)open_plain(call, BYTES("DEL"), 0);
     struct effects *effects = open_plain(call, BYTES("HSET"), 2 * (uint64_t)map_size(map));

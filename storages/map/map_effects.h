@@ -14,6 +14,3 @@ void map_effect_set(const struct map_write *write, struct field_list fields, boo
 void map_effect_delete(const struct map_write *write, uint32_t count);
 void map_effect_deadline(const struct map_write *write, uint32_t count, struct deadline deadline);
 void map_effect_persist(const struct map_write *write, uint32_t count);
-
-/* Replaces the key with this hash. Requires that effects are on. */
-void map_effect_whole(struct command_call *call, const struct map *map);

@@ -77,4 +77,9 @@ uint64_t extended_map_logical_size(const struct map *map);
 size_t extended_map_memory(const struct map *map);
 void extended_map_check(const struct map *map);
 
+/* item_class.convert_times. It deletes the fields that had expired. */
+bool map_convert_times(void *map, const struct slot_clocks *clocks);
+/* item_class.emit_rebuild, in map_effects.c. Requires that effects are on. */
+void map_effect_whole(struct command_call *call, const void *map);
+
 extern const struct field_expiry_class map_field_expiry;

@@ -4,6 +4,7 @@
 
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/storages.h"
+#include "storages/rdb/rdb_format.h"
 
 enum { BOTH_KINDS = RDB_MAP_HAS_TTLS | RDB_MAP_HAS_DATES };
 
@@ -78,6 +79,51 @@ void rdb_put_field_deadline(struct rdb_output *output, struct rdb_map_head head,
 
 void rdb_put_map_extra(struct rdb_output *output, const struct map *map) {
     if (map_has_deadlines(map)) put_byte_part(output, end_extra_part, 0);
+}
+
+/* --- writing for Valkey or Redis 7.0 ---------------------------------------------------------- */
+
+/* Skips expired fields: without their expiry they would come back to life. *deadline_ms is -1 for a
+ * field that has none. */
+static bool next_live_field(struct map_walk *walk, int64_t now_ms, struct map_pair *pair,
+                            int64_t *deadline_ms) {
+    while (map_walk_next(walk, pair)) {
+        *deadline_ms = map_walk_deadline(walk).at_ms;
+        if (*deadline_ms < 0 || *deadline_ms > now_ms) return true;
+    }
+    return false;
+}
+
+/* The output borrows a long string until it is drained. */
+static void put_whole_string(struct rdb_output *output, struct bytes string) {
+    rdb_put_string(output, string);
+    while (rdb_output_rest(output))
+        continue;
+}
+
+bool rdb_downgrade_map(struct rdb_downgrade *downgrade, const void *map) {
+    if (!map_has_deadlines(map)) return false;
+    struct rdb_output *output = downgrade->output;
+    struct map_pair pair;
+    int64_t deadline_ms;
+    uint64_t count = 0;
+    struct map_walk walk = map_walk(map);
+    while (next_live_field(&walk, downgrade->now_ms, &pair, &deadline_ms))
+        count++;
+    if (count == 0) return true;
+
+    downgrade->put_key(downgrade, downgrade->is_for_valkey ? RDB_VALKEY_HASH_DEADLINES : RDB_HASH);
+    rdb_put_length(output, count);
+    walk = map_walk(map);
+    while (next_live_field(&walk, downgrade->now_ms, &pair, &deadline_ms)) {
+        put_whole_string(output, pair.field);
+        put_whole_string(output, pair.value);
+        if (downgrade->is_for_valkey)
+            rdb_put_raw(output, &deadline_ms, sizeof(deadline_ms));
+        else if (deadline_ms >= 0)
+            downgrade->lost_expiries++;
+    }
+    return true;
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */

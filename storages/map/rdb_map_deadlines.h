@@ -20,6 +20,9 @@ void rdb_put_field_deadline(struct rdb_output *output, struct rdb_map_head head,
                             struct deadline deadline);
 void rdb_put_map_extra(struct rdb_output *output, const struct map *map);
 
+/* rdb_codec.downgrade: Valkey has its own type for such a hash, and Redis 7.0 has none. */
+bool rdb_downgrade_map(struct rdb_downgrade *downgrade, const void *map);
+
 /* --- reading ---------------------------------------------------------------------------------- */
 
 /* Gives a deadline in wall time to a field of loader->value. An import drops

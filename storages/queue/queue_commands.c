@@ -419,6 +419,33 @@ static struct block_view *class_viewed_blocks(const void *value) {
     return queue_viewed(value);
 }
 
+static void class_digest_contents(struct content_digest *digest, const void *queue) {
+    const struct queue_block *block = NULL;
+    while ((block = queue_next_block(queue, block)) != NULL)
+        for (struct bytes items = queue_block_items(block); items.size > 0;)
+            content_digest_chain(digest, queue_take_item(&items));
+}
+
+/* list-max-listpack-size is a number of elements, or -1 to -5 for 4 to 64 KiB. */
+static bool class_fits_listpack(struct storages *storages, const void *queue) {
+    enum { HEADER_BYTES = 7, COUNTED_BYTES_MAX = 8192, SIZE_CLASS_MAX = 5 };
+    int64_t limit = storages_settings(storages)->list_max_listpack_size;
+    uint64_t bytes = HEADER_BYTES + queue_bytes(queue);
+    if (limit >= 0)
+        return queue_size(queue) <= (uint64_t)(limit == 0 ? 1 : limit) &&
+               bytes <= COUNTED_BYTES_MAX;
+    return bytes <= UINT64_C(2048) << (-limit < SIZE_CLASS_MAX ? -limit : SIZE_CLASS_MAX);
+}
+
+/* Nodes split a list into blocks differently, so the setting stands in for their number. */
+static uint64_t class_overhead_size(const void *queue, const struct storages_settings *settings) {
+    const uint64_t block_bytes = 64;
+    int64_t block_items = settings->list_max_listpack_size;
+    if (block_items < 0) return 0;
+    return queue_extent(queue).packed / (uint64_t)(block_items == 0 ? 1 : block_items) *
+           block_bytes;
+}
+
 const struct item_class queue_class = {
     .type = ITEM_QUEUE,
     .name = "list",
@@ -426,6 +453,8 @@ const struct item_class queue_class = {
     .destroy_some = class_destroy_some,
     .copy = class_copy,
     .digest = class_digest,
+    .content_type = CONTENT_LIST,
+    .digest_contents = class_digest_contents,
     .encoding = class_encoding,
     .memory = class_memory,
     .logical_size = class_logical_size,
@@ -434,6 +463,8 @@ const struct item_class queue_class = {
     .view_blocks = class_view_blocks,
     .viewed_blocks = class_viewed_blocks,
     .check = class_check,
+    .fits_listpack = class_fits_listpack,
+    .overhead_size = class_overhead_size,
 };
 
 static const struct command queue_commands[] = {

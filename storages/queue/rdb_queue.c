@@ -165,6 +165,7 @@ const struct rdb_codec queue_codec = {
     .write = write,
     .write_block = write_block,
     .recut = recut,
+    .limits_elements = true,
     .forms = forms,
     .form_count = COUNT_OF(forms),
     .create = create,

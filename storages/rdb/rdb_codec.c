@@ -12,19 +12,22 @@ const struct rdb_codec *rdb_codec_of(const struct storages *storages, enum item_
     return catalog->types[type].codec;
 }
 
-static bool form_matches(const struct rdb_form *form, struct rdb_source source, uint8_t type) {
+static bool form_matches(const struct rdb_form *form, struct rdb_source source, uint8_t type,
+                         const struct rdb_module_id *module) {
     if (form->type != type || form->level > source.level) return false;
+    if (type == RDB_MODULE_2) return module != NULL && rdb_module_id_equal(&form->module, module);
     return type < RDB_FIRST_DIVERGING_TYPE || form->is_valkey == rdb_source_is_valkey(source);
 }
 
 const struct rdb_codec *rdb_codec_reading(const struct storages *storages, struct rdb_source source,
-                                          uint8_t type, const struct rdb_form **form) {
+                                          uint8_t type, const struct rdb_module_id *module,
+                                          const struct rdb_form **form) {
     const struct storages_catalog *catalog = storages->catalog;
     for (size_t i = ITEM_RECORD; i < catalog->type_count; i++) {
         const struct rdb_codec *codec = catalog->types[i].codec;
         for (uint32_t k = 0; k < codec->form_count; k++) {
             *form = &codec->forms[k];
-            if (form_matches(*form, source, type)) return codec;
+            if (form_matches(*form, source, type, module)) return codec;
         }
     }
     *form = NULL;
@@ -62,6 +65,18 @@ void rdb_loader_begin(struct rdb_loader *loader, const struct rdb_codec *codec,
     loader->form = form;
     loader->deadlines.size = 0;
     loader->step = form->begin == NULL ? rdb_read_count : form->begin;
+}
+
+bool rdb_loader_begin_type(struct rdb_loader *loader, uint8_t type) {
+    struct rdb_module_id module = {0};
+    if (type == RDB_MODULE_2 && rdb_module_read_id(loader->input, &module) != RDB_GO_ON)
+        return false;
+    const struct rdb_form *form;
+    const struct rdb_codec *codec =
+        rdb_codec_reading(loader->storages, loader->source, type, &module, &form);
+    if (codec == NULL) return false;
+    rdb_loader_begin(loader, codec, form);
+    return true;
 }
 
 static struct item *take_record(struct rdb_loader *loader, struct bytes key, unsigned flags,
@@ -110,7 +125,7 @@ void rdb_loader_clear(struct rdb_loader *loader) {
 
 /* Packed forms, which an import may begin with, take less than tables. */
 enum rdb_progress rdb_read_element(struct rdb_loader *loader, struct bytes *string) {
-    bool in_table = loader->literal && loader->codec->type != ITEM_QUEUE;
+    bool in_table = loader->literal && !loader->codec->limits_elements;
     enum rdb_progress progress = rdb_read_string(loader->input, string);
     if (progress == RDB_GO_ON && string->size > (in_table ? INT32_MAX : RDB_ELEMENT_MAX))
         return rdb_malformed(loader->input, "an element of more than 1 GiB");
@@ -146,8 +161,7 @@ void rdb_write_value(const struct storages *storages, const struct item *item, s
  * surveyed and converted to a table at once; other elements are copied. */
 static uint64_t step_expansion(const struct rdb_codec *codec, const struct rdb_form *form) {
     if (codec->type == ITEM_RECORD) return 1;
-    bool is_table = codec->type != ITEM_QUEUE && codec->type != ITEM_STREAM;
-    return is_table && form->element == NULL ? 16 : 2;
+    return codec->unpacks_to_table && form->element == NULL ? 16 : 2;
 }
 
 struct item *rdb_read_value_within(struct storages *storages, struct rdb_source source,
@@ -155,17 +169,15 @@ struct item *rdb_read_value_within(struct storages *storages, struct rdb_source 
                                    bool *is_too_large) {
     *is_too_large = false;
     if (bytes.size == 0) return NULL;
-    const struct rdb_form *form;
-    const struct rdb_codec *codec =
-        rdb_codec_reading(storages, source, (uint8_t)bytes.data[0], &form);
-    if (codec == NULL) return NULL;
     struct rdb_input input = {.at = bytes.data + 1, .end = bytes.data + bytes.size};
     struct rdb_loader loader = {.input = &input, .storages = storages, .source = source};
-    rdb_loader_begin(&loader, codec, form);
+    if (!rdb_loader_begin_type(&loader, (uint8_t)bytes.data[0])) return NULL;
+    const struct rdb_codec *codec = loader.codec;
+    uint64_t expansion = step_expansion(codec, loader.form);
     input.is_limited = true;
     enum rdb_progress progress = RDB_GO_ON;
     for (uint64_t size = 0; progress == RDB_GO_ON && !*is_too_large;) {
-        input.unpack_room = (room - size) / step_expansion(codec, form);
+        input.unpack_room = (room - size) / expansion;
         progress = loader.step(&loader);
         if (loader.value != NULL && progress != RDB_FAILED)
             size = keyspace_value_logical_size(storages, codec->type, loader.value);

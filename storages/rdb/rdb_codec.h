@@ -7,6 +7,7 @@
 
 #include "storages/keyspace/item.h"
 #include "storages/rdb/rdb_input.h"
+#include "storages/rdb/rdb_module.h"
 #include "storages/rdb/rdb_output.h"
 #include "storages/rdb/rdb_version.h"
 
@@ -32,6 +33,18 @@ struct rdb_walk {
     uint32_t index, group, consumer; /* of streams */
     uint8_t payload_type; /* for DUMP: the enum rdb_type that is being written; 0 in files */
     struct rdb_map_head map;
+};
+
+/* The conversion of a file for a server that lacks some of our formats: snapshot/rdb_convert.h. */
+struct rdb_downgrade {
+    const struct storages *storages;
+    struct rdb_output *output;
+    bool is_for_valkey; /* Valkey 9; otherwise Redis 7.0 */
+    int64_t now_ms;     /* wall time */
+    /* Writes the key of the current value, with this enum rdb_type. */
+    void (*put_key)(struct rdb_downgrade *downgrade, uint8_t type);
+    uint64_t lost_expiries;  /* out: elements that never expire in the output */
+    uint64_t reduced_values; /* out: values with state that the target does not know */
 };
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -68,9 +81,10 @@ struct rdb_form {
     /* The first step behind the key. NULL: the number of elements, which goes into left[0], then
      * codec->create(), then `element`. */
     rdb_step *begin, *element;
-    uint8_t packed; /* enum rdb_packed_kind, where it has such lists */
-    bool is_valkey; /* Valkey's meaning of a number from RDB_FIRST_DIVERGING_TYPE on */
-    uint32_t level; /* the feature level that RESTORE needs for it; 0: any */
+    uint8_t packed;              /* enum rdb_packed_kind, where it has such lists */
+    bool is_valkey;              /* Valkey's meaning of a number from RDB_FIRST_DIVERGING_TYPE on */
+    uint32_t level;              /* the feature level that RESTORE needs for it; 0: any */
+    struct rdb_module_id module; /* with RDB_MODULE_2. The first step starts after this id. */
 };
 
 /* --- the row ---------------------------------------------------------------------------------- */
@@ -105,6 +119,16 @@ struct rdb_codec {
      * otherwise. Imports call it too. False if the field is corrupt. NULL: the type has none. */
     bool (*read_extra)(struct rdb_loader *loader, struct bytes extra);
 
+    /* Counts what a conversion loses of the value. If the target cannot load what write() puts,
+     * this also writes the key and the value, or leaves them out, and returns true. NULL: every
+     * target loads the whole value. */
+    bool (*downgrade)(struct rdb_downgrade *downgrade, const void *value);
+
+    /* The first step of a form without `element` expands a packed value into a hash table. */
+    bool unpacks_to_table;
+    /* RDB_ELEMENT_MAX applies in our own files too. Otherwise these may have up to 2 GiB. */
+    bool limits_elements;
+
     const struct rdb_form *forms;
     uint32_t form_count;
     /* An empty value for so many elements. */
@@ -113,9 +137,11 @@ struct rdb_codec {
 };
 
 const struct rdb_codec *rdb_codec_of(const struct storages *storages, enum item_type type);
-/* By enum rdb_type; NULL: nothing that we have. */
+/* By enum rdb_type, and for RDB_MODULE_2 also by `module`, which is NULL until the id has been
+ * read. Returns NULL if no codec reads that. */
 const struct rdb_codec *rdb_codec_reading(const struct storages *storages, struct rdb_source source,
-                                          uint8_t type, const struct rdb_form **form);
+                                          uint8_t type, const struct rdb_module_id *module,
+                                          const struct rdb_form **form);
 /* The lowest RDB version that holds all values of the storages. */
 unsigned rdb_file_version(const struct storages *storages);
 
@@ -129,6 +155,9 @@ static inline const void *rdb_value_of(const struct item *item) {
 /* From behind the key on. */
 void rdb_loader_begin(struct rdb_loader *loader, const struct rdb_codec *codec,
                       const struct rdb_form *form);
+/* The same for an input that has the whole value: finds the codec for this enum rdb_type, and reads
+ * the id of a module to do so. False if there is none. */
+bool rdb_loader_begin_type(struct rdb_loader *loader, uint8_t type) MUST_USE;
 /* The item, with room for a deadline if the flags say so; the loader is ready for the next value.
  */
 struct item *rdb_loader_item(struct rdb_loader *loader, struct bytes key, unsigned flags,

@@ -35,6 +35,7 @@ struct rdb_input {
     struct buffer gathered, unpacked;
     struct buffer *owner; /* of the string read last: `gathered`, `unpacked` or NULL */
     char number[NUMBER_TEXT_MAX];
+    bool has_string_tag; /* rdb_module.h: the tag of a string is taken, but not yet the string */
 
     /* With `is_limited`: how many more bytes compressed strings may expand to. Beyond that the
      * error is ERROR_FULL. */

@@ -3,39 +3,123 @@
 
 enum tag { TAG_END, TAG_SIGNED, TAG_UNSIGNED, TAG_FLOAT, TAG_DOUBLE, TAG_STRING };
 
-/* The id has nine letters of six bits each, and then the version of the module's format. */
-enum rdb_progress rdb_module_read_name(struct rdb_input *input, struct rdb_module_record *record) {
-    enum { LETTERS = MODULE_NAME_SIZE - 1, VERSION_BITS = 10 };
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    uint64_t id;
-    enum rdb_progress progress = rdb_read_length(input, &id);
+static const char is_corrupt[] = "the data of a module is corrupt";
+
+/* --- the id ----------------------------------------------------------------------------------- */
+
+/* An id is stored as one number: nine letters of six bits each, and then the encoding. */
+enum { LETTERS = MODULE_NAME_SIZE - 1, LETTER_BITS = 6, ENCODING_BITS = 10 };
+static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+bool rdb_module_id_equal(const struct rdb_module_id *a, const struct rdb_module_id *b) {
+    return memcmp(a->name, b->name, LETTERS) == 0 && a->encoding == b->encoding;
+}
+
+enum rdb_progress rdb_module_read_id(struct rdb_input *input, struct rdb_module_id *id) {
+    uint64_t number;
+    enum rdb_progress progress = rdb_read_length(input, &number);
     if (progress != RDB_GO_ON) return progress;
-    for (unsigned i = 0; i < LETTERS; i++)
-        record->name[i] = letters[id >> (VERSION_BITS + 6 * (LETTERS - 1 - i)) & 63];
+    *id = (struct rdb_module_id){.encoding = number % (1 << ENCODING_BITS)};
+    number >>= ENCODING_BITS;
+    for (unsigned i = LETTERS; i-- > 0; number >>= LETTER_BITS)
+        id->name[i] = letters[number % (1 << LETTER_BITS)];
     return RDB_GO_ON;
 }
 
-static enum rdb_progress skip_string(struct rdb_input *input, struct rdb_module_record *record) {
-    struct bytes string;
-    enum rdb_progress progress = rdb_read_string(input, &string);
-    record->in_string = progress != RDB_GO_ON;
+void rdb_module_put_id(struct rdb_output *output, const struct rdb_module_id *id) {
+    CHECK(id->encoding < 1 << ENCODING_BITS);
+    uint64_t number = 0;
+    for (unsigned i = 0; i < LETTERS; i++) {
+        const char *letter = memchr(letters, id->name[i], 1 << LETTER_BITS);
+        CHECK(letter != NULL);
+        number = number << LETTER_BITS | (uint64_t)(letter - letters);
+    }
+    rdb_put_length(output, number << ENCODING_BITS | id->encoding);
+}
+
+/* --- writing fields --------------------------------------------------------------------------- */
+
+void rdb_module_put_integer(struct rdb_output *output, uint64_t value) {
+    rdb_put_length(output, TAG_UNSIGNED);
+    rdb_put_length(output, value);
+    rdb_mix(output, value);
+}
+
+void rdb_module_put_double(struct rdb_output *output, double value) {
+    rdb_put_length(output, TAG_DOUBLE);
+    rdb_put_double(output, value);
+}
+
+void rdb_module_put_string(struct rdb_output *output, struct bytes value) {
+    rdb_put_length(output, TAG_STRING);
+    rdb_put_element(output, value);
+}
+
+void rdb_module_put_end(struct rdb_output *output) {
+    rdb_put_length(output, TAG_END);
+}
+
+/* --- reading fields --------------------------------------------------------------------------- */
+
+static bool look_at_tag(struct rdb_look *look, enum tag expected) {
+    uint64_t tag;
+    return rdb_look_length(look, &tag) && tag == expected;
+}
+
+static enum rdb_progress take_field(struct rdb_input *input, const struct rdb_look *look,
+                                    bool is_valid) {
+    if (look->short_of) return RDB_NEED_MORE;
+    if (!is_valid) return rdb_malformed(input, is_corrupt);
+    rdb_take(input, look);
+    return RDB_GO_ON;
+}
+
+enum rdb_progress rdb_module_read_integer(struct rdb_input *input, uint64_t *value) {
+    struct rdb_look look = rdb_look_ahead(input);
+    bool is_valid = look_at_tag(&look, TAG_UNSIGNED) && rdb_look_length(&look, value);
+    return take_field(input, &look, is_valid);
+}
+
+enum rdb_progress rdb_module_read_double(struct rdb_input *input, double *value) {
+    struct rdb_look look = rdb_look_ahead(input);
+    bool is_valid = look_at_tag(&look, TAG_DOUBLE);
+    uint64_t bits = is_valid ? rdb_look_fixed(&look, sizeof(*value)) : 0;
+    memcpy(value, &bits, sizeof(*value));
+    return take_field(input, &look, is_valid);
+}
+
+enum rdb_progress rdb_module_read_string(struct rdb_input *input, struct bytes *value) {
+    enum rdb_progress progress;
+    if (!input->has_string_tag) {
+        struct rdb_look look = rdb_look_ahead(input);
+        progress = take_field(input, &look, look_at_tag(&look, TAG_STRING));
+        if (progress != RDB_GO_ON) return progress;
+    }
+    progress = rdb_read_string(input, value);
+    input->has_string_tag = progress == RDB_NEED_MORE;
     return progress;
 }
 
-enum rdb_progress rdb_module_skip(struct rdb_input *input, struct rdb_module_record *record) {
-    if (record->in_string) return skip_string(input, record);
+enum rdb_progress rdb_module_read_end(struct rdb_input *input) {
     struct rdb_look look = rdb_look_ahead(input);
-    uint64_t tag, integer = 0;
+    enum rdb_progress progress = take_field(input, &look, look_at_tag(&look, TAG_END));
+    return progress == RDB_GO_ON ? RDB_DONE : progress;
+}
+
+/* --- skipping --------------------------------------------------------------------------------- */
+
+enum rdb_progress rdb_module_skip(struct rdb_input *input, struct rdb_module_record *record) {
+    if (input->has_string_tag) return rdb_module_read_string(input, &(struct bytes){0});
+    struct rdb_look look = rdb_look_ahead(input);
+    uint64_t tag = 0, integer = 0;
     bool is_valid = rdb_look_length(&look, &tag) && tag <= TAG_STRING;
     bool is_integer = is_valid && (tag == TAG_SIGNED || tag == TAG_UNSIGNED);
     if (is_integer) is_valid = rdb_look_length(&look, &integer);
     if (is_valid && tag == TAG_FLOAT) (void)rdb_look_fixed(&look, sizeof(float));
     if (is_valid && tag == TAG_DOUBLE) (void)rdb_look_fixed(&look, sizeof(double));
-    if (look.short_of) return RDB_NEED_MORE;
-    if (!is_valid || (record->awaits_position && tag != TAG_UNSIGNED))
-        return rdb_malformed(input, "the data of a module is corrupt");
-    rdb_take(input, &look);
+    if (record->awaits_position) is_valid = is_valid && tag == TAG_UNSIGNED;
+    enum rdb_progress progress = take_field(input, &look, is_valid);
+    if (progress != RDB_GO_ON) return progress;
     if (tag == TAG_END) return RDB_DONE;
     if (record->awaits_position) {
         record->awaits_position = false;
@@ -43,6 +127,6 @@ enum rdb_progress rdb_module_skip(struct rdb_input *input, struct rdb_module_rec
     }
     record->has_data |= record->has_values || !is_integer || integer != 0;
     record->has_values = true;
-    record->in_string = tag == TAG_STRING;
+    input->has_string_tag = tag == TAG_STRING;
     return RDB_GO_ON;
 }

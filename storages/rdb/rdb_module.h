@@ -1,23 +1,51 @@
-/* rdb_module.h: reads past the data of a Redis module in an RDB file, without the module.
+/* rdb_module.h: the data of Redis modules in RDB files.
  *
- * A module's key (RDB_MODULE_2) and its AUX record (RDB_MODULE_AUX) consist of the module's id and
- * a list of tagged values. In an AUX record, the first value is Redis's own: it says whether the
- * record precedes or follows the keys. The older type RDB_MODULE has no tags and cannot be skipped.
- */
+ * A module's value (RDB_MODULE_2) and its AUX record (RDB_MODULE_AUX) consist of the module's id, a
+ * list of tagged fields, and an end mark. In an AUX record, the first field is Redis's own: it says
+ * whether the record precedes or follows the keys. The older type RDB_MODULE has no tags and cannot
+ * be skipped. */
 #pragma once
 
 #include "storages/rdb/rdb_input.h"
+#include "storages/rdb/rdb_output.h"
 #include "storages/structures/module_names.h"
+
+struct rdb_module_id {
+    char name[MODULE_NAME_SIZE]; /* nine of the characters A-Z, a-z, 0-9, "-" and "_" */
+    uint16_t encoding;           /* the version of the module's format, below 1024 */
+};
+
+bool rdb_module_id_equal(const struct rdb_module_id *a, const struct rdb_module_id *b);
+enum rdb_progress rdb_module_read_id(struct rdb_input *input, struct rdb_module_id *id);
+
+/* --- for a codec whose form names a module ---------------------------------------------------- */
+
+/* A value starts with the id and ends with the end mark. Each field also enters the digest of the
+ * value, as with rdb_mix(), rdb_put_double() and rdb_put_element(). */
+void rdb_module_put_id(struct rdb_output *output, const struct rdb_module_id *id);
+void rdb_module_put_integer(struct rdb_output *output, uint64_t value);
+void rdb_module_put_double(struct rdb_output *output, double value);
+void rdb_module_put_string(struct rdb_output *output, struct bytes value);
+void rdb_module_put_end(struct rdb_output *output);
+
+/* Each reads the next field, and fails if that has another tag. After RDB_NEED_MORE, call the same
+ * function again. */
+enum rdb_progress rdb_module_read_integer(struct rdb_input *input, uint64_t *value);
+enum rdb_progress rdb_module_read_double(struct rdb_input *input, double *value);
+enum rdb_progress rdb_module_read_string(struct rdb_input *input, struct bytes *value);
+/* Returns RDB_DONE after the end mark. */
+enum rdb_progress rdb_module_read_end(struct rdb_input *input);
+
+/* --- skipping the data of other modules ------------------------------------------------------- */
 
 struct rdb_module_record { /* zeroed, except for `awaits_position` */
     bool awaits_position;  /* true at the start of an AUX record */
-    char name[MODULE_NAME_SIZE];
-    bool has_values, in_string;
+    struct rdb_module_id id;
+    bool has_values;
     /* It has more than one integer 0, which is how a module saves that it has no indexes, graphs or
      * the like. This is set before a string is read, so a refusal needs no memory for it. */
     bool has_data;
 };
 
-enum rdb_progress rdb_module_read_name(struct rdb_input *input, struct rdb_module_record *record);
-/* After the name. Returns RDB_GO_ON after each step, and RDB_DONE at the end of the record. */
+/* After the id. Returns RDB_GO_ON after each step, and RDB_DONE at the end of the record. */
 enum rdb_progress rdb_module_skip(struct rdb_input *input, struct rdb_module_record *record);

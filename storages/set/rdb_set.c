@@ -135,6 +135,7 @@ const struct rdb_codec set_codec = {
     .type = ITEM_SET,
     .form_of = form_of,
     .write = write,
+    .unpacks_to_table = true,
     .forms = forms,
     .form_count = COUNT_OF(forms),
     .create = create,

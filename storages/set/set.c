@@ -7,6 +7,9 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/storages.h"
+#include "storages/keyspace/work.h"
+#include "storages/structures/settings.h"
 
 struct set {
     struct integers *integers; /* NULL once it is a table */
@@ -282,6 +285,30 @@ static struct extent set_extent(const void *value) {
     return extent;
 }
 
+static void class_digest_contents(struct content_digest *digest, const void *set) {
+    char scratch[NUMBER_TEXT_MAX];
+    struct bytes member;
+    for (uint32_t at = 0; at < set_span(set); at++)
+        if (set_at(set, at, &member, scratch)) content_digest_combine(digest, member);
+}
+
+static bool class_fits_listpack(struct storages *storages, const void *set) {
+    const struct storages_settings *settings = storages_settings(storages);
+    if (set_is_integers(set) || set_size(set) > settings->set_max_listpack_entries) return false;
+    work_add(storages, (uint64_t)set_size(set) * COST_VISIT);
+    bool are_integers = true;
+    for (uint32_t position = 0; position < set_span(set); position++) {
+        struct bytes member;
+        char scratch[NUMBER_TEXT_MAX];
+        if (!set_at(set, position, &member, scratch)) continue;
+        if (member.size > (uint64_t)settings->set_max_listpack_value) return false;
+        int64_t integer;
+        are_integers = are_integers && number_parse_i64(member, &integer);
+    }
+    /* An intset that outgrows its limit becomes a hashtable. */
+    return !are_integers || set_size(set) <= settings->set_max_intset_entries;
+}
+
 const struct item_class set_class = {
     .type = ITEM_SET,
     .name = "set",
@@ -290,6 +317,8 @@ const struct item_class set_class = {
     .fill_holes = class_fill_holes,
     .copy = class_copy,
     .digest = class_digest,
+    .content_type = CONTENT_SET,
+    .digest_contents = class_digest_contents,
     .encoding = class_encoding,
     .memory = class_memory,
     .logical_size = class_logical_size,
@@ -297,4 +326,6 @@ const struct item_class set_class = {
     .extent = set_extent,
     .elements = class_elements,
     .check = class_check,
+    .fits_listpack = class_fits_listpack,
+    .copy_expansion = 2, /* as a large sorted set */
 };

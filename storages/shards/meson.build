@@ -7,6 +7,5 @@ storages_sources += files(
   'shard_report.c',
   'shard_steps.c',
   'slot_format.c',
-  'slot_times.c',
   'slot_transfer.c',
 )

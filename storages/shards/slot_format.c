@@ -92,7 +92,8 @@ void slot_reader_begin(struct slot_reader *reader, struct storages *storages, st
         .storages = storages,
         .literal = true,
         .has_log_times = true,
-        .source = {.version = RDB_VERSION_FIELD_EXPIRY, .level = LEVEL_OF_SHARDS},
+        .source = {.version = RDB_VERSION_FIELD_EXPIRY,
+                   .level = storages->level > LEVEL_OF_SHARDS ? storages->level : LEVEL_OF_SHARDS},
     };
     reader->is_malformed =
         offset == 0 && !skip(&reader->input, bytes_of(&(uint8_t){FORMAT_VERSION}, 1));
@@ -135,11 +136,8 @@ static bool read_extras(struct rdb_loader *loader) {
 }
 
 static bool read_value(struct rdb_loader *loader, uint8_t type) {
-    const struct rdb_form *form;
-    const struct rdb_codec *codec =
-        rdb_codec_reading(loader->storages, loader->source, type, &form);
-    if (codec == NULL || !form->is_ours) return false;
-    rdb_loader_begin(loader, codec, form);
+    if (!rdb_loader_begin_type(loader, type) || !loader->form->is_ours) return false;
+    const struct rdb_codec *codec = loader->codec;
     enum rdb_progress progress = RDB_GO_ON;
     while (progress == RDB_GO_ON)
         progress = loader->step(loader);

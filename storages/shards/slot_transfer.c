@@ -1,18 +1,16 @@
-/* slot_transfer.c: see slot_transfer.h. The bytes are in slot_format.c, the times in slot_times.c.
- */
+/* slot_transfer.c: see slot_transfer.h. The bytes are in slot_format.c. */
 #include "storages/shards/slot_transfer.h"
 
 #include "base/hash.h"
 #include "base/memory.h"
 #include "storages/cluster/shard_planted.h"
+#include "storages/cluster/slot_clocks.h"
 #include "storages/generic/restore_effect.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
-#include "storages/map/map.h"
 #include "storages/shards/slot_format.h"
-#include "storages/shards/slot_times.h"
 #include "storages/slots/slot_index.h"
 
 /* --- walking a range -------------------------------------------------------------------------- */
@@ -230,20 +228,13 @@ static void replicate_deletion(struct storages *storages, struct bytes key) {
     changes_commit(storages);
 }
 
-/* A hash with expiring fields is replicated by one command for each field, which repeats the key.
- */
-static uint64_t repeated_bytes_of(const struct item *item) {
-    if (item_type_of(item) != ITEM_MAP || !map_has_deadlines(item_value(item))) return 0;
-    return item_key_span(item).size * (uint64_t)map_size(item_value(item));
-}
-
 /* *repeated_bytes is the sum for the portion. Beyond the limit, replicas get a full sync instead.
  */
 static void replicate_insertion(struct storages *storages, const struct item *item,
                                 uint64_t *repeated_bytes) {
     const uint64_t repeated_bytes_max = 256 << 20;
     if (*repeated_bytes > repeated_bytes_max) return;
-    *repeated_bytes += repeated_bytes_of(item);
+    *repeated_bytes += item_key_span(item).size * restore_effect_commands(storages, item);
     if (*repeated_bytes > repeated_bytes_max) {
         effects_change_id(&storages->effects, storages_rolling_digest(storages));
         return;
@@ -268,6 +259,20 @@ struct slot_portion slot_transfer_delete(struct storages *storages, struct slot_
     }
     end_move(storages, range, -(int64_t)load.bytes);
     return (struct slot_portion){load, .is_last = walk.left == 0};
+}
+
+/* For an item that is not in the keyspace. False if the key or its whole value had expired. */
+static bool convert_times(const struct storages *storages, struct item *item,
+                          const struct slot_clocks *clocks) {
+    struct deadline deadline = item_deadline(item);
+    if (deadline.at_ms >= 0) {
+        if (!slot_clocks_convert_expiry(clocks, &deadline.at_ms, deadline.is_date, INT64_MAX))
+            return false;
+        item_set_deadline(item, deadline);
+    }
+    if (item_type_of(item) == ITEM_RECORD) return true;
+    const struct item_class *class = storages_class(storages, item_type_of(item));
+    return class->convert_times == NULL || class->convert_times(item_value(item), clocks);
 }
 
 static struct slot_clocks clocks_of(const struct storages *storages, struct slot_moment given) {
@@ -295,7 +300,7 @@ struct slot_portion slot_transfer_insert(struct storages *storages, struct slot_
     slot_reader_begin(&reader, storages, keys, *offset);
     for (struct slot_key key; load.bytes + dropped.bytes < portion_bytes &&
                               (has_more = slot_reader_next(&reader, &key));) {
-        if (!slot_times_convert(key.item, &clocks)) {
+        if (!convert_times(storages, key.item, &clocks)) {
             add_to_load(&dropped, storages, key.item);
             slot_item_destroy(storages, key.item);
             continue;

@@ -1,11 +1,10 @@
 /* rdb_convert.c: see rdb_convert.h. Both targets load the types of RDB 10, so each value is written
- * by its own codec, except for hashes with field expiry. */
+ * as in a snapshot, unless its codec's downgrade() writes it. */
 #include "storages/snapshot/rdb_convert.h"
 
 #include "base/memory.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
-#include "storages/map/map.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_dump.h"
 #include "storages/rdb/rdb_format.h"
@@ -26,18 +25,23 @@ static void drain(struct rdb_output *output) {
         continue;
 }
 
-static void put_string(struct rdb_output *output, struct bytes string) {
-    rdb_put_string(output, string);
-    drain(output);
-}
+/* The key that is being converted. */
+struct key_conversion {
+    struct rdb_downgrade downgrade; /* first, so that put_key() can cast it */
+    struct rdb_converter *converter;
+    uint8_t db;
+    const struct item *item;
+};
 
-static void put_key(struct rdb_converter *converter, uint8_t db, const struct item *item,
-                    uint8_t type) {
+static void put_key(struct rdb_downgrade *downgrade, uint8_t type) {
+    const struct key_conversion *key = (const struct key_conversion *)(void *)downgrade;
+    struct rdb_converter *converter = key->converter;
+    const struct item *item = key->item;
     struct rdb_output *output = converter->output;
-    if (converter->selected_db != db) {
+    if (converter->selected_db != key->db) {
         rdb_put_byte(output, RDB_SELECT);
-        rdb_put_length(output, db);
-        converter->selected_db = db;
+        rdb_put_length(output, key->db);
+        converter->selected_db = key->db;
     }
     if (item->flags & ITEM_DEADLINE) {
         int64_t deadline_ms = item_deadline(item).at_ms;
@@ -45,69 +49,32 @@ static void put_key(struct rdb_converter *converter, uint8_t db, const struct it
         rdb_put_raw(output, &deadline_ms, sizeof(deadline_ms));
     }
     rdb_put_byte(output, type);
-    put_string(output, item_key_span(item));
+    rdb_put_string(output, item_key_span(item));
+    drain(output);
     converter->statistics.keys++;
-}
-
-/* --- hashes with field expiry ----------------------------------------------------------------- */
-
-/* Skips expired fields: without their expiry they would come back to life. *deadline_ms is -1 for a
- * field that has none. */
-static bool next_live_field(const struct rdb_converter *converter, struct map_walk *walk,
-                            struct map_pair *pair, int64_t *deadline_ms) {
-    while (map_walk_next(walk, pair)) {
-        *deadline_ms = map_walk_deadline(walk).at_ms;
-        if (*deadline_ms < 0 || *deadline_ms > converter->options.now_ms) return true;
-    }
-    return false;
-}
-
-static void put_expiring_hash(struct rdb_converter *converter, uint8_t db,
-                              const struct item *item) {
-    struct rdb_output *output = converter->output;
-    bool keeps_expiry = converter->options.target == RDB_FOR_VALKEY;
-    struct map_pair pair;
-    int64_t deadline_ms;
-    uint64_t count = 0;
-    struct map_walk walk = map_walk(rdb_value_of(item));
-    while (next_live_field(converter, &walk, &pair, &deadline_ms))
-        count++;
-    if (count == 0) return;
-
-    put_key(converter, db, item, keeps_expiry ? RDB_VALKEY_HASH_DEADLINES : RDB_HASH);
-    rdb_put_length(output, count);
-    walk = map_walk(rdb_value_of(item));
-    while (next_live_field(converter, &walk, &pair, &deadline_ms)) {
-        put_string(output, pair.field);
-        put_string(output, pair.value);
-        if (keeps_expiry)
-            rdb_put_raw(output, &deadline_ms, sizeof(deadline_ms));
-        else if (deadline_ms >= 0)
-            converter->statistics.field_expiries++;
-    }
-}
-
-/* --- the file --------------------------------------------------------------------------------- */
-
-static bool is_newer_stream(const struct rdb_converter *converter, const struct rdb_codec *codec,
-                            const void *value) {
-    if (codec->type != ITEM_STREAM) return false;
-    enum rdb_type exact_type = codec->payload_form_of(converter->options.storages, value);
-    return exact_type == RDB_STREAM_4 || exact_type == RDB_STREAM_5;
 }
 
 static void convert_key(void *context, uint8_t db, const struct item *item) {
     struct rdb_converter *converter = context;
     const struct rdb_codec *codec = rdb_codec_of(converter->options.storages, item_type_of(item));
     const void *value = rdb_value_of(item);
-    enum rdb_type type = codec->form_of(value);
-    if (type == RDB_HASH_DEADLINES) {
-        put_expiring_hash(converter, db, item);
-        return;
-    }
-    CHECK(rdb_version_of_type((uint8_t)type) == RDB_VERSION);
-    if (is_newer_stream(converter, codec, value)) converter->statistics.reduced_streams++;
-    put_key(converter, db, item, (uint8_t)type);
+    struct key_conversion key = {
+        .downgrade = {.storages = converter->options.storages,
+                      .output = converter->output,
+                      .is_for_valkey = converter->options.target == RDB_FOR_VALKEY,
+                      .now_ms = converter->options.now_ms,
+                      .put_key = put_key},
+        .converter = converter,
+        .db = db,
+        .item = item,
+    };
+    bool is_written = codec->downgrade != NULL && codec->downgrade(&key.downgrade, value);
+    converter->statistics.field_expiries += key.downgrade.lost_expiries;
+    converter->statistics.reduced_streams += key.downgrade.reduced_values;
+    if (is_written) return;
+    uint8_t type = (uint8_t)codec->form_of(value);
+    CHECK(rdb_version_of_type(type) == RDB_VERSION);
+    put_key(&key.downgrade, type);
     struct rdb_walk walk = {0};
     for (bool is_last = false; !is_last; drain(converter->output))
         is_last = codec->write(converter->output, value, &walk);

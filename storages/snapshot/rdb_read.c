@@ -344,6 +344,20 @@ static enum rdb_progress state_value(struct rdb_reader *reader) {
 
 /* --- keys ------------------------------------------------------------------------------------- */
 
+static enum rdb_progress begin_value(struct rdb_reader *reader) {
+    rdb_loader_begin(&reader->loader, reader->codec, reader->form);
+    reader->state = state_value;
+    return RDB_GO_ON;
+}
+
+static bool has_our_form(const struct rdb_reader *reader) {
+    return reader->codec != NULL && reader->form->is_ours;
+}
+
+static enum rdb_progress refuse_snapshot_key(struct rdb_reader *reader) {
+    return malformed(reader, "invalid key for a Hamok snapshot");
+}
+
 static bool is_of_module(uint8_t type) {
     return type == RDB_MODULE || type == RDB_MODULE_2;
 }
@@ -351,7 +365,7 @@ static bool is_of_module(uint8_t type) {
 static enum rdb_progress refuse_module(struct rdb_reader *reader, enum rdb_remedy remedy) {
     reader->remedy = remedy;
     return fail(reader, ERROR_VERSION, "%s of the module \"%s\": not supported by this version",
-                reader->has_key ? "a value" : "data", reader->module.name);
+                reader->has_key ? "a value" : "data", reader->module.id.name);
 }
 
 static enum rdb_progress state_module_data(struct rdb_reader *reader) {
@@ -362,10 +376,10 @@ static enum rdb_progress state_module_data(struct rdb_reader *reader) {
     if (progress != RDB_DONE) return progress;
     struct bytes key = buffer_bytes(&reader->key);
     if (is_data)
-        options->drop(options->context, reader->module.name, reader->db,
+        options->drop(options->context, reader->module.id.name, reader->db,
                       reader->has_key ? &key : NULL);
     else
-        module_names_add(&reader->statistics.skipped_modules, reader->module.name);
+        module_names_add(&reader->statistics.skipped_modules, reader->module.id.name);
     if (reader->has_key) return next_key(reader);
     reader->state = state_opcode;
     return RDB_GO_ON;
@@ -374,8 +388,15 @@ static enum rdb_progress state_module_data(struct rdb_reader *reader) {
 /* After a module's key, or at the start of its AUX record. */
 static enum rdb_progress state_module(struct rdb_reader *reader) {
     reader->module = (struct rdb_module_record){.awaits_position = !reader->has_key};
-    enum rdb_progress progress = rdb_module_read_name(&reader->input, &reader->module);
+    enum rdb_progress progress = rdb_module_read_id(&reader->input, &reader->module.id);
     if (progress != RDB_GO_ON) return progress;
+    if (reader->has_key) {
+        reader->codec = rdb_codec_reading(reader->storages, reader->loader.source, reader->type,
+                                          &reader->module.id, &reader->form);
+        if (reader->options.mode == RDB_LITERAL && !has_our_form(reader))
+            return refuse_snapshot_key(reader);
+        if (reader->codec != NULL) return begin_value(reader);
+    }
     if (reader->options.mode == RDB_LITERAL ||
         reader->loader.source.level < LEVEL_OF_FOREIGN_FILES ||
         (reader->has_key && reader->type == RDB_MODULE))
@@ -399,18 +420,17 @@ static enum rdb_progress state_key(struct rdb_reader *reader) {
         reader->state = state_module;
         return RDB_GO_ON;
     }
-    rdb_loader_begin(&reader->loader, reader->codec, reader->form);
-    reader->state = state_value;
-    return RDB_GO_ON;
+    return begin_value(reader);
 }
 
 static enum rdb_progress begin_key(struct rdb_reader *reader, uint8_t type) {
     bool literal = reader->options.mode == RDB_LITERAL;
-    reader->codec = rdb_codec_reading(reader->storages, reader->loader.source, type, &reader->form);
+    reader->codec =
+        rdb_codec_reading(reader->storages, reader->loader.source, type, NULL, &reader->form);
     bool is_known = reader->codec != NULL || is_of_module(type) || is_array(reader, type);
     if (!is_known) return fail(reader, ERROR_MALFORMED, "a key of unknown type %u", type);
-    if (literal && (reader->codec == NULL || !reader->form->is_ours || !reader->has_size))
-        return malformed(reader, "invalid key for a Hamok snapshot");
+    bool may_be_ours = has_our_form(reader) || type == RDB_MODULE_2; /* its id follows the key */
+    if (literal && (!may_be_ours || !reader->has_size)) return refuse_snapshot_key(reader);
     reader->type = type;
     reader->state = state_key;
     return RDB_GO_ON;

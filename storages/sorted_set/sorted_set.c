@@ -3,6 +3,8 @@
  * In the large form one allocation per member is shared by both. */
 #include "storages/sorted_set/sorted_set.h"
 
+#include <stdio.h>
+
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/packed.h"
@@ -510,6 +512,15 @@ static struct extent sorted_set_extent(const void *value) {
     return extent;
 }
 
+static void class_digest_contents(struct content_digest *digest, const void *set) {
+    struct sorted_set_walk walk = sorted_set_walk(set, 0, false);
+    for (struct sorted_set_entry entry; sorted_set_walk_next(&walk, &entry);) {
+        char score[NUMBER_TEXT_MAX + 1];
+        int size = snprintf(score, sizeof(score), "%.17g", entry.score);
+        content_digest_combine_pair(digest, entry.member, bytes_of(score, (size_t)size), false);
+    }
+}
+
 const struct item_class sorted_set_class = {
     .type = ITEM_SORTED_SET,
     .name = "zset",
@@ -518,6 +529,8 @@ const struct item_class sorted_set_class = {
     .copy = class_copy,
     .fill_holes = class_fill_holes,
     .digest = class_digest,
+    .content_type = CONTENT_SORTED_SET,
+    .digest_contents = class_digest_contents,
     .encoding = class_encoding,
     .memory = class_memory,
     .logical_size = class_logical_size,

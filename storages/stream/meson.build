@@ -18,4 +18,5 @@ storages_sources += files(
   'stream_info.c',
   'stream_reads.c',
   'stream_references.c',
+  'stream_times.c',
 )

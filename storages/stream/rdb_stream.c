@@ -34,6 +34,13 @@ static enum rdb_type payload_form_of(const struct storages *storages, const void
     return RDB_STREAM_2;
 }
 
+/* Other servers skip the AUX fields that hold IDMP records and NACKed IDs. */
+static bool downgrade(struct rdb_downgrade *conversion, const void *stream) {
+    enum rdb_type exact_type = payload_form_of(conversion->storages, stream);
+    conversion->reduced_values += exact_type == RDB_STREAM_4 || exact_type == RDB_STREAM_5;
+    return false;
+}
+
 /* --- writing ---------------------------------------------------------------------------------- */
 
 /* Where the writer is: walk->at. */
@@ -536,6 +543,7 @@ const struct rdb_codec stream_codec = {
     .write = write,
     .write_block = put_block,
     .behind_blocks = END_OF_BLOCKS,
+    .downgrade = downgrade,
     .forms = forms,
     .form_count = COUNT_OF(forms),
     .create = create,

@@ -1,6 +1,8 @@
 /* stream.c: see stream.h. */
 #include "storages/stream/stream.h"
 
+#include <stdio.h>
+
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
@@ -448,6 +450,21 @@ static struct extent stream_extent(const void *value) {
     return extent;
 }
 
+static void class_digest_contents(struct content_digest *digest, const void *stream) {
+    struct stream_walk walk = stream_walk(stream, (struct stream_id){0}, stream_id_max, false);
+    while (stream_walk_next(&walk)) {
+        char scratch[2 * NUMBER_TEXT_MAX];
+        int size =
+            snprintf(scratch, sizeof(scratch), "%llu.%llu", (unsigned long long)walk.entry.id.ms,
+                     (unsigned long long)walk.entry.id.sequence);
+        content_digest_chain(digest, bytes_of(scratch, (size_t)size));
+        struct stream_values values = stream_entry_values(&walk.entry);
+        for (struct packed_value value; stream_values_next(&values, &value);)
+            content_digest_chain(digest, packed_value_bytes(&value, scratch));
+    }
+    stream_walk_end(&walk);
+}
+
 const struct item_class stream_class = {
     .type = ITEM_STREAM,
     .name = "stream",
@@ -455,6 +472,8 @@ const struct item_class stream_class = {
     .destroy_some = class_destroy_some,
     .copy = class_copy,
     .digest = class_digest,
+    .content_type = CONTENT_STREAM,
+    .digest_contents = class_digest_contents,
     .encoding = class_encoding,
     .memory = class_memory,
     .logical_size = class_logical_size,
@@ -463,4 +482,6 @@ const struct item_class stream_class = {
     .view_blocks = class_view_blocks,
     .viewed_blocks = class_viewed_blocks,
     .check = class_check,
+    .wakes_on_removal = true,
+    .convert_times = stream_convert_times,
 };

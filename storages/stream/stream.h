@@ -105,6 +105,9 @@ uint64_t stream_extras_digest(const struct stream *stream);
 
 void stream_check(const struct stream *stream);
 
+/* item_class.convert_times, in stream_times.c */
+bool stream_convert_times(void *value, const struct slot_clocks *clocks);
+
 extern const struct item_class stream_class;
 extern const struct rdb_codec stream_codec;
 

@@ -1,5 +1,6 @@
 storages_sources += files(
   'block_view.c',
+  'content_digest.c',
   'deadline_heap.c',
   'deadline_tree.c',
   'field_names.c',

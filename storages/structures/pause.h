@@ -24,7 +24,7 @@ struct pause { /* zeroed: there was never one */
 
 /* Stopped by a pause of this mode. Of MULTI groups: if one of their commands is. */
 static inline bool pause_stops(uint8_t mode, const struct command *command) {
-    uint32_t flags = command->flags;
+    uint64_t flags = command->flags;
     if (flags & COMMAND_IGNORES_PAUSE) return false;
     bool publishes = (flags & (COMMAND_PUBSUB | COMMAND_SUBSCRIBES)) == COMMAND_PUBSUB &&
                      command->place == COMMAND_LOG;

@@ -97,7 +97,7 @@ static bool is_named(const struct command_call *call, const struct buffer *posit
 static uint64_t digest_of(const struct storages *storages, const struct item *item) {
     if (item_type_of(item) != ITEM_RECORD) return keyspace_item_digest(storages, item);
     char digest[SHA1_SIZE];
-    value_digest(item, digest);
+    value_digest(storages, item, digest);
     return hash_bytes(bytes_of(digest, sizeof(digest)), keyspace_key_digest(item));
 }
 

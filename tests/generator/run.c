@@ -110,7 +110,7 @@ static void create_registry(struct run *run) {
     run->rows = memory_allocate(count * sizeof(struct command));
     for (uint32_t i = 0; i < count; i++) {
         run->rows[i] = *command_registry_at(original, i);
-        run->rows[i].flags &= ~(uint32_t)COMMAND_SUBSTITUTE;
+        run->rows[i].flags &= ~(uint64_t)COMMAND_SUBSTITUTE;
     }
     command_registry_destroy(original);
     run->family = (struct command_family){run->rows, count};

@@ -10,7 +10,7 @@ static void expect_digest(struct fixture *fixture, const char *key, const char *
     const struct item *item = keyspace_physical(fixture_storages(fixture), 0, bytes_of_text(key));
     char digest[SHA1_SIZE], text[SHA1_TEXT_SIZE + 1] = {0};
     cr_assert_not_null(item, "%s", key);
-    value_digest(item, digest);
+    value_digest(fixture_storages(fixture), item, digest);
     sha1_print(digest, text);
     cr_expect_str_eq(text, wanted, "%s: %s", key, text);
 }

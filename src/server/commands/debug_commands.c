@@ -66,7 +66,7 @@ static void run_digest_value(struct command_call *call) {
     for (uint32_t i = 2; i < call->count; i++) {
         const struct item *item = keyspace_find_silently(call, call->args[i]);
         char digest[SHA1_SIZE] = {0}, text[SHA1_TEXT_SIZE + 1] = {0};
-        if (item != NULL) value_digest(item, digest);
+        if (item != NULL) value_digest(call->storages, item, digest);
         sha1_print(digest, text);
         reply_simple(call->reply, text);
     }

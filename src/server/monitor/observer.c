@@ -312,7 +312,7 @@ static void show_monitors(struct server *server, const struct session *session,
 static void note_seldom(struct server *server, struct session *session,
                         const struct replica_observed *observed) {
     const struct config *config = &server->config;
-    uint32_t flags = observed->command->flags;
+    uint64_t flags = observed->command->flags;
     uint64_t slower_us = (uint64_t)CONFIG_NUMBER(config, SLOWLOG_LOG_SLOWER_THAN);
     int64_t threshold_ms = CONFIG_NUMBER(config, LATENCY_MONITOR_THRESHOLD);
     uint64_t took_us = observed->took_ns / 1000, took_ms = took_us / 1000;

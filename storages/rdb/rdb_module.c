@@ -1,8 +1,6 @@
 /* rdb_module.c: see rdb_module.h. */
 #include "storages/rdb/rdb_module.h"
 
-enum tag { TAG_END, TAG_SIGNED, TAG_UNSIGNED, TAG_FLOAT, TAG_DOUBLE, TAG_STRING };
-
 static const char is_corrupt[] = "the data of a module is corrupt";
 
 /* --- the id ----------------------------------------------------------------------------------- */
@@ -40,28 +38,28 @@ void rdb_module_put_id(struct rdb_output *output, const struct rdb_module_id *id
 /* --- writing fields --------------------------------------------------------------------------- */
 
 void rdb_module_put_integer(struct rdb_output *output, uint64_t value) {
-    rdb_put_length(output, TAG_UNSIGNED);
+    rdb_put_length(output, RDB_TAG_UNSIGNED);
     rdb_put_length(output, value);
     rdb_mix(output, value);
 }
 
 void rdb_module_put_double(struct rdb_output *output, double value) {
-    rdb_put_length(output, TAG_DOUBLE);
+    rdb_put_length(output, RDB_TAG_DOUBLE);
     rdb_put_double(output, value);
 }
 
 void rdb_module_put_string(struct rdb_output *output, struct bytes value) {
-    rdb_put_length(output, TAG_STRING);
+    rdb_put_length(output, RDB_TAG_STRING);
     rdb_put_element(output, value);
 }
 
 void rdb_module_put_end(struct rdb_output *output) {
-    rdb_put_length(output, TAG_END);
+    rdb_put_length(output, RDB_TAG_END);
 }
 
 /* --- reading fields --------------------------------------------------------------------------- */
 
-static bool look_at_tag(struct rdb_look *look, enum tag expected) {
+static bool look_at_tag(struct rdb_look *look, enum rdb_module_tag expected) {
     uint64_t tag;
     return rdb_look_length(look, &tag) && tag == expected;
 }
@@ -76,13 +74,13 @@ static enum rdb_progress take_field(struct rdb_input *input, const struct rdb_lo
 
 enum rdb_progress rdb_module_read_integer(struct rdb_input *input, uint64_t *value) {
     struct rdb_look look = rdb_look_ahead(input);
-    bool is_valid = look_at_tag(&look, TAG_UNSIGNED) && rdb_look_length(&look, value);
+    bool is_valid = look_at_tag(&look, RDB_TAG_UNSIGNED) && rdb_look_length(&look, value);
     return take_field(input, &look, is_valid);
 }
 
 enum rdb_progress rdb_module_read_double(struct rdb_input *input, double *value) {
     struct rdb_look look = rdb_look_ahead(input);
-    bool is_valid = look_at_tag(&look, TAG_DOUBLE);
+    bool is_valid = look_at_tag(&look, RDB_TAG_DOUBLE);
     uint64_t bits = is_valid ? rdb_look_fixed(&look, sizeof(*value)) : 0;
     memcpy(value, &bits, sizeof(*value));
     return take_field(input, &look, is_valid);
@@ -92,7 +90,7 @@ enum rdb_progress rdb_module_read_string(struct rdb_input *input, struct bytes *
     enum rdb_progress progress;
     if (!input->has_string_tag) {
         struct rdb_look look = rdb_look_ahead(input);
-        progress = take_field(input, &look, look_at_tag(&look, TAG_STRING));
+        progress = take_field(input, &look, look_at_tag(&look, RDB_TAG_STRING));
         if (progress != RDB_GO_ON) return progress;
     }
     progress = rdb_read_string(input, value);
@@ -102,7 +100,7 @@ enum rdb_progress rdb_module_read_string(struct rdb_input *input, struct bytes *
 
 enum rdb_progress rdb_module_read_end(struct rdb_input *input) {
     struct rdb_look look = rdb_look_ahead(input);
-    enum rdb_progress progress = take_field(input, &look, look_at_tag(&look, TAG_END));
+    enum rdb_progress progress = take_field(input, &look, look_at_tag(&look, RDB_TAG_END));
     return progress == RDB_GO_ON ? RDB_DONE : progress;
 }
 
@@ -112,21 +110,21 @@ enum rdb_progress rdb_module_skip(struct rdb_input *input, struct rdb_module_rec
     if (input->has_string_tag) return rdb_module_read_string(input, &(struct bytes){0});
     struct rdb_look look = rdb_look_ahead(input);
     uint64_t tag = 0, integer = 0;
-    bool is_valid = rdb_look_length(&look, &tag) && tag <= TAG_STRING;
-    bool is_integer = is_valid && (tag == TAG_SIGNED || tag == TAG_UNSIGNED);
+    bool is_valid = rdb_look_length(&look, &tag) && tag <= RDB_TAG_STRING;
+    bool is_integer = is_valid && (tag == RDB_TAG_SIGNED || tag == RDB_TAG_UNSIGNED);
     if (is_integer) is_valid = rdb_look_length(&look, &integer);
-    if (is_valid && tag == TAG_FLOAT) (void)rdb_look_fixed(&look, sizeof(float));
-    if (is_valid && tag == TAG_DOUBLE) (void)rdb_look_fixed(&look, sizeof(double));
-    if (record->awaits_position) is_valid = is_valid && tag == TAG_UNSIGNED;
+    if (is_valid && tag == RDB_TAG_FLOAT) (void)rdb_look_fixed(&look, sizeof(float));
+    if (is_valid && tag == RDB_TAG_DOUBLE) (void)rdb_look_fixed(&look, sizeof(double));
+    if (record->awaits_position) is_valid = is_valid && tag == RDB_TAG_UNSIGNED;
     enum rdb_progress progress = take_field(input, &look, is_valid);
     if (progress != RDB_GO_ON) return progress;
-    if (tag == TAG_END) return RDB_DONE;
+    if (tag == RDB_TAG_END) return RDB_DONE;
     if (record->awaits_position) {
         record->awaits_position = false;
         return RDB_GO_ON;
     }
     record->has_data |= record->has_values || !is_integer || integer != 0;
     record->has_values = true;
-    input->has_string_tag = tag == TAG_STRING;
+    input->has_string_tag = tag == RDB_TAG_STRING;
     return RDB_GO_ON;
 }

@@ -10,6 +10,15 @@
 #include "storages/rdb/rdb_output.h"
 #include "storages/structures/module_names.h"
 
+enum rdb_module_tag {
+    RDB_TAG_END,
+    RDB_TAG_SIGNED,
+    RDB_TAG_UNSIGNED,
+    RDB_TAG_FLOAT,
+    RDB_TAG_DOUBLE,
+    RDB_TAG_STRING,
+};
+
 struct rdb_module_id {
     char name[MODULE_NAME_SIZE]; /* nine of the characters A-Z, a-z, 0-9, "-" and "_" */
     uint16_t encoding;           /* the version of the module's format, below 1024 */

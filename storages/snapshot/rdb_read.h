@@ -11,9 +11,9 @@
  *
  * Nothing in the file is trusted: each length, count, back-link and order is checked, a key or
  * member that comes twice is an error, and so is what this version has no type for (arrays,
- * a module's keys and data). RDB_IMPORT skips a module's AUX record that has no data. Memory is
- * bounded by what has been fed, whatever a length in the file claims: a reader holds one string or
- * packed list at a time beside the storages.
+ * the keys and data of a module that no codec names). RDB_IMPORT skips a module's AUX record that
+ * has no data. Memory is bounded by what has been fed, whatever a length in the file claims: a
+ * reader holds one string or packed list at a time beside the storages.
  *
  * Pure. The reader fills storages that the caller created and that are empty; while it does, and
  * after an error, they are good for storages_destroy() only. */

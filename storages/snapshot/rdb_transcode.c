@@ -4,6 +4,7 @@
 
 #include "storages/rdb/rdb_dump.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/rdb/rdb_module.h"
 #include "storages/snapshot/rdb_file.h"
 #include "storages/snapshot/rdb_outline.h"
 
@@ -157,6 +158,21 @@ static void pass_stream(struct transcoder *coder) {
     pass_each(coder, pass_group);
 }
 
+/* The fields are tagged, so this works for every module. Our codecs write only these three tags. */
+static void pass_module_value(struct transcoder *coder) {
+    pass_length(coder); /* the module's id */
+    for (uint64_t tag; (tag = pass_length(coder)) != RDB_TAG_END && is_good(coder);) {
+        if (tag == RDB_TAG_UNSIGNED)
+            pass_length(coder);
+        else if (tag == RDB_TAG_DOUBLE)
+            pass_bytes(coder, sizeof(double), NULL);
+        else if (tag == RDB_TAG_STRING)
+            pass_string(coder);
+        else
+            fail(coder, ERROR_MALFORMED);
+    }
+}
+
 /* Redis has the expiry before a field: 0 for none, else 1 + its distance from the earliest one.
  * Valkey has it after the value: -1 for none. */
 static void rewrite_expiring_hash(struct transcoder *coder) {
@@ -197,6 +213,9 @@ static void pass_key(struct transcoder *coder, uint8_t type) {
         break;
     case RDB_STREAM_2:
         pass_stream(coder);
+        break;
+    case RDB_MODULE_2:
+        pass_module_value(coder);
         break;
     case RDB_HASH_DEADLINES:
         rewrite_expiring_hash(coder);

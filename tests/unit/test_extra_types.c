@@ -9,6 +9,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_dump.h"
 #include "storages/snapshot/rdb_convert.h"
+#include "storages/snapshot/rdb_transcode.h"
 #include "storages/snapshot/rdb_write.h"
 #include "tests/unit/rdb_text.h"
 #include "tests/unit/view_box.h"
@@ -311,6 +312,31 @@ Test(extra_types, a_file_is_converted) {
     bytes = converted;
     cr_assert_str_eq(load(extra_catalog(), RDB_IMPORT), "");
     expect_both_in_other();
+}
+
+static bool read_file(void *context, struct bytes *piece) {
+    (void)context;
+    *piece = buffer_bytes(&bytes);
+    return true;
+}
+
+static bool append_piece(void *out, struct bytes piece) {
+    buffer_append_bytes(out, piece);
+    return true;
+}
+
+/* Valkey could not load a tally, whose RDB type is not one of Redis's. */
+Test(extra_types, a_module_value_is_transcoded_for_valkey) {
+    struct buffer transcoded = {0};
+    run(storages, "del t");
+    run(storages, "book.set b 1 12345");
+    save();
+    struct rdb_pipe pipe = {read_file, append_piece, &transcoded};
+    cr_assert_eq(rdb_transcode_for_valkey(&pipe, &(struct effects_state){0}), ERROR_NONE);
+    buffer_clear(&bytes);
+    bytes = transcoded;
+    cr_assert_str_eq(load(extra_catalog(), RDB_IMPORT), "");
+    cr_expect(are_equal(storages, "b", other, "b"));
 }
 
 Test(extra_types, an_unknown_module_is_refused) {

@@ -1,31 +1,31 @@
 """Takes the place of the scheduler, the kubelet and cluster DNS for the namespace "default".
 
-It runs pods of one container, with their volumes, user, probes, preStop hook and grace period. It does not apply
-resource limits or seccomp profiles. There is no kube-proxy: a Service's name resolves to its ready pods."""
+It runs pods of one container under Podman, with their volumes, user, probes, preStop hook and grace period. It does
+not apply resource limits. There is no kube-proxy: a Service's name resolves to its ready pods."""
 import base64
 import http.client
+import math
 import os
 import re
-import shlex
-import signal
 import threading
 import time
 import traceback
 
 from network import Host, Network
-from runtime import Container
+from runtime import NO_PRIVILEGES, Container
 
 CORE = "/api/v1/namespaces/default"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
 DOMAIN = "default.svc.cluster.local"
 NODE = "test-node"
 POLL_SECONDS = 0.3
-# For bash: "kubectl exec" needs a kubelet's API, so it runs a script that each pod leaves in this directory.
+# For bash: "kubectl exec" needs a kubelet's API, so it uses the container id that each pod leaves in this directory.
 KUBECTL_FUNCTION = """kubectl() {{
     [ "$1" = exec ] || {{ command kubectl "$@"; return; }}
     shift
-    [ "$1" != -i ] || shift
-    sh "{}/$1" "${{@:3}}"
+    local options=()
+    [ "$1" != -i ] || {{ options+=(--interactive); shift; }}
+    podman exec "${{options[@]}}" "$(cat "{}/$1")" "${{@:3}}"
 }}"""
 
 
@@ -110,7 +110,8 @@ class Pod(threading.Thread):
                      for argument in self.container_spec["args"]]
         security = self.spec["securityContext"]
         return dict(options, arguments=arguments, entrypoint=self.container_spec.get("command"),
-                    environment=environment, user=(security["runAsUser"], security["runAsGroup"]))
+                    environment=environment, user=(security["runAsUser"], security["runAsGroup"]),
+                    options=NO_PRIVILEGES)
 
     def report(self, phase, is_ready=False):
         self.is_ready = is_ready
@@ -133,7 +134,7 @@ class Pod(threading.Thread):
                 probe.run_if_due()
                 if probe is not readiness and probe.verdict is False:
                     self.kubelet.problems.append(f"{self.name} fails {probe.spec}")
-                    self.container.stop(signal.SIGKILL)
+                    self.container.kill()
             is_ready = readiness is None or bool(readiness.verdict)
             if is_ready != self.is_ready:
                 self.report("Running", is_ready)
@@ -143,7 +144,7 @@ class Pod(threading.Thread):
         hook = self.container_spec.get("lifecycle", {}).get("preStop")
         if hook and self.container.execute(*hook["exec"]["command"]).returncode != 0:
             self.kubelet.problems.append(f"the preStop hook of {self.name} fails")
-        status = self.container.stop(seconds=deadline - time.monotonic())
+        status = self.container.stop(max(0, math.ceil(deadline - time.monotonic())))
         if status != 0:
             self.kubelet.problems.append(f"{self.name} stops with status {status}")
 
@@ -152,8 +153,8 @@ class Pod(threading.Thread):
                       {"metadata": {"name": self.name}, "target": {"name": NODE}})
         options = self.container_options()
         while not self.deleted.is_set():
-            self.container = Container(self.kubelet.image, self.host, self.directory / "log", **options)
-            (self.kubelet.scripts / self.name).write_text(f'exec {shlex.join(self.container.exec_prefix())} "$@"\n')
+            self.container = Container(self.kubelet.image, self.host, **options)
+            (self.kubelet.container_ids / self.name).write_text(self.container.id)
             self.supervise()
             if self.container.is_running():
                 self.terminate()
@@ -183,9 +184,9 @@ class Kubelet(threading.Thread):
         super().__init__(daemon=True)
         self.api, self.image, self.work = api, image, work
         self.network = Network(work, f"search {DOMAIN} svc.cluster.local cluster.local\noptions ndots:5\n")
-        self.scripts = work / "exec"
-        self.scripts.mkdir()
-        self.kubectl_function = KUBECTL_FUNCTION.format(self.scripts)
+        self.container_ids = work / "container-ids"
+        self.container_ids.mkdir()
+        self.kubectl_function = KUBECTL_FUNCTION.format(self.container_ids)
         self.pods = {}
         self.problems = []
         self.publishes_names = True

@@ -1,14 +1,12 @@
-"""Builds the container image and runs it with bubblewrap, as a container engine would."""
+"""Builds the container image and runs it under Podman, with a store that only the test uses."""
+import atexit
 import hashlib
 import json
 import os
 import pathlib
-import select
 import shutil
-import signal
 import subprocess
 import sys
-import tarfile
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -16,8 +14,11 @@ sys.path[:0] = [str(ROOT / "tests/cluster"), str(ROOT / "tests/package")]
 
 import machines  # noqa: E402
 
-# Those of Docker's default capabilities that concern files and users.
-ROOT_CAPABILITIES = ["CHOWN", "DAC_OVERRIDE", "FOWNER", "SETGID", "SETUID"]
+# Podman's default limits exceed what a sandbox may allow. The relative cgroup parent keeps each container within the
+# limits of the test itself, and leaves no cgroup behind.
+RUN_OPTIONS = ["--ulimit=nofile=10240:10240", "--ulimit=nproc=1024:1024", "--cgroup-parent=.", "--cgroups=no-conmon",
+               "--pull=never", "--http-proxy=false"]
+NO_PRIVILEGES = ["--cap-drop=ALL", "--security-opt=no-new-privileges"]
 
 
 def require(*programs):
@@ -25,16 +26,26 @@ def require(*programs):
     if os.geteuid() != 0:
         machines.skip("needs root")
     tools = os.environ.get("HAMOK_CONTAINER_TOOLS")
-    if tools and tools not in os.environ["PATH"].split(":"):
-        os.environ["PATH"] += ":" + tools
+    if tools:
+        os.environ["PATH"] = f"{tools}:{os.environ['PATH']}"
     missing = [program for program in programs if shutil.which(program) is None]
     if missing:
         machines.skip(f"needs {', '.join(missing)}: see tests/containers/README.md")
 
 
+def fork_init():
+    """Returns in a child. Process 1 stays behind to reap orphans, because Podman takes a zombie for a live process."""
+    test = os.fork()
+    while test != 0:
+        pid, status = os.wait()
+        if pid == test:
+            os._exit(os.waitstatus_to_exitcode(status))
+
+
 def isolate():
     """Restarts the test in its own namespaces. Returns a directory that disappears with them."""
     machines.isolate()
+    fork_init()
     machines.run("ip", "link", "set", "lo", "up")
     work = pathlib.Path(tempfile.mkdtemp(dir="/run"))
     work.chmod(0o755)
@@ -63,89 +74,114 @@ def build_archive(cache, server):
     stamp.write_text(digest)
 
 
+def run_podman(*arguments, seconds=machines.PATIENCE_SECONDS):
+    return subprocess.run(["podman", *arguments], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, errors="replace", check=False, timeout=seconds)
+
+
+def podman(*arguments, **options):
+    """Returns the output of a command that must succeed."""
+    done = run_podman(*arguments, **options)
+    assert done.returncode == 0, f"{done.args}: status {done.returncode}\n{done.stdout}"
+    return done.stdout
+
+
+def remove_containers():
+    podman("rm", "--all", "--force", "--time=0")
+
+
+def configure_podman(work):
+    """From now on, Podman keeps all its state in `work` and in other directories that disappear with the test."""
+    for directory in ("/dev/shm", "/var/lib/cni", "/var/lib/containers"):
+        machines.run("mount", "--mkdir", "-t", "tmpfs", "tmpfs", directory)
+    (work / "storage.conf").write_text(
+        f'[storage]\ndriver = "overlay"\ngraphroot = "{work}/store"\nrunroot = "{work}/store-run"\n')
+    (work / "containers.conf").write_text(
+        f'[containers]\nlog_driver = "k8s-file"\n[network]\nnetwork_config_dir = "{work}/networks"\n'
+        '[engine]\nruntime = "runc"\ncgroup_manager = "cgroupfs"\nevents_logger = "file"\n'
+        f'image_copy_tmp_dir = "{work}"\n')
+    # Without systemd there are no timers, so the tests run each health check themselves.
+    os.environ.update(CONTAINERS_STORAGE_CONF=str(work / "storage.conf"), CONTAINERS_CONF=str(work / "containers.conf"),
+                      DISABLE_HC_SYSTEMD="true")
+    for name in ("STORAGE_DRIVER", "STORAGE_OPTS", "CONTAINER_HOST", "CONTAINER_CONNECTION"):
+        os.environ.pop(name, None)
+
+
+def require_podman_to(*arguments):
+    done = run_podman(*arguments)
+    if done.returncode != 0:
+        machines.skip(f"podman {arguments[0]} fails on this machine: {done.stdout.strip()}")
+
+
 def prepare(cache, server, *programs):
     """Builds the image while the apt mirror is reachable, then isolates the test. Returns (image, directory)."""
-    require("buildah", "bwrap", "debootstrap", *programs)
+    require("buildah", "debootstrap", "podman", "runc", *programs)
     cache = pathlib.Path(cache).resolve()
     if os.environ.get("HAMOK_ISOLATED") != "yes":
         build_archive(cache, server)
     work = isolate()
-    return Image(cache / "image.tar", work / "root"), work
+    configure_podman(work)
+    require_podman_to("info")
+    atexit.register(remove_containers)
+    image = Image(cache / "image.tar")
+    require_podman_to("run", *RUN_OPTIONS, "--rm", "--network=none", "--entrypoint=/bin/true", image.name)
+    return image, work
 
 
 class Image:
-    """An unpacked archive. `size` is the sum of its layers, which is what Docker reports."""
+    """The archive, loaded into Podman. `root` is a mount of its files."""
 
-    def __init__(self, path, root):
-        self.root = root
-        self.size = 0
-        root.mkdir()
-        with tarfile.open(path) as archive:
-            (manifest,) = json.load(archive.extractfile("manifest.json"))
-            self.config = json.load(archive.extractfile(manifest["Config"]))["config"]
-            for name in manifest["Layers"]:
-                layer = archive.extractfile(name).read()
-                self.size += len(layer)
-                machines.run("tar", "-x", "--numeric-owner", "-C", root, input=layer)
-        for whiteout in list(root.rglob(".wh.*")):
-            machines.run("rm", "-rf", whiteout, whiteout.with_name(whiteout.name.removeprefix(".wh.")))
-        self.environment = dict(item.split("=", 1) for item in self.config["Env"])
+    name = "localhost/hamok"
+
+    def __init__(self, archive):
+        podman("load", "--input", archive)
+        (description,) = json.loads(podman("image", "inspect", self.name))
+        self.config, self.size = description["Config"], description["Size"]
+        self.root = pathlib.Path(podman("image", "mount", self.name).strip())
 
     def user(self, name):
         """(uid, gid) of a user in the image."""
         rows = (line.split(":") for line in (self.root / "etc/passwd").read_text().splitlines())
         return next((int(row[2]), int(row[3])) for row in rows if row[0] == name)
 
-    def create_mount_point(self, target, source):
-        path = self.root / target.lstrip("/")
-        path.parent.mkdir(parents=True, exist_ok=True)
-        if os.path.isdir(source):
-            path.mkdir(exist_ok=True)
-        else:
-            path.touch()
-
     def create_volume(self, path):
-        """Like a new Docker volume, it has the owner of the image's /data."""
+        """Like a new Docker volume, it has the owner of the image's /data. Podman would give it to the first user."""
         machines.run("cp", "-a", self.root / "data", path)
         return path
 
 
 class Container:
-    """Process 1 of its own PID namespace, on the image's read-only root. A user other than root has no capabilities.
+    """A container with a read-only root and no /tmp to write to.
 
-    `host` is a network.Host. `volumes` and `files` map paths in the container to writable and read-only sources."""
+    `host` is a network.Host, or None for the test's own network. `volumes` and `files` map paths in the container to
+    writable and read-only sources. `options` go to "podman run"."""
 
-    def __init__(self, image, host, log, arguments=None, *, entrypoint=None, user=(0, 0), environment=None,
-                 volumes=None, files=None, capabilities=ROOT_CAPABILITIES):
-        self.log_path = log
-        self.user = user
-        self.environment = {**image.environment, **(environment or {})}
-        command = [*(entrypoint or image.config["Entrypoint"]),
-                   *(arguments or ([] if entrypoint else image.config["Cmd"]))]
-        if user[0] != 0:
-            capabilities = ["SETUID", "SETGID"]
-            command = ["setpriv", f"--reuid={user[0]}", f"--regid={user[1]}", "--clear-groups", "--inh-caps=-all",
-                       *command]
-        options = ["--ro-bind", image.root, "/", "--dev", "/dev", "--proc", "/proc", "--unshare-pid", "--as-pid-1",
-                   "--unshare-uts", "--hostname", host.name, "--chdir", image.config["WorkingDir"], "--cap-drop", "ALL"]
-        for capability in capabilities:
-            options += ["--cap-add", f"CAP_{capability}"]
-        for option, mounts in (("--bind", volumes or {}), ("--ro-bind", {**host.files, **(files or {})})):
-            for target, source in mounts.items():
-                image.create_mount_point(target, source)
-                options += [option, source, target]
-        reader, writer = os.pipe()
-        with open(log, "ab") as output:
-            self.process = subprocess.Popen(
-                [shutil.which("nsenter"), f"--net={host.namespace}", shutil.which("bwrap"), "--info-fd", str(writer),
-                 *options, *command], env=self.environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-                pass_fds=[writer], umask=0o022)
-        os.close(writer)
-        with open(reader, encoding="ascii") as information:
-            self.pid = json.load(information)["child-pid"]
-        # Until bwrap has executed the command, the root file system is not in place.
-        while self.process.poll() is None and self.status().get("Name") == "bwrap":
-            select.select([], [], [], 0.01)
+    def __init__(self, image, host, arguments=(), *, entrypoint=None, user=None, environment=None, volumes=None,
+                 files=None, options=()):
+        options = [*RUN_OPTIONS, "--read-only", "--read-only-tmpfs=false", "--passwd=false", *options]
+        if host:
+            options += [f"--network=ns:{host.namespace}", f"--hostname={host.name}"]
+            files = {**host.files, **(files or {})}
+        else:
+            options.append("--network=host")
+        if entrypoint:
+            options.append(f"--entrypoint={json.dumps(entrypoint)}")
+        if user:
+            options.append(f"--user={user[0]}:{user[1]}")
+        options += [f"--env={name}={value}" for name, value in (environment or {}).items()]
+        for mode, mounts in (("rw", volumes or {}), ("ro", files or {})):
+            options += [f"--volume={source}:{target}:{mode}" for target, source in mounts.items()]
+        # Warnings come before the id.
+        self.id = podman("run", "--detach", *options, image.name, *arguments).split()[-1]
+        self.pid = self.state()["Pid"]
+
+    def state(self):
+        return json.loads(podman("inspect", self.id))[0]["State"]
+
+    def start_again(self, command):
+        """`command` is "start" or "restart"."""
+        podman(command, self.id)
+        self.pid = self.state()["Pid"]
 
     def status(self):
         """The fields of /proc/PID/status, or none if the process has ended."""
@@ -155,33 +191,28 @@ class Container:
             return {}
         return {name: value.strip() for name, value in (line.split(":", 1) for line in lines)}
 
-    def exec_prefix(self):
-        """The words that run a command in this container, like "docker exec"."""
-        return ["nsenter", f"--target={self.pid}", "--mount", "--net", "--pid", "--uts", "--root", "--wd",
-                f"--setuid={self.user[0]}", f"--setgid={self.user[1]}", "/usr/bin/env", "-i",
-                *(f"{name}={value}" for name, value in self.environment.items())]
-
     def execute(self, *command):
-        return subprocess.run([*self.exec_prefix(), *command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, check=False, timeout=machines.PATIENCE_SECONDS)
+        return run_podman("exec", self.id, *command)
 
     def is_running(self):
-        return self.process.poll() is None
+        return bool(self.status())
 
-    def wait(self, seconds=machines.PATIENCE_SECONDS):
-        """Returns the exit status. Kills the container if it still runs after that time."""
-        try:
-            return self.process.wait(seconds)
-        except subprocess.TimeoutExpired:
-            return self.stop(signal.SIGKILL)
+    def is_healthy(self):
+        """Runs the image's health check once."""
+        return run_podman("healthcheck", "run", self.id).returncode == 0
 
-    def stop(self, number=signal.SIGTERM, seconds=machines.PATIENCE_SECONDS):
-        try:
-            if self.is_running():
-                os.kill(self.pid, number)
-        except ProcessLookupError:
-            pass
-        return self.wait(seconds)
+    def wait(self):
+        """Returns the exit status."""
+        return int(podman("wait", self.id))
+
+    def stop(self, seconds=machines.PATIENCE_SECONDS):
+        """Sends the image's stop signal, and SIGKILL after that time. Returns the exit status."""
+        podman("stop", f"--time={seconds}", self.id, seconds=seconds + machines.PATIENCE_SECONDS)
+        return self.wait()
+
+    def kill(self):
+        run_podman("kill", self.id)  # fails if the container has just ended
+        return self.wait()
 
     def log(self):
-        return self.log_path.read_text(errors="replace")
+        return podman("logs", self.id)

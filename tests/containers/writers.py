@@ -38,7 +38,8 @@ class Writer(threading.Thread):
 
 
 class Writers:
-    """`addresses` is a function that returns the nodes' current addresses. `context` is for TLS."""
+    """`addresses` is a function that returns the nodes' current addresses: (host, port), or only the host if the port
+    is 6379. `context` is for TLS."""
 
     serial = itertools.count()
 
@@ -47,7 +48,8 @@ class Writers:
         self.writers = [Writer(f"numbers:{next(self.serial)}", self.connect) for _ in range(COUNT)]
 
     def connect(self, address=None):
-        connection = Connection((address or random.choice(self.addresses()), 6379), self.context)
+        address = address or random.choice(self.addresses())
+        connection = Connection((address, 6379) if isinstance(address, str) else address, self.context)
         connection.socket.settimeout(REPLY_SECONDS)
         if connection.do("AUTH", self.password) != "+OK":
             raise ConnectionError("not authenticated")

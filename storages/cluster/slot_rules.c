@@ -131,11 +131,6 @@ const char *slot_redirection_to(struct shard_member node, uint16_t slot,
     return room;
 }
 
-bool slot_error_is_for_routing(const char *text) {
-    return text == slot_rules_cross_slot || text == not_served || strncmp(text, "MOVED ", 6) == 0 ||
-           strcmp(text, REPLY_SLOT_IS_MOVING) == 0;
-}
-
 /* As in Redis, all special characters of a glob pattern count. */
 static bool is_wildcard(char c) {
     return c == '*' || c == '?' || c == '[' || c == '\\';

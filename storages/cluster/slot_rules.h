@@ -63,8 +63,6 @@ const char *slot_redirection_to(struct shard_member node, uint16_t slot,
                                 struct shard_addressing addressing,
                                 char room[static SLOT_REDIRECTION_SIZE]);
 
-/* Whether cluster clients act on this error's prefix, which must therefore reach them as it is. */
-bool slot_error_is_for_routing(const char *text);
 #define REPLY_SLOT_IS_MOVING "TRYAGAIN The slot is being migrated: not executed"
 
 #define REPLY_SELECT_IN_CLUSTER "ERR SELECT is not allowed in cluster mode"

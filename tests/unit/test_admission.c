@@ -12,9 +12,11 @@ static struct box_client *admin, *client;
 static bool is_out_of_memory;
 static const char *probe_name, *probe_keys;
 
-static const char *admit(struct session *session, const struct command *command) {
-    if (!session->authenticated) return "NOAUTH log in";
-    return is_out_of_memory && (command->flags & COMMAND_DENYOOM) != 0 ? "OOM no room" : NULL;
+static struct verdict admit(struct session *session, const struct command *command) {
+    if (!session->authenticated) return verdict_refuse(REASON_NO_LOGIN, "NOAUTH log in");
+    if (is_out_of_memory && (command->flags & COMMAND_DENYOOM) != 0)
+        return verdict_refuse(REASON_OUT_OF_MEMORY, "OOM no room");
+    return verdict_run();
 }
 
 static void configure(struct replica_config *config) {

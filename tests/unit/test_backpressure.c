@@ -176,13 +176,13 @@ static bool turn_is_long(const struct session *session) {
 }
 
 /* Sends a request on another session in the middle of a command, as CONFIG SET does. */
-static const char *send_on_inner(struct session *session, const struct command *command) {
+static struct verdict send_on_inner(struct session *session, const struct command *command) {
     static const char request[] = "INCR n\r\n";
     size_t size = strlen(request);
-    if (strcmp(command->name, "dbsize") != 0 || session == inner->session) return NULL;
+    if (strcmp(command->name, "dbsize") != 0 || session == inner->session) return verdict_run();
     memcpy(session_input_room(inner->session, &size), request, strlen(request));
     replica_client_received(replica, inner->session, strlen(request), replica_box_moment(&box, 1));
-    return NULL;
+    return verdict_run();
 }
 
 static void configure_inner(struct replica_config *config) {

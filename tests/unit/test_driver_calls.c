@@ -814,31 +814,31 @@ Test(driver_calls, a_script_that_is_tried_as_a_read_sees_no_expired_key, .init =
     exchange(SCRIPT, ":1\r\n");
 }
 
-static const char *refusal; /* of commands that need memory */
+static struct verdict refusal; /* of commands that need memory */
 
-static const char *admit(struct session *session, const struct command *command) {
+static struct verdict admit(struct session *session, const struct command *command) {
     (void)session;
-    return (command->flags & COMMAND_DENYOOM) != 0 ? refusal : NULL;
+    return (command->flags & COMMAND_DENYOOM) != 0 ? refusal : verdict_run();
 }
 
 Test(driver_calls, a_script_is_restricted_only_by_a_current_lack_of_memory, .init = begin_three,
      .fini = end) {
 #define WRITING_SCRIPT "EVAL \"return redis.call('incr', 'a')\" 0\r\n"
     replica->config.admit = admit;
-    refusal = "MISCONF not about memory";
+    refusal = verdict_refuse(REASON_UNAVAILABLE, "MISCONF not about memory");
     exchange(WRITING_SCRIPT, ":1\r\n");
-    refusal = "OOM above maxmemory";
+    refusal = verdict_refuse(REASON_OUT_OF_MEMORY, "OOM above maxmemory");
     expect_reply_with(WRITING_SCRIPT, "OOM");
     exchange("DEL a\r\n", ":1\r\n");
 
     box.starved[client->node] = true; /* What it has not applied may free memory. */
     run_on_leader("SET b 1\r\n");
     expect_silence(WRITING_SCRIPT, SECOND);
-    refusal = NULL;
+    refusal = verdict_run();
     box.starved[client->node] = false;
     exchange("", ":1\r\n");
 
-    refusal = "OOM above maxmemory";
+    refusal = verdict_refuse(REASON_OUT_OF_MEMORY, "OOM above maxmemory");
     box.starved[client->node] = true;
     run_on_leader("SET b 2\r\n");
     expect_silence("SET a 1\r\n", (uint64_t)4 * SECOND);
@@ -890,7 +890,7 @@ Test(driver_calls, a_login_is_never_final_below_the_level_of_users, .fini = end)
     replica_session_log_in(replica, client->session, USER_DEFAULT);
     cr_expect_not(client->session->is_bound);
     replica->config.admit = admit;
-    refusal = "NOAUTH by this node's own password";
+    refusal = verdict_refuse(REASON_NO_LOGIN, "NOAUTH by this node's own password");
     exchange("SET a 1\r\n", "-NOAUTH by this node's own password\r\n");
 }
 

@@ -11,9 +11,9 @@ static struct replica_box box;
 static struct box_client *admin, *guest;
 static uint32_t follower;
 
-static const char *admit(struct session *session, const struct command *command) {
+static struct verdict admit(struct session *session, const struct command *command) {
     (void)command;
-    return session->authenticated ? NULL : NOAUTH;
+    return session->authenticated ? verdict_run() : verdict_refuse(REASON_NO_LOGIN, NOAUTH);
 }
 
 /* In these tests the only change of users closes the default user. */

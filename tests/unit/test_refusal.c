@@ -17,9 +17,9 @@ static uint32_t node_of(const struct session *session) {
     return ((const struct box_client *)session->owner)->node;
 }
 
-static const char *admit(struct session *session, const struct command *command) {
+static struct verdict admit(struct session *session, const struct command *command) {
     bool refuses = is_over[node_of(session)] && (command->flags & COMMAND_DENYOOM) != 0;
-    return refuses ? "OOM no room" : NULL;
+    return refuses ? verdict_refuse(REASON_OUT_OF_MEMORY, "OOM no room") : verdict_run();
 }
 
 static void look(const struct session *session) {

@@ -77,12 +77,13 @@ static const struct command_family family = {rows, COUNT_OF(rows)};
 static struct replica_box box;
 static struct box_client *client;
 
-static const char *refused, *refusal; /* a command's name, and what it is told */
+static const char *refused; /* a command's name */
+static struct verdict refusal;
 static uint32_t ran, errors, turned_away;
 
-static const char *admit(struct session *session, const struct command *command) {
+static struct verdict admit(struct session *session, const struct command *command) {
     (void)session;
-    return refused != NULL && strcmp(command->name, refused) == 0 ? refusal : NULL;
+    return refused != NULL && strcmp(command->name, refused) == 0 ? refusal : verdict_run();
 }
 
 static uint64_t no_clock(void) {
@@ -185,7 +186,8 @@ Test(replica_driver, answers_what_waits_when_it_is_ready, .init = begin, .fini =
 
 Test(replica_driver, refuses_what_its_driver_does_not_admit, .init = begin, .fini = end) {
     refused = "set";
-    refusal = "OOM command not allowed when used memory > 'maxmemory'.";
+    refusal = verdict_refuse(REASON_OUT_OF_MEMORY,
+                             "OOM command not allowed when used memory > 'maxmemory'.");
     ask("SET a 1\r\nGET a\r\n",
         "-OOM command not allowed when used memory > 'maxmemory'.\r\n$-1\r\n");
     cr_expect_eq(turned_away, 1);
@@ -199,7 +201,7 @@ Test(replica_driver, refuses_what_its_driver_does_not_admit, .init = begin, .fin
         "+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: OOM command not "
         "allowed when used memory > 'maxmemory'.\r\n");
     refused = "exec";
-    refusal = "ERR not now";
+    refusal = verdict_refuse(REASON_NOT_ALLOWED, "ERR not now");
     ask("MULTI\r\nEXEC\r\n", "+OK\r\n-EXECABORT Transaction discarded because of: not now\r\n");
     ask("NONE\r\nGET\r\n", "-ERR unknown command 'NONE', with args beginning with: \r\n"
                            "-ERR wrong number of arguments for 'get' command\r\n");

@@ -181,11 +181,12 @@ Test(scripted, ends_at_the_same_point_everywhere) {
 /* --- what the driver says and hears -------------------------------------------------------------
  */
 
-static const char *refuse_memory(struct session *session, const struct command *command) {
+static struct verdict refuse_memory(struct session *session, const struct command *command) {
     (void)session;
     return (command->flags & COMMAND_DENYOOM) != 0
-               ? "OOM command not allowed when used memory > 'maxmemory'."
-               : NULL;
+               ? verdict_refuse(REASON_OUT_OF_MEMORY,
+                                "OOM command not allowed when used memory > 'maxmemory'.")
+               : verdict_run();
 }
 
 static char last_line[64];

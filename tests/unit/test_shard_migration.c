@@ -95,11 +95,11 @@ Test(shard_migration, a_command_that_fails_anyway_is_not_held, .init = begin, .f
 
 static uint32_t admissions;
 
-static const char *count_admission(struct session *session, const struct command *command) {
+static struct verdict count_admission(struct session *session, const struct command *command) {
     (void)session;
     (void)command;
     admissions++;
-    return NULL;
+    return verdict_run();
 }
 
 Test(shard_migration, a_held_write_costs_nothing_until_it_times_out, .init = begin, .fini = end) {

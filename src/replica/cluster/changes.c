@@ -196,14 +196,14 @@ struct question {
     uint64_t basis;
 };
 
-struct verdict {
+struct change_verdict {
     enum replica_change_state state;
     uint32_t id;
     char reason[REPLICA_REASON_SIZE];
 };
 
-PRINTF_LIKE(1, 2) static struct verdict refuse(const char *format, ...) {
-    struct verdict verdict = {.state = REPLICA_CHANGE_REFUSED};
+PRINTF_LIKE(1, 2) static struct change_verdict refuse(const char *format, ...) {
+    struct change_verdict verdict = {.state = REPLICA_CHANGE_REFUSED};
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(verdict.reason, sizeof(verdict.reason), format, arguments);
@@ -211,18 +211,18 @@ PRINTF_LIKE(1, 2) static struct verdict refuse(const char *format, ...) {
     return verdict;
 }
 
-static struct verdict wait_for(const char *reason) {
-    struct verdict verdict = {.state = REPLICA_CHANGE_OPEN};
+static struct change_verdict wait_for(const char *reason) {
+    struct change_verdict verdict = {.state = REPLICA_CHANGE_OPEN};
     snprintf(verdict.reason, sizeof(verdict.reason), "%s", reason);
     return verdict;
 }
 
 /* The configuration in force says what was asked for. */
-static struct verdict in_force(const struct replica *replica, uint32_t id) {
+static struct change_verdict in_force(const struct replica *replica, uint32_t id) {
     bool is_final =
         raft_members_are_committed(replica->raft) && !raft_members(replica->raft)->joint;
     if (!is_final) return wait_for("it is not committed yet");
-    return (struct verdict){.state = REPLICA_CHANGE_DONE, .id = id};
+    return (struct change_verdict){.state = REPLICA_CHANGE_DONE, .id = id};
 }
 
 static bool passes(enum raft_refusal refusal) {
@@ -246,11 +246,11 @@ static bool is_outdated(const struct replica *replica, const struct question *qu
     return question->basis != basis(replica);
 }
 
-static struct verdict outdated(void) {
+static struct change_verdict outdated(void) {
     return wait_for("the node that was asked does not know the newest members yet");
 }
 
-static struct verdict reconfigure(struct replica *replica, const struct members *target) {
+static struct change_verdict reconfigure(struct replica *replica, const struct members *target) {
     struct raft_event event = {.type = RAFT_EVENT_RECONFIGURE, .members = target};
     enum raft_refusal refusal = replica_raft_step(replica, &event);
     if (refusal == RAFT_REFUSED_NONE) return wait_for("it is not committed yet");
@@ -308,7 +308,7 @@ static uint32_t awaited_instead_of(const struct replica *replica, const struct m
 
 /* Of one who is awaited nothing but an address may be known yet: then any node may be it. Were it
  * let in without that task it would be one voter more beside the one that is lost. */
-static bool may_be_awaited(const struct replica *replica, struct verdict *until_known) {
+static bool may_be_awaited(const struct replica *replica, struct change_verdict *until_known) {
     for (uint32_t i = 0; i < CHANGES_MAX; i++) {
         const struct awaited_member *awaited = &replica->membership.awaited[i];
         const struct member *member = &awaited->member;
@@ -344,20 +344,20 @@ static const struct member *find_replacing(const struct members *members, uint32
     return NULL;
 }
 
-static struct verdict refuse_second(uint32_t first, uint32_t replaced) {
+static struct change_verdict refuse_second(uint32_t first, uint32_t replaced) {
     return refuse("node %u is to take the place of node %u already: RAFT REMOVE %u first, if it is "
                   "another one that shall",
                   first, replaced, first);
 }
 
-static struct verdict judge_add(struct replica *replica, const struct question *question) {
+static struct change_verdict judge_add(struct replica *replica, const struct question *question) {
     const struct replica_change *change = &question->change;
     const struct members *present = raft_members(replica->raft);
     const struct member *member = find_by_uuid(present, change->member.uuid);
     if (member != NULL) return in_force(replica, member->id);
     uint32_t replaces = change->member.replaces;
     if (replaces == 0) replaces = awaited_instead_of(replica, &change->member);
-    struct verdict until_known;
+    struct change_verdict until_known;
     if (replaces == 0 && may_be_awaited(replica, &until_known)) return until_known;
     member = find_by_address(present, &change->member, replaces);
     if (member != NULL)
@@ -384,7 +384,8 @@ static struct verdict judge_add(struct replica *replica, const struct question *
 }
 
 /* It is a learner: it has to come first, and be given its task while it is one. */
-static struct verdict judge_replace(struct replica *replica, const struct question *question) {
+static struct change_verdict judge_replace(struct replica *replica,
+                                           const struct question *question) {
     const struct replica_change *change = &question->change;
     const struct members *present = raft_members(replica->raft);
     const struct member *old = members_find(present, change->id);
@@ -426,7 +427,7 @@ static bool can_decide(const struct replica *replica, uint32_t voters) {
     return reachable > count / 2;
 }
 
-static struct verdict hand_over_first(struct replica *replica) {
+static struct change_verdict hand_over_first(struct replica *replica) {
     if (raft_transfer_target(replica->raft) != 0)
         return wait_for("leadership is being handed over");
     struct raft_event event = {.type = RAFT_EVENT_TRANSFER};
@@ -436,7 +437,8 @@ static struct verdict hand_over_first(struct replica *replica) {
                     : refuse("%s", raft_refusal_text(refusal));
 }
 
-static struct verdict judge_remove(struct replica *replica, const struct question *question) {
+static struct change_verdict judge_remove(struct replica *replica,
+                                          const struct question *question) {
     uint32_t id = question->change.id;
     const struct members *present = raft_members(replica->raft);
     const struct member *member = members_find(present, id);
@@ -455,7 +457,8 @@ static struct verdict judge_remove(struct replica *replica, const struct questio
     return reconfigure(replica, &target);
 }
 
-static struct verdict judge_promote(struct replica *replica, const struct question *question) {
+static struct change_verdict judge_promote(struct replica *replica,
+                                           const struct question *question) {
     uint32_t id = question->change.id;
     const struct members *present = raft_members(replica->raft);
     const struct member *member = members_find(present, id);
@@ -475,7 +478,7 @@ static struct verdict judge_promote(struct replica *replica, const struct questi
     return reconfigure(replica, &target);
 }
 
-static struct verdict judge_move(struct replica *replica, const struct question *question) {
+static struct change_verdict judge_move(struct replica *replica, const struct question *question) {
     const struct replica_change *change = &question->change;
     const struct members *present = raft_members(replica->raft);
     const struct member *member = members_find(present, change->id);
@@ -507,7 +510,7 @@ static bool is_certain(struct replica *replica, const struct question *question)
     return false;
 }
 
-static struct verdict judge(struct replica *replica, const struct question *question) {
+static struct change_verdict judge(struct replica *replica, const struct question *question) {
     if (!is_certain(replica, question)) return wait_for("the leader is not certain to lead");
     switch (question->change.kind) {
     case REPLICA_ADD:
@@ -577,7 +580,7 @@ enum error replica_accept_change(struct replica *replica, uint32_t from, struct 
     struct question question = {.from = from};
     enum error error = read_change(body, &question);
     if (error != ERROR_NONE || !replica->leading) return error;
-    struct verdict verdict = judge(replica, &question);
+    struct change_verdict verdict = judge(replica, &question);
     struct replica_packet *packet = packet_create(from, true, PACKET_CHANGED);
     buffer_append_u64(&packet->head, question.ticket);
     buffer_append_byte(&packet->head, (char)verdict.state);
@@ -647,7 +650,7 @@ static void tend_change(struct replica *replica, struct open_change *open) {
                                 .ticket = open->ticket,
                                 .change = open->change,
                                 .basis = basis(replica)};
-    struct verdict verdict = judge(replica, &question);
+    struct change_verdict verdict = judge(replica, &question);
     open->status.state = verdict.state;
     open->status.id = verdict.id;
     memcpy(open->status.reason, verdict.reason, sizeof(verdict.reason));

@@ -96,9 +96,9 @@ bool replica_awaits_level(const struct replica *replica, const struct session *s
 
 /* The error of the nodes that do not know the command's newer arguments. */
 static const char *refuse_arity(struct replica *replica, const struct command *command) {
-    snprintf(replica->level_text, sizeof(replica->level_text),
+    snprintf(replica->refusal_text, sizeof(replica->refusal_text),
              "ERR wrong number of arguments for '%s' command", command->name);
-    return replica->level_text;
+    return replica->refusal_text;
 }
 
 const char *replica_refuse_above_level(struct replica *replica, const struct request *request) {
@@ -108,11 +108,11 @@ const char *replica_refuse_above_level(struct replica *replica, const struct req
     const struct member *silent = find_obstacle(replica, request_level(request), false);
     const char *form = request->count > ARGS_MAX_BEFORE_PARITY ? " with so many arguments" : "";
     const struct member *member = older != NULL ? older : silent;
-    char *text = replica->level_text;
+    char *text = replica->refusal_text;
     if (member == NULL)
         return "CLUSTERDOWN no leader has agreed yet that all nodes know this command: not "
                "executed";
-    snprintf(text, sizeof(replica->level_text),
+    snprintf(text, sizeof(replica->refusal_text),
              older != NULL
                  ? "ERR '%s'%s is not known to all nodes: node %u (%s:%u) runs an older "
                    "version; upgrade it first"

@@ -13,9 +13,9 @@
  *     its read window is full (output.h)  it is not read from. That too hangs on the log alone
  *     it is blocked (WAIT, BLPOP)         its requests are kept; no turn looks at it */
 #include "base/memory.h"
+#include "src/replica/session/admission.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
-#include "src/replica/session/slot_checks.h"
 
 /* A client that has this many bytes of waiting reads and replies is not read from any further. */
 static const size_t waiting_max = 1 << 20;
@@ -63,7 +63,7 @@ static bool awaits_its_reader(const struct replica *replica, const struct sessio
 /* What hangs on the log alone. The node's own bound stops a client that waits for something, or
  * that is known to want what there is no room for. */
 static bool awaits_room(const struct replica *replica, const struct session *session, bool full) {
-    if (full && (session->pending_count > 0 || session->wants_room)) return true;
+    if (full && (session->pending_count > 0 || session->wait.needs_room)) return true;
     if (UNLIKELY(read_window_is_full(session)) && has_room_to_keep(replica, session)) return true;
     return session->waiting.size - session->waiting_consumed > waiting_max;
 }
@@ -77,16 +77,15 @@ static bool awaits_next_turn(struct replica *replica, const struct session *sess
 }
 
 bool session_is_held(struct replica *replica, const struct session *session, bool full) {
-    if (session->is_stopped && storages_pause(replica->storages)->mode != PAUSE_NONE &&
-        !replica_is_cut_off(replica))
+    if (UNLIKELY(session->wait.reason != REASON_NONE) && !session_wait_is_over(replica, session))
         return true;
     return awaits_room(replica, session, full) || awaits_its_reader(replica, session) ||
-           session_awaits_slot(replica, session) || awaits_next_turn(replica, session);
+           awaits_next_turn(replica, session);
 }
 
 bool session_may_read(const struct replica *replica, const struct session *session) {
     if (session->ending != SESSION_STAYS) return false;
-    if (session->holds || session->is_stopped) return has_room_to_keep(replica, session);
+    if (session->holds || session_is_stopped(session)) return has_room_to_keep(replica, session);
     if (!session->paused) return true;
     return !awaits_room(replica, session, replica_is_full(replica)) &&
            awaits_its_reader(replica, session);

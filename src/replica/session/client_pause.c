@@ -11,6 +11,7 @@
  * a client's postponed commands are later than any of its commands that are open or in flight. */
 #include "base/table.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/state/request_record.h"
 #include "storages/acl/users.h"
 
 static const struct pause *pause_of(const struct replica *replica) {
@@ -28,17 +29,46 @@ static struct bytes first_argument(const struct command_record *record) {
     return bytes_of(record->bytes, load_u32(record->sizes));
 }
 
-bool replica_stops(const struct replica *replica, uint32_t user, const struct command *command,
-                   struct bytes first) {
+static bool stops_command(const struct replica *replica, uint32_t user,
+                          const struct command *command, struct bytes first) {
     uint8_t mode = pause_of(replica)->mode;
     if (user == USER_OPERATOR || !pause_stops(mode, command)) return false;
     return mode == PAUSE_ALL || command->only_reads == NULL ||
            !command->only_reads(replica->storages, first);
 }
 
-bool replica_stops_record(const struct replica *replica, const struct command_record *record) {
+static bool stops_record(const struct replica *replica, const struct command_record *record) {
     const struct command *command = command_by_id(replica->config.registry, record->id);
-    return command != NULL && replica_stops(replica, record->user, command, first_argument(record));
+    return command != NULL && stops_command(replica, record->user, command, first_argument(record));
+}
+
+static bool stops_transaction(const struct replica *replica, const struct session *session) {
+    struct bytes rest = buffer_bytes(&session->multi);
+    for (struct command_record record; command_record_take(&rest, &record);) {
+        record.user = session->user;
+        if (stops_record(replica, &record)) return true;
+    }
+    return false;
+}
+
+/* These commands must not fail for a temporary reason. After a refused MULTI, for example, the
+ * commands that the client has pipelined behind it would run outside a transaction. */
+static bool delimits_transaction(const struct command *command) {
+    return command->id == ID_MULTI || command->id == ID_DISCARD || command->id == ID_UNWATCH;
+}
+
+struct verdict check_paused_request(struct replica *replica, const struct session *session,
+                                    const struct request *request) {
+    const struct command *command = request->command;
+    struct bytes first = request->count > 1 ? request->args[1] : (struct bytes){0};
+    bool stops =
+        stops_command(replica, session->user, command, first) ||
+        (session_executes_transaction(session, command) && stops_transaction(replica, session));
+    if (!stops) return verdict_run();
+    if (!replica_is_cut_off(replica)) return verdict_wait(REASON_CLIENT_PAUSE);
+    /* A partitioned node would never learn that the pause has ended. */
+    if (delimits_transaction(command)) return verdict_run();
+    return verdict_refuse(REASON_UNAVAILABLE, replica_unavailable_error(replica));
 }
 
 /* Whether the record that `body` begins with is stopped, with its group if it opens one; `records`:
@@ -52,7 +82,7 @@ static bool is_stopped(const struct replica *replica, struct bytes body, uint32_
         enum error error = command_record_read(body, &record);
         CHECK(error == ERROR_NONE);
         if (record.flags & RECORD_GROUP) left += record.count;
-        stopped |= replica_stops_record(replica, &record);
+        stopped |= stops_record(replica, &record);
         body = bytes_slice(body, record.size, SIZE_MAX);
         *records += 1;
     }

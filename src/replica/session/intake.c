@@ -7,15 +7,14 @@
  * A queued command runs with the state that its connection had when it was parsed. Part of that
  * state is copied into its `struct request`. The rest, such as the user, cannot change while a
  * command is queued: see awaits_earlier_commands(). */
+#include "src/replica/session/admission.h"
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/client_memory.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/prefetch.h"
 #include "src/replica/session/provisional_login.h"
-#include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
-#include "src/replica/session/slot_checks.h"
-#include "storages/command/exec_condition.h"
+#include "storages/acl/users.h"
 #include "storages/generic/eviction.h"
 #include "storages/structures/settings.h"
 
@@ -47,7 +46,9 @@ void session_write(struct replica *replica, struct session *session,
     bool holds = may_block(request) && !(replica->config.planted & REPLICA_PLANTED_PARSE_ON);
     if (UNLIKELY(holds || request->command->waits)) session_wait_for_last(session);
     struct batch *batch = replica_open_batch(replica);
-    if (session->arrival != NULL && arrival_append(session, batch, &fields, request->args + 1))
+    /* The original of a substitute is still needed, and arrival_append() would overwrite it. */
+    if (session->arrival != NULL && !request->is_substitute &&
+        arrival_append(session, batch, &fields, request->args + 1))
         return;
     batch_append(batch, &fields, request->args + 1, session);
 }
@@ -74,11 +75,12 @@ static bool run_at_once(struct replica *replica, struct session *session,
     uint64_t began_ns = observe_begin(replica);
     struct reply_extent before = reply_extent(&immediate.reply);
     request->command->run(&call);
-    if (UNLIKELY(call.is_alone) && call.instead != NULL) {
-        const char *text = provisional_login_await(replica, session);
-        if (text == session_not_yet) return false;
-        reply_error(&immediate.reply, text);
-        call.instead = NULL;
+    if (UNLIKELY(call.instead != NULL)) {
+        struct verdict verdict = session_log_substitute(replica, session, request, &call);
+        if (verdict.kind == VERDICT_WAIT) {
+            session->wait.reason = verdict.reason;
+            return false;
+        }
     }
     struct reply_extent added = reply_since(&immediate.reply, before);
     immediate_end(replica, session, &immediate);
@@ -89,12 +91,6 @@ static bool run_at_once(struct replica *replica, struct session *session,
     }
     if (request->command->waits) session_end_wait(replica, session);
     replica_observe_request(replica, session, request, added, &began_ns);
-    if (call.instead == NULL) return true;
-    struct request instead = *request;
-    instead.command = call.instead;
-    instead.args = call.instead_args;
-    instead.count = call.instead_count;
-    session_write(replica, session, &instead);
     return true;
 }
 
@@ -217,23 +213,11 @@ static void observe_refusal(const struct replica *replica, struct session *sessi
 
 /* Answers a command that is not carried out. */
 static void refuse(struct replica *replica, struct session *session, const struct request *request,
-                   const char *text) {
+                   struct verdict refusal) {
     observe_refusal(replica, session, request->command);
     struct immediate immediate = immediate_begin(replica, session, request->silent);
-    multi_refuse(replica, session, request->command, text, &immediate.reply);
+    multi_refuse(replica, session, request->command, refusal, &immediate.reply);
     immediate_end(replica, session, &immediate);
-}
-
-static void refuse_subscribed(struct replica *replica, struct session *session,
-                              const struct request *request) {
-    struct buffer text = {0};
-    buffer_append_format(&text,
-                         "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
-                         "QUIT / RESET are allowed in this context",
-                         request->command->name);
-    buffer_append_byte(&text, '\0');
-    refuse(replica, session, request, text.data);
-    buffer_clear(&text);
 }
 
 /* A command that does not exist or has the wrong number of arguments. */
@@ -259,67 +243,6 @@ static void refuse_unresolved(struct replica *replica, struct session *session,
     session->multi_failed = session->in_multi;
 }
 
-/* These commands must not fail for a temporary reason. After a refused MULTI, for example, the
- * commands that the client has pipelined behind it would run outside a transaction. */
-static bool delimits_transaction(const struct command *command) {
-    return command->id == ID_MULTI || command->id == ID_DISCARD || command->id == ID_UNWATCH;
-}
-
-/* A node-local command may read or change the state of its connection or its node. It would do so
- * too early for the commands that are queued before it, or too late for those behind it. */
-static bool awaits_earlier_commands(const struct session *session, const struct command *command) {
-    if (LIKELY(command->place == COMMAND_LOG || command->place == COMMAND_READ)) return false;
-    if (session->pending_count == 0) return false;
-    if (session->in_multi && (command->flags & COMMAND_NOT_QUEUED) == 0)
-        return command->id == ID_EXEC && session->multi_runs_alone;
-    return command_runs_alone(command);
-}
-
-/* In Redis's order. */
-static const char *why_refused(struct replica *replica, struct session *session,
-                               const struct request *request) {
-    const struct command *command = request->command;
-    session->is_stopped = false;
-    session->held_status = SLOT_OWNED;
-    if (awaits_earlier_commands(session, command)) return session_not_yet;
-    bool has_conditions = UNLIKELY(command->takes_conditions) && request->count > 1;
-    if (has_conditions && !exec_conditions_are_valid(request->args, request->count))
-        return "ERR wrong number of arguments for 'exec' command";
-    const char *text = session_why_forbidden(replica, session, request);
-    if (LIKELY(text == NULL)) text = session_admission(replica, session, command);
-    if (text == NULL && (command->flags & COMMAND_SCRIPTED) != 0)
-        text = session_look_at_memory(replica, session);
-    if (text != NULL || session_is_out_of_context(session, command)) return text;
-    /* Unlike EXEC itself, conditions need the data. */
-    text = replica_closed_to(replica, has_conditions
-                                          ? command_find(replica->config.registry, BYTES("exists"))
-                                          : command);
-    if (text == NULL && login_is_provisional(replica, session))
-        text = provisional_login_refusal(replica, session, command);
-    if (text == NULL && UNLIKELY(source_is_followed(storages_source(replica->storages))))
-        text = session_source_refusal(replica, session, command);
-    bool is_new = text == NULL && request_level(request) > storages_level(replica->storages);
-    /* Which level the log has come to is known when it is read. */
-    bool is_logged = command->place == COMMAND_LOG || command->place == COMMAND_SESSION;
-    if (UNLIKELY(is_new) && replica->state < REPLICA_RUNNING && is_logged) return session_not_yet;
-    if (UNLIKELY(is_new) && replica->state == REPLICA_RUNNING)
-        return replica_awaits_level(replica, session, request)
-                   ? session_not_yet
-                   : replica_refuse_above_level(replica, request);
-    if (replica_is_in_cluster_mode(replica) && text == NULL)
-        text = session_slot_refusal(replica, session, request);
-    bool is_group = command->id == ID_EXEC && session->in_multi && !session->multi_failed;
-    if (text == NULL && is_group) text = multi_refusal(replica, session);
-    bool may_stop = UNLIKELY(storages_pause(replica->storages)->mode != PAUSE_NONE) && text == NULL;
-    struct bytes first = request->count > 1 ? request->args[1] : (struct bytes){0};
-    session->is_stopped = may_stop && (replica_stops(replica, session->user, command, first) ||
-                                       (is_group && multi_is_stopped(replica, session)));
-    if (LIKELY(!session->is_stopped)) return text;
-    session->is_stopped = !replica_is_cut_off(replica);
-    if (session->is_stopped) return session_not_yet;
-    return delimits_transaction(command) ? NULL : replica_unavailable_error(replica);
-}
-
 /* --- routing -----------------------------------------------------------------------------------
  */
 
@@ -335,7 +258,7 @@ static bool take_silence(struct session *session) {
  * subscriptions. A command that is refused or only queued does neither. */
 static bool is_never_silent(const struct session *session, const struct request *request) {
     bool is_queued = session->in_multi && (request->command->flags & COMMAND_NOT_QUEUED) == 0;
-    if (is_queued || session_is_out_of_context(session, request->command)) return false;
+    if (is_queued) return false;
     if (request->command->flags & COMMAND_TURNS_REPLIES)
         return request->count < 3 ? session->reply_mode == SESSION_REPLY_OFF /* RESET */
                                   : bytes_equal_ignoring_case(request->args[2], BYTES("on"));
@@ -414,8 +337,10 @@ static bool route(struct replica *replica, struct session *session, const struct
         .no_touch = session->no_touch,
     };
     session->last_command = request.command;
-    const char *text = request.command == NULL ? NULL : why_refused(replica, session, &request);
-    if (UNLIKELY(text == session_not_yet)) return false;
+    struct verdict verdict =
+        request.command == NULL ? verdict_run() : session_admit(replica, session, &request);
+    session->wait.reason = verdict.kind == VERDICT_WAIT ? verdict.reason : REASON_NONE;
+    if (UNLIKELY(verdict.kind == VERDICT_WAIT)) return false;
     uint8_t reply_mode = session->reply_mode;
     request.silent = take_silence(session);
     if (UNLIKELY(session->tracking != 0))
@@ -425,12 +350,10 @@ static bool route(struct replica *replica, struct session *session, const struct
         refuse_unresolved(replica, session, &request);
         return true;
     }
-    if (request.silent && text == NULL && is_never_silent(session, &request))
+    if (request.silent && verdict.kind == VERDICT_RUN && is_never_silent(session, &request))
         request.silent = false;
-    if (text != NULL) {
-        refuse(replica, session, &request, text);
-    } else if (session_is_out_of_context(session, request.command)) {
-        refuse_subscribed(replica, session, &request);
+    if (verdict.kind == VERDICT_REFUSE) {
+        refuse(replica, session, &request, verdict);
     } else if (UNLIKELY(!carry_out(replica, session, &request))) {
         session->reply_mode = reply_mode;
         session->commands_processed--;
@@ -456,7 +379,8 @@ static bool needs_no_room(struct replica *replica, struct session *session) {
     struct reply nowhere = {.protocol = session->protocol};
     const struct command *command =
         command_resolve(session->names, session->parser.args, session->parser.count, &nowhere);
-    if (command == NULL || session_refusal(replica, session, command) != NULL) return true;
+    if (command == NULL || session_admit_by_name(replica, session, command).kind != VERDICT_RUN)
+        return true;
     if (session->in_multi || is_multi_command(session, command->id)) return false;
     switch (
         command_place_of(command, replica->storages, session->parser.args, session->parser.count)) {
@@ -530,13 +454,13 @@ void session_take_in(struct replica *replica, struct session *session) {
             request_parse(&session->parser, &limits, session->input.data + session->input_consumed,
                           session->input.size - session->input_consumed);
         if (full && is_held_up(replica, session, status)) {
-            session->wants_room = true;
+            session->wait.needs_room = true;
             session_pause(replica, session);
             if (status == REQUEST_DONE) break; /* It is parsed again when there is room. */
         }
         session->input_consumed += session->parser.consumed;
         if (status == REQUEST_NEED_MORE) break;
-        session->wants_room = false;
+        session->wait.needs_room = false;
         if (status == REQUEST_ERROR) {
             refuse_protocol(replica, session);
             break;

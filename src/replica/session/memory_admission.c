@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/state/request_record.h"
 #include "storages/keyspace/forecast.h"
 
 /* NULL: the record is no command. */
@@ -22,13 +23,6 @@ static uint64_t stored_bytes(const struct command_record *record, enum demand de
     return demand == DEMAND_MEMORY ? forecast_of_arguments(record->size, record->count) : 0;
 }
 
-/* False if it is malformed, which the apply reports when it gets there. */
-static bool take_record(struct bytes *rest, struct command_record *record) {
-    if (command_record_read(*rest, record) != ERROR_NONE) return false;
-    *rest = bytes_slice(*rest, record->size, SIZE_MAX);
-    return true;
-}
-
 enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *unit) {
     const struct command_record *first = unit->first;
     enum demand demand = demand_of_record(first, command_of(replica, first));
@@ -36,7 +30,7 @@ enum unit_admission deferral_admit(struct replica *replica, struct batch_unit *u
     struct bytes rest = unit->behind;
     struct command_record record;
     uint32_t count = first->id == RECORD_EXEC ? first->count : 0;
-    for (uint32_t i = 0; i < count && take_record(&rest, &record); i++) {
+    for (uint32_t i = 0; i < count && command_record_take(&rest, &record); i++) {
         const struct command *command = command_of(replica, &record);
         if (command == NULL) continue;
         enum demand own = demand_of_record(&record, command);
@@ -53,19 +47,18 @@ static enum forecast forecast_group(struct replica *replica, const struct batch_
     struct bytes rest = unit->behind;
     struct command_record record;
     uint32_t count = 0;
-    for (uint32_t i = 0; i < unit->first->count && take_record(&rest, &record); i++) {
+    for (uint32_t i = 0; i < unit->first->count && command_record_take(&rest, &record); i++) {
         const struct command *command = command_of(replica, &record);
         if (command == NULL || command->place != COMMAND_LOG ||
             command_record_validate(&record, replica->config.registry, 1) != ERROR_NONE)
             continue;
         struct bytes *args = memory_allocate((record.count + 1) * sizeof(*args));
-        args[0] = bytes_of_text(command->name);
-        command_record_arguments(&record, args + 1);
+        struct request request = request_of_record(command, &record, args);
         commands[count++] =
             (struct forecast_command){.command = command,
-                                      .args = args,
-                                      .count = record.count + 1,
-                                      .db = record.db,
+                                      .args = request.args,
+                                      .count = request.count,
+                                      .db = request.db,
                                       .seed = hash_chain(unit->entry_seed, unit->ordinal + 1 + i)};
     }
     enum forecast result = forecast_admit(replica->storages, commands, count);

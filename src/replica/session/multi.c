@@ -3,12 +3,13 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/session/client_memory.h"
+#include "src/replica/session/node_checks.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/tracking.h"
-#include "storages/cluster/slot_rules.h"
+#include "src/replica/state/request_record.h"
 #include "storages/emitter/emitter.h"
 
 /* Literals stand in the log: a group's long ones end where its body has this size. */
@@ -68,9 +69,10 @@ void multi_queue(struct replica *replica, struct session *session, const struct 
 /* A group will fail that this command stands in. A refused EXEC ends its group at once, and says
  * why in its own words. */
 void multi_refuse(struct replica *replica, struct session *session, const struct command *command,
-                  const char *text, struct reply *reply) {
+                  struct verdict refusal, struct reply *reply) {
+    const char *text = refusal.text;
     /* What it was to watch nobody does: its EXEC must not take that for "untouched". */
-    if (command->id == ID_WATCH && !session->in_multi && !slot_error_is_for_routing(text))
+    if (command->id == ID_WATCH && !session->in_multi && refusal.reason != REASON_ROUTING)
         session->watches_open++;
     if (command->id != ID_EXEC) {
         session->multi_failed = session->in_multi;
@@ -79,7 +81,7 @@ void multi_refuse(struct replica *replica, struct session *session, const struct
     }
     session_unwatch(replica, session); /* also without MULTI, as in Redis */
     multi_forget(session);
-    if (slot_error_is_for_routing(text)) {
+    if (refusal.reason == REASON_ROUTING) {
         reply_error(reply, text);
         return;
     }
@@ -87,74 +89,34 @@ void multi_refuse(struct replica *replica, struct session *session, const struct
                        strncmp(text, "ERR ", 4) == 0 ? text + 4 : text);
 }
 
-/* What was free to go on when it was queued may not be any more: memory or disk are full. */
-const char *multi_refusal(struct replica *replica, struct session *session) {
-    const char *text = NULL;
-    struct bytes rest = buffer_bytes(&session->multi);
-    while (rest.size > 0 && text == NULL) {
-        struct command_record record;
-        enum error error = command_record_read(rest, &record);
-        CHECK(error == ERROR_NONE);
-        const struct command *command = command_by_id(replica->config.registry, record.id);
-        text = session_refusal(replica, session, command);
-        if (text == NULL && (command->flags & COMMAND_SCRIPTED) != 0)
-            text = session_look_at_memory(replica, session);
-        rest = bytes_slice(rest, record.size, SIZE_MAX);
-    }
-    return text;
-}
-
-bool multi_is_stopped(const struct replica *replica, const struct session *session) {
-    struct bytes rest = buffer_bytes(&session->multi);
-    while (rest.size > 0) {
-        struct command_record record;
-        enum error error = command_record_read(rest, &record);
-        CHECK(error == ERROR_NONE);
-        record.user = session->user;
-        if (replica_stops_record(replica, &record)) return true;
-        rest = bytes_slice(rest, record.size, SIZE_MAX);
-    }
-    return false;
-}
-
 /* --- the group ---------------------------------------------------------------------------------
  */
 
-/* A command as it was queued; its arguments are the caller's to release. */
+/* A queued command. The caller clears `args`. */
 struct queued {
     struct request request;
-    struct bytes *args;
+    struct request_args args;
     bool is_local; /* touches only this node */
 };
 
 static bool multi_next(const struct replica *replica, const struct session *session,
                        struct bytes *rest, struct queued *queued) {
-    if (rest->size == 0) return false;
     struct command_record record;
-    enum error error = command_record_read(*rest, &record);
-    CHECK(error == ERROR_NONE);
+    if (!command_record_take(rest, &record)) return false;
     const struct command *command = command_by_id(replica->config.registry, record.id);
-    struct bytes *args = memory_allocate((record.count + 1) * sizeof(struct bytes));
-    args[0] = bytes_of_text(command->name);
-    command_record_arguments(&record, args + 1);
-    *queued = (struct queued){
-        .request = {.command = command,
-                    .args = args,
-                    .name_case = record.client,
-                    .count = record.count + 1,
-                    .db = session->db,
-                    .protocol = session->protocol,
-                    .no_touch = session->no_touch,
-                    .in_group = true},
-        .args = args,
-        .is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL,
-    };
-    *rest = bytes_slice(*rest, record.size, SIZE_MAX);
+    struct request *request = &queued->request;
+    *request = request_of_record(command, &record, request_args_init(&queued->args, &record));
+    request->name_case = record.client;
+    request->db = session->db;
+    request->protocol = session->protocol;
+    request->no_touch = session->no_touch;
+    request->in_group = true;
+    queued->is_local = command_is_node_local(command);
     return true;
 }
 
-static void append_record(struct replica *replica, struct session *session,
-                          const struct request *request) {
+void multi_append_record(struct replica *replica, struct session *session,
+                         const struct request *request) {
     struct command_record fields = {
         .id = request->command->id,
         .db = request->db,
@@ -189,11 +151,7 @@ static void append_literal(struct replica *replica, struct session *session,
         session_run_call(replica, &call, request->name_case, NULL);
     replica->statistics.error_replies += reply.errors;
     if (call.instead != NULL) {
-        struct request instead = *request;
-        instead.command = call.instead;
-        instead.args = call.instead_args;
-        instead.count = call.instead_count;
-        append_record(replica, session, &instead);
+        (void)session_log_substitute(replica, session, request, &call);
         buffer_clear(&text);
         return;
     }
@@ -268,12 +226,12 @@ static void append_guarded(struct replica *replica, struct session *session,
             append_own(replica, session, request);
             (void)plan_database(replica, request, &session->db);
         } else {
-            append_record(replica, session, request);
+            multi_append_record(replica, session, request);
         }
         /* It is planned only in the apply, but the client may disconnect before that. */
         session->subscribed_ever |= begins_subscription(request->command);
         matters |= queued.is_local || (request->command->flags & COMMAND_PUBSUB) != 0;
-        memory_release(queued.args);
+        request_args_clear(&queued.args);
     }
     session->db = db;
     if (matters) session_wait_for_last(session);
@@ -318,9 +276,9 @@ static void append_group(struct replica *replica, struct session *session,
             append_literal(replica, session, &queued.request, &literal_bytes);
         } else {
             session_plan(replica, session, &queued.request);
-            append_record(replica, session, &queued.request);
+            multi_append_record(replica, session, &queued.request);
         }
-        memory_release(queued.args);
+        request_args_clear(&queued.args);
     }
     session_keep_group_db(session);
     if (UNLIKELY(session->tracking != 0)) track_group(session, was_on);
@@ -342,8 +300,8 @@ static void run_early(struct replica *replica, struct session *session, bool sil
         if (!queued.is_local) session_plan(replica, session, &queued.request);
         session_run_call(replica, &call, queued.request.name_case, queued.is_local ? NULL : &own);
         if (call.instead != NULL)
-            reply_error(&immediate.reply, replica_closed_to(replica, call.instead));
-        memory_release(queued.args);
+            reply_error(&immediate.reply, check_node_state(replica, call.instead).text);
+        request_args_clear(&queued.args);
     }
     buffer_append_bytes(immediate.out, buffer_bytes(&own));
     buffer_clear(&own);

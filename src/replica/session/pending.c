@@ -7,12 +7,13 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/session/arrival.h"
+#include "src/replica/session/node_checks.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/prefetch.h"
-#include "src/replica/session/provisional_login.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
+#include "src/replica/state/request_record.h"
 #include "src/replica/state/task.h"
 
 /* --- life ------------------------------------------------------------------------------------ */
@@ -289,9 +290,9 @@ void session_run_call(struct replica *replica, struct command_call *call, uint64
 static bool refuses_unloaded(const struct replica *replica, const struct command *command,
                              struct reply *reply) {
     if (LIKELY(!replica->is_unloaded) || command->waits) return false;
-    const char *text = replica_why_closed(replica, command);
-    if (text != NULL) reply_error(reply, text);
-    return text != NULL;
+    struct verdict verdict = check_unavailable_node(replica, command);
+    if (verdict.kind == VERDICT_REFUSE) reply_error(reply, verdict.text);
+    return verdict.kind == VERDICT_REFUSE;
 }
 
 /* A local command that waits has nothing behind it, so its substitute's reply takes its place.
@@ -299,23 +300,9 @@ static bool refuses_unloaded(const struct replica *replica, const struct command
 static bool write_substitute(struct replica *replica, struct session *session,
                              const struct request *request, const struct command_call *call) {
     CHECK(request->command->waits);
-    const char *text = NULL;
-    /* A provisional login may have been revoked while the command waited. */
-    if (login_is_provisional(replica, session))
-        text = provisional_login_await(replica, session);
-    else if (!session->authenticated && replica->config.admit != NULL)
-        text = replica->config.admit(session, request->command);
-    if (text != NULL) {
-        if (text != session_not_yet) reply_error(call->reply, text);
-        return text != session_not_yet;
-    }
-    struct request instead = *request;
-    instead.command = call->instead;
-    instead.args = call->instead_args;
-    instead.count = call->instead_count;
-    instead.is_judged = true;
-    session_write(replica, session, &instead);
-    return true;
+    struct request judged = *request;
+    judged.is_judged = true;
+    return session_log_substitute(replica, session, &judged, call).kind != VERDICT_WAIT;
 }
 
 bool session_run(struct replica *replica, struct session *session, const struct request *request,
@@ -407,27 +394,16 @@ static bool session_run_first(struct replica *replica, struct session *session,
     struct bytes bytes = bytes_of(session->waiting.data + session->waiting_consumed, pending->size);
     enum error error = command_record_read(bytes, &record);
     CHECK(error == ERROR_NONE);
-    struct request request = {
-        .command = command_by_id(replica->config.registry, record.id),
-        .name_case = pending->name_case,
-        .count = record.count + 1,
-        .db = record.db,
-        .protocol = record.flags & RECORD_PROTOCOL,
-        .silent = pending->silent,
-        .is_tracked = pending->is_tracked,
-        .no_touch = (record.flags & RECORD_NO_TOUCH) != 0,
-    };
-    CHECK(request.command != NULL);
-    /* The scratch for arguments belongs to the apply that we may be inside of. */
-    struct bytes on_stack[ARGS_ON_ROW];
-    struct bytes *args = on_stack;
-    if (request.count > ARGS_ON_ROW) args = memory_allocate(request.count * sizeof(struct bytes));
-    args[0] = bytes_of_text(request.command->name);
-    command_record_arguments(&record, args + 1);
-    request.args = args;
+    const struct command *command = command_by_id(replica->config.registry, record.id);
+    CHECK(command != NULL);
+    struct request_args args;
+    struct request request = request_of_record(command, &record, request_args_init(&args, &record));
+    request.name_case = pending->name_case;
+    request.silent = pending->silent;
+    request.is_tracked = pending->is_tracked;
     bool done = session_run(replica, session, &request, may_need_tick,
                             replica->now.now_us - pending->since_us);
-    if (args != on_stack) memory_release(args);
+    request_args_clear(&args);
     return done;
 }
 
@@ -543,7 +519,7 @@ void replica_pump_readers(struct replica *replica) {
     for (uint32_t i = 0; i < replica->readers.count; i++) {
         struct session *session = replica->readers.at[i];
         session_pump(replica, session);
-        bool asks = session->memory_barrier > replica->reads.ready_context; /* refusal.c */
+        bool asks = !replica_barrier_is_passed(replica, session->freshness_barrier);
         if (session->closed || (session->indexed_reads == 0 && !asks)) {
             if (session->paused) session_mark_dirty(replica, session); /* It may go on. */
             session->reader = false;

@@ -24,29 +24,31 @@ static bool needs_leader(const struct replica *replica, const struct session *se
     return command->place == COMMAND_LOG || (command->flags & COMMAND_WRITE) != 0;
 }
 
-const char *provisional_login_await(struct replica *replica, const struct session *session) {
+struct verdict provisional_login_await(struct replica *replica, const struct session *session) {
     bool is_cut_off = replica_is_sidelined(replica) ||
                       (replica->known_leader == 0 && replica_is_cut_off(replica));
     uint64_t waited_us = replica->now.now_us - session->last_active_us;
-    if (!is_cut_off && waited_us < replica->config.unsealed_wait_us) return session_not_yet;
+    if (!is_cut_off && waited_us < replica->config.unsealed_wait_us)
+        return verdict_wait(REASON_PROVISIONAL_LOGIN);
     replica->statistics.clusterdown_replies++;
-    return replica_unavailable_error(replica);
+    return verdict_refuse(REASON_PROVISIONAL_LOGIN, replica_unavailable_error(replica));
 }
 
-const char *provisional_login_refusal(struct replica *replica, const struct session *session,
-                                      const struct command *command) {
-    if (replica->is_removed || replica->state > REPLICA_RUNNING) return NULL;
+struct verdict provisional_login_verdict(struct replica *replica, const struct session *session,
+                                         const struct command *command) {
+    if (replica->is_removed || replica->state > REPLICA_RUNNING) return verdict_run();
     /* What such a node still allows is local to it. A transaction, however, goes into the log, and
      * its node-local commands may have substitutes there. */
     if (replica->state < REPLICA_RUNNING || replica_is_halted(replica)) {
         bool may_log_substitute = command->id == ID_EXEC && session->multi_runs_alone &&
                                   !subscriptions_are_early(replica);
-        return may_log_substitute ? provisional_login_await(replica, session) : NULL;
+        return may_log_substitute ? provisional_login_await(replica, session) : verdict_run();
     }
     if (needs_leader(replica, session, command)) return provisional_login_await(replica, session);
     /* Operators must be able to inspect and stop a node that cannot catch up. */
     bool is_in_time = replica->now.now_us - session->login_us < LOCAL_WAIT_US;
-    return replica->known_leader != 0 && is_in_time ? session_not_yet : NULL;
+    return replica->known_leader != 0 && is_in_time ? verdict_wait(REASON_PROVISIONAL_LOGIN)
+                                                    : verdict_run();
 }
 
 void provisional_login_review(struct replica *replica, struct session *session) {

@@ -16,10 +16,18 @@ static inline bool login_is_provisional(const struct replica *replica, struct se
     return session->login_barrier != 0;
 }
 
-/* For a provisional login: NULL if the command may run anyway, session_not_yet, or an error. */
-const char *provisional_login_refusal(struct replica *replica, const struct session *session,
-                                      const struct command *command);
-/* The same for a command that turns out to need the log when it runs. Never NULL. */
-const char *provisional_login_await(struct replica *replica, const struct session *session);
+/* For a provisional login: some commands may run anyway. */
+struct verdict provisional_login_verdict(struct replica *replica, const struct session *session,
+                                         const struct command *command);
+
+static inline struct verdict check_provisional_login(struct replica *replica,
+                                                     struct session *session,
+                                                     const struct command *command) {
+    if (!login_is_provisional(replica, session)) return verdict_run();
+    return provisional_login_verdict(replica, session, command);
+}
+
+/* For a command that needs a final login: it waits, or is refused if that takes too long. */
+struct verdict provisional_login_await(struct replica *replica, const struct session *session);
 /* Users have changed. Requires a provisional login. */
 void provisional_login_review(struct replica *replica, struct session *session);

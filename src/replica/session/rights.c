@@ -10,8 +10,8 @@
 
 static const char *refusal_text(struct replica *replica, uint32_t user,
                                 const struct command *command, enum acl_verdict verdict) {
-    _Static_assert(sizeof(replica->level_text) >= ACL_VERDICT_TEXT_SIZE, "it has room");
-    return compatibility_denial(replica->storages, user, verdict, command, replica->level_text);
+    _Static_assert(sizeof(replica->refusal_text) >= ACL_VERDICT_TEXT_SIZE, "it has room");
+    return compatibility_denial(replica->storages, user, verdict, command, replica->refusal_text);
 }
 
 static const char *const group_reasons[] = {
@@ -97,13 +97,14 @@ static bool goes_by_users(const struct request *request) {
     return false;
 }
 
-static const char *find_user(struct replica *replica, struct session *session) {
+/* False: the node has to catch up first. */
+static bool find_user(struct replica *replica, struct session *session) {
     bool users_are_known =
         replica->state >= REPLICA_RUNNING && storages_level(replica->storages) >= LEVEL_OF_USERS;
-    if (users_are_known && session_is_outdated(replica, session)) return session_not_yet;
+    if (users_are_known && session_is_outdated(replica, session)) return false;
     replica->config.log_in(session, users_are_known);
     if (!users_are_known) session_await_user(session);
-    return NULL;
+    return true;
 }
 
 /* Where it runs. So without a leader nobody is told "no" by what may be out of date. */
@@ -111,30 +112,32 @@ static bool is_judged_anew(const struct command *command) {
     return command->place == COMMAND_LOG || command->place == COMMAND_READ;
 }
 
-const char *session_forbids(struct replica *replica, struct session *session,
-                            const struct request *request) {
-    if (UNLIKELY(session->awaits_user) && find_user(replica, session) != NULL)
-        return session_not_yet;
-    if (storages_level(replica->storages) < LEVEL_OF_USERS) return NULL;
+struct verdict check_against_users(struct replica *replica, struct session *session,
+                                   const struct request *request) {
+    if (UNLIKELY(session->awaits_user) && !find_user(replica, session))
+        return verdict_wait(REASON_STALE_STATE);
+    if (storages_level(replica->storages) < LEVEL_OF_USERS) return verdict_run();
     if (goes_by_users(request)) {
-        if (session_is_outdated(replica, session)) return session_not_yet;
-        if ((request->command->flags & COMMAND_NO_AUTH) != 0) return NULL; /* nobody is refused */
+        if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
+        if ((request->command->flags & COMMAND_NO_AUTH) != 0)
+            return verdict_run(); /* nobody is refused */
     }
     /* A read that is refused for the connection's mode never runs, and NOPERM takes precedence. */
     bool is_judged_later = request->command->place == COMMAND_READ && !session->in_multi &&
                            !session->monitors &&
                            !session_is_out_of_context(session, request->command);
-    if (!session->is_bound || is_judged_later) return NULL;
+    if (!session->is_bound || is_judged_later) return verdict_run();
     struct request planned = *request;
     if (session->multi_selects && request->command->id != ID_EXEC) planned.db = session->multi_db;
     struct finding finding = judge(replica, session->user, &planned);
-    if (LIKELY(finding.verdict == VERDICT_ALLOWED)) return NULL;
+    if (LIKELY(finding.verdict == VERDICT_ALLOWED)) return verdict_run();
     bool is_early = (replica->config.planted & REPLICA_PLANTED_FORBID_EARLY) != 0;
-    if (!is_early && session_is_outdated(replica, session)) return session_not_yet;
+    if (!is_early && session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
     if (!is_early && is_judged_anew(request->command) && !session_is_current(replica, session))
-        return NULL;
+        return verdict_run();
     tell(replica, session, request, finding, session->in_multi ? CONTEXT_MULTI : CONTEXT_TOP_LEVEL);
-    return refusal_text(replica, session->user, request->command, finding.verdict);
+    return verdict_refuse(REASON_PERMISSION,
+                          refusal_text(replica, session->user, request->command, finding.verdict));
 }
 
 /* --- sessions -----------------------------------------------------------------------------------

@@ -11,14 +11,13 @@
 #include "src/replica/session/session_internal.h"
 #include "storages/acl/users.h"
 
-/* Why the command just parsed is refused: NULL, an error or session_not_yet. Asked of sessions that
- * are bound, and of commands that log in or show users. */
-const char *session_forbids(struct replica *replica, struct session *session,
-                            const struct request *request);
-static inline const char *session_why_forbidden(struct replica *replica, struct session *session,
-                                                const struct request *request) {
+/* For sessions that ACL rules restrict, and for commands that log in or show users. */
+struct verdict check_against_users(struct replica *replica, struct session *session,
+                                   const struct request *request);
+static inline struct verdict check_permissions(struct replica *replica, struct session *session,
+                                               const struct request *request) {
     bool matters = session->is_bound || (request->command->flags & COMMAND_LOGS_IN) != 0;
-    return LIKELY(!matters) ? NULL : session_forbids(replica, session, request);
+    return LIKELY(!matters) ? verdict_run() : check_against_users(replica, session, request);
 }
 
 /* Where a command runs: false after an error reply. `user`: of the record or the session;

@@ -3,6 +3,11 @@
 
 #include "src/replica/consensus/consensus_internal.h"
 
+/* Whether the command touches only this node or its connection, and neither keys nor the log. */
+static inline bool command_is_node_local(const struct command *command) {
+    return command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
+}
+
 /* --- observe.c -------------------------------------------------------------------------------- */
 
 /* The observer's clock as a command begins; 0 if nobody looks on. */
@@ -163,10 +168,17 @@ void replica_pump_readers(struct replica *replica);
 void replica_pump_asking(struct replica *replica, bool at_once);
 
 /* --- client_pause.c --------------------------------------------------------------------------- */
-/* Whether the pause that may be on stops a command with this first argument; or a record. */
-bool replica_stops(const struct replica *replica, uint32_t user, const struct command *command,
-                   struct bytes first);
-bool replica_stops_record(const struct replica *replica, const struct command_record *record);
+/* For a command that is parsed during a pause. */
+struct verdict check_paused_request(struct replica *replica, const struct session *session,
+                                    const struct request *request);
+
+static inline struct verdict check_client_pause(struct replica *replica,
+                                                const struct session *session,
+                                                const struct request *request) {
+    if (LIKELY(storages_pause(replica->storages)->mode == PAUSE_NONE)) return verdict_run();
+    return check_paused_request(replica, session, request);
+}
+
 /* A batch with these flags was sealed before its node knew of the pause that is on: it is skipped.
  */
 bool replica_postpones(const struct replica *replica, uint32_t flags);
@@ -217,8 +229,7 @@ void replica_abandon_parked(struct replica *replica, const char *error);
 /* Whether the command must not overlap with other commands of its client. A node-local command
  * waits for the earlier ones, and a logged command makes the later ones wait. */
 static inline bool command_runs_alone(const struct command *command) {
-    bool is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
-    return is_local ? !command->pipelines : command->waits;
+    return command_is_node_local(command) ? !command->pipelines : command->waits;
 }
 
 /* Parses and routes what stands in the session's query buffer. */
@@ -245,40 +256,39 @@ void multi_take(struct replica *replica, struct session *session, const struct r
 void multi_queue(struct replica *replica, struct session *session, const struct request *request);
 /* The session is in no MULTI any more. */
 void multi_forget(struct session *session);
-/* Why EXEC may not be carried out now: NULL, an error or session_not_yet. */
-const char *multi_refusal(struct replica *replica, struct session *session);
-/* Whether CLIENT PAUSE stops one of the commands that were queued. */
-bool multi_is_stopped(const struct replica *replica, const struct session *session);
-/* Answers a command that is not carried out. */
+/* Appends a command to the transaction that EXEC is writing into the open batch. */
+void multi_append_record(struct replica *replica, struct session *session,
+                         const struct request *request);
+/* Replies to a refused command, and makes its transaction fail. */
 void multi_refuse(struct replica *replica, struct session *session, const struct command *command,
-                  const char *text, struct reply *reply);
+                  struct verdict refusal, struct reply *reply);
 
-/* --- refusal.c -------------------------------------------------------------------------------- */
-/* Why the command may not be carried out: NULL if it may, or the error. Or session_not_yet: that is
- * to be asked again when more has been done; the session waits meanwhile. */
-const char *session_refusal(struct replica *replica, struct session *session,
-                            const struct command *command);
-/* The two parts of it: the driver's leave, and what this node is fit for. */
-const char *session_judge(struct replica *replica, struct session *session,
-                          const struct command *command, const char *text);
-
-static inline const char *session_admission(struct replica *replica, struct session *session,
-                                            const struct command *command) {
-    if (replica->config.admit == NULL) return NULL;
-    const char *text = replica->config.admit(session, command);
-    return LIKELY(text == NULL) ? NULL : session_judge(replica, session, command, text);
+/* EXEC IFEQ and the like. */
+static inline bool request_has_conditions(const struct request *request) {
+    return UNLIKELY(request->command->takes_conditions) && request->count > 1;
 }
 
-/* All that this client sent before is done, and all that anybody was told of on any node is applied
- * here: or that is asked for, and waited for. */
-bool session_is_outdated(struct replica *replica, struct session *session);
-/* If not: whether that is known, or there was nobody to ask. */
-bool session_is_current(struct replica *replica, const struct session *session);
-/* Notes whether commands that take memory are refused: scripts are not, but what they call. Not yet
- * known: session_not_yet; else NULL. */
-const char *session_look_at_memory(struct replica *replica, struct session *session);
+/* Whether the command is an EXEC that will try to run the queued commands. */
+static inline bool session_executes_transaction(const struct session *session,
+                                                const struct command *command) {
+    return command->id == ID_EXEC && session->in_multi && !session->multi_failed;
+}
 
-/* What its record says of that. */
+/* --- substitute.c ----------------------------------------------------------------------------- */
+/* Logs call->instead in place of `request`, if the client's login allows it. A refusal is written
+ * to call->reply. After VERDICT_WAIT, nothing was done and the command has to run again. */
+struct verdict session_log_substitute(struct replica *replica, struct session *session,
+                                      const struct request *request,
+                                      const struct command_call *call);
+
+/* --- freshness.c ------------------------------------------------------------------------------ */
+/* True while the client has pending commands, or this node may lack a write that was acknowledged
+ * before the client's command arrived. Starts to catch up. False too if the node cannot. */
+bool session_is_outdated(struct replica *replica, struct session *session);
+/* Tells these two cases apart: true if the node has caught up. */
+bool session_is_current(struct replica *replica, const struct session *session);
+
+/* A script's record says whether its node was above maxmemory: check_script_memory(). */
 static inline uint8_t session_memory_flag(const struct session *session,
                                           const struct command *command) {
     bool matters = UNLIKELY(session->is_out_of_memory) && (command->flags & COMMAND_SCRIPTED) != 0;
@@ -289,19 +299,6 @@ static inline uint8_t session_memory_flag(const struct session *session,
 static inline uint8_t request_touch_flag(const struct request *request) {
     return UNLIKELY(request->no_touch) ? RECORD_NO_TOUCH : 0;
 }
-
-const char *replica_why_closed(const struct replica *replica, const struct command *command);
-
-static inline const char *replica_closed_to(const struct replica *replica,
-                                            const struct command *command) {
-    if (LIKELY(replica->state == REPLICA_RUNNING && !replica->is_removed && !replica->is_unloaded &&
-               replica->halt.kind == HALT_NONE && !replica->availability.is_sidelined))
-        return NULL;
-    return replica_why_closed(replica, command);
-}
-/* While the cluster follows a source: -READONLY, -LOADING, session_not_yet or NULL. */
-const char *session_source_refusal(struct replica *replica, struct session *session,
-                                   const struct command *command);
 
 /* --- subscriptions.c -------------------------------------------------------------------------- */
 /* Notes what the client will be subscribed to when this command is done. */
@@ -330,6 +327,15 @@ static inline bool session_is_out_of_context(const struct session *session,
                                              const struct command *command) {
     return UNLIKELY(session->subscriptions > 0) && session->protocol == 2 &&
            !(command->flags & (COMMAND_SUBSCRIBES | COMMAND_FOR_SUBSCRIBERS));
+}
+
+struct verdict refuse_subscriber(struct replica *replica, const struct command *command);
+
+static inline struct verdict check_subscriber(struct replica *replica,
+                                              const struct session *session,
+                                              const struct command *command) {
+    return session_is_out_of_context(session, command) ? refuse_subscriber(replica, command)
+                                                       : verdict_run();
 }
 
 /* Publishing and subscribing go on among this node's own clients: it is alone, and reads its log.

@@ -1,8 +1,8 @@
 /* slot_checks.c: see slot_checks.h. */
 #include "src/replica/session/slot_checks.h"
 
-#include "base/memory.h"
 #include "src/replica/session/exec_conditions.h"
+#include "src/replica/state/request_record.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/cluster/slot_rules.h"
 
@@ -58,26 +58,14 @@ static void observe_refusal(const struct replica *replica, struct session *sessi
 
 /* --- transactions ----------------------------------------------------------------------------- */
 
-/* Does not use replica_args(), because a client may be parsed while the apply holds those. */
 static enum slot_verdict check_record(const struct replica *replica, const struct command *command,
                                       const struct command_record *record,
                                       struct slot_scope *scope) {
-    struct bytes on_stack[ARGS_ON_ROW];
-    struct request request = {.command = command, .count = record->count + 1};
-    struct bytes *args =
-        request.count > ARGS_ON_ROW ? memory_allocate(request.count * sizeof(*args)) : on_stack;
-    args[0] = bytes_of_text(command->name);
-    command_record_arguments(record, args + 1);
-    request.args = args;
+    struct request_args args;
+    struct request request = request_of_record(command, record, request_args_init(&args, record));
     enum slot_verdict verdict = check(replica, &request, record->db, scope);
-    if (args != on_stack) memory_release(args);
+    request_args_clear(&args);
     return verdict;
-}
-
-static bool take_record(struct bytes *rest, struct command_record *record) {
-    if (command_record_read(*rest, record) != ERROR_NONE) return false;
-    *rest = bytes_slice(*rest, record->size, SIZE_MAX);
-    return true;
 }
 
 /* The database of each command was checked when it was queued. */
@@ -85,7 +73,8 @@ static enum slot_verdict check_queued(const struct replica *replica, const struc
                                       const struct request *exec, struct slot_scope *scope) {
     enum slot_verdict verdict = check(replica, exec, exec->db, scope);
     struct bytes rest = buffer_bytes(&session->multi);
-    for (struct command_record record; verdict == SLOT_ALLOWED && take_record(&rest, &record);)
+    for (struct command_record record;
+         verdict == SLOT_ALLOWED && command_record_take(&rest, &record);)
         verdict = check_record(replica, command_by_id(replica->config.registry, record.id), &record,
                                scope);
     return verdict;
@@ -98,7 +87,7 @@ bool replica_slots_refuse_group(struct replica *replica, struct session *session
     enum slot_verdict verdict = SLOT_ALLOWED;
     bool subscribes = false;
     struct command_record record;
-    for (uint32_t left = count; left > 0 && take_record(&records, &record); left--) {
+    for (uint32_t left = count; left > 0 && command_record_take(&records, &record); left--) {
         /* The apply reports a malformed record when it gets there. */
         if (command_record_validate(&record, registry, left) != ERROR_NONE) break;
         const struct command *command =
@@ -146,18 +135,21 @@ static bool would_change_frozen(const struct replica *replica, const struct sess
 }
 
 /* The commands that came together share the time limit. */
-static const char *wait_for_slot(const struct replica *replica, struct session *session,
-                                 uint16_t slot) {
+static struct verdict wait_for_slot(const struct replica *replica, struct session *session,
+                                    uint16_t slot) {
+    struct wait *wait = &session->wait;
     uint64_t now_us = replica->now.now_us, limit_us = replica->config.shards.hold_us;
-    if (session->slot_wait_us == 0 || session->last_active_us > session->slot_wait_us + limit_us)
-        session->slot_wait_us = now_us;
+    if (wait->since_us == 0 || session->last_active_us > wait->since_us + limit_us)
+        wait->since_us = now_us;
+    uint8_t status = storages_shards(replica->storages)->statuses[slot];
     const char *no_room = replica_write_refusal(replica);
-    if (no_room != NULL && storages_shards(replica->storages)->statuses[slot] == SLOT_FROZEN)
-        return no_room;
-    if (now_us - session->slot_wait_us >= limit_us) return REPLY_SLOT_IS_MOVING;
-    session->held_slot = slot;
-    session->held_status = storages_shards(replica->storages)->statuses[slot];
-    return session_not_yet;
+    if (no_room != NULL && status == SLOT_FROZEN)
+        return verdict_refuse(REASON_UNAVAILABLE, no_room);
+    if (now_us - wait->since_us >= limit_us)
+        return verdict_refuse(REASON_ROUTING, REPLY_SLOT_IS_MOVING);
+    wait->slot = slot;
+    wait->slot_status = status;
+    return verdict_wait(REASON_SLOT_MIGRATION);
 }
 
 /* A flush waits until the source has decided whose the arriving keys are. If that takes too long,
@@ -170,17 +162,18 @@ static bool flush_waits(const struct replica *replica, struct session *session,
     const uint8_t *statuses = storages_shards(replica->storages)->statuses;
     const uint8_t *arriving = memchr(statuses, SLOT_ARRIVING, SLOT_COUNT);
     if (arriving != NULL &&
-        wait_for_slot(replica, session, (uint16_t)(arriving - statuses)) == session_not_yet)
+        wait_for_slot(replica, session, (uint16_t)(arriving - statuses)).kind == VERDICT_WAIT)
         return true;
-    session->slot_wait_us = 0;
+    session->wait.since_us = 0;
     return false;
 }
 
 bool session_slot_is_unchanged(const struct replica *replica, const struct session *session) {
     const struct shard_state *shards = storages_shards(replica->storages);
-    return shards != NULL && shards->statuses[session->held_slot] == session->held_status &&
-           replica->now.now_us - session->slot_wait_us < replica->config.shards.hold_us &&
-           (session->held_status != SLOT_FROZEN || replica_write_refusal(replica) == NULL);
+    const struct wait *wait = &session->wait;
+    return shards != NULL && shards->statuses[wait->slot] == wait->slot_status &&
+           replica->now.now_us - wait->since_us < replica->config.shards.hold_us &&
+           (wait->slot_status != SLOT_FROZEN || replica_write_refusal(replica) == NULL);
 }
 
 /* Whether a client's command is allowed and has keys, which are then in the scope's slot. */
@@ -193,15 +186,16 @@ static bool uses_own_slot(const struct replica *replica, const struct session *s
            check_queued(replica, session, request, scope) == SLOT_ALLOWED && scope->has_slot;
 }
 
-const char *session_slot_refusal(struct replica *replica, struct session *session,
-                                 const struct request *request) {
+struct verdict check_slots_in_cluster_mode(struct replica *replica, struct session *session,
+                                           const struct request *request) {
     const struct command *command = request->command;
     if (UNLIKELY(replica->successor != NULL)) {
         struct slot_scope own = {0};
         if (uses_own_slot(replica, session, request, &own))
-            return redirection_to(replica, session, replica->successor, own.slot);
+            return verdict_refuse(REASON_ROUTING,
+                                  redirection_to(replica, session, replica->successor, own.slot));
     }
-    if (is_checked_later(replica, session, command)) return NULL;
+    if (is_checked_later(replica, session, command)) return verdict_run();
     struct slot_scope scope = {0};
     enum slot_verdict verdict = SLOT_ALLOWED;
     if (command->id != ID_EXEC)
@@ -216,15 +210,17 @@ const char *session_slot_refusal(struct replica *replica, struct session *sessio
                      would_change_frozen(replica, session, request)) ||
             UNLIKELY(status == SLOT_ARRIVING && verdict == SLOT_NOT_OWNED))
             return wait_for_slot(replica, session, scope.slot);
-        session->slot_wait_us = 0;
+        session->wait.since_us = 0;
     } else if (shards != NULL && flush_waits(replica, session, command)) {
-        return session_not_yet;
+        return verdict_wait(REASON_SLOT_MIGRATION);
     }
-    if (LIKELY(verdict == SLOT_ALLOWED) && !selects_other_database(request)) return NULL;
+    if (LIKELY(verdict == SLOT_ALLOWED) && !selects_other_database(request)) return verdict_run();
     /* An entry that this node has not applied yet may have turned the mode off, or brought the
      * slot. */
-    if (session_is_outdated(replica, session)) return session_not_yet;
-    return refusal_text(replica, session, verdict, &scope);
+    if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
+    if (verdict == SLOT_ALLOWED) return verdict_run();
+    return verdict_refuse(verdict == SLOT_OTHER_DATABASE ? REASON_NOT_ALLOWED : REASON_ROUTING,
+                          refusal_text(replica, session, verdict, &scope));
 }
 
 bool replica_slots_refuse(struct replica *replica, struct session *session,

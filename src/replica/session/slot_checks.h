@@ -14,19 +14,19 @@ static inline bool replica_is_in_cluster_mode(const struct replica *replica) {
     return storages_settings(replica->storages)->cluster_enabled != 0;
 }
 
-/* Whether the next command still has to wait for its slot, so that it need not be parsed again. */
+/* Whether a command that waits with REASON_SLOT_MIGRATION still has to. */
 bool session_slot_is_unchanged(const struct replica *replica, const struct session *session);
-static inline bool session_awaits_slot(const struct replica *replica,
-                                       const struct session *session) {
-    return UNLIKELY(session->held_status != SLOT_OWNED) &&
-           session_slot_is_unchanged(replica, session);
+
+/* The admission check. */
+struct verdict check_slots_in_cluster_mode(struct replica *replica, struct session *session,
+                                           const struct request *request);
+static inline struct verdict check_slots(struct replica *replica, struct session *session,
+                                         const struct request *request) {
+    if (!replica_is_in_cluster_mode(replica)) return verdict_run();
+    return check_slots_in_cluster_mode(replica, session, request);
 }
 
 /* The functions below require cluster mode. */
-
-/* Why the command just parsed is refused: NULL, an error or session_not_yet. */
-const char *session_slot_refusal(struct replica *replica, struct session *session,
-                                 const struct request *request);
 
 /* Where a command runs: true after an error reply. `session` is NULL unless the client is on this
  * node. */

@@ -1,5 +1,7 @@
 /* subscriptions.c: what this node's clients listen to, where the log does not say it yet: planned
  * when their commands are parsed, and answered while this node, alone, reads its log. */
+#include <stdio.h>
+
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/session/session_internal.h"
@@ -120,6 +122,14 @@ bool session_unplan_refused(struct replica *replica, struct session *session,
         session_unplan_sharded(session, request->args[i]);
     }
     return true;
+}
+
+struct verdict refuse_subscriber(struct replica *replica, const struct command *command) {
+    (void)snprintf(replica->refusal_text, sizeof(replica->refusal_text),
+                   "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / "
+                   "RESET are allowed in this context",
+                   command->name);
+    return verdict_refuse(REASON_NOT_ALLOWED, replica->refusal_text);
 }
 
 /* --- while the log is read ----------------------------------------------------------------------

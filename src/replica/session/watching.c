@@ -7,10 +7,10 @@
  * the guard is known to hold, so the session keeps them; the log has an empty record in the place
  * of each, and their passwords never get there. Unwatched groups have them run when EXEC is parsed.
  */
-#include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/state/request_record.h"
 
 void session_begin_watching(struct replica *replica, struct session *session,
                             const struct request *request) {
@@ -61,11 +61,9 @@ void session_run_own(struct replica *replica, struct session *session, struct re
     CHECK(error == ERROR_NONE); /* The group has as many. */
     session->own_consumed += record.size;
     const struct command *command = command_by_id(replica->config.registry, record.id);
-    struct bytes *args = memory_allocate((record.count + 1) * sizeof(*args));
-    args[0] = bytes_of_text(command->name);
-    command_record_arguments(&record, args + 1);
-    struct request request = {
-        .command = command, .args = args, .count = record.count + 1, .db = session->db};
+    struct request_args args;
+    struct request request = request_of_record(command, &record, request_args_init(&args, &record));
+    request.db = session->db;
     struct command_call call = replica_call(replica, session->id, &request, reply);
     call.session = session;
     call.in_group = request.in_group = call.is_alone = true;
@@ -79,7 +77,7 @@ void session_run_own(struct replica *replica, struct session *session, struct re
     if (call.instead != NULL)
         reply_error(reply, "ERR a setting of the whole cluster can't be changed in a transaction "
                            "that watches keys");
-    memory_release(args);
+    request_args_clear(&args);
     if (session->own_consumed == session->own.size) session_drop_own(session);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "src/replica/state/replica_internal.h"
+#include "src/replica/state/request_record.h"
 #include "src/replica/state/source_entry.h"
 #include "src/replica/state/source_planted.h"
 #include "storages/keyspace/allowance.h"
@@ -56,11 +57,8 @@ static void stop_for_memory(struct storages *storages) {
 /* False: the following has stopped. */
 static bool run_record(struct replica *replica, const struct command_record *record,
                        const struct command *command, uint64_t seed, struct buffer *scratch) {
-    struct bytes *args = replica_args(replica, record->count);
-    args[0] = bytes_of_text(command->name);
-    command_record_arguments(record, args + 1);
-    struct request request = {
-        .command = command, .args = args, .count = record->count + 1, .db = record->db};
+    struct request request =
+        request_of_record(command, record, replica_args(replica, record->count));
     struct command_call call = replica_call(replica, 0, &request, NULL);
     call.seed = seed;
     call.in_group = true;

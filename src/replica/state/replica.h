@@ -186,10 +186,9 @@ struct replica_config {
     uint32_t planted_source; /* enum source_planted */
     struct shard_config shards;
 
-    /* Asked before a command is accepted, after arity: NULL, or an error text ("NOAUTH …", "OOM …",
-     * "LOADING …"), or session_not_yet. Pure drivers may leave it NULL. */
-    const char *(*admit)(struct session *session, const struct command *command);
-    /* What it says of memory ("OOM …") may be older than what was freed: looks again. Or NULL. */
+    /* The driver's admission check (session/admission.c). NULL: it admits every command. */
+    struct verdict (*admit)(struct session *session, const struct command *command);
+    /* Measures memory again before REASON_OUT_OF_MEMORY reaches a client. May be NULL. */
     void (*look_at_memory)(const struct session *session);
     /* Asked between two commands of a client: the turn has lasted so long that the rest of what it
      * sent is to wait for the next one, since the peers have to hear something (SAFETY 16). It only
@@ -220,8 +219,6 @@ struct replica_config {
      * `authenticated`, or ends the session, if it would no longer admit the client. */
     void (*review_login)(struct session *session);
 };
-/* In place of an error text: the command waits, and the question is asked again later. */
-extern const char session_not_yet[];
 void replica_config_defaults(struct replica_config *config);
 
 struct replica *replica_create(const struct replica_config *config, struct replica_moment moment);

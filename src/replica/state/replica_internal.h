@@ -614,7 +614,7 @@ struct replica {
     /* Log time (time.c). */
     struct log_clock clock; /* from LEVEL_OF_DATES on */
     struct log_time time;
-    char level_text[512]; /* why a command is refused (level.c) */
+    char refusal_text[512]; /* holds the text of a verdict that is not a constant */
 
     /* Reads. */
     struct read_indexes reads;
@@ -668,6 +668,7 @@ struct request {
     bool is_trial;   /* command_call.is_trial */
     bool no_touch;   /* command_call.no_touch */
     bool is_judged;  /* it stands for a command that its user may run, and needs no rights itself */
+    bool is_substitute; /* command_call.instead of another request */
 };
 
 static inline uint64_t request_name_case(const struct request *request) {

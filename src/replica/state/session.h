@@ -14,6 +14,7 @@
 #include "base/buffer.h"
 #include "resp/reply.h"
 #include "resp/request.h"
+#include "src/replica/state/verdict.h"
 #include "storages/emitter/emitter.h"
 
 struct replica;
@@ -159,10 +160,8 @@ struct session {
     bool is_parked;          /* PENDING_PARKED is first, and alone, in the FIFO */
     bool follows;            /* parked, or about to be, as a follower (waiters.h) */
     bool is_postponed;       /* one of its writes waits for the end of CLIENT PAUSE */
-    bool is_stopped;         /* its next command does, and is not parsed before */
     bool holds;              /* has sent more, which waits until what is pending is answered */
     bool paused;             /* in the list of those that stopped parsing at a bound */
-    bool wants_room;         /* paused: its next command waits for room in what is in flight */
     bool reader;             /* in the list of those with reads that wait for an index */
     bool waits_locally;      /* a LOCAL command is first in line and has no answer yet */
     bool asks;               /* in the list of those whose such commands are run again */
@@ -175,14 +174,11 @@ struct session {
     uint64_t wait_number;    /* RAFT …: what its command waits for; 0: it has not begun */
     uint64_t wait_operation; /* RAFT TRANSFER, VERIFY, SKIP: from replica_operate(); 0: none */
     uint32_t indexed_reads;  /* PENDING_READs that are not attached */
-    uint64_t memory_barrier; /* before it is passed nobody is told "OOM" (refusal.c); 0: none */
     bool is_out_of_memory;   /* its node, when it last sent a script */
-    uint64_t memory_asked_us;
-    uint64_t slot_wait_us; /* since when its next command waits for a slot; 0: it does not */
+    struct wait wait;        /* of its next command */
+    uint64_t freshness_barrier, freshness_us;    /* freshness.c; barrier 0: it has needed none */
     const struct shard_member *parked_successor; /* its blocked command gets MOVED there; or NULL */
     uint16_t parked_slot;                        /* of that command */
-    uint16_t held_slot;
-    uint8_t held_status; /* enum slot_status: it waits while the slot has it. SLOT_OWNED: no wait */
     uint64_t login_barrier, login_us; /* provisional_login.h; barrier 0: the login is final */
     bool subscribed_ever;
     bool subscribed_sealed; /* and the cluster may know it: its end has to be told */
@@ -194,6 +190,11 @@ struct session {
 static inline bool session_may_end(const struct session *session) {
     return session->ending == SESSION_ENDS_NOW ||
            (session->ending == SESSION_ENDS_AFTER_OUTPUT && session->pending_count == 0);
+}
+
+/* Its next command waits for the end of CLIENT PAUSE. */
+static inline bool session_is_stopped(const struct session *session) {
+    return session->wait.reason == REASON_CLIENT_PAUSE;
 }
 
 /* Once it is logged in as whoever it is until then. */

@@ -229,7 +229,7 @@ void clients_close_all(struct server *server) {
 static bool is_answered(struct client *client) {
     const struct session *session = client->session;
     if (session->is_parked) return true;
-    bool has_requests = session->paused && !session->is_stopped;
+    bool has_requests = session->paused && !session_is_stopped(session);
     return session->pending_count == 0 && session->output.size == 0 && !has_requests &&
            session->unsealed_writes == 0 && !client_is_sending(client);
 }
@@ -986,7 +986,7 @@ void client_append_flags(const struct client *client, struct buffer *out) {
     if (client->is_replica) buffer_append_byte(out, 'S');
     if (client_class(client) == CONFIG_CLASS_PUBSUB) buffer_append_byte(out, 'P');
     if (session->in_multi) buffer_append_byte(out, 'x');
-    if (session->is_parked || session->waits_locally || session->is_stopped)
+    if (session->is_parked || session->waits_locally || session_is_stopped(session))
         buffer_append_byte(out, 'b');
     if (session->tracking != 0) buffer_append_byte(out, 't');
     if (session->tracking & TRACKING_BROKEN) buffer_append_byte(out, 'R');

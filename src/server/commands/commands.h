@@ -40,8 +40,8 @@ bool commands_turn_is_long(const struct session *session);
 extern const char commands_still_loading[];
 /* What CLUSTER replies instead of LOADING. */
 extern const char commands_cluster_loading[];
-/* Replica's admission (replica_config.admit): NOAUTH, OOM, DEBUG's lock. NULL: go on. */
-const char *commands_admit(struct session *session, const struct command *command);
+/* Replica's admission (replica_config.admit): NOAUTH, OOM, DEBUG's lock. */
+struct verdict commands_admit(struct session *session, const struct command *command);
 /* A Redis replica may send only replication commands. False: it is being disconnected. */
 bool commands_admit_from_replica(struct client *client, const struct command *command);
 /* Its "OOM" is to be of now (replica_config.look_at_memory). */

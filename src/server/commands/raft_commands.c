@@ -446,17 +446,17 @@ static void run_snapshot(struct command_call *call) {
  */
 
 /* The voters by what they have told of one entry; bits 1 << id. */
-struct verdict {
+struct digest_verdict {
     uint32_t voters, agree, differ, silent;
     uint64_t digest; /* that of the most */
 };
 
 /* By the digest that most of them have. */
-static void judge(const struct page *page, uint64_t index, struct verdict *verdict) {
+static void judge(const struct page *page, uint64_t index, struct digest_verdict *verdict) {
     const struct replica *replica = page->server->replica;
     uint32_t most = 0;
     for (uint32_t i = 0; i < page->node_count; i++) {
-        struct verdict one = {0};
+        struct digest_verdict one = {0};
         bool told = replica_verified(replica, page->nodes[i].member.id, index, &one.digest);
         uint32_t agreeing = 0;
         for (uint32_t k = 0; k < page->node_count; k++) {
@@ -486,7 +486,8 @@ static void reply_ids(struct reply *reply, const char *name, uint32_t ids) {
         if ((ids & 1u << id) != 0) reply_integer(reply, id);
 }
 
-static void reply_verdict(struct reply *reply, uint64_t index, const struct verdict *verdict) {
+static void reply_verdict(struct reply *reply, uint64_t index,
+                          const struct digest_verdict *verdict) {
     char digest[17];
     snprintf(digest, sizeof(digest), "%016llx", (unsigned long long)verdict->digest);
     reply_map(reply, 4);
@@ -498,7 +499,8 @@ static void reply_verdict(struct reply *reply, uint64_t index, const struct verd
     reply_ids(reply, "silent", verdict->silent);
 }
 
-static void reply_difference(struct reply *reply, uint64_t index, const struct verdict *verdict) {
+static void reply_difference(struct reply *reply, uint64_t index,
+                             const struct digest_verdict *verdict) {
     struct buffer ids = {0};
     for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
         if ((verdict->differ & 1u << id) != 0) buffer_append_format(&ids, " %u", id);
@@ -535,7 +537,7 @@ static void run_verify(struct command_call *call) {
     struct replica_answer answer;
     bool answered = replica_operation_answered(server->replica, session->wait_operation, &answer);
     bool refused = answered && answer.refusal != RAFT_REFUSED_NONE;
-    struct verdict verdict = {0};
+    struct digest_verdict verdict = {0};
     if (answered && !refused) {
         struct page page;
         open_page(server, &page);

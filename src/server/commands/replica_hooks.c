@@ -38,24 +38,24 @@ static bool would_overtake_first_users(const struct server *server, const struct
            initial_users_are_pending(server);
 }
 
-static const char *hold_back(const struct server *server, const struct session *session) {
+static struct verdict hold_back(const struct server *server, const struct session *session) {
     uint64_t limit_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
-    return clock_us() - session->last_active_us < limit_us ? session_not_yet
-                                                           : commands_still_loading;
+    if (clock_us() - session->last_active_us < limit_us) return verdict_wait(REASON_STARTUP);
+    return verdict_refuse(REASON_STARTUP, commands_still_loading);
 }
 
 /* A node-local command runs when it has waited in vain, since an operator may depend on it. */
-static const char *admit_at_bootstrap(const struct session *session,
-                                      const struct command *command) {
+static struct verdict admit_at_bootstrap(const struct session *session,
+                                         const struct command *command) {
     const struct server *server = session->server;
-    if (session->owner == NULL || !startup_gate_holds(server, command)) return NULL;
-    const char *text = hold_back(server, session);
+    if (session->owner == NULL || !startup_gate_holds(server, command)) return verdict_run();
+    struct verdict verdict = hold_back(server, session);
     bool is_local = command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
-    return text != session_not_yet && is_local ? NULL : text;
+    return verdict.kind == VERDICT_REFUSE && is_local ? verdict_run() : verdict;
 }
 
-static const char *admit_in_cluster_mode(const struct session *session,
-                                         const struct command *command) {
+static struct verdict admit_in_cluster_mode(const struct session *session,
+                                            const struct command *command) {
     const struct server *server = session->server;
     if (session->owner != NULL && cluster_mode_holds_back(server, command))
         return hold_back(server, session);
@@ -63,8 +63,12 @@ static const char *admit_in_cluster_mode(const struct session *session,
         replica_state(server->replica) < REPLICA_RUNNING || replica_is_unloaded(server->replica);
     /* Cluster clients try the next node after CLUSTERDOWN, but some give up after LOADING. */
     if (command->id == COMMANDS_ID_CLUSTER && is_loading && server_is_cluster_mode(server))
-        return commands_cluster_loading;
-    return NULL;
+        return verdict_refuse(REASON_UNAVAILABLE, commands_cluster_loading);
+    return verdict_run();
+}
+
+static struct verdict not_allowed(const char *text) {
+    return verdict_refuse(REASON_NOT_ALLOWED, text);
 }
 
 static const char *refuse_substitute(const struct command *command) {
@@ -74,26 +78,29 @@ static const char *refuse_substitute(const struct command *command) {
            "CONFIG SET requirepass";
 }
 
-const char *commands_admit(struct session *session, const struct command *command) {
+struct verdict commands_admit(struct session *session, const struct command *command) {
     const struct server *server = session->server;
     if (UNLIKELY(server->startup_gate.is_closed)) {
-        const char *text = admit_at_bootstrap(session, command);
-        if (text != NULL) return text;
+        struct verdict verdict = admit_at_bootstrap(session, command);
+        if (verdict.kind != VERDICT_RUN) return verdict;
     }
     if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
         !client_is_in(session->owner))
-        return server->awaits_users ? commands_still_loading : "NOAUTH Authentication required.";
+        return server->awaits_users
+                   ? verdict_refuse(REASON_STARTUP, commands_still_loading)
+                   : verdict_refuse(REASON_NO_LOGIN, "NOAUTH Authentication required.");
     bool is_debug = command->id == COMMANDS_ID_DEBUG || command->id == COMMANDS_ID_RAFT_CRASH;
     if (UNLIKELY(is_debug) && !is_debug_allowed(session))
-        return "ERR DEBUG command not allowed. If the enable-debug-command option is set to "
-               "\"local\", you can run it from a local connection, otherwise you need to set this "
-               "option in the configuration file, and then restart the server.";
+        return not_allowed(
+            "ERR DEBUG command not allowed. If the enable-debug-command option is set to "
+            "\"local\", you can run it from a local connection, otherwise you need to set this "
+            "option in the configuration file, and then restart the server.");
     struct client *client = session->owner;
     if (client != NULL && UNLIKELY(client->is_replica) &&
         !commands_admit_from_replica(client, command))
-        return "ERR Replica can't interact with the keyspace";
+        return not_allowed("ERR Replica can't interact with the keyspace");
     if (UNLIKELY((command->flags & COMMAND_SUBSTITUTE) != 0) && client != NULL)
-        return refuse_substitute(command);
+        return not_allowed(refuse_substitute(command));
     if (UNLIKELY(server->first_users_wait) && would_overtake_first_users(server, command))
         return hold_back(server, session);
     /* A write that reached the log first would make the cluster refuse the directive replicaof. */
@@ -101,21 +108,25 @@ const char *commands_admit(struct session *session, const struct command *comman
         (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0)
         return hold_back(server, session);
     if (UNLIKELY(server->cluster_mode.is_expected || command->id == COMMANDS_ID_CLUSTER)) {
-        const char *text = admit_in_cluster_mode(session, command);
-        if (text != NULL) return text;
+        struct verdict verdict = admit_in_cluster_mode(session, command);
+        if (verdict.kind != VERDICT_RUN) return verdict;
     }
+    /* Redis uses this text for a monitor too. */
     bool on_keys = command->place == COMMAND_LOG || command->place == COMMAND_READ;
     if (UNLIKELY(server->monitor_count > 0) && on_keys && client != NULL &&
         client->session->monitors)
-        return "ERR Replica can't interact with the keyspace"; /* Redis's words for a monitor */
+        return not_allowed("ERR Replica can't interact with the keyspace");
     if (UNLIKELY(server->over_memory) && (command->flags & COMMAND_DENYOOM) != 0)
-        return REPLY_NO_MEMORY;
-    if (UNLIKELY(server->write_refusal != NULL) && needs_log(command)) return server->write_refusal;
+        return verdict_refuse(REASON_OUT_OF_MEMORY, REPLY_NO_MEMORY);
+    if (UNLIKELY(server->write_refusal != NULL) && needs_log(command))
+        return verdict_refuse(REASON_UNAVAILABLE, server->write_refusal);
     bool sets = command->id == COMMAND_ID_RAFT_SET && client != NULL;
-    if (UNLIKELY(sets) && cluster_settings_are_held_back(server)) return cluster_settings_older;
+    if (UNLIKELY(sets) && cluster_settings_are_held_back(server))
+        return verdict_refuse(REASON_FEATURE_LEVEL, cluster_settings_older);
     if (UNLIKELY(server->stopping) && needs_log(command))
-        return "CLUSTERDOWN this node is shutting down: not executed";
-    return NULL;
+        return verdict_refuse(REASON_UNAVAILABLE,
+                              "CLUSTERDOWN this node is shutting down: not executed");
+    return verdict_run();
 }
 
 void commands_look_at_memory(const struct session *session) {

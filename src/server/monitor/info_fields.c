@@ -1242,6 +1242,6 @@ void info_gather(struct server *server, struct info_facts *facts) {
         facts->pubsub_clients += client_class(client) == CONFIG_CLASS_PUBSUB;
         const struct session *session = client->session;
         facts->blocked_clients +=
-            session->is_parked || session->waits_locally || session->is_stopped;
+            session->is_parked || session->waits_locally || session_is_stopped(session);
     }
 }

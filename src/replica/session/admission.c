@@ -1,0 +1,97 @@
+/* admission.c: see admission.h.
+ *
+ * session_admit() is the only list of the checks. Their order is Redis's, and decides which error a
+ * client gets when several apply (tests/unit/test_admission.c). A command that waits has had no
+ * effect, and goes through all checks again. */
+#include "src/replica/session/admission.h"
+
+#include "src/replica/session/driver_checks.h"
+#include "src/replica/session/node_checks.h"
+#include "src/replica/session/provisional_login.h"
+#include "src/replica/session/rights.h"
+#include "src/replica/session/slot_checks.h"
+#include "src/replica/state/request_record.h"
+#include "storages/command/exec_condition.h"
+
+static inline bool passes(struct verdict verdict) {
+    return LIKELY(verdict.kind == VERDICT_RUN);
+}
+
+/* A node-local command may read or change the state of its connection or its node. It would do so
+ * too early for the commands that are queued before it, or too late for those behind it. */
+static struct verdict check_earlier_commands(const struct session *session,
+                                             const struct command *command) {
+    if (LIKELY(!command_is_node_local(command)) || session->pending_count == 0)
+        return verdict_run();
+    bool runs_alone = session->in_multi && (command->flags & COMMAND_NOT_QUEUED) == 0
+                          ? command->id == ID_EXEC && session->multi_runs_alone
+                          : command_runs_alone(command);
+    return runs_alone ? verdict_wait(REASON_EARLIER_COMMANDS) : verdict_run();
+}
+
+static struct verdict check_exec_conditions(const struct request *request) {
+    if (request_has_conditions(request) &&
+        !exec_conditions_are_valid(request->args, request->count))
+        return verdict_refuse(REASON_NOT_ALLOWED,
+                              "ERR wrong number of arguments for 'exec' command");
+    return verdict_run();
+}
+
+/* Unlike EXEC itself, its conditions need the data. */
+static const struct command *command_for_node_state(const struct replica *replica,
+                                                    const struct request *request) {
+    return request_has_conditions(request) ? command_find(replica->config.registry, BYTES("exists"))
+                                           : request->command;
+}
+
+/* Memory or disk may have filled up since the commands of a transaction were queued. */
+static struct verdict check_queued_commands(struct replica *replica, struct session *session,
+                                            const struct command *exec) {
+    struct verdict verdict = verdict_run();
+    if (LIKELY(!session_executes_transaction(session, exec))) return verdict;
+    struct bytes rest = buffer_bytes(&session->multi);
+    for (struct command_record record; passes(verdict) && command_record_take(&rest, &record);) {
+        const struct command *command = command_by_id(replica->config.registry, record.id);
+        verdict = session_admit_by_name(replica, session, command);
+        if (passes(verdict)) verdict = check_script_memory(replica, session, command);
+    }
+    return verdict;
+}
+
+struct verdict session_admit(struct replica *replica, struct session *session,
+                             const struct request *request) {
+    const struct command *command = request->command;
+    struct verdict verdict = check_earlier_commands(session, command);
+    if (passes(verdict)) verdict = check_exec_conditions(request);
+    if (passes(verdict)) verdict = check_permissions(replica, session, request);
+    if (passes(verdict)) verdict = check_driver(replica, session, command);
+    if (passes(verdict)) verdict = check_script_memory(replica, session, command);
+    if (passes(verdict)) verdict = check_subscriber(replica, session, command);
+    if (passes(verdict))
+        verdict = check_node_state(replica, command_for_node_state(replica, request));
+    if (passes(verdict)) verdict = check_provisional_login(replica, session, command);
+    if (passes(verdict)) verdict = check_source(replica, session, command);
+    if (passes(verdict)) verdict = check_feature_level(replica, session, request);
+    if (passes(verdict)) verdict = check_slots(replica, session, request);
+    if (passes(verdict)) verdict = check_queued_commands(replica, session, command);
+    if (passes(verdict)) verdict = check_client_pause(replica, session, request);
+    return verdict;
+}
+
+struct verdict session_admit_by_name(struct replica *replica, struct session *session,
+                                     const struct command *command) {
+    struct verdict verdict = check_driver(replica, session, command);
+    return passes(verdict) ? check_node_state(replica, command) : verdict;
+}
+
+bool session_wait_is_over(const struct replica *replica, const struct session *session) {
+    switch (session->wait.reason) {
+    case REASON_CLIENT_PAUSE:
+        return storages_pause(replica->storages)->mode == PAUSE_NONE || replica_is_cut_off(replica);
+    case REASON_SLOT_MIGRATION:
+        return !session_slot_is_unchanged(replica, session);
+    default:
+        /* The other waits are short, so their checks simply run in each event-loop iteration. */
+        return true;
+    }
+}

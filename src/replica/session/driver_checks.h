@@ -1,0 +1,27 @@
+/* driver_checks.h: the admission checks that ask the driver (replica_config.admit), which knows
+ * about logins, memory and start-up. */
+#pragma once
+
+#include "src/replica/session/session_internal.h"
+
+/* Holds back a refusal for lack of a login or of memory while its cause may be gone already. */
+struct verdict confirm_driver_verdict(struct replica *replica, struct session *session,
+                                      const struct command *command, struct verdict verdict);
+
+static inline struct verdict check_driver(struct replica *replica, struct session *session,
+                                          const struct command *command) {
+    if (replica->config.admit == NULL) return verdict_run();
+    struct verdict verdict = replica->config.admit(session, command);
+    if (LIKELY(verdict.kind == VERDICT_RUN)) return verdict;
+    return confirm_driver_verdict(replica, session, command, verdict);
+}
+
+/* Sets session->is_out_of_memory. Never refuses, but waits until the answer is known. */
+struct verdict session_note_memory(struct replica *replica, struct session *session);
+
+/* Above maxmemory a script may start, but may not call commands that need memory. */
+static inline struct verdict check_script_memory(struct replica *replica, struct session *session,
+                                                 const struct command *command) {
+    if (LIKELY((command->flags & COMMAND_SCRIPTED) == 0)) return verdict_run();
+    return session_note_memory(replica, session);
+}

@@ -1,0 +1,74 @@
+/* node_checks.c: see node_checks.h. */
+#include "src/replica/session/node_checks.h"
+
+/* Follows Redis, except for PUBLISH: a loading member of a larger cluster does not know the
+ * subscribers. A subscription is accepted there, and waits for the log. */
+static bool runs_while_loading(const struct replica *replica, const struct command *command) {
+    if ((command->flags & COMMAND_LOADING) == 0) return false;
+    return command_is_node_local(command) || subscriptions_are_early(replica) ||
+           (command->flags & COMMAND_SUBSCRIBES) != 0;
+}
+
+/* The node-local commands of a loading node, fast ones such as PING, and RAFT. */
+static bool needs_no_data(const struct command *command) {
+    return command_is_node_local(command) &&
+           ((command->flags & (COMMAND_LOADING | COMMAND_FAST)) != 0 ||
+            strncmp(command->name, "raft|", 5) == 0);
+}
+
+static const char *loading_error(const struct replica *replica) {
+    static const char *const texts[] = {
+        [REPLICA_FOUNDING] =
+            "LOADING the cluster is being founded: it waits for all nodes of --cluster",
+        [REPLICA_RECOVERING] = "LOADING Hamok is loading its log from the disk",
+        [REPLICA_RUNNING] = "LOADING Hamok is loading a snapshot",
+        [REPLICA_DAMAGED] = "CLUSTERDOWN this node takes no part: its log file says why",
+    };
+    if (replica->is_removed) return replica_removed_text;
+    if (replica->state == REPLICA_FOUNDING && replica->config.is_joining)
+        return "LOADING this node waits to be let into its cluster (--join)";
+    return texts[replica->state];
+}
+
+struct verdict check_unavailable_node(const struct replica *replica,
+                                      const struct command *command) {
+    static const char halted[] = "CLUSTERDOWN this node is halted at a command that crashed it "
+                                 "(see RAFT STATUS): not executed";
+    bool has_data = !replica->is_removed && !replica->is_unloaded;
+    if (has_data && (replica_is_halted(replica) || replica->availability.is_sidelined)) {
+        if (needs_no_data(command)) return verdict_run();
+        const char *text = replica_is_halted(replica) ? halted : replica_unavailable_error(replica);
+        return verdict_refuse(REASON_UNAVAILABLE, text);
+    }
+    if (runs_while_loading(replica, command)) return verdict_run();
+    return verdict_refuse(REASON_UNAVAILABLE, loading_error(replica));
+}
+
+/* The apply would refuse the command too. This node may be behind a cut-over, so it catches up
+ * before it refuses a write. */
+struct verdict check_followed_source(struct replica *replica, struct session *session,
+                                     const struct command *command) {
+    bool may_write = (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0;
+    bool has_waited =
+        replica->now.now_us - session->last_active_us >= replica->config.unsealed_wait_us;
+    if (may_write && source_is_changing_roles(storages_source(replica->storages)) && !has_waited)
+        return verdict_wait(REASON_SOURCE);
+    const char *text = storages_source_refusal(replica->storages, command);
+    if (text == NULL) return verdict_run();
+    if (may_write && session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
+    return verdict_refuse(REASON_SOURCE, text);
+}
+
+struct verdict check_newer_request(struct replica *replica, const struct session *session,
+                                   const struct request *request) {
+    if (replica->state == REPLICA_RUNNING) {
+        if (replica_awaits_level(replica, session, request))
+            return verdict_wait(REASON_FEATURE_LEVEL);
+        return verdict_refuse(REASON_FEATURE_LEVEL, replica_refuse_above_level(replica, request));
+    }
+    /* The level is known only when the log has been read. */
+    enum command_place place = request->command->place;
+    bool may_be_logged = place == COMMAND_LOG || place == COMMAND_SESSION;
+    return replica->state < REPLICA_RUNNING && may_be_logged ? verdict_wait(REASON_FEATURE_LEVEL)
+                                                             : verdict_run();
+}

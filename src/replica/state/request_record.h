@@ -1,0 +1,48 @@
+/* request_record.h: converts between a request and the command record that stores it (batch.h).
+ *
+ * Records hold commands in the log, in a session's reply queue and in its transaction. */
+#pragma once
+
+#include "base/memory.h"
+#include "src/replica/state/replica_internal.h"
+
+/* Reads the record at the front of `rest`, and removes it there. False at the end, and at a
+ * malformed record. */
+static inline bool command_record_take(struct bytes *rest, struct command_record *record) {
+    if (command_record_read(*rest, record) != ERROR_NONE) return false;
+    *rest = bytes_slice(*rest, record->size, SIZE_MAX);
+    return true;
+}
+
+/* `command` is the record's row. `args` needs room for record->count + 1 elements. The request
+ * borrows that array and the record's bytes. */
+static inline struct request request_of_record(const struct command *command,
+                                               const struct command_record *record,
+                                               struct bytes *args) {
+    args[0] = bytes_of_text(command->name);
+    command_record_arguments(record, args + 1);
+    return (struct request){.command = command,
+                            .args = args,
+                            .count = record->count + 1,
+                            .db = record->db,
+                            .protocol = record->flags & RECORD_PROTOCOL,
+                            .no_touch = (record->flags & RECORD_NO_TOUCH) != 0};
+}
+
+/* An argument array for code that may run inside the apply, which holds replica_args(). Only long
+ * commands allocate. */
+struct request_args {
+    struct bytes *at;
+    struct bytes small[ARGS_ON_ROW];
+};
+
+static inline struct bytes *request_args_init(struct request_args *args,
+                                              const struct command_record *record) {
+    size_t count = (size_t)record->count + 1;
+    args->at = count > ARGS_ON_ROW ? memory_allocate(count * sizeof(*args->at)) : args->small;
+    return args->at;
+}
+
+static inline void request_args_clear(struct request_args *args) {
+    if (args->at != args->small) memory_release(args->at);
+}

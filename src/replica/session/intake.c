@@ -6,7 +6,7 @@
  *
  * A queued command runs with the state that its connection had when it was parsed. Part of that
  * state is copied into its `struct request`. The rest, such as the user, cannot change while a
- * command is queued: see awaits_earlier_commands(). */
+ * command is queued: see check_earlier_commands() in admission.c. */
 #include "src/replica/session/admission.h"
 #include "src/replica/session/arrival.h"
 #include "src/replica/session/client_memory.h"

@@ -236,27 +236,36 @@ static struct buffer accepted_values(const struct config_row *row) {
     return text;
 }
 
+/* A C string. */
+static struct buffer default_value(enum config_id id) {
+    struct buffer text = {0};
+    config_print_default(id, &text);
+    buffer_append_byte(&text, '\0');
+    return text;
+}
+
 /* "Takes a number from 0 to 65535 (default: 6379)." Of a free text the default alone, if any. */
-static void put_values(const struct config_row *row) {
-    struct buffer values = accepted_values(row);
+static void put_values(enum config_id id) {
+    struct buffer values = accepted_values(&config_rows[id]), standard = default_value(id);
     if (values.data[0] != '\0') {
         fputs("Takes ", stdout);
         put(values.data);
         fputs(" (default: ", stdout);
-        put(row->standard);
+        put(standard.data);
         puts(").");
-    } else if (row->standard[0] != '\0') {
+    } else if (standard.data[0] != '\0') {
         fputs("Default: \"", stdout);
-        put(row->standard);
+        put(standard.data);
         puts("\".");
     }
     buffer_clear(&values);
+    buffer_clear(&standard);
 }
 
 static void put_directive(enum config_id id, const char *summary) {
     const struct config_row *row = &config_rows[id];
     put_item(row->name, summary);
-    put_values(row);
+    put_values(id);
     if ((row->flags & CONFIG_CLUSTER) != 0)
         puts("Cluster setting: the value in the file applies only at bootstrap.");
     if ((row->flags & CONFIG_PROTECTED) != 0)
@@ -376,10 +385,11 @@ static void write_descriptions(void) {
         if (lines[i].title != NULL) section = lines[i].title;
         if (lines[i].title != NULL || !works(lines[i].id)) continue;
         const struct config_row *row = &config_rows[lines[i].id];
-        struct buffer values = accepted_values(row);
+        struct buffer values = accepted_values(row), standard = default_value(lines[i].id);
         printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n", section, row->name,
                row->alias == NULL ? "" : row->alias, list_of(lines[i].id), values.data,
-               row->standard, lines[i].summary);
+               standard.data, lines[i].summary);
+        buffer_clear(&standard);
         buffer_clear(&values);
     }
 }

@@ -1,6 +1,4 @@
 /* digest.c: the rolling digest and the full state digest. See storages.h. */
-#include <stddef.h>
-
 #include "base/hash.h"
 #include "storages/cluster/shard_state.h"
 #include "storages/emitter/emitter_internal.h"
@@ -19,15 +17,7 @@ void storages_mix_digest(struct storages *storages, uint64_t value) {
 }
 
 uint64_t storages_digest_begin(const struct storages *storages) {
-    const struct storages_settings *settings = &storages->settings;
-    /* Settings that came later count where they were ever set: older files keep their digest. */
-    size_t size = offsetof(struct storages_settings, raft_heartbeat_interval);
-    uint64_t digest = hash_bytes(bytes_of(settings, size), 1);
-    if (settings->raft_heartbeat_interval != 0 || settings->raft_election_timeout != 0) {
-        digest = hash_chain(digest, (uint64_t)settings->raft_heartbeat_interval);
-        digest = hash_chain(digest, (uint64_t)settings->raft_election_timeout);
-    }
-    digest = settings_digest(settings, digest);
+    uint64_t digest = settings_digest(&storages->settings, 1);
     if (storages->level > LEVEL_RELEASED) {
         digest = hash_chain(digest, storages->level);
         digest = hash_chain(digest, (uint64_t)storages->offset_ms);

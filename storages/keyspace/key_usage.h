@@ -8,18 +8,7 @@
 
 #include "base/random.h"
 #include "storages/keyspace/item.h"
-
-/* As the configuration's eviction policies: by enum order of maxmemory-policy. */
-enum eviction_policy {
-    EVICT_VOLATILE_LRU,
-    EVICT_VOLATILE_LFU,
-    EVICT_VOLATILE_RANDOM,
-    EVICT_VOLATILE_TTL,
-    EVICT_ALL_LRU,
-    EVICT_ALL_LFU,
-    EVICT_ALL_RANDOM,
-    EVICT_NOTHING,
-};
+#include "storages/structures/setting_rows.h"
 
 static inline bool eviction_is_volatile(int64_t policy) {
     return policy <= EVICT_VOLATILE_TTL;

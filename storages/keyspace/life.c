@@ -9,38 +9,11 @@
 #include "storages/emitter/emitter_internal.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/publish.h"
+#include "storages/keyspace/settings_table.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/slots/slot_index.h"
 #include "storages/structures/field_names.h"
-
-static const struct storages_settings default_settings = {
-    .hash_max_listpack_entries = 512,
-    .hash_max_listpack_value = 64,
-    .set_max_intset_entries = 512,
-    .set_max_listpack_entries = SET_MAX_LISTPACK_ENTRIES,
-    .set_max_listpack_value = SET_MAX_LISTPACK_VALUE,
-    .zset_max_listpack_entries = 128,
-    .zset_max_listpack_value = 64,
-    .list_max_listpack_size = -2,
-    .databases = STORAGES_DATABASES_DEFAULT,
-    .proto_max_bulk_len = 512ll * 1024 * 1024,
-    .stream_node_max_bytes = STREAM_NODE_MAX_BYTES,
-    .stream_node_max_entries = STREAM_NODE_MAX_ENTRIES,
-    .stream_idmp_duration = STREAM_IDMP_DURATION,
-    .stream_idmp_maxsize = STREAM_IDMP_MAXSIZE,
-    .hll_sparse_max_bytes = HLL_SPARSE_MAX_BYTES,
-    .lua_budget = STANDARD_LUA_BUDGET,
-    .lua_memory = STANDARD_LUA_MEMORY,
-    .maxmemory_policy = EVICT_NOTHING,
-    .maxmemory_samples = 5,
-    .lfu_log_factor = 10,
-    .lfu_decay_time = 1,
-    .command_budget = STANDARD_COMMAND_BUDGET,
-    .cluster_migration_max_slot_size = STANDARD_MAX_SLOT_SIZE,
-    .cluster_migration_pace = STANDARD_MIGRATION_PACE,
-    .cluster_shard_wide_numsub = 1,
-};
 
 static struct bytes table_key(const void *item) {
     return item_key_span(item);
@@ -120,7 +93,7 @@ struct storages *storages_create_with(const struct storages_catalog *catalog, ui
     storages->catalog = catalog;
     storages->hash_seed = hash_seed;
     storages->names = field_names_pool_create(hash_seed);
-    storages->settings = default_settings;
+    storages->settings = settings_defaults();
     storages->level = LEVEL_RELEASED;
     random_init(&storages->access.random, hash_seed);
     storages_follow_settings(storages);

@@ -2,70 +2,17 @@
 #include "storages/keyspace/settings_table.h"
 
 #include "base/hash.h"
-#include "storages/command/levels.h"
-#include "storages/keyspace/key_usage.h"
-#include "storages/structures/event_classes.h"
 
-static const struct setting settings[] = {
-#define SETTING(text, field, low, high)                                                            \
-    { text, offsetof(struct storages_settings, field), low, high, 0, 0 }
-#define LATER_SETTING(text, field, low, high, version, value)                                      \
-    { text, offsetof(struct storages_settings, field), low, high, version, value }
-    SETTING("hash-max-listpack-entries", hash_max_listpack_entries, 0, INT64_MAX),
-    SETTING("hash-max-listpack-value", hash_max_listpack_value, 0, INT64_MAX),
-    SETTING("set-max-intset-entries", set_max_intset_entries, 0, INT64_MAX),
-    SETTING("zset-max-listpack-entries", zset_max_listpack_entries, 0, INT64_MAX),
-    SETTING("zset-max-listpack-value", zset_max_listpack_value, 0, INT64_MAX),
-    SETTING("list-max-listpack-size", list_max_listpack_size, INT32_MIN, INT32_MAX),
-    SETTING("databases", databases, 1, STORAGES_DATABASES_MAX),
-    SETTING("proto-max-bulk-len", proto_max_bulk_len, 1024 * 1024, INT64_MAX),
-    LATER_SETTING("raft-heartbeat-interval", raft_heartbeat_interval, 1, 60000, LEVEL_RELEASED, 0),
-    LATER_SETTING("raft-election-timeout", raft_election_timeout, 10, 600000, LEVEL_RELEASED, 0),
-    LATER_SETTING("notify-keyspace-events", notify_keyspace_events, 0, EVENTS_ALL,
-                  LEVEL_OF_MESSAGES, 0),
-    LATER_SETTING("stream-node-max-bytes", stream_node_max_bytes, 0, INT64_MAX, LEVEL_OF_DATA,
-                  STREAM_NODE_MAX_BYTES),
-    LATER_SETTING("stream-node-max-entries", stream_node_max_entries, 0, INT64_MAX, LEVEL_OF_DATA,
-                  STREAM_NODE_MAX_ENTRIES),
-    LATER_SETTING("hll-sparse-max-bytes", hll_sparse_max_bytes, 0, INT64_MAX, LEVEL_OF_DATA,
-                  HLL_SPARSE_MAX_BYTES),
-    LATER_SETTING("lua-budget", lua_budget, 1000000, INT64_MAX, LEVEL_OF_SCRIPTS,
-                  STANDARD_LUA_BUDGET),
-    /* The directive's default is larger, and a new cluster writes it to its log. */
-    LATER_SETTING("lua-memory", lua_memory, 1 << 20, LUA_MEMORY_MAX, LEVEL_OF_SCRIPTS,
-                  STANDARD_LUA_MEMORY),
-    LATER_SETTING("maxmemory-policy", maxmemory_policy, 0, EVICT_NOTHING, LEVEL_OF_EVICTION,
-                  EVICT_NOTHING),
-    LATER_SETTING("maxmemory-samples", maxmemory_samples, 1, INT32_MAX, LEVEL_OF_EVICTION, 5),
-    LATER_SETTING("lfu-log-factor", lfu_log_factor, 0, INT32_MAX, LEVEL_OF_EVICTION, 10),
-    LATER_SETTING("lfu-decay-time", lfu_decay_time, 0, INT32_MAX, LEVEL_OF_EVICTION, 1),
-    LATER_SETTING("lua-write-budget", lua_write_budget, 0, INT64_MAX, LEVEL_OF_LIMITS, 0),
-    LATER_SETTING("command-budget", command_budget, 1000000, INT64_MAX, LEVEL_OF_LIMITS,
-                  STANDARD_COMMAND_BUDGET),
-    LATER_SETTING("redis-compatibility", redis_compatibility, COMPATIBILITY_REDIS_7_0,
-                  COMPATIBILITY_REDIS_8, LEVEL_OF_REDIS_8, COMPATIBILITY_REDIS_7_0),
-    LATER_SETTING("rdb-version-check", rdb_version_is_relaxed, 0, 1, LEVEL_OF_FOREIGN_FILES, 0),
-    LATER_SETTING("set-max-listpack-entries", set_max_listpack_entries, 0, INT64_MAX,
-                  LEVEL_OF_REDIS_8, SET_MAX_LISTPACK_ENTRIES),
-    LATER_SETTING("set-max-listpack-value", set_max_listpack_value, 0, INT64_MAX, LEVEL_OF_REDIS_8,
-                  SET_MAX_LISTPACK_VALUE),
-    LATER_SETTING("stream-idmp-duration", stream_idmp_duration, 1, STREAM_IDMP_DURATION_MAX,
-                  LEVEL_OF_REDIS_8, STREAM_IDMP_DURATION),
-    LATER_SETTING("stream-idmp-maxsize", stream_idmp_maxsize, 1, STREAM_IDMP_MAXSIZE_MAX,
-                  LEVEL_OF_REDIS_8, STREAM_IDMP_MAXSIZE),
-    LATER_SETTING("cluster-enabled", cluster_enabled, 0, 1, LEVEL_OF_SLOTS, 0),
-    LATER_SETTING("cluster-migration-max-slot-size", cluster_migration_max_slot_size, 1, 1 << 30,
-                  LEVEL_OF_SHARDS, STANDARD_MAX_SLOT_SIZE),
-    LATER_SETTING("cluster-migration-pace", cluster_migration_pace, 1, 100, LEVEL_OF_SHARDS,
-                  STANDARD_MIGRATION_PACE),
-    /* The directive's default is 0, and a new cluster writes it to its log. */
-    LATER_SETTING("cluster-shard-wide-numsub", cluster_shard_wide_numsub, 0, 1,
-                  LEVEL_OF_LOCAL_COUNTS, 1),
-#undef SETTING
-#undef LATER_SETTING
-};
-_Static_assert(COUNT_OF(settings) * sizeof(int64_t) == sizeof(struct storages_settings),
-               "each setting has its row");
+#define SETTING_ENTRY(symbol, field, name, preset, low, high, level)                               \
+    {name, offsetof(struct storages_settings, field), low, high, level, preset},
+static const struct setting settings[] = {SETTING_ROWS(SETTING_ENTRY)};
+
+struct storages_settings settings_defaults(void) {
+    struct storages_settings all = {0};
+    for (size_t i = 0; i < COUNT_OF(settings); i++)
+        *settings_field_of(&all, &settings[i]) = settings[i].usual;
+    return all;
+}
 
 const struct setting *settings_find(struct bytes name) {
     for (size_t i = 0; i < COUNT_OF(settings); i++)
@@ -112,13 +59,36 @@ bool settings_is_left_out(const struct storages_settings *all, uint32_t index) {
            settings_value(all, index) == settings[index].usual;
 }
 
+static uint64_t hash_with_name(const struct storages_settings *all, uint32_t index, uint64_t hash) {
+    hash = hash_chain(hash, hash_bytes(bytes_of_text(settings[index].name), 0));
+    return hash_chain(hash, (uint64_t)settings_value(all, index));
+}
+
+/* Newer settings count only if they are set, so older snapshots keep their digests. */
 uint64_t settings_digest(const struct storages_settings *all, uint64_t digest) {
-    for (uint32_t i = 0; i < COUNT_OF(settings); i++) {
-        if (settings[i].protocol <= LEVEL_RELEASED || settings_is_left_out(all, i)) continue;
-        digest = hash_chain(digest, hash_bytes(bytes_of_text(settings[i].name), 0));
-        digest = hash_chain(digest, (uint64_t)settings_value(all, i));
+    size_t oldest_size = offsetof(struct storages_settings, raft_heartbeat_interval);
+    digest = hash_bytes(bytes_of(all, oldest_size), digest);
+    if (all->raft_heartbeat_interval != 0 || all->raft_election_timeout != 0) {
+        digest = hash_chain(digest, (uint64_t)all->raft_heartbeat_interval);
+        digest = hash_chain(digest, (uint64_t)all->raft_election_timeout);
     }
+    for (uint32_t i = 0; i < COUNT_OF(settings); i++)
+        if (settings[i].protocol > LEVEL_RELEASED && !settings_is_left_out(all, i))
+            digest = hash_with_name(all, i, digest);
     return digest;
+}
+
+/* Released versions hash every setting up to LEVEL_OF_LOCAL_COUNTS, with or without its default. */
+uint64_t settings_shard_hash(const struct storages_settings *all) {
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < COUNT_OF(settings); i++) {
+        if (strncmp(settings[i].name, "raft-", strlen("raft-")) == 0) continue;
+        if (settings[i].protocol <= LEVEL_OF_LOCAL_COUNTS)
+            hash = hash_chain(hash, (uint64_t)settings_value(all, i));
+        else if (!settings_is_left_out(all, i))
+            hash = hash_with_name(all, i, hash);
+    }
+    return hash;
 }
 
 bool settings_put(struct storages_settings *all, uint32_t index, int64_t value) {

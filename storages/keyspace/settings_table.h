@@ -1,19 +1,19 @@
-/* settings_table.h: the name, range and feature level of each cluster-wide setting. */
+/* settings_table.h: access to the cluster settings (structures/setting_rows.h) by name or index. */
 #pragma once
 
 #include <stddef.h>
 
 #include "storages/structures/settings.h"
 
-enum { LUA_MEMORY_MAX = 1 << 30 }; /* bytes */
-
 struct setting {
     const char *name;
     size_t offset;
     int64_t minimum, maximum;
     uint32_t protocol; /* it came with, where the log may leave it open; 0: as old as all */
-    int64_t usual;     /* with `protocol`: what it is while the log says nothing */
+    int64_t usual;     /* the default, which applies until the log sets a value */
 };
+
+struct storages_settings settings_defaults(void);
 
 /* NULL if no setting has this name. */
 const struct setting *settings_find(struct bytes name);
@@ -34,8 +34,11 @@ const char *settings_name(uint32_t index);
 /* Files that are without it say the same, and older versions understand them. */
 bool settings_is_left_out(const struct storages_settings *all, uint32_t index);
 int64_t settings_value(const struct storages_settings *all, uint32_t index);
-/* Goes on with `digest`, by all that is not left out and came after the first release. */
+/* Continues `digest` with the settings. */
 uint64_t settings_digest(const struct storages_settings *all, uint64_t digest);
+/* The hash that shards compare when they meet. It omits the settings of Raft, which concern only
+ * one group. A new setting changes it only when set, so shards of different versions agree. */
+uint64_t settings_shard_hash(const struct storages_settings *all);
 /* False if it may not have this value. */
 bool settings_put(struct storages_settings *all, uint32_t index, int64_t value) MUST_USE;
 

@@ -3,59 +3,17 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "storages/structures/setting_rows.h"
 
 struct field_names_pool;
 struct storages;
 
-/* A database number is one byte in the Raft log, so every value of that byte is valid. The default
- * is also the maximum below LEVEL_OF_PARITY. */
-enum { STORAGES_DATABASES_DEFAULT = 16, STORAGES_DATABASES_MAX = UINT8_MAX + 1 };
-
-/* What some settings are until the log says something: files of older versions don't have them. */
-enum { STREAM_NODE_MAX_BYTES = 4096, STREAM_NODE_MAX_ENTRIES = 100, HLL_SPARSE_MAX_BYTES = 3000 };
-enum { SET_MAX_LISTPACK_ENTRIES = 128, SET_MAX_LISTPACK_VALUE = 64 };
-enum { STREAM_IDMP_DURATION = 100, STREAM_IDMP_MAXSIZE = 100 };
-enum { STREAM_IDMP_DURATION_MAX = 86400, STREAM_IDMP_MAXSIZE_MAX = 10000 };
-
-/* Which Redis to answer like, where versions give different replies to the same request. */
-enum redis_compatibility { COMPATIBILITY_REDIS_7_0, COMPATIBILITY_REDIS_8 };
-
-/* Encoding thresholds and the like: cluster-wide, changed by log entries only. Sizes in bytes. */
+/* The cluster settings: one field for each row of setting_rows.h. Only log entries change them. */
+#define SETTING_FIELD(symbol, field, ...) int64_t field;
 struct storages_settings {
-    int64_t hash_max_listpack_entries, hash_max_listpack_value;
-    int64_t set_max_intset_entries;
-    int64_t zset_max_listpack_entries, zset_max_listpack_value;
-    int64_t list_max_listpack_size; /* as in Redis: negative -1..-5 are sizes, positive counts */
-    int64_t databases;
-    int64_t proto_max_bulk_len; /* bytes: the largest argument, and the largest string that
-                                   APPEND and SETRANGE may make */
-    /* Of no effect on commands: whoever drives the log looks at them. Ms; 0: the log does not say.
-     */
-    int64_t raft_heartbeat_interval, raft_election_timeout;
-    int64_t notify_keyspace_events;                         /* enum event_class */
-    int64_t stream_node_max_bytes, stream_node_max_entries; /* 0: no limit */
-    int64_t hll_sparse_max_bytes;
-    /* What a script may take before it is stopped: about instructions of Lua, and bytes. */
-    int64_t lua_budget, lua_memory;
-    int64_t maxmemory_policy, maxmemory_samples; /* enum eviction_policy; keys drawn for each */
-    int64_t lfu_log_factor, lfu_decay_time;      /* key_usage.h */
-    /* In the units of work.h: for a script from its first write on (0: LUA_WRITE_BUDGET_FACTOR
-     * times lua_budget), and for a command outside of scripts. */
-    int64_t lua_write_budget, command_budget;
-    int64_t redis_compatibility;    /* enum redis_compatibility */
-    int64_t rdb_version_is_relaxed; /* 0 or 1: for RESTORE and the full sync of a source */
-    int64_t set_max_listpack_entries, set_max_listpack_value; /* only OBJECT ENCODING reads them */
-    int64_t stream_idmp_duration, stream_idmp_maxsize; /* for new streams: seconds, records */
-    int64_t cluster_enabled;                           /* 0 or 1: storages/cluster/slot_rules.h */
-    int64_t cluster_migration_max_slot_size;
-    int64_t cluster_migration_pace;    /* percent of the time in which a step is open */
-    int64_t cluster_shard_wide_numsub; /* 0 or 1: NUMSUB counts the subscribers of all members */
+    SETTING_ROWS(SETTING_FIELD)
 };
-
-static const int64_t STANDARD_LUA_BUDGET = 2000000000, STANDARD_LUA_MEMORY = 64 << 20;
-static const int64_t STANDARD_COMMAND_BUDGET = 24000000000;
-enum { STANDARD_MAX_SLOT_SIZE = 64 << 20, STANDARD_MIGRATION_PACE = 15 };
-enum { LUA_WRITE_BUDGET_FACTOR = 12 };
+#undef SETTING_FIELD
 
 struct storages_statistics { /* node-local, outside digest: INFO */
     uint64_t keyspace_hits, keyspace_misses, expired_keys, evicted_keys;

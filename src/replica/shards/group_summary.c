@@ -79,19 +79,10 @@ static uint64_t hash_libraries(const struct libraries *libraries) {
     return sum;
 }
 
-/* The settings of Raft concern only the group itself. */
-static uint64_t hash_settings(const struct storages_settings *settings) {
-    uint64_t hash = 0;
-    for (uint32_t i = 0; settings_name(i) != NULL; i++)
-        if (strncmp(settings_name(i), "raft-", strlen("raft-")) != 0)
-            hash = hash_chain(hash, (uint64_t)settings_value(settings, i));
-    return hash;
-}
-
 static void hash_parts(struct replica *replica, uint64_t hashes[static SUMMARY_PARTS]) {
     hashes[SUMMARY_USERS] = hash_users(replica->storages, replica->config.registry);
     hashes[SUMMARY_FUNCTIONS] = hash_libraries(storages_libraries(replica->storages));
-    hashes[SUMMARY_SETTINGS] = hash_settings(storages_settings(replica->storages));
+    hashes[SUMMARY_SETTINGS] = settings_shard_hash(storages_settings(replica->storages));
 }
 
 /* --- the summary ------------------------------------------------------------------------------ */

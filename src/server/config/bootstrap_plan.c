@@ -8,16 +8,11 @@
 #include "base/number.h"
 #include "raft/core/raft.h"
 #include "src/server/config/config_text.h"
-#include "storages/generic/settings_commands.h"
-#include "storages/structures/settings.h"
+#include "storages/structures/setting_rows.h"
 
 static bool is_valid(enum config_id id, int64_t value) {
     const struct config_row *row = &config_rows[id];
-    struct storages_settings scratch = {0};
-    if (value < row->minimum) return false; /* the log uses 0 for a timeout that is not set */
-    for (uint32_t i = 0; settings_name(i) != NULL; i++)
-        if (strcmp(settings_name(i), row->name) == 0) return settings_put(&scratch, i, value);
-    return false;
+    return (row->flags & CONFIG_CLUSTER) != 0 && value >= row->minimum && value <= row->maximum;
 }
 
 bool bootstrap_plan_set(struct bootstrap_plan *plan, struct bytes name,

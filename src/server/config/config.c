@@ -12,6 +12,7 @@
 #include "src/server/config/time_text.h"
 #include "src/server/os/log.h"
 #include "storages/structures/event_classes.h"
+#include "storages/structures/setting_rows.h"
 
 /* --- choices --------------------------------------------------------------------------------- */
 
@@ -29,10 +30,17 @@ CONFIG_CHOICES(syslog_facility) = {{"user", LOG_USER},     {"local0", LOG_LOCAL0
 CONFIG_CHOICES(oom_score) = {{"no", 0}, {"yes", 1}, {"relative", 1}, {"absolute", 2}, {NULL, 0}};
 CONFIG_CHOICES(acl_pubsub) = {{"allchannels", 0}, {"resetchannels", 1}, {NULL, 0}};
 CONFIG_CHOICES(protection) = {{"no", 0}, {"yes", 1}, {"local", 2}, {NULL, 0}};
-CONFIG_CHOICES(compatibility) = {{"7.0", 0}, {"8", 1}, {NULL, 0}};
-CONFIG_CHOICES(eviction) = {{"volatile-lru", 0},   {"volatile-lfu", 1}, {"volatile-random", 2},
-                            {"volatile-ttl", 3},   {"allkeys-lru", 4},  {"allkeys-lfu", 5},
-                            {"allkeys-random", 6}, {"noeviction", 7},   {NULL, 0}};
+CONFIG_CHOICES(compatibility) = {
+    {"7.0", COMPATIBILITY_REDIS_7_0}, {"8", COMPATIBILITY_REDIS_8}, {NULL, 0}};
+CONFIG_CHOICES(eviction) = {{"volatile-lru", EVICT_VOLATILE_LRU},
+                            {"volatile-lfu", EVICT_VOLATILE_LFU},
+                            {"volatile-random", EVICT_VOLATILE_RANDOM},
+                            {"volatile-ttl", EVICT_VOLATILE_TTL},
+                            {"allkeys-lru", EVICT_ALL_LRU},
+                            {"allkeys-lfu", EVICT_ALL_LFU},
+                            {"allkeys-random", EVICT_ALL_RANDOM},
+                            {"noeviction", EVICT_NOTHING},
+                            {NULL, 0}};
 CONFIG_CHOICES(propagation) = {{"ignore", 0}, {"panic", 1}, {"panic-on-replicas", 2}, {NULL, 0}};
 CONFIG_CHOICES(append_sync) = {{"everysec", CONFIG_SYNC_EACH_SECOND},
                                {"always", CONFIG_SYNC_ALWAYS},
@@ -322,12 +330,30 @@ static const char *config_list_output_limit(const struct bytes *arguments, uint3
                                .note = reason,                                                     \
                                __VA_ARGS__},
 
-const struct config_row config_rows[CONFIG_ROW_COUNT] = {CONFIG_ROWS(CONFIG_ROW_ENTRY)};
+/* The row of a cluster setting is filled from two lists: config_rows.h and setting_rows.h. */
+#define CONFIG_SETTING_SYNTAX(symbol, other, preset, row_flags, ...)                               \
+    [CONFIG_##symbol##_ROW] = {                                                                    \
+        .alias = other, .standard = preset, .flags = CONFIG_CLUSTER | (row_flags), __VA_ARGS__},
+#define CONFIG_SETTING_VALUES(symbol, field, spelling, preset, low, high, level)                   \
+    [CONFIG_##symbol##_ROW].name = spelling, [CONFIG_##symbol##_ROW].setting_default = preset,     \
+    [CONFIG_##symbol##_ROW].minimum = low, [CONFIG_##symbol##_ROW].maximum = high,
+
+const struct config_row config_rows[CONFIG_ROW_COUNT] = {
+    CONFIG_ROWS(CONFIG_ROW_ENTRY, CONFIG_SETTING_SYNTAX) SETTING_ROWS(CONFIG_SETTING_VALUES)};
+
+#define CONFIG_SKIP(...)
+#define CONFIG_COUNT(...) 1 +
+_Static_assert(CONFIG_ROWS(CONFIG_SKIP, CONFIG_COUNT) 0 == SETTING_ROW_COUNT,
+               "each SETTING() in config_rows.h needs a row in setting_rows.h");
 
 /* --- life ---------------------------------------------------------------------------------------
  */
 
 static void assign_standard(struct config *config, enum config_id id) {
+    if (config_rows[id].standard == NULL) {
+        config->values[id].number = config_rows[id].setting_default;
+        return;
+    }
     struct config_words words = {0};
     struct buffer error = {0};
     struct bytes standard = bytes_of_text(config_rows[id].standard);
@@ -675,16 +701,17 @@ static bool assign_share_of_memory(struct config *config, enum config_id id, int
 
 static bool assign_number(struct config *config, enum config_id id, enum config_source source,
                           struct bytes argument, struct buffer *error) {
-    int64_t number, standard = 0;
+    const struct config_row *row = &config_rows[id];
+    int64_t number, standard = row->setting_default;
     if (id == CONFIG_MAXMEMORY_ROW && parse_percent(argument, &number))
         return assign_share_of_memory(config, id, number, error);
-    if (!parse_number(&config_rows[id], argument, &number, error)) return false;
-    CHECK(
-        parse_number(&config_rows[id], bytes_of_text(config_rows[id].standard), &standard, error));
+    if (!parse_number(row, argument, &number, error)) return false;
+    if (row->standard != NULL)
+        CHECK(parse_number(row, bytes_of_text(row->standard), &standard, error));
     bool stays = stays_standard(id, source, number != standard, error);
     if (error->size > 0) return false;
     int64_t asked;
-    config->values[id].cut = number_parse_i64(argument, &asked) && is_cut(&config_rows[id], asked);
+    config->values[id].cut = number_parse_i64(argument, &asked) && is_cut(row, asked);
     config->values[id].number = stays ? standard : number;
     config->values[id].percent = 0;
     return true;
@@ -820,6 +847,18 @@ void config_print(const struct config *config, enum config_id id, struct buffer 
 void config_print_number(enum config_id id, int64_t number, struct buffer *out) {
     CHECK(config_rows[id].kind != CONFIG_TEXT && config_rows[id].kind != CONFIG_LIST);
     print_value(&config_rows[id], &(struct config_value){.number = number}, out);
+}
+
+void config_print_default(enum config_id id, struct buffer *out) {
+    enum { MEGABYTE = 1 << 20 };
+    const struct config_row *row = &config_rows[id];
+    int64_t number = row->setting_default;
+    if (row->standard != NULL)
+        buffer_append_bytes(out, bytes_of_text(row->standard));
+    else if (row->kind == CONFIG_MEMORY && number > 0 && number % MEGABYTE == 0)
+        buffer_append_format(out, "%lldmb", (long long)(number / MEGABYTE));
+    else
+        config_print_number(id, number, out);
 }
 
 bool config_is_equal(const struct config *a, const struct config *b, enum config_id id) {

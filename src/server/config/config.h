@@ -58,11 +58,12 @@ typedef const char *config_list_function(const struct bytes *arguments, uint32_t
 
 struct config_row {
     const char *name, *alias; /* alias: NULL if none */
-    const char *standard;     /* the default, as in a file */
+    const char *standard;     /* the default, as in a file; NULL: `setting_default` */
+    int64_t setting_default;  /* CONFIG_CLUSTER: the default in setting_rows.h */
     const char *note;         /* why it has no effect, or why it is refused; NULL if it works */
     enum config_kind kind;
     uint32_t flags;
-    int64_t minimum, maximum;            /* INTEGER, MEMORY, OCTAL */
+    int64_t minimum, maximum;            /* INTEGER, MEMORY, OCTAL, and all CONFIG_CLUSTER rows */
     const struct config_choice *choices; /* CHOICE: ends with a NULL name */
     config_list_function *list;          /* LIST; TEXT with a check of its own */
 };
@@ -70,7 +71,7 @@ struct config_row {
 #include "src/server/config/config_rows.h"
 
 #define CONFIG_ENUMERATOR(symbol, ...) CONFIG_##symbol##_ROW,
-enum config_id { CONFIG_ROWS(CONFIG_ENUMERATOR) CONFIG_ROW_COUNT };
+enum config_id { CONFIG_ROWS(CONFIG_ENUMERATOR, CONFIG_ENUMERATOR) CONFIG_ROW_COUNT };
 #undef CONFIG_ENUMERATOR
 
 extern const struct config_row config_rows[CONFIG_ROW_COUNT];
@@ -138,6 +139,8 @@ bool config_assign(struct config *config, enum config_id id, enum config_source 
 void config_print(const struct config *config, enum config_id id, struct buffer *out);
 /* The same of a value that the config does not have. */
 void config_print_number(enum config_id id, int64_t number, struct buffer *out);
+/* The default as a file would give it, such as "512mb". */
+void config_print_default(enum config_id id, struct buffer *out);
 bool config_is_standard(const struct config *config, enum config_id id);
 bool config_is_equal(const struct config *a, const struct config *b, enum config_id id);
 /* Connections that this node dials to others are encrypted. Redis tells two kinds of them apart. */

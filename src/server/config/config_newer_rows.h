@@ -13,7 +13,7 @@
 #define CONFIG_NOTE_IMPORT "an import always fails on a corrupt file"
 
 /* clang-format off */
-#define CONFIG_NEWER_ROWS(X)                                                                       \
+#define CONFIG_NEWER_ROWS(X, SETTING)                                                              \
     /* network */                                                                                  \
     X(UNIXSOCKETGROUP, "unixsocketgroup", NULL, "", CONFIG_NEWER, NULL, CONFIG_ANY_TEXT)           \
     X(MAX_NEW_CONNECTIONS_PER_CYCLE, "max-new-connections-per-cycle", NULL, "10",                  \
@@ -82,8 +82,8 @@
     X(VSET_FORCE_SINGLE_THREADED_EXECUTION, "vset-force-single-threaded-execution", NULL, "no",    \
       CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_NOTE_NEWER_TYPES, CONFIG_YES_NO)                       \
     /* files */                                                                                    \
-    X(RDB_VERSION_CHECK, "rdb-version-check", NULL, "strict",                                      \
-      CONFIG_NEWER | CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(version_check))       \
+    SETTING(RDB_VERSION_CHECK, NULL, NULL,                                                         \
+      CONFIG_NEWER | CONFIG_MUTABLE, CONFIG_CHOICE_OF(version_check))                              \
     X(AOF_LOAD_CORRUPT_TAIL_MAX_SIZE, "aof-load-corrupt-tail-max-size", NULL, "0",                 \
       CONFIG_NEWER | CONFIG_FIXED, CONFIG_NOTE_IMPORT, CONFIG_INTEGER_OF(0, INT64_MAX))            \
     /* replication */                                                                              \

@@ -1,5 +1,9 @@
 /* config_rows.h: every directive: X(symbol, name, alias, default, flags, note, kind and bounds).
- * Included by config.h only. The order is that of CONFIG GET *. */
+ * Included by config.h only. The order is that of CONFIG GET *.
+ *
+ * A cluster setting is SETTING(symbol, alias, default, flags, kind). Its name, default and bounds
+ * come from storages/structures/setting_rows.h. Give a default here only if a new cluster should
+ * start with another value than an upgraded one: the bootstrap then writes it to the log. */
 #pragma once
 
 #include "src/server/config/config_newer_rows.h"
@@ -28,13 +32,16 @@
 #define CONFIG_CHOICE_OF(list) .kind = CONFIG_CHOICE, .choices = config_choices_##list
 #define CONFIG_LIST_OF(function) .kind = CONFIG_LIST, .list = config_list_##function
 #define CONFIG_TEXT_OF(function) .kind = CONFIG_TEXT, .list = config_list_##function
+#define CONFIG_AS_INTEGER .kind = CONFIG_INTEGER
+#define CONFIG_AS_MEMORY .kind = CONFIG_MEMORY
+#define CONFIG_EVENT_CLASSES .kind = CONFIG_EVENTS
 #define CONFIG_YES_NO .kind = CONFIG_BOOLEAN
 #define CONFIG_ANY_TEXT .kind = CONFIG_TEXT
 #define CONFIG_PERCENT .kind = CONFIG_MEMORY_OR_PERCENT, .minimum = 0, .maximum = INT64_MAX
 #define CONFIG_MODE .kind = CONFIG_OCTAL, .minimum = 0, .maximum = 0777
 
 /* clang-format off */
-#define CONFIG_ROWS(X)                                                                             \
+#define CONFIG_ROWS(X, SETTING)                                                                    \
     /* network */                                                                                  \
     X(BIND, "bind", NULL, "* -::*", CONFIG_MUTABLE, NULL, CONFIG_LIST_OF(bind))                    \
     X(PORT, "port", NULL, "6379", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 65535))               \
@@ -55,16 +62,11 @@
       CONFIG_MUTABLE, NULL, CONFIG_LIST_OF(output_limit))                                          \
     X(CLIENT_QUERY_BUFFER_LIMIT, "client-query-buffer-limit", NULL, "1gb",                         \
       CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1024 * 1024, INT64_MAX))                              \
-    X(PROTO_MAX_BULK_LEN, "proto-max-bulk-len", NULL, "512mb",                                     \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1024 * 1024, INT64_MAX))             \
-    X(LUA_BUDGET, "lua-budget", NULL, "2000000000",                                                \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1000000, INT64_MAX))                \
-    X(LUA_WRITE_BUDGET, "lua-write-budget", NULL, "0",                                             \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
-    X(COMMAND_BUDGET, "command-budget", NULL, "24000000000",                                       \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1000000, INT64_MAX))                \
-    X(LUA_MEMORY, "lua-memory", NULL, "1gb",                                                       \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1024 * 1024, 1 << 30))               \
+    SETTING(PROTO_MAX_BULK_LEN, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_MEMORY)                      \
+    SETTING(LUA_BUDGET, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                             \
+    SETTING(LUA_WRITE_BUDGET, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                       \
+    SETTING(COMMAND_BUDGET, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                         \
+    SETTING(LUA_MEMORY, NULL, "1gb", CONFIG_MUTABLE, CONFIG_AS_MEMORY)                             \
     X(UNAUTHENTICATED_TIMEOUT, "unauthenticated-timeout", NULL, "60",                              \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     X(UNAUTHENTICATED_MAXCLIENTS, "unauthenticated-maxclients", NULL, "1000",                      \
@@ -141,59 +143,44 @@
     X(ENABLE_MODULE_COMMAND, "enable-module-command", NULL, "no",                                  \
       0, CONFIG_NOTE_MODULES, CONFIG_CHOICE_OF(protection))                                        \
     /* keyspace */                                                                                 \
-    X(DATABASES, "databases", NULL, "16",                                                          \
-      CONFIG_CLUSTER | CONFIG_CUT, NULL, CONFIG_INTEGER_OF(1, 256))                                \
-    X(REDIS_COMPATIBILITY, "redis-compatibility", NULL, "7.0",                                     \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(compatibility))                      \
+    SETTING(DATABASES, NULL, NULL, CONFIG_CUT, CONFIG_AS_INTEGER)                                  \
+    SETTING(REDIS_COMPATIBILITY, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(compatibility))      \
     X(MAXMEMORY, "maxmemory", NULL, "0", CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))     \
-    X(MAXMEMORY_POLICY, "maxmemory-policy", NULL, "noeviction",                                    \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_CHOICE_OF(eviction))                           \
-    X(MAXMEMORY_SAMPLES, "maxmemory-samples", NULL, "5",                                           \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, INT32_MAX))                      \
+    SETTING(MAXMEMORY_POLICY, NULL, NULL, CONFIG_MUTABLE, CONFIG_CHOICE_OF(eviction))              \
+    SETTING(MAXMEMORY_SAMPLES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                      \
     X(MAXMEMORY_EVICTION_TENACITY, "maxmemory-eviction-tenacity", NULL, "10",                      \
       CONFIG_MUTABLE, CONFIG_NOTE_EVICTION, CONFIG_INTEGER_OF(0, 100))                             \
-    X(LFU_LOG_FACTOR, "lfu-log-factor", NULL, "10",                                                \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                      \
-    X(LFU_DECAY_TIME, "lfu-decay-time", NULL, "1",                                                 \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                      \
-    X(HASH_MAX_LISTPACK_ENTRIES, "hash-max-listpack-entries", "hash-max-ziplist-entries", "512",   \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
-    X(HASH_MAX_LISTPACK_VALUE, "hash-max-listpack-value", "hash-max-ziplist-value", "64",          \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                       \
-    X(LIST_MAX_LISTPACK_SIZE, "list-max-listpack-size", "list-max-ziplist-size", "-2",             \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(INT32_MIN, INT32_MAX))              \
+    SETTING(LFU_LOG_FACTOR, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                         \
+    SETTING(LFU_DECAY_TIME, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                         \
+    SETTING(HASH_MAX_LISTPACK_ENTRIES, "hash-max-ziplist-entries", NULL,                           \
+      CONFIG_MUTABLE, CONFIG_AS_INTEGER)                                                           \
+    SETTING(HASH_MAX_LISTPACK_VALUE, "hash-max-ziplist-value", NULL,                               \
+      CONFIG_MUTABLE, CONFIG_AS_MEMORY)                                                            \
+    SETTING(LIST_MAX_LISTPACK_SIZE, "list-max-ziplist-size", NULL,                                 \
+      CONFIG_MUTABLE, CONFIG_AS_INTEGER)                                                           \
     X(LIST_MAX_ZIPLIST_ENTRIES, "list-max-ziplist-entries", NULL, "",                              \
       CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_PACKED_LISTS, CONFIG_ANY_TEXT)                  \
     X(LIST_MAX_ZIPLIST_VALUE, "list-max-ziplist-value", NULL, "",                                  \
       CONFIG_FIXED | CONFIG_FILE_ONLY, CONFIG_NOTE_PACKED_LISTS, CONFIG_ANY_TEXT)                  \
-    X(SET_MAX_INTSET_ENTRIES, "set-max-intset-entries", NULL, "512",                               \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
-    X(SET_MAX_LISTPACK_ENTRIES, "set-max-listpack-entries", NULL, "128",                           \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
-    X(SET_MAX_LISTPACK_VALUE, "set-max-listpack-value", NULL, "64",                                \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
-    X(ZSET_MAX_LISTPACK_ENTRIES, "zset-max-listpack-entries", "zset-max-ziplist-entries", "128",   \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
-    X(ZSET_MAX_LISTPACK_VALUE, "zset-max-listpack-value", "zset-max-ziplist-value", "64",          \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                       \
+    SETTING(SET_MAX_INTSET_ENTRIES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
+    SETTING(SET_MAX_LISTPACK_ENTRIES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)               \
+    SETTING(SET_MAX_LISTPACK_VALUE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
+    SETTING(ZSET_MAX_LISTPACK_ENTRIES, "zset-max-ziplist-entries", NULL,                           \
+      CONFIG_MUTABLE, CONFIG_AS_INTEGER)                                                           \
+    SETTING(ZSET_MAX_LISTPACK_VALUE, "zset-max-ziplist-value", NULL,                               \
+      CONFIG_MUTABLE, CONFIG_AS_MEMORY)                                                            \
     X(LIST_COMPRESS_DEPTH, "list-compress-depth", NULL, "0",                                       \
       CONFIG_FIXED, CONFIG_NOTE_COMPRESSION, CONFIG_INTEGER_OF(0, INT32_MAX))                      \
-    X(HLL_SPARSE_MAX_BYTES, "hll-sparse-max-bytes", NULL, "3000",                                  \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                       \
-    X(STREAM_NODE_MAX_BYTES, "stream-node-max-bytes", NULL, "4096",                                \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(0, INT64_MAX))                       \
-    X(STREAM_NODE_MAX_ENTRIES, "stream-node-max-entries", NULL, "100",                             \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                      \
-    X(STREAM_IDMP_DURATION, "stream-idmp-duration", NULL, "100",                                   \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, 86400))                          \
-    X(STREAM_IDMP_MAXSIZE, "stream-idmp-maxsize", NULL, "100",                                     \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, 10000))                          \
+    SETTING(HLL_SPARSE_MAX_BYTES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_MEMORY)                    \
+    SETTING(STREAM_NODE_MAX_BYTES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_MEMORY)                   \
+    SETTING(STREAM_NODE_MAX_ENTRIES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                \
+    SETTING(STREAM_IDMP_DURATION, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                   \
+    SETTING(STREAM_IDMP_MAXSIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                    \
     X(ACTIVEREHASHING, "activerehashing", NULL, "yes",                                             \
       CONFIG_MUTABLE, "hash tables always grow incrementally", CONFIG_YES_NO)                      \
     X(ACTIVE_EXPIRE_EFFORT, "active-expire-effort", NULL, "1",                                     \
       CONFIG_MUTABLE, CONFIG_NOTE_EXPIRY, CONFIG_INTEGER_OF(1, 10))                                \
-    X(NOTIFY_KEYSPACE_EVENTS, "notify-keyspace-events", NULL, "",                                  \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, .kind = CONFIG_EVENTS)                                \
+    SETTING(NOTIFY_KEYSPACE_EVENTS, NULL, NULL, CONFIG_MUTABLE, CONFIG_EVENT_CLASSES)              \
     X(TRACKING_TABLE_MAX_KEYS, "tracking-table-max-keys", NULL, "1000000",                         \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                                       \
     X(LAZYFREE_LAZY_EVICTION, "lazyfree-lazy-eviction", NULL, "no",                                \
@@ -350,14 +337,10 @@
     X(MIN_REPLICAS_MAX_LAG, "min-replicas-max-lag", "min-slaves-max-lag", "10",                    \
       CONFIG_MUTABLE, "a write always waits for a quorum", CONFIG_INTEGER_OF(0, INT32_MAX))        \
     /* Redis Cluster */                                                                            \
-    X(CLUSTER_ENABLED, "cluster-enabled", NULL, "no",                                              \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                        \
-    X(CLUSTER_MIGRATION_MAX_SLOT_SIZE, "cluster-migration-max-slot-size", NULL, "64mb",            \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_MEMORY_OF(1, 1 << 30))                         \
-    X(CLUSTER_MIGRATION_PACE, "cluster-migration-pace", NULL, "15",                                \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, 100))                            \
-    X(CLUSTER_SHARD_WIDE_NUMSUB, "cluster-shard-wide-numsub", NULL, "no",                          \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                        \
+    SETTING(CLUSTER_ENABLED, NULL, NULL, CONFIG_MUTABLE, CONFIG_YES_NO)                            \
+    SETTING(CLUSTER_MIGRATION_MAX_SLOT_SIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_MEMORY)         \
+    SETTING(CLUSTER_MIGRATION_PACE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
+    SETTING(CLUSTER_SHARD_WIDE_NUMSUB, NULL, "no", CONFIG_MUTABLE, CONFIG_YES_NO)                  \
     X(CLUSTER_CONFIG_FILE, "cluster-config-file", NULL, "nodes.conf",                              \
       0, "the members are stored in the Raft log", CONFIG_ANY_TEXT)                                \
     X(CLUSTER_NODE_TIMEOUT, "cluster-node-timeout", NULL, "15000",                                 \
@@ -441,7 +424,7 @@
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
     X(TLS_SESSION_CACHE_TIMEOUT, "tls-session-cache-timeout", NULL, "300",                         \
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT32_MAX))                                       \
-    CONFIG_NEWER_ROWS(X)                                                                           \
+    CONFIG_NEWER_ROWS(X, SETTING)                                                                  \
     /* Hamok's own */                                                                              \
     X(CLUSTER, "cluster", NULL, "", 0, NULL, CONFIG_LIST_OF(cluster))                              \
     X(JOIN, "join", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                                            \
@@ -449,10 +432,8 @@
     X(ANNOUNCE_AS_MASTER, "announce-as-master", NULL, "no", CONFIG_MUTABLE, NULL, CONFIG_YES_NO)   \
     X(RAFT_SECRET, "raft-secret", NULL, "", CONFIG_SECRET, NULL, CONFIG_ANY_TEXT)                  \
     X(RAFT_SECRET_FILE, "raft-secret-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
-    X(RAFT_HEARTBEAT_INTERVAL, "raft-heartbeat-interval", NULL, "50",                              \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(1, 60000))                          \
-    X(RAFT_ELECTION_TIMEOUT, "raft-election-timeout", NULL, "400",                                 \
-      CONFIG_CLUSTER | CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(10, 600000))                        \
+    SETTING(RAFT_HEARTBEAT_INTERVAL, NULL, "50", CONFIG_MUTABLE, CONFIG_AS_INTEGER)                \
+    SETTING(RAFT_ELECTION_TIMEOUT, NULL, "400", CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
     X(RAFT_PRIORITY, "raft-priority", NULL, "1", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1))    \
     X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "15", 0, NULL, CONFIG_INTEGER_OF(2, 15))     \
     X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \

@@ -1,4 +1,4 @@
-storages_sources = files('types.c')
+storages_sources = files('state_parts.c', 'types.c')
 subdir('slots')
 subdir('command')
 subdir('structures')

@@ -26,6 +26,7 @@
 #include "storages/sorted_set/sorted_set.h"
 #include "storages/sorted_set/sorted_set_commands.h"
 #include "storages/source/source_commands.h"
+#include "storages/state_parts.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_commands.h"
 
@@ -87,6 +88,8 @@ static const struct storages_catalog catalog = {
     .families = families,
     .family_count = COUNT_OF(families),
     .append_to_feeds = feed_append_changes,
+    .file_order = &parts_in_file_order,
+    .digest_order = &parts_in_digest_order,
 };
 
 struct storages *storages_create(uint64_t hash_seed) {

@@ -7,6 +7,7 @@
 struct command_family;
 struct item_class;
 struct rdb_codec;
+struct state_parts;
 struct storages;
 
 struct storages_type {
@@ -20,4 +21,6 @@ struct storages_catalog {
     const struct command_family *const *families;
     size_t family_count;
     void (*append_to_feeds)(struct storages *storages); /* the changes in storages.feeds */
+    /* The state outside the keys (structures/state_part.h): all rows, and those with a digest. */
+    const struct state_parts *file_order, *digest_order;
 };

@@ -1,12 +1,10 @@
 /* digest.c: the rolling digest and the full state digest. See storages.h. */
 #include "base/hash.h"
-#include "storages/cluster/shard_state.h"
 #include "storages/emitter/emitter_internal.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/settings_table.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
+#include "storages/structures/state_part.h"
 
 uint64_t storages_rolling_digest(const struct storages *storages) {
     return storages->rolling_digest;
@@ -17,24 +15,11 @@ void storages_mix_digest(struct storages *storages, uint64_t value) {
 }
 
 uint64_t storages_digest_begin(const struct storages *storages) {
-    uint64_t digest = settings_digest(&storages->settings, 1);
-    if (storages->level > LEVEL_RELEASED) {
-        digest = hash_chain(digest, storages->level);
-        digest = hash_chain(digest, (uint64_t)storages->offset_ms);
-        digest = watch_ring_digest(&storages->touches, digest);
-        digest = pause_digest(&storages->pause, digest);
-        digest = users_digest(&storages->users, digest);
-        digest = meter_digest(&storages->meter, digest);
-    }
-    digest = source_state_digest(&storages->source, digest);
-    digest = shard_state_digest(storages->shards, digest);
-    if (storages->script_time_us != 0)
-        digest = hash_chain(digest, (uint64_t)storages->script_time_us);
-    digest = effects_state_digest(&storages->effects.state, digest);
-    digest = feeds_digest(&storages->feeds, digest);
-    digest = scripts_digest(&storages->scripts, digest);
-    digest = libraries_digest(&storages->libraries, digest);
-    return hash_chain(digest, (uint64_t)storages->now_ms);
+    const struct state_parts *parts = storages->catalog->digest_order;
+    uint64_t digest = 1;
+    for (size_t i = 0; i < parts->count; i++)
+        digest = parts->rows[i]->digest(storages, digest);
+    return digest;
 }
 
 uint64_t storages_digest_tail(uint64_t digest, uint64_t waiters, uint64_t emitter) {

@@ -14,6 +14,7 @@
 #include "storages/keyspace/waiters.h"
 #include "storages/slots/slot_index.h"
 #include "storages/structures/field_names.h"
+#include "storages/structures/state_part.h"
 
 static struct bytes table_key(const void *item) {
     return item_key_span(item);
@@ -131,19 +132,13 @@ void storages_destroy(struct storages *storages) {
     }
     table_destroy(storages->no_keys);
     slot_index_destroy(storages->slot_index);
-    shard_state_destroy(storages->shards);
     storages_free_some(storages, UINT64_MAX);
     field_names_pool_destroy(storages->names);
-    emitter_destroy(storages->emitter);
-    waiters_destroy(storages->waiters);
+    const struct state_parts *parts = storages->catalog->file_order;
+    for (size_t i = 0; i < parts->count; i++)
+        if (parts->rows[i]->clear != NULL) parts->rows[i]->clear(storages);
     waiters_destroy(storages->followers);
     outbox_clear(&storages->outbox);
-    effects_clear(&storages->effects);
-    feeds_clear(&storages->feeds);
-    watch_ring_clear(&storages->touches);
-    scripts_clear(&storages->scripts);
-    libraries_clear(&storages->libraries);
-    users_clear(&storages->users);
     storages_set_engine(storages, NULL, NULL);
     buffer_clear(&storages->unit_noted);
     buffer_clear(&storages->garbage);

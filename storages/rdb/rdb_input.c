@@ -6,6 +6,17 @@
 
 enum { KEPT_BUFFER = 1 << 20 }; /* bytes; larger ones are given back when their string is done */
 
+bool rdb_parse_digest(struct bytes text, uint64_t *digest) {
+    *digest = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        char c = text.data[i];
+        bool is_digit = c >= '0' && c <= '9', is_letter = c >= 'a' && c <= 'f';
+        if (!is_digit && !is_letter) return false;
+        *digest = *digest << 4 | (uint64_t)(is_digit ? c - '0' : c - 'a' + 10);
+    }
+    return text.size == 16;
+}
+
 void rdb_trim(struct buffer *buffer) {
     if (buffer->capacity > KEPT_BUFFER) buffer_clear(buffer);
 }

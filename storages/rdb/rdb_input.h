@@ -61,6 +61,9 @@ enum rdb_progress rdb_read_length(struct rdb_input *input, uint64_t *length);
 /* A little-endian number of 1 to 8 bytes. */
 enum rdb_progress rdb_read_fixed(struct rdb_input *input, unsigned bytes, uint64_t *value);
 
+/* Parses the value that rdb_put_aux_digest() writes. Returns false if it is malformed. */
+bool rdb_parse_digest(struct bytes text, uint64_t *digest);
+
 /* --- looking ahead ---------------------------------------------------------------------------- */
 
 /* Moves its own place and leaves the input's until all that belongs together has been seen. */

@@ -8,21 +8,16 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "storages/cluster/shard_state.h"
-#include "storages/effects/effects.h"
 #include "storages/emitter/emitter_internal.h"
-#include "storages/generic/settings_commands.h"
-#include "storages/keyspace/allowance.h"
-#include "storages/keyspace/events.h"
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/rdb/rdb_module.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"
+#include "storages/structures/state_part.h"
 
 enum {
     ERROR_TEXT_SIZE = 320,
@@ -438,17 +433,6 @@ static enum rdb_progress begin_key(struct rdb_reader *reader, uint8_t type) {
 
 /* --- AUX fields ------------------------------------------------------------------------------- */
 
-static bool parse_digest(struct bytes text, uint64_t *digest) {
-    *digest = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        char c = text.data[i];
-        bool is_digit = c >= '0' && c <= '9', is_letter = c >= 'a' && c <= 'f';
-        if (!is_digit && !is_letter) return false;
-        *digest = *digest << 4 | (uint64_t)(is_digit ? c - '0' : c - 'a' + 10);
-    }
-    return text.size == 16;
-}
-
 /* "R5 T17 ", in ascending order. */
 static bool parse_forms(struct rdb_reader *reader, struct bytes text) {
     memset(reader->forms, 0, sizeof(reader->forms));
@@ -468,85 +452,21 @@ static bool parse_forms(struct rdb_reader *reader, struct bytes text) {
     return true;
 }
 
-static bool take_setting(struct rdb_reader *reader, struct bytes name, struct bytes value) {
-    int64_t number;
-    if (!number_parse_i64(value, &number)) return false;
-    for (uint32_t i = 0; settings_name(i) != NULL; i++) {
-        if (!bytes_equal(name, bytes_of_text(settings_name(i)))) continue;
-        bool taken = settings_put(&reader->storages->settings, i, number);
-        storages_follow_settings(reader->storages);
-        return taken;
-    }
-    return false;
-}
-
-static bool take_level(struct rdb_reader *reader, struct bytes value) {
-    uint64_t level;
-    if (!number_parse_u64(value, &level) || level <= LEVEL_RELEASED || level > UINT32_MAX)
-        return false;
-    reader->storages->level = (uint32_t)level;
-    return true;
-}
-
 static bool begins_with(struct bytes text, struct bytes prefix) {
     return text.size >= prefix.size && bytes_equal(bytes_slice(text, 0, prefix.size), prefix);
 }
 
-/* What stands at the head of our files; false if it is wrong. */
-static bool take_head_field(struct rdb_reader *reader, struct bytes name, struct bytes value,
-                            bool *known) {
-    struct bytes setting = BYTES(RDB_AUX_SETTING);
-    *known = true;
-    if (bytes_equal(name, BYTES(RDB_AUX_TIME))) {
-        int64_t now_ms;
-        if (!number_parse_i64(value, &now_ms) || now_ms < 0) return false;
-        storages_set_now(reader->storages, now_ms);
-        return true;
+/* The part of the state that this AUX field belongs to, or NULL. */
+static const struct state_part *find_part(const struct rdb_reader *reader, struct bytes name) {
+    const struct state_parts *parts = reader->storages->catalog->file_order;
+    for (size_t i = 0; i < parts->count; i++) {
+        const struct state_part *part = parts->rows[i];
+        if (part->name == NULL) continue;
+        struct bytes own = bytes_of_text(part->name);
+        if ((part->flags & PART_HAS_PREFIX) != 0 ? begins_with(name, own) : bytes_equal(name, own))
+            return part;
     }
-    if (bytes_equal(name, BYTES(RDB_AUX_LEVEL))) return take_level(reader, value);
-    if (bytes_equal(name, BYTES(RDB_AUX_OFFSET)))
-        return number_parse_i64(value, &reader->storages->offset_ms);
-    if (bytes_equal(name, BYTES(RDB_AUX_PAUSE)))
-        return pause_parse(&reader->storages->pause, value);
-    if (bytes_equal(name, BYTES(RDB_AUX_SOURCE)))
-        return source_state_load(&reader->storages->source, value);
-    if (bytes_equal(name, BYTES(RDB_AUX_SHARDS))) {
-        shard_state_destroy(reader->storages->shards);
-        reader->storages->shards = shard_state_load(value);
-        return reader->storages->shards != NULL;
-    }
-    if (bytes_equal(name, BYTES(RDB_AUX_GROWTH)))
-        return number_parse_i64(value, &reader->storages->meter.growth) &&
-               allowance_is_in_range(reader->storages->meter.growth);
-    if (bytes_equal(name, BYTES(RDB_AUX_DEFERRED)))
-        return number_parse_u64(value, &reader->storages->meter.deferred_nodes);
-    if (bytes_equal(name, BYTES(RDB_AUX_MEMORY_LIMIT)))
-        return memory_limit_load(&reader->storages->meter.limit, value);
-    if (bytes_equal(name, BYTES(RDB_AUX_TOUCHES)))
-        return watch_ring_load(&reader->storages->touches, value);
-    if (bytes_equal(name, BYTES(RDB_AUX_USERS)))
-        return users_load(&reader->storages->users, value, reader->storages->hash_seed);
-    if (bytes_equal(name, BYTES(RDB_AUX_EFFECTS)))
-        return effects_load(&reader->storages->effects, value);
-    if (bytes_equal(name, BYTES(RDB_AUX_FEEDS))) return feeds_load(&reader->storages->feeds, value);
-    if (bytes_equal(name, BYTES(RDB_AUX_ROLLING_DIGEST)))
-        return parse_digest(value, &reader->storages->rolling_digest);
-    if (begins_with(name, setting))
-        return take_setting(reader, bytes_slice(name, setting.size, name.size), value);
-    if (bytes_equal(name, BYTES(RDB_AUX_WAITERS)))
-        return waiters_load(reader->storages->waiters, value);
-    if (bytes_equal(name, BYTES(RDB_AUX_EMITTER))) {
-        reader->head_is_read = true;
-        return emitter_load(reader->storages->emitter, value);
-    }
-    if (bytes_equal(name, BYTES(RDB_AUX_SCRIPT)))
-        return storages_load_script(reader->storages, value, false);
-    if (bytes_equal(name, BYTES(RDB_AUX_EVAL_SCRIPT)))
-        return storages_load_script(reader->storages, value, true);
-    if (bytes_equal(name, BYTES(RDB_AUX_SCRIPT_TIME)))
-        return number_parse_i64(value, &reader->storages->script_time_us);
-    *known = false;
-    return true;
+    return NULL;
 }
 
 /* RDB_LITERAL: a field whose name is for us alone. */
@@ -563,15 +483,17 @@ static enum rdb_progress take_our_field(struct rdb_reader *reader, struct bytes 
         return parse_forms(reader, value) ? RDB_GO_ON : malformed(reader, wrong);
     if (bytes_equal(name, BYTES(RDB_AUX_DIGEST))) {
         reader->has_digest = true;
-        return parse_digest(value, &reader->digest_in_file) ? RDB_GO_ON : malformed(reader, wrong);
+        return rdb_parse_digest(value, &reader->digest_in_file) ? RDB_GO_ON
+                                                                : malformed(reader, wrong);
     }
-    bool known;
-    bool good = take_head_field(reader, name, value, &known);
-    if (reader->storages->level > LEVEL_NEWEST)
-        return fail(reader, ERROR_VERSION, "written by a newer version");
-    if (!known)
+    const struct state_part *part = find_part(reader, name);
+    if (part == NULL)
         return fail(reader, ERROR_VERSION, "AUX field %.*s was written by a newer version",
                     (int)(name.size < 64 ? name.size : 64), name.data);
+    reader->head_is_read |= (part->flags & PART_ENDS_HEAD) != 0;
+    bool good = part->load(reader->storages, (struct aux_field){name, value});
+    if (reader->storages->level > LEVEL_NEWEST)
+        return fail(reader, ERROR_VERSION, "written by a newer version");
     return good && !reader->data_has_begun ? RDB_GO_ON : malformed(reader, wrong);
 }
 
@@ -588,9 +510,9 @@ static enum rdb_progress store_pair(struct rdb_reader *reader, struct bytes name
     return RDB_GO_ON;
 }
 
-static bool is_configuration(struct bytes name) {
-    return bytes_equal(name, BYTES(RDB_AUX_LEVEL)) || bytes_equal(name, BYTES(RDB_AUX_USERS)) ||
-           bytes_equal(name, BYTES(RDB_AUX_FEEDS)) || begins_with(name, BYTES(RDB_AUX_SETTING));
+static bool is_configuration(const struct rdb_reader *reader, struct bytes name) {
+    const struct state_part *part = find_part(reader, name);
+    return part != NULL && (part->flags & PART_IS_CONFIGURATION) != 0;
 }
 
 static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
@@ -599,7 +521,7 @@ static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
     if (progress != RDB_GO_ON) return progress;
     reader->state = state_opcode;
     struct bytes name = buffer_bytes(&reader->name);
-    bool is_kept = reader->options.keeps_configuration && is_configuration(name);
+    bool is_kept = reader->options.keeps_configuration && is_configuration(reader, name);
     if (is_kept || !begins_with(name, BYTES(RDB_OUR_PREFIX)))
         return store_pair(reader, name, value);
     if (reader->options.mode == RDB_LITERAL) return take_our_field(reader, name, value);

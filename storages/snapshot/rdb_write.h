@@ -9,15 +9,7 @@
  *
  * What RDB can't say stands in AUX fields, which Redis skips:
  *   hamok-format        "1"; an unknown one is refused
- *   hamok-time-ms       log time
- *   hamok-rolling-digest
- *   hamok-growth, hamok-deferred   the replicated part of struct meter (allowance.h), unless 0
- *   hamok-memory-limit  memory_limit.h, if the log has named one
- *   hamok-setting-NAME  the settings that are the same on every node
- *   hamok-emitter       subscriptions, in as many fields as it takes
- *   hamok-script        a script's text, one after the other
- *   hamok-eval-script   the same for evictable scripts (scripts.h), least recently used first
- *   hamok-script-time-us   the last time that a script saw (script_clock.h), unless 0
+ *   hamok-time-ms, …    the state outside the keys: see storages/state_parts.c
  *   hamok-forms         before up to 1024 keys: which of their records are text that looks like an
  *                       integer, or "raw" (see rdb_format.h)
  *   hamok-digest        the full digest, as storages_digest() gives it: at the end

@@ -14,7 +14,7 @@ const char cluster_settings_older[] =
     "ERR a member runs an older version that does not know this, or has not been heard of since "
     "this node's start: bring all nodes to one version first";
 
-enum { SETTINGS_ARGUMENTS_MAX = 64 };
+enum { SETTINGS_ARGUMENTS_MAX = 3 + 2 * SETTING_ROW_COUNT }; /* RAFT SET NX, and every setting */
 
 struct cluster_settings {
     bool founding_begun;   /* a part of the bootstrap node's settings is in the log */

@@ -1,8 +1,8 @@
 /* sections.h: what each directive that works is for, in the order of the manual page hamok.conf(5):
  * SECTION(title) and DIRECTIVE(symbol, summary). Included by write_manual.c only.
  *
- * Bounds, defaults and choices, and what has no effect or is refused, stand in config_rows.h; the
- * page takes them from there. Texts are plain ASCII. */
+ * Bounds, defaults and choices, and what has no effect or is refused, come from config_rows.h
+ * and setting_rows.h. Texts are plain ASCII. */
 #pragma once
 
 /* clang-format off */

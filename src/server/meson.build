@@ -103,6 +103,7 @@ server_sources = files(
   'commands/memory_commands.c',
   'commands/migrate_commands.c',
   'commands/observer_commands.c',
+  'commands/operation_task.c',
   'commands/psync_commands.c',
   'commands/raft_commands.c',
   'commands/raft_member_commands.c',
@@ -126,6 +127,7 @@ server_sources = files(
   'control/control.c',
   'control/more_databases.c',
   'control/startup_gate.c',
+  'control/startup_proposals.c',
   'control/stop.c',
   'disk/file_moves.c',
   'disk/known_dumps.c',
@@ -251,6 +253,7 @@ server_sources = files(
   'state/script_memory.c',
   'state/server_state.c',
   'state/startup_report.c',
+  'state/submission.c',
 )
 
 microhttpd = dependency('libmicrohttpd', version: '>=0.9.71', required: get_option('http'))

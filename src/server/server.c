@@ -8,12 +8,10 @@
 #include "base/memory.h"
 #include "src/replica/state/availability.h"
 #include "src/server/acl/auth_cache.h"
-#include "src/server/acl/initial_users.h"
 #include "src/server/client/client.h"
 #include "src/server/client/leader_notice.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/cluster.h"
-#include "src/server/cluster/config_transaction.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/profiles.h"
@@ -24,8 +22,8 @@
 #include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/control.h"
-#include "src/server/control/more_databases.h"
 #include "src/server/control/startup_gate.h"
+#include "src/server/control/startup_proposals.h"
 #include "src/server/control/stop.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
@@ -49,14 +47,12 @@
 #include "src/server/persistence/saver.h"
 #include "src/server/persistence/unsynced.h"
 #include "src/server/persistence/verifier.h"
-#include "src/server/psync/own_command.h"
 #include "src/server/psync/psync.h"
-#include "src/server/replication/initial_source.h"
-#include "src/server/replication/migration.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/state/process_memory.h"
+#include "src/server/state/submission.h"
 
 /* A turn may give rise to more output and more requests; after so many rounds the sockets get
  * their say first. */
@@ -114,21 +110,6 @@ static void hand_out_packets(struct server *server) {
     if (server->peers != NULL) peers_flush(server->peers);
 }
 
-/* The reply to what the server itself has asked (cluster_settings.c). There is none yet where a
- * long turn made the question wait for the next one. */
-static void end_own_session(struct server *server, struct session *session) {
-    if (session->output.size == 0 && session->ending == SESSION_STAYS) return;
-    if (own_command_has_session(session)) return;
-    if (more_databases_take_reply(server, session)) return;
-    if (promotions_take_reply(server, session) || initial_source_take_reply(server, session))
-        return;
-    if (evictor_take_reply(server->evictor, session)) return;
-    if (migrations_hear(server, session) || config_transaction_take_reply(server, session)) return;
-    if (initial_users_take_reply(server, session) || auth_cache_take_reply(server, session)) return;
-    cluster_settings_take_reply(server, buffer_bytes(&session->output));
-    replica_client_close(server->replica, session);
-}
-
 enum flush_result { FLUSHED_NOTHING, FLUSHED_SLICE, FLUSHED_EVERYTHING };
 
 static enum flush_result flush_sessions(struct server *server, struct replica_moment moment) {
@@ -140,7 +121,7 @@ static enum flush_result flush_sessions(struct server *server, struct replica_mo
     uint32_t count = 0;
     while ((session = replica_next_dirty(server->replica)) != NULL) {
         if (session->owner == NULL)
-            end_own_session(server, session);
+            submissions_deliver(server, session);
         else
             client_flush(session->owner, moment);
         if (++count == SLICE_SESSIONS && is_sliced) {
@@ -265,17 +246,16 @@ static void note_state(struct server *server) {
     status_log_fetches(&state->status_log, server);
     membership_note(server);
     if (runs) note_transfers(server);
-    if (server->founding_waits) cluster_settings_tend(server);
+    if (!server->has_served && replica_serves(server->replica)) {
+        cluster_settings_found(server);
+        server->has_served = true;
+    }
+    startup_proposals_tend(server);
     if (server->cluster_mode.is_expected) cluster_mode_tend(server);
-    if (server->first_users_wait) initial_users_tend(server);
-    if (server->initial_source.is_pending) initial_source_tend(server);
     if (server->promotions != NULL) promotions_tend(server);
     if (server->plan != NULL) bootstrap_tend(server);
     auth_cache_tend(server);
-    if (server->more_databases.wanted != 0) more_databases_tend(server);
     if (server->ready_announced || !replica_serves(server->replica)) return;
-    if (!server->has_served) cluster_settings_found(server);
-    server->has_served = true;
     if (server->awaits_users) return; /* nobody may log in yet */
     server->ready_announced = true;
     uint64_t took_ms = (clock_us() - server->started_us) / 1000;

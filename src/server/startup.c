@@ -13,7 +13,6 @@
 #include "src/server/client/listener.h"
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/cluster.h"
-#include "src/server/cluster/config_transaction.h"
 #include "src/server/cluster/evictor.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/profiles.h"
@@ -60,6 +59,7 @@
 #include "src/server/state/output_limits.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/script_memory.h"
+#include "src/server/state/submission.h"
 
 static uint64_t random_u64(void) {
     uint64_t value;
@@ -317,7 +317,6 @@ void server_close(struct server *server) {
     migrations_clear(server);
     promotions_clear(server);
     source_driver_destroy(server->source);
-    config_transaction_clear(server);
     verifier_destroy(server->verifier);
     import_destroy(server->import);
     bool is_clean = server->replica != NULL && replica_is_stopped(server->replica) &&
@@ -327,6 +326,7 @@ void server_close(struct server *server) {
     history_destroy(server->history);
     if (is_clean) unsynced_end();
     psync_close(server, is_clean);
+    submissions_close(server);
     if (server->replica != NULL) replica_destroy(server->replica);
     script_memory_close(server);
     if (server->registry != NULL) command_registry_destroy(server->registry);

@@ -13,7 +13,6 @@
 #include "storages/keyspace/storages.h"
 
 static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;
-static const uint64_t PROPOSE_AGAIN_US = 1000 * 1000;
 
 struct auth_cache {
     struct users users;               /* as the file had them; they judge until the log is as far */
@@ -22,8 +21,6 @@ struct auth_cache {
     struct buffer proposed;           /* what redis.conf has, and the cluster is to take over */
     struct buffer expected;           /* a password, as CONFIG SET has it */
     bool is_expected;
-    struct session *session;
-    uint64_t proposed_us;
     uint64_t first_barrier, barrier; /* since it serves; of the next proposal. 0: not begun */
     uint64_t written_changes;        /* of users */
     bool is_stale, is_writing, is_founding; /* the last as written */
@@ -292,28 +289,20 @@ static void take_over(struct auth_cache *cache) {
     cache->is_stale = true;
 }
 
-static void propose(struct server *server) {
-    struct auth_cache *cache = server->access;
-    struct log_arguments arguments = {0};
+static void add_password_arguments(const struct auth_cache *cache,
+                                   struct log_arguments *arguments) {
     struct buffer rule = {0};
     buffer_append_byte(&rule, '#');
     buffer_append_bytes(&rule, buffer_bytes(&cache->proposed));
     const struct bytes words[] = {BYTES("raft"),        BYTES("password"),  BYTES("default"),
                                   BYTES("allchannels"), BYTES("resetpass"), buffer_bytes(&rule)};
-    for (size_t i = 0; i < COUNT_OF(words); i++)
-        log_arguments_add(&arguments, words[i]);
-    log_arguments_end(&arguments);
-    cache->proposed_us = clock_us();
-    cache->session = server_propose(server, arguments.args, arguments.count);
-    log_arguments_clear(&arguments);
+    log_arguments_add_all(arguments, words, COUNT_OF(words));
     buffer_clear(&rule);
 }
 
-bool auth_cache_take_reply(struct server *server, struct session *session) {
+static void end_password(struct server *server, struct bytes reply) {
     struct auth_cache *cache = server->access;
-    if (cache == NULL || session != cache->session) return false;
-    struct bytes reply = buffer_bytes(&session->output);
-    bool failed = reply.size == 0 || reply.data[0] == '-';
+    bool failed = reply.data[0] == '-';
     log_line(
         &server->log, failed ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
         failed
@@ -321,9 +310,6 @@ bool auth_cache_take_reply(struct server *server, struct session *session) {
             : "The configured requirepass has changed and is now the default user's password%.*s",
         failed ? (int)reply.size : 0, reply.data);
     if (!failed && cache->proposed.size > 0) take_over(cache);
-    cache->session = NULL;
-    replica_client_close(server->replica, session);
-    return true;
 }
 
 /* Why the cluster does not take the file's password over; NULL: it does. Where the log says nothing
@@ -346,24 +332,40 @@ static bool has_caught_up(struct server *server, uint64_t *barrier) {
     return replica_barrier_is_passed(server->replica, *barrier);
 }
 
-/* What others have said of the default user is known before the file's password is proposed. */
-static void tend_password(struct server *server) {
+static bool has_new_password(const struct server *server) {
+    return server->access != NULL && server->access->proposed.size > 0;
+}
+
+static enum proposal_need tend_password(struct server *server) {
+    if (!replica_serves(server->replica)) return PROPOSAL_NOT_NOW;
+    auth_cache_refresh_password(server); /* A CONFIG SET that was just applied takes precedence. */
+    bool is_supported = storages_level(replica_storages(server->replica)) >= LEVEL_OF_USERS;
+    return is_supported && has_new_password(server) ? PROPOSAL_WANTED : PROPOSAL_NOT_NOW;
+}
+
+/* The node first applies what other nodes have changed about the default user. */
+static bool prepare_password(struct server *server, struct log_arguments *arguments) {
     struct auth_cache *cache = server->access;
-    struct storages *storages = replica_storages(server->replica);
-    bool is_due = clock_us() - cache->proposed_us >= PROPOSE_AGAIN_US;
-    if (cache->proposed.size == 0 || cache->session != NULL || !is_due) return;
-    if (storages_level(storages) < LEVEL_OF_USERS) return;
-    if (!has_caught_up(server, &cache->barrier)) return;
+    if (!has_caught_up(server, &cache->barrier)) return false;
     cache->barrier = 0;
     const char *reason = why_not(server);
     if (reason == NULL) {
-        propose(server);
-        return;
+        add_password_arguments(cache, arguments);
+        return true;
     }
     if (reason[0] != '\0')
         log_line(&server->log, LOG_LEVEL_WARNING, "Without effect: requirepass (%s)", reason);
     take_over(cache);
+    return false;
 }
+
+const struct startup_proposal requirepass_proposal = {
+    .is_open = has_new_password,
+    .tend = tend_password,
+    .prepare = prepare_password,
+    .done = end_password,
+    .retry_us = 1000L * 1000,
+};
 
 void auth_cache_tend(struct server *server) {
     struct auth_cache *cache = server->access;
@@ -373,7 +375,6 @@ void auth_cache_tend(struct server *server) {
     const struct users *users = storages_users(replica_storages(server->replica));
     bool is_changed = users->changes != cache->written_changes;
     if (is_changed) auth_cache_refresh_password(server);
-    tend_password(server);
     cache->is_stale |= is_changed;
     cache->is_stale |= is_founding(server) != cache->is_founding;
     if (cache->is_stale && !cache->is_writing && !auth_cache_judges(server) && !server->stopping)

@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "src/server/state/server_state.h"
+#include "src/server/state/startup_proposal.h"
 #include "storages/acl/users.h"
 
 /* Once this node's identity is settled. */
@@ -41,6 +41,8 @@ void auth_cache_expect_password(struct server *server, struct bytes password);
 void auth_cache_refresh_password(struct server *server);
 /* At the end of each turn. */
 void auth_cache_tend(struct server *server);
-/* True: the completion, or the session, was this module's. */
+/* True: the completion was this module's. */
 bool auth_cache_completed(struct server *server, const struct disk_completion *completion);
-bool auth_cache_take_reply(struct server *server, struct session *session);
+
+/* Proposes a `requirepass` that has changed in this node's file. */
+extern const struct startup_proposal requirepass_proposal;

@@ -11,15 +11,14 @@
 #include "storages/acl/users.h"
 #include "storages/keyspace/storages.h"
 
-static const uint64_t TELL_AGAIN_US = 1000 * 1000, GIVEN_TO_TELL_US = 3000 * 1000;
+static const uint64_t GIVEN_TO_TELL_US = 3000 * 1000;
 
 enum { HEAD = 4 }; /* "raft users first resetchannels" */
 
 struct initial_users {
     struct log_arguments arguments; /* the users of this node's files, for the log */
     uint32_t named;                 /* count of arguments, without a line implied for "default" */
-    struct session *session;        /* of the proposal in flight, or NULL */
-    uint64_t proposed_us, since_us;
+    uint64_t since_us;
     bool delay_logged;
 };
 
@@ -201,7 +200,8 @@ bool initial_users_are_pending(const struct server *server) {
 
 /* Over a backup, only what the files name is sent: a line implied for "default" would replace the
  * backup's rules for that user. */
-static struct session *propose_planned(struct server *server, const struct bootstrap_plan *plan) {
+static void add_planned(const struct server *server, const struct bootstrap_plan *plan,
+                        struct log_arguments *arguments) {
     const struct log_arguments *users = &server->initial_users->arguments;
     uint32_t count = plan->restores_users ? server->initial_users->named : users->count;
     bool has_password = count < users->count && CONFIG_STRING(&server->config, ACLFILE)[0] == '\0';
@@ -216,26 +216,24 @@ static struct session *propose_planned(struct server *server, const struct boots
         bytes_of(changes, number_print_i64(changes, (int64_t)changes_before(plan))),
         bytes_of(rule, has_password && password.size > 0 ? sizeof(rule) : 0),
     };
-    struct log_arguments arguments = {0};
-    for (size_t i = 0; i < COUNT_OF(head); i++)
-        log_arguments_add(&arguments, head[i]);
-    for (uint32_t i = HEAD; i < count; i++)
-        log_arguments_add(&arguments, users->args[i]);
-    log_arguments_end(&arguments);
-    struct session *session = server_propose(server, arguments.args, arguments.count);
-    log_arguments_clear(&arguments);
-    return session;
+    log_arguments_add_all(arguments, head, COUNT_OF(head));
+    log_arguments_add_all(arguments, users->args + HEAD, count - HEAD);
 }
 
-bool initial_users_take_reply(struct server *server, struct session *session) {
-    if (session != server->initial_users->session) return false;
-    struct bytes reply = buffer_bytes(&session->output);
-    if (reply.size > 0 && reply.data[0] == '-')
+static bool prepare(struct server *server, struct log_arguments *arguments) {
+    const struct bootstrap_plan *plan = plan_of(server);
+    const struct log_arguments *users = &server->initial_users->arguments;
+    if (plan != NULL)
+        add_planned(server, plan, arguments);
+    else
+        log_arguments_add_all(arguments, users->args, users->count);
+    return true;
+}
+
+static void done(struct server *server, struct bytes reply) {
+    if (reply.data[0] == '-')
         log_line(&server->log, LOG_LEVEL_WARNING, "The configured users were not applied: %.*s",
                  (int)reply.size, reply.data);
-    server->initial_users->session = NULL;
-    replica_client_close(server->replica, session);
-    return true;
 }
 
 static void note_difference(struct server *server) {
@@ -257,17 +255,6 @@ static void note_difference(struct server *server) {
                       : "ACL SETUSER changes them, CONFIG REWRITE writes them to the file");
 }
 
-static void propose(struct server *server, uint64_t now_us) {
-    const struct bootstrap_plan *plan = plan_of(server);
-    bool is_due = now_us - server->initial_users->proposed_us >= TELL_AGAIN_US;
-    if (server->initial_users->session != NULL || !is_due) return;
-    server->initial_users->proposed_us = now_us;
-    server->initial_users->session =
-        plan != NULL ? propose_planned(server, plan)
-                     : server_propose(server, server->initial_users->arguments.args,
-                                      server->initial_users->arguments.count);
-}
-
 static void log_delay(struct server *server) {
     if (server->initial_users->delay_logged) return;
     server->initial_users->delay_logged = true;
@@ -276,10 +263,10 @@ static void log_delay(struct server *server) {
              "stop the others, empty their data directories and bootstrap again");
 }
 
-void initial_users_tend(struct server *server) {
+static enum proposal_need tend(struct server *server) {
     const struct bootstrap_plan *plan = plan_of(server);
     if (are_told(server)) server->awaits_users = false;
-    if (!server->first_users_wait || !replica_serves(server->replica)) return;
+    if (!replica_serves(server->replica)) return PROPOSAL_NOT_NOW;
     uint32_t level = storages_level(replica_storages(server->replica));
     bool is_known = level >= (plan != NULL ? LEVEL_OF_PARITY : LEVEL_OF_USERS);
     bool leads = raft_role(replica_raft(server->replica)) == RAFT_LEADER;
@@ -289,15 +276,43 @@ void initial_users_tend(struct server *server) {
     bool is_late = now_us - server->initial_users->since_us >= GIVEN_TO_TELL_US;
     bool waits_for_plan = plan != NULL && !are_told(server);
     if (waits_for_plan && is_late) log_delay(server);
-    if (!is_known) return;
+    if (!is_known) return PROPOSAL_NOT_NOW;
     /* Without a plan, if the leader has none, another founder's are the first. */
     bool tells = server->tells_users && (plan != NULL || leads || (is_late && is_given(server)));
-    if (tells && !are_told(server)) {
-        propose(server, now_us);
-        return;
-    }
+    if (tells && !are_told(server)) return PROPOSAL_WANTED;
     /* Another founder may have others, or a restarted node something to catch up with. */
-    if (!is_late || waits_for_plan) return;
-    server->first_users_wait = false;
-    note_difference(server);
+    if (is_late && !waits_for_plan) {
+        server->first_users_wait = false;
+        note_difference(server);
+    }
+    return PROPOSAL_NOT_NOW;
 }
+
+static bool users_wait(const struct server *server) {
+    return server->first_users_wait;
+}
+
+static bool are_expected_soon(const struct server *server) {
+    return storages_level(replica_storages(server->replica)) >= LEVEL_OF_USERS &&
+           initial_users_are_pending(server);
+}
+
+static bool closes_gate(struct server *server) {
+    return are_expected_soon(server);
+}
+
+/* A change of users that reached the log before the first users would keep them out. */
+static bool holds(const struct server *server, const struct command *command) {
+    return command->level == LEVEL_OF_USERS && strncmp(command->name, "acl|", 4) == 0 &&
+           are_expected_soon(server);
+}
+
+const struct startup_proposal initial_users_proposal = {
+    .is_open = users_wait,
+    .tend = tend,
+    .prepare = prepare,
+    .done = done,
+    .retry_us = 1000L * 1000,
+    .closes_gate = closes_gate,
+    .holds = holds,
+};

@@ -3,7 +3,7 @@
  * without a plan the leader. After that the files have no effect, and a difference is logged. */
 #pragma once
 
-#include "src/server/state/server_state.h"
+#include "src/server/state/startup_proposal.h"
 
 /* Reads them; false with one line in `error`. */
 bool initial_users_open(struct server *server, struct buffer *error) MUST_USE;
@@ -20,7 +20,4 @@ void initial_users_begin(struct server *server);
 /* Whether this node expects the first users and has not applied them yet. */
 bool initial_users_are_pending(const struct server *server);
 
-/* At the end of each turn. */
-void initial_users_tend(struct server *server);
-/* True: the session was this module's, and is closed. */
-bool initial_users_take_reply(struct server *server, struct session *session);
+extern const struct startup_proposal initial_users_proposal;

@@ -72,6 +72,12 @@ void log_arguments_add(struct log_arguments *arguments, struct bytes argument) {
     arguments->count++;
 }
 
+void log_arguments_add_all(struct log_arguments *arguments, const struct bytes *args,
+                           uint32_t count) {
+    for (uint32_t i = 0; i < count; i++)
+        log_arguments_add(arguments, args[i]);
+}
+
 void log_arguments_add_rule(struct log_arguments *arguments, struct bytes rule) {
     struct buffer hidden = {0};
     password_hide(rule, &hidden);

@@ -22,6 +22,8 @@ struct log_arguments *log_arguments_create(void);
 void log_arguments_destroy(struct log_arguments *arguments); /* NULL is allowed. */
 void log_arguments_clear(struct log_arguments *arguments);
 void log_arguments_add(struct log_arguments *arguments, struct bytes argument);
+void log_arguments_add_all(struct log_arguments *arguments, const struct bytes *args,
+                           uint32_t count);
 /* By password_hide(). */
 void log_arguments_add_rule(struct log_arguments *arguments, struct bytes rule);
 /* Then `args` are there, until the next change. */

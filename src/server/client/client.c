@@ -22,14 +22,10 @@
 #include "src/replica/session/tracking.h"
 #include "src/replica/state/watches.h"
 #include "src/server/acl/logins.h"
-#include "src/server/client/file_command.h"
 #include "src/server/client/release.h"
-#include "src/server/cluster/config_transaction.h"
 #include "src/server/disk/own_files.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/watchdog.h"
-#include "src/server/replication/migration.h"
-#include "src/server/replication/promotion.h"
 #include "src/server/state/output_limits.h"
 #include "storages/acl/users.h"
 #include "storages/structures/settings.h"
@@ -197,10 +193,6 @@ static void close_now(struct client *client) {
     server->client_count--;
     server->client_list->commands_gone += client->session->commands_processed;
     if (client->on_closed != NULL) client->on_closed(client);
-    migrations_forget(server, client->session);
-    promotions_forget(server, client->session);
-    config_transaction_forget(server, client->session);
-    file_commands_forget(server, client->session);
     replica_client_close(server->replica, client->session);
     if (client->connection != NULL)
         io_connection_close(client->connection);

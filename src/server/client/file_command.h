@@ -20,17 +20,17 @@ struct file_work {
 };
 
 struct file_steps {
-    void (*prepare)(struct file_work *work, const void *context); /* on the event loop */
-    bool (*run)(struct file_work *work);                          /* on the thread */
+    /* On the event loop, when no other job runs any more; or NULL. */
+    void (*prepare)(struct file_work *work, const struct command_call *call);
+    bool (*run)(struct file_work *work); /* on the thread */
+    /* On the event loop: replies, or continues the command. The work is lent. */
+    void (*finish)(struct file_work *work, struct command_call *call);
 };
 
-/* Returns the finished work, which the caller destroys, or NULL and sets call->later. Work that has
- * begun is completed even if the client disconnects. */
-struct file_work *file_command_run(struct command_call *call, struct file_steps steps,
-                                   const void *context);
-void file_work_destroy(struct file_work *work); /* NULL is allowed. */
+/* Makes the call wait for the steps. `config`, unless it is NULL, is copied into the work. Work
+ * that has begun is completed even if the client disconnects. */
+void file_command_run(struct command_call *call, struct file_steps steps,
+                      const struct config *config);
 
-/* The client is gone. */
-void file_commands_forget(struct server *server, const struct session *client);
-/* After all clients are gone: waits for the job that still runs. */
+/* Waits for the job that is running, if there is one. */
 void file_commands_finish(struct server *server);

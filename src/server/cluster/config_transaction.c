@@ -2,94 +2,73 @@
 #include "src/server/cluster/config_transaction.h"
 
 #include "base/memory.h"
+#include "src/replica/state/task.h"
+#include "src/server/state/submission.h"
 
+/* Freed when the log has replied and the session has released the task, in either order. */
 struct config_transaction {
-    struct config_transaction *next;
+    struct task task;
     struct server *server;
-    const struct session *client; /* NULL: it has gone */
-    const struct session *own;    /* NULL: the log has answered */
-    struct config before, after;  /* the node's, without and with its part */
+    struct submission *submission; /* NULL: the log has replied */
+    bool is_released;
+    struct config before, after; /* the node's, without and with its part */
     config_transaction_undo *undo;
-    struct buffer answer;       /* a line of RESP, without its end */
-    enum session_ending ending; /* of the client's connection behind it */
+    struct buffer reply;        /* a line of RESP, with a zero byte instead of its end */
+    enum session_ending ending; /* of the client's connection after that reply */
 };
 
-static void destroy(struct config_transaction *joint) {
-    struct config_transaction **at = &joint->server->joint_settings;
-    while (*at != joint)
-        at = &(*at)->next;
-    *at = joint->next;
-    config_clear(&joint->before);
-    config_clear(&joint->after);
-    buffer_clear(&joint->answer);
-    memory_release(joint);
+static void destroy(void *context) {
+    struct config_transaction *transaction = context;
+    config_clear(&transaction->before);
+    config_clear(&transaction->after);
+    buffer_clear(&transaction->reply);
+    memory_release(transaction);
 }
 
-void config_transaction_begin(struct server *server, const struct session *client,
-                              const struct config *before, config_transaction_undo *undo,
-                              const struct bytes *args, uint32_t count) {
-    CHECK(config_transaction_of(server, client) == NULL);
-    struct config_transaction *joint = memory_allocate_zeroed(sizeof(*joint));
-    joint->server = server;
-    joint->client = client;
-    joint->undo = undo;
-    config_init(&joint->before);
-    config_copy(&joint->before, before);
-    config_init(&joint->after);
-    config_copy(&joint->after, &server->config);
-    joint->next = server->joint_settings;
-    server->joint_settings = joint;
-    joint->own = server_propose(server, args, count);
+static void note_reply(void *context, struct bytes reply) {
+    struct config_transaction *transaction = context;
+    buffer_append_bytes(&transaction->reply, reply);
+    buffer_append_byte(&transaction->reply, '\0');
+    transaction->ending = submission_ending(transaction->submission);
+    if (reply.data[0] == '-')
+        transaction->undo(transaction->server, &transaction->before, &transaction->after);
+    transaction->submission = NULL;
+    if (transaction->is_released) destroy(transaction);
 }
 
-struct config_transaction *config_transaction_of(struct server *server,
-                                                 const struct session *client) {
-    struct config_transaction *joint = server->joint_settings;
-    while (joint != NULL && joint->client != client)
-        joint = joint->next;
-    return joint;
-}
-
-void config_transaction_reply(struct config_transaction *joint, struct command_call *call) {
-    struct session *client = call->session;
-    call->later = joint->own != NULL;
-    if (call->later) return;
-    if (joint->answer.data[0] == '-')
-        reply_error(call->reply, joint->answer.data + 1);
+static bool poll_transaction(struct task *task, struct command_call *call) {
+    const struct config_transaction *transaction = (struct config_transaction *)task;
+    struct session *session = call->session;
+    if (transaction->submission != NULL) return false;
+    if (transaction->reply.data[0] == '-')
+        reply_error(call->reply, transaction->reply.data + 1);
     else
         reply_ok(call->reply);
-    if (joint->ending != SESSION_STAYS) client->ending = joint->ending;
-    destroy(joint);
-}
-
-/* --- the log's answer ---------------------------------------------------------------------------
- */
-
-bool config_transaction_take_reply(struct server *server, struct session *session) {
-    struct config_transaction *joint = server->joint_settings;
-    while (joint != NULL && joint->own != session)
-        joint = joint->next;
-    if (joint == NULL) return false;
-    struct bytes reply = buffer_bytes(&session->output);
-    CHECK(reply.size > 2);
-    buffer_append_bytes(&joint->answer, bytes_slice(reply, 0, reply.size - 2));
-    buffer_append_byte(&joint->answer, '\0');
-    joint->ending = session->ending;
-    joint->own = NULL;
-    replica_client_close(server->replica, session);
-    if (joint->answer.data[0] == '-') joint->undo(server, &joint->before, &joint->after);
-    if (joint->client == NULL) destroy(joint);
+    if (transaction->ending != SESSION_STAYS) session->ending = transaction->ending;
     return true;
 }
 
-void config_transaction_forget(struct server *server, const struct session *client) {
-    struct config_transaction *joint = config_transaction_of(server, client);
-    if (joint == NULL) return;
-    joint->client = NULL;
-    if (joint->own == NULL) destroy(joint);
+static void release_transaction(struct task *task) {
+    struct config_transaction *transaction = (struct config_transaction *)task;
+    transaction->is_released = true;
+    if (transaction->submission == NULL)
+        destroy(transaction);
+    else
+        submission_on_abandon(transaction->submission, destroy);
 }
 
-void config_transaction_clear(struct server *server) {
-    while (server->joint_settings != NULL)
-        destroy(server->joint_settings);
+void config_transaction_begin(struct server *server, struct command_call *call,
+                              const struct config *before, config_transaction_undo *undo) {
+    struct config_transaction *transaction = memory_allocate_zeroed(sizeof(*transaction));
+    transaction->task = (struct task){.poll = poll_transaction, .release = release_transaction};
+    transaction->server = server;
+    transaction->undo = undo;
+    config_init(&transaction->before);
+    config_copy(&transaction->before, before);
+    config_init(&transaction->after);
+    config_copy(&transaction->after, &server->config);
+    transaction->submission =
+        server_submit(server, call->instead_args, call->instead_count, note_reply, transaction);
+    call->instead = NULL;
+    task_start(call, &transaction->task);
 }

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/server_state.h"
+#include "src/server/state/submission.h"
 #include "storages/generic/eviction.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/key_usage.h"
@@ -24,7 +25,7 @@ static const uint64_t patience_us = 1000 * 1000;
 struct evictor {
     struct server *server;
     struct eviction eviction;
-    struct session *asks;            /* through which RAFT EVICT is under way; NULL: none is */
+    struct submission *asks;         /* the RAFT EVICT in flight, or NULL */
     uint64_t full_since_us, full_us; /* since when; 0: not now. Before that, in all */
     int64_t tolerated;               /* bytes above maxmemory that eviction did not remove */
     int64_t least_surplus;           /* since writes began to wait */
@@ -60,6 +61,13 @@ static void ask_others(struct evictor *evictor, uint64_t now_us) {
     buffer_clear(&names);
 }
 
+static void end_round(void *context, struct bytes reply) {
+    (void)reply;
+    struct evictor *evictor = context;
+    evictor->asks = NULL;
+    evictor->server->memory_looked_us = 0; /* Memory is measured again at once. */
+}
+
 /* A round may find nothing, for example while it waits for the other nodes' answers. */
 static void choose(struct evictor *evictor, uint64_t surplus, uint64_t now_us) {
     struct server *server = evictor->server;
@@ -69,7 +77,7 @@ static void choose(struct evictor *evictor, uint64_t surplus, uint64_t now_us) {
         eviction_choose(&evictor->eviction, replica_storages(server->replica), surplus, &names);
     ask_others(evictor, now_us);
     const struct bytes args[] = {BYTES("raft"), BYTES("evict"), buffer_bytes(&names)};
-    if (chosen > 0) evictor->asks = server_propose(server, args, COUNT_OF(args));
+    if (chosen > 0) evictor->asks = server_submit(server, args, COUNT_OF(args), end_round, evictor);
     buffer_clear(&names);
 }
 
@@ -138,12 +146,4 @@ static void make_room(struct evictor *evictor) {
 void evictor_look(struct evictor *evictor) {
     make_room(evictor);
     evictor_report(evictor);
-}
-
-bool evictor_take_reply(struct evictor *evictor, struct session *session) {
-    if (session != evictor->asks) return false;
-    evictor->asks = NULL;
-    evictor->server->memory_looked_us = 0; /* It is looked at again at once. */
-    replica_client_close(evictor->server->replica, session);
-    return true;
 }

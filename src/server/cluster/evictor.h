@@ -8,7 +8,6 @@
 #include <stdint.h>
 
 struct server;
-struct session;
 
 struct evictor; /* Opaque. */
 
@@ -26,5 +25,3 @@ struct evictor_excess {
     uint64_t total_us, present_us;
 };
 struct evictor_excess evictor_excess(const struct evictor *evictor, uint64_t now_us);
-/* The reply to what the evictor has asked is there; false if it was not the evictor. */
-bool evictor_take_reply(struct evictor *evictor, struct session *session);

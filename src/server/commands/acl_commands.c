@@ -283,7 +283,7 @@ static bool has_file(struct command_call *call) {
     return false;
 }
 
-static void name_file(struct file_work *work, const void *call) {
+static void name_file(struct file_work *work, const struct command_call *call) {
     const char *name = CONFIG_STRING(&call_server(call)->config, ACLFILE);
     buffer_append(&work->path, name, strlen(name) + 1);
 }
@@ -292,15 +292,11 @@ static bool read_file(struct file_work *work) {
     return user_files_fetch(work->path.data, &work->text, &work->error);
 }
 
-static void run_load(struct command_call *call) {
+static void finish_load(struct file_work *work, struct command_call *call) {
     struct server *server = call_server(call);
     struct log_arguments *arguments = server->user_arguments;
     bool is_open = is_open_to_channels(call);
     struct user_rules by = {rights_of(call), is_open};
-    if (!has_file(call)) return;
-    struct file_work *work =
-        file_command_run(call, (struct file_steps){name_file, read_file}, call);
-    if (work == NULL) return;
     log_arguments_clear(arguments);
     log_arguments_add(arguments, BYTES("raft"));
     log_arguments_add(arguments, BYTES("users"));
@@ -315,10 +311,14 @@ static void run_load(struct command_call *call) {
     } else {
         reply_error_format(call->reply, "ERR %.*s", (int)work->error.size, work->error.data);
     }
-    file_work_destroy(work);
 }
 
-static void prepare_save(struct file_work *work, const void *call) {
+static void run_load(struct command_call *call) {
+    if (has_file(call))
+        file_command_run(call, (struct file_steps){name_file, read_file, finish_load}, NULL);
+}
+
+static void prepare_save(struct file_work *work, const struct command_call *call) {
     name_file(work, call);
     acl_print_users(call, &work->text);
 }
@@ -327,16 +327,8 @@ static bool write_file(struct file_work *work) {
     return text_file_replace(work->path.data, buffer_bytes(&work->text), 0644);
 }
 
-static void run_save(struct command_call *call) {
+static void finish_save(struct file_work *work, struct command_call *call) {
     const struct server *server = call_server(call);
-    if (!has_file(call)) return;
-    if (!server_knows_users(server)) {
-        reply_error(call->reply, commands_still_loading);
-        return;
-    }
-    struct file_work *work =
-        file_command_run(call, (struct file_steps){prepare_save, write_file}, call);
-    if (work == NULL) return;
     if (work->has_succeeded) {
         reply_ok(call->reply);
     } else {
@@ -345,7 +337,14 @@ static void run_save(struct command_call *call) {
         reply_error(call->reply, "ERR There was an error trying to save the ACLs. Please check the "
                                  "server logs for more information");
     }
-    file_work_destroy(work);
+}
+
+static void run_save(struct command_call *call) {
+    if (!has_file(call)) return;
+    if (server_knows_users(call_server(call)))
+        file_command_run(call, (struct file_steps){prepare_save, write_file, finish_save}, NULL);
+    else
+        reply_error(call->reply, commands_still_loading);
 }
 
 /* --- categories and passwords ----------------------------------------------------------------- */

@@ -1,5 +1,7 @@
 /* config_commands.c: CONFIG GET, SET, RESETSTAT, REWRITE, HELP. */
 #include "base/glob.h"
+#include "base/memory.h"
+#include "src/replica/state/task.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
 #include "src/server/cluster/config_transaction.h"
@@ -224,40 +226,58 @@ static void answer_set(struct command_call *call) {
         reply_ok(call->reply);
 }
 
-/* The log's part has to be done too; else this node's, which has changed from `before`, is undone.
- */
-static void wait_for_log(struct command_call *call, const struct config *before) {
-    config_transaction_begin(call_server(call), call->session, before, server_undo,
-                             call->instead_args, call->instead_count);
-    call->instead = NULL;
-    call->later = true;
-}
+static void try_set(struct file_work *tls_files, struct command_call *call);
 
-static void change(struct command_call *call, const struct config *wanted, bool is_mixed) {
+static void change(struct command_call *call, const struct config *wanted, bool is_mixed,
+                   struct file_work *tls_files) {
     struct server *server = call_server(call);
+    if (server_lacks_tls_files(server, wanted, tls_files)) {
+        call->instead_count = 0;
+        file_command_run(call, (struct file_steps){.run = server_read_tls_files, .finish = try_set},
+                         wanted);
+        return;
+    }
     struct config before;
     struct buffer error = {0};
     enum config_id wrong = 0;
-    struct file_work *tls_files = server_read_tls_files(call, wanted);
-    if (call->later) {
-        call->instead_count = 0;
-        return;
-    }
     config_init(&before);
     config_copy(&before, &server->config);
     if (!server_reconfigure(server, wanted, tls_files, &wrong, &error))
         refuse_set(call, bytes_of_text(config_rows[wrong].name), buffer_bytes(&error));
     else
         answer_set(call);
-    if (call->instead != NULL && is_mixed && !call->in_group) wait_for_log(call, &before);
+    if (call->instead != NULL && is_mixed && !call->in_group)
+        config_transaction_begin(server, call, &before, server_undo);
     buffer_clear(&error);
     config_clear(&before);
-    file_work_destroy(tls_files);
+}
+
+static const uint64_t names_limit_us = 5000L * 1000, names_limit_in_transaction_us = 1000L * 1000;
+
+struct names_task {
+    struct task task;
+    char addresses[]; /* the new value of `bind` */
+};
+
+static bool poll_names(struct task *task, struct command_call *call) {
+    const struct names_task *names = (struct names_task *)task;
+    if (!bind_names_poll(call_server(call)->bind_names, names->addresses, call->waited_us,
+                         names_limit_us))
+        return false;
+    try_set(NULL, call);
+    return true;
+}
+
+static void await_names(struct command_call *call, const char *addresses) {
+    size_t size = strlen(addresses) + 1;
+    struct names_task *names = memory_allocate(sizeof(*names) + size);
+    names->task = (struct task){.poll = poll_names, .release = task_free};
+    memcpy(names->addresses, addresses, size);
+    task_start(call, &names->task);
 }
 
 /* Only this client waits for the host names in `bind`. A transaction cannot be suspended. */
 static bool waits_for_names(const struct command_call *call, const struct config *wanted) {
-    const uint64_t limit_us = 5000L * 1000, limit_in_transaction_us = 1000L * 1000;
     struct server *server = call_server(call);
     const char *addresses = CONFIG_STRING(wanted, BIND);
     if (config_is_equal(&server->config, wanted, CONFIG_BIND_ROW) &&
@@ -265,19 +285,16 @@ static bool waits_for_names(const struct command_call *call, const struct config
         config_is_equal(&server->config, wanted, CONFIG_TLS_PORT_ROW))
         return false;
     if (call->in_group) {
-        bind_names_await(server->bind_names, addresses, limit_in_transaction_us);
+        bind_names_await(server->bind_names, addresses, names_limit_in_transaction_us);
         return false;
     }
-    return !bind_names_poll(server->bind_names, addresses, call->waited_us, limit_us);
+    return !bind_names_poll(server->bind_names, addresses, call->waited_us, names_limit_us);
 }
 
-static void run_set(struct command_call *call) {
+/* Other clients may change the configuration while this one waits for host names or TLS files. So
+ * after each wait, its pairs are applied to the current configuration and validated again. */
+static void try_set(struct file_work *tls_files, struct command_call *call) {
     struct server *server = call_server(call);
-    struct config_transaction *joint = config_transaction_of(server, call->session);
-    if (joint != NULL) {
-        config_transaction_reply(joint, call);
-        return;
-    }
     struct config wanted;
     refresh(server);
     config_init(&wanted);
@@ -289,7 +306,7 @@ static void run_set(struct command_call *call) {
     if (problem != NULL) {
         reply_error(call->reply, problem);
     } else if (is_taken && waits_for_names(call, &wanted)) {
-        call->later = true;
+        await_names(call, CONFIG_STRING(&wanted, BIND));
     } else if (is_taken) {
         note_without_effect(call, &wanted);
         bool is_forced[CONFIG_ROW_COUNT] = {false};
@@ -312,9 +329,13 @@ static void run_set(struct command_call *call) {
         else if (call->is_alone && logged > 0)
             call->instead = command_by_id(call->registry, COMMAND_ID_RAFT_SET);
         else
-            change(call, &wanted, is_mixed);
+            change(call, &wanted, is_mixed, tls_files);
     }
     config_clear(&wanted);
+}
+
+static void run_set(struct command_call *call) {
+    try_set(NULL, call);
 }
 
 /* --- the rest -------------------------------------------------------------------------------- */
@@ -338,7 +359,7 @@ static void refresh_users(const struct command_call *call) {
     buffer_clear(&text);
 }
 
-static void prepare_rewrite(struct file_work *work, const void *call) {
+static void prepare_rewrite(struct file_work *work, const struct command_call *call) {
     struct server *server = call_server(call);
     refresh(server);
     refresh_users(call);
@@ -354,15 +375,8 @@ static bool store_config(struct file_work *work) {
     return is_stored;
 }
 
-static void run_rewrite(struct command_call *call) {
+static void finish_rewrite(struct file_work *work, struct command_call *call) {
     struct server *server = call_server(call);
-    if (server->config_path.size == 0) {
-        reply_error(call->reply, "ERR The server is running without a config file");
-        return;
-    }
-    struct file_work *work =
-        file_command_run(call, (struct file_steps){prepare_rewrite, store_config}, call);
-    if (work == NULL) return;
     const struct buffer *error = &work->error;
     if (work->has_succeeded) {
         log_line(&server->log, LOG_LEVEL_NOTICE, "CONFIG REWRITE executed with success.");
@@ -372,7 +386,14 @@ static void run_rewrite(struct command_call *call) {
                  error->data);
         reply_error_format(call->reply, "ERR %.*s", (int)error->size, error->data);
     }
-    file_work_destroy(work);
+}
+
+static void run_rewrite(struct command_call *call) {
+    if (call_server(call)->config_path.size == 0)
+        reply_error(call->reply, "ERR The server is running without a config file");
+    else
+        file_command_run(call, (struct file_steps){prepare_rewrite, store_config, finish_rewrite},
+                         NULL);
 }
 
 static void run_help(struct command_call *call) {

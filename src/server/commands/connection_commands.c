@@ -1,6 +1,8 @@
 /* connection_commands.c: PING, ECHO, SELECT, QUIT, RESET, HELLO, AUTH: what concerns one
  * connection only. */
+#include "base/memory.h"
 #include "base/number.h"
+#include "src/replica/state/task.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/acl/logins.h"
 #include "src/server/cluster/readiness.h"
@@ -43,42 +45,56 @@ static void run_echo(struct command_call *call) {
     reply_bulk(call->reply, call->args[1]);
 }
 
-/* The node's file has database `db`, but the setting has not been applied here yet. Clients send
- * SELECT right after connecting, and would take "out of range" as final. False: reply with that. */
-static bool await_database(struct command_call *call, int64_t db) {
-    const uint64_t wait_max_us = 5 * 1000 * 1000;
+/* Whether a setting that decides about this database is still on its way through the log. Clients
+ * send SELECT right after connecting, and would take an error as final. */
+static bool is_undecided(const struct command_call *call, int64_t db) {
     const struct server *server = call_server(call);
-    if (db < 0 || db >= server->more_databases.wanted || call->in_group) return false;
-    call->later = call->waited_us < wait_max_us;
-    if (call->later) return true;
-    if (replica_serves(server->replica)) return false;
-    reply_error(call->reply, "LOADING the cluster's number of databases is not known yet");
-    return true;
+    const struct storages_settings *settings = storages_settings(call->storages);
+    if (db == 0 || settings->cluster_enabled != 0) return false;
+    return server->cluster_mode.is_expected ||
+           (db >= settings->databases && db < server->databases_wanted);
 }
 
-/* False if the node knows that cluster mode is off. Otherwise the command has replied, or waits. */
-static bool refuse_database(struct command_call *call) {
-    const uint64_t wait_max_us = 5L * 1000 * 1000;
-    if (storages_settings(call->storages)->cluster_enabled != 0) {
+static void select_database(struct command_call *call, int64_t db) {
+    const struct server *server = call_server(call);
+    const struct storages_settings *settings = storages_settings(call->storages);
+    if (db != 0 && settings->cluster_enabled != 0) {
         reply_error(call->reply, REPLY_SELECT_IN_CLUSTER);
-        return true;
-    }
-    if (!call_server(call)->cluster_mode.is_expected) return false;
-    call->later = !call->in_group && call->waited_us < wait_max_us;
-    if (!call->later)
+    } else if (db != 0 && server->cluster_mode.is_expected) {
         reply_error(call->reply, "LOADING it is not known yet whether cluster mode is on");
+    } else if (db >= 0 && db < settings->databases) {
+        call_session(call)->db = (uint8_t)db;
+        reply_ok(call->reply);
+    } else if (is_undecided(call, db) && !call->in_group && !replica_serves(server->replica)) {
+        reply_error(call->reply, "LOADING the cluster's number of databases is not known yet");
+    } else {
+        reply_error(call->reply, "ERR DB index is out of range");
+    }
+}
+
+struct select_task {
+    struct task task;
+    int64_t db;
+};
+
+static bool poll_select(struct task *task, struct command_call *call) {
+    const uint64_t wait_max_us = 5L * 1000 * 1000;
+    int64_t db = ((struct select_task *)task)->db;
+    if (is_undecided(call, db) && call->waited_us < wait_max_us) return false;
+    select_database(call, db);
     return true;
 }
 
 static void run_select(struct command_call *call) {
     int64_t db;
-    if (!command_int(call, 1, &db) || (db != 0 && refuse_database(call))) return;
-    if (db < 0 || db >= storages_settings(call->storages)->databases) {
-        if (!await_database(call, db)) reply_error(call->reply, "ERR DB index is out of range");
+    if (!command_int(call, 1, &db)) return;
+    if (call->in_group || !is_undecided(call, db)) {
+        select_database(call, db);
         return;
     }
-    call_session(call)->db = (uint8_t)db;
-    reply_ok(call->reply);
+    struct select_task *select = memory_allocate(sizeof(*select));
+    *select = (struct select_task){.task = {.poll = poll_select, .release = task_free}, .db = db};
+    task_start(call, &select->task);
 }
 
 static void run_quit(struct command_call *call) {
@@ -86,17 +102,26 @@ static void run_quit(struct command_call *call) {
     call_session(call)->ending = SESSION_ENDS_AFTER_OUTPUT;
 }
 
-static void run_reset(struct command_call *call) {
+/* A subscriber's first poll proposes the end of its subscriptions. The next one follows the apply.
+ */
+static bool poll_reset(struct task *task, struct command_call *call) {
+    (void)task;
     struct server *server = call_server(call);
     struct session *session = call_session(call);
-    call->later = replica_session_unsubscribe(server->replica, session);
-    if (call->later) return;
+    if (replica_session_unsubscribe(server->replica, session)) return false;
     replica_session_reset(server->replica, session);
     client_set_monitor(call_client(call), false);
     client_log_in(call_client(call));
     client_note_authentication(call_client(call));
     call->reply->protocol = 2;
     reply_simple(call->reply, "RESET");
+    return true;
+}
+
+static void run_reset(struct command_call *call) {
+    struct task *task = memory_allocate(sizeof(*task));
+    *task = (struct task){.poll = poll_reset, .release = task_free};
+    task_start(call, task);
 }
 
 /* --- authentication -------------------------------------------------------------------------- */

@@ -1,9 +1,11 @@
 /* meet_command.c: CLUSTER MEET, which makes this Raft group a shard of another group's cluster.
  *
  * The call waits for the other group's answer, and then becomes RAFT SHARDS JOIN, whose apply
- * replies. The session's wait_number holds the ticket of the meeting. */
+ * replies. */
+#include "base/memory.h"
 #include "base/number.h"
 #include "src/replica/shards/shards.h"
+#include "src/replica/state/task.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/cluster/shard_port.h"
 #include "src/server/commands/cluster_setup.h"
@@ -46,11 +48,12 @@ static bool take_address(struct command_call *call, struct shard_address *addres
     return true;
 }
 
-/* False after an error reply. */
-static bool begin(struct command_call *call, const struct shard_address *address) {
+/* Returns the ticket of the meeting, or 0 after an error reply. */
+static uint64_t begin(struct command_call *call, const struct shard_address *address) {
+    uint64_t ticket = 0;
     struct server *server = call_server(call);
     struct buffer error = {0};
-    if (!cluster_setup_allows_meet(call)) return false;
+    if (!cluster_setup_allows_meet(call)) return 0;
     if (call->in_group) {
         reply_error(call->reply, "ERR CLUSTER MEET is not allowed in a transaction");
     } else if (storages_level(call->storages) < LEVEL_OF_SHARDS) {
@@ -63,10 +66,10 @@ static bool begin(struct command_call *call, const struct shard_address *address
                            (int)error.size, error.data);
     } else {
         peers_retry_shard(server->peers, address);
-        call_session(call)->wait_number = replica_meet_begin(server->replica, address);
+        ticket = replica_meet_begin(server->replica, address);
     }
     buffer_clear(&error);
-    return call_session(call)->wait_number != 0;
+    return ticket;
 }
 
 static void propose_join(struct command_call *call, struct bytes answer) {
@@ -92,14 +95,13 @@ static void warn_of_differences(struct server *server, const struct shard_addres
     buffer_clear(&parts);
 }
 
-/* Sets call->later, or replies with the reason why no answer has come. */
-static void wait_or_fail(struct command_call *call, const struct shard_address *address) {
+/* Replies with the reason why no answer has come. False: one may still come. */
+static bool give_up(struct command_call *call, const struct shard_address *address) {
     const struct server *server = call_server(call);
     struct shard_link_status link = {.is_refused = true,
                                      .problem = "this node has closed its peer port"};
     if (server->peers != NULL) link = peers_shard_status(server->peers, address);
-    call->later = !link.is_refused && call->waited_us < timeout_us;
-    if (call->later) return;
+    if (!link.is_refused && call->waited_us < timeout_us) return false;
     if (link.is_connected)
         reply_error_format(call->reply,
                            "ERR no answer from %s:%u, although it is connected: check that its "
@@ -115,27 +117,23 @@ static void wait_or_fail(struct command_call *call, const struct shard_address *
                            "that its peer port %u is reachable",
                            address->host, address->port, link.problem,
                            address->port + PEER_PORT_OFFSET);
+    return true;
 }
 
-void commands_cluster_meet(struct command_call *call) {
-    struct session *session = call_session(call);
+struct meet_task {
+    struct task task;
     struct shard_address address;
-    if (call->count > 5) {
-        reply_error_format(
-            call->reply,
-            "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try CLUSTER HELP.",
-            (int)call->args[1].size, call->args[1].data);
-        return;
-    }
-    if (!take_address(call, &address)) return;
-    if (session->wait_number == 0 && !begin(call, &address)) return;
+    uint64_t ticket;
+};
+
+static bool poll_meet(struct task *task, struct command_call *call) {
+    const struct meet_task *meet = (struct meet_task *)task;
     struct bytes answer;
-    switch (replica_meet_poll(call_server(call)->replica, session->wait_number, &answer)) {
+    switch (replica_meet_poll(call_server(call)->replica, meet->ticket, &answer)) {
     case MEET_WAITING:
-        wait_or_fail(call, &address);
-        break;
+        return give_up(call, &meet->address);
     case MEET_ANSWERED:
-        warn_of_differences(call_server(call), &address);
+        warn_of_differences(call_server(call), &meet->address);
         propose_join(call, answer);
         break;
     case MEET_JOINED:
@@ -145,5 +143,23 @@ void commands_cluster_meet(struct command_call *call) {
         reply_error_format(call->reply, "%.*s", (int)answer.size, answer.data);
         break;
     }
-    if (!call->later) session->wait_number = 0;
+    return true;
+}
+
+void commands_cluster_meet(struct command_call *call) {
+    struct shard_address address;
+    if (call->count > 5) {
+        reply_error_format(
+            call->reply,
+            "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try CLUSTER HELP.",
+            (int)call->args[1].size, call->args[1].data);
+        return;
+    }
+    if (!take_address(call, &address)) return;
+    uint64_t ticket = begin(call, &address);
+    if (ticket == 0) return;
+    struct meet_task *meet = memory_allocate(sizeof(*meet));
+    *meet = (struct meet_task){
+        .task = {.poll = poll_meet, .release = task_free}, .address = address, .ticket = ticket};
+    task_start(call, &meet->task);
 }

@@ -1,5 +1,7 @@
 /* migrate_commands.c: MIGRATE: its arguments, and its client who waits. */
+#include "base/memory.h"
 #include "base/number.h"
+#include "src/replica/state/task.h"
 #include "src/server/commands/commands.h"
 #include "src/server/replication/migration.h"
 
@@ -50,33 +52,42 @@ static bool parse(struct command_call *call, struct migration_wish *wish) {
     return refuse(call, "IOERR error or timeout writing to target instance");
 }
 
-static void begin(struct command_call *call) {
-    struct migration_wish wish = {
-        .host = call->args[1], .keys = call->args + 3, .key_count = 1, .own_db = call->db};
-    if (!parse(call, &wish)) return;
-    call->later = wish.key_count > 0;
-    if (call->later)
-        migration_begin(call_server(call), call->session, &wish);
+struct migrate_task {
+    struct task task;
+    struct migration *migration;
+};
+
+static bool poll_migrate(struct task *task, struct command_call *call) {
+    const char *answer = migration_answer(((struct migrate_task *)task)->migration);
+    if (answer == NULL) return false;
+    if (answer[0] == '-')
+        reply_error(call->reply, answer + 1);
     else
-        reply_simple(call->reply, "NOKEY");
+        reply_simple(call->reply, answer + 1);
+    return true;
+}
+
+static void release_migrate(struct task *task) {
+    migration_release(((struct migrate_task *)task)->migration);
+    task_free(task);
 }
 
 static void run_migrate(struct command_call *call) {
-    struct migration *migration = migration_of(call_server(call), call->session);
-    const char *answer = migration == NULL ? NULL : migration_answer(migration);
     if (call->in_group) {
         reply_error(call->reply, "ERR MIGRATE is not allowed in a transaction");
-    } else if (migration == NULL) {
-        begin(call);
-    } else if (answer == NULL) {
-        call->later = true;
-    } else {
-        if (answer[0] == '-')
-            reply_error(call->reply, answer + 1);
-        else
-            reply_simple(call->reply, answer + 1);
-        migration_end(migration);
+        return;
     }
+    struct migration_wish wish = {
+        .host = call->args[1], .keys = call->args + 3, .key_count = 1, .own_db = call->db};
+    if (!parse(call, &wish)) return;
+    if (wish.key_count == 0) {
+        reply_simple(call->reply, "NOKEY");
+        return;
+    }
+    struct migrate_task *migrate = memory_allocate(sizeof(*migrate));
+    *migrate = (struct migrate_task){.task = {.poll = poll_migrate, .release = release_migrate},
+                                     .migration = migration_begin(call_server(call), &wish)};
+    task_start(call, &migrate->task);
 }
 
 static const struct command commands[] = {

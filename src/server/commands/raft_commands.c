@@ -6,10 +6,12 @@
  * (src/replica/operations.c), and the client waits here. */
 #include <stdio.h>
 
+#include "base/memory.h"
 #include "base/number.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
+#include "src/server/commands/operation_task.h"
 #include "src/server/monitor/catch_up_log.h"
 #include "src/server/monitor/halt_log.h"
 #include "src/server/monitor/outage.h"
@@ -291,16 +293,11 @@ static void run_status(struct command_call *call) {
 /* --- TRANSFER ----------------------------------------------------------------------------------
  */
 
-/* The id at `at`; false after an error reply. */
-static bool read_node(struct command_call *call, uint32_t at, uint32_t *node) {
-    int64_t id;
-    if (!command_integer(call, at, &id)) return false;
+/* False after an error reply. */
+static bool require_member(struct command_call *call, int64_t id) {
     const struct members *members = replica_members(call_server(call)->replica);
     bool is_id = id >= 1 && id <= RAFT_NODES_MAX;
-    if (is_id && members != NULL && members_find(members, (uint32_t)id) != NULL) {
-        *node = (uint32_t)id;
-        return true;
-    }
+    if (is_id && members != NULL && members_find(members, (uint32_t)id) != NULL) return true;
     reply_error_format(call->reply, "ERR there is no node %lld", (long long)id);
     return false;
 }
@@ -321,18 +318,24 @@ static bool is_given_up(const struct server *server, const struct replica_answer
            raft_transfer_target(replica_raft(server->replica)) == 0;
 }
 
-static void end_transfer(struct command_call *call, uint32_t wanted) {
+struct transfer_task {
+    struct operation_task base;
+    uint32_t node; /* 0: any other voter */
+};
+
+static bool poll_transfer(struct task *task, struct command_call *call) {
+    const struct transfer_task *transfer = (struct transfer_task *)task;
     struct server *server = call_server(call);
-    struct session *session = call->session;
-    uint32_t leader = present_leader(server);
+    uint32_t wanted = transfer->node, leader = present_leader(server);
+    if (wanted != 0 && !require_member(call, wanted)) return true; /* It was removed meanwhile. */
     struct replica_answer answer;
-    bool answered = replica_operation_answered(server->replica, session->wait_operation, &answer);
+    bool answered = operation_task_answered(&transfer->base, &answer);
     bool is_over = call->waited_us >= transfer_patience_us(server);
     bool refused = answered && answer.refusal != RAFT_REFUSED_NONE;
     bool begun = answered && !refused;
     bool handed_over = begun && leader != 0 && leader != answer.leader;
-    call->later = !handed_over && !refused && !is_over && !(begun && is_given_up(server, &answer));
-    if (call->later) return;
+    if (!handed_over && !refused && !is_over && !(begun && is_given_up(server, &answer)))
+        return false;
     if (refused)
         reply_error_format(call->reply, "ERR %s", raft_refusal_text(answer.refusal));
     else if (handed_over && (wanted == 0 || leader == wanted))
@@ -342,30 +345,30 @@ static void end_transfer(struct command_call *call, uint32_t wanted) {
     else
         reply_error_format(call->reply, "ERR leadership was not handed over in time: node %u leads",
                            leader);
+    return true;
 }
 
 void commands_transfer_leadership(struct command_call *call, uint32_t node) {
-    struct server *server = call_server(call);
-    struct session *session = call->session;
-    if (session->wait_operation == 0) {
-        if (node != 0 && node == present_leader(server)) { /* Nothing is left to be done. */
-            reply_ok(call->reply);
-            return;
-        }
-        session->wait_operation = replica_operate(
-            server->replica, &(struct replica_operation){.kind = REPLICA_TRANSFER, .node = node});
+    if (node != 0 && node == present_leader(call_server(call))) {
+        reply_ok(call->reply);
+        return;
     }
-    end_transfer(call, node);
+    struct transfer_task *transfer = memory_allocate(sizeof(*transfer));
+    transfer->node = node;
+    operation_task_start(call, &transfer->base,
+                         (struct replica_operation){.kind = REPLICA_TRANSFER, .node = node},
+                         poll_transfer);
 }
 
 static void run_transfer(struct command_call *call) {
-    uint32_t node = 0;
+    int64_t node = 0;
     if (call->count > 3) {
         command_refuse_arguments(call);
         return;
     }
-    if (call->count == 3 && !read_node(call, 2, &node)) return;
-    commands_transfer_leadership(call, node);
+    if (call->count == 3 && !(command_integer(call, 2, &node) && require_member(call, node)))
+        return;
+    commands_transfer_leadership(call, (uint32_t)node);
 }
 
 /* --- BARRIER -----------------------------------------------------------------------------------
@@ -381,26 +384,40 @@ static bool read_timeout(struct command_call *call, int64_t *timeout_ms) {
     return is_number && *timeout_ms >= 0;
 }
 
+struct barrier_task {
+    struct task task;
+    uint64_t barrier, timeout_us;
+};
+
+static bool poll_barrier(struct task *task, struct command_call *call) {
+    const struct barrier_task *wait = (struct barrier_task *)task;
+    struct replica *replica = call_server(call)->replica;
+    bool is_passed = replica_barrier_is_passed(replica, wait->barrier);
+    if (!is_passed && call->waited_us < wait->timeout_us) return false;
+    if (is_passed)
+        reply_integer(call->reply, (int64_t)replica_applied_index(replica));
+    else
+        reply_error(call->reply,
+                    "CLUSTERDOWN the barrier was not passed in time: what is committed "
+                    "may not be applied on this node yet");
+    return true;
+}
+
 static void run_barrier(struct command_call *call) {
     struct server *server = call_server(call);
-    struct session *session = call->session;
     int64_t timeout_ms = 0;
     if (call->count > 3) {
         command_refuse_arguments(call);
         return;
     }
     if (call->count == 3 && !read_timeout(call, &timeout_ms)) return;
-    if (session->wait_number == 0) session->wait_number = replica_barrier_begin(server->replica);
-    bool is_passed = replica_barrier_is_passed(server->replica, session->wait_number);
-    uint64_t timeout_us = timeout_ms == 0 ? patience_us(server) : (uint64_t)timeout_ms * 1000;
-    call->later = !is_passed && call->waited_us < timeout_us;
-    if (call->later) return;
-    if (is_passed)
-        reply_integer(call->reply, (int64_t)replica_applied_index(server->replica));
-    else
-        reply_error(call->reply,
-                    "CLUSTERDOWN the barrier was not passed in time: what is committed "
-                    "may not be applied on this node yet");
+    struct barrier_task *wait = memory_allocate(sizeof(*wait));
+    *wait = (struct barrier_task){
+        .task = {.poll = poll_barrier, .release = task_free},
+        .barrier = replica_barrier_begin(server->replica),
+        .timeout_us = timeout_ms == 0 ? patience_us(server) : (uint64_t)timeout_ms * 1000,
+    };
+    task_start(call, &wait->task);
 }
 
 /* --- SNAPSHOT ----------------------------------------------------------------------------------
@@ -412,34 +429,41 @@ static const char *find_trouble(const struct server *server) {
                                               : replica_trouble(server->replica);
 }
 
-static void run_snapshot(struct command_call *call) {
-    struct server *server = call_server(call);
-    struct session *session = call->session;
+struct snapshot_task {
+    struct task task;
+    uint64_t finished; /* the value of saver_figures.finished that it waits for */
+};
+
+static bool poll_snapshot(struct task *task, struct command_call *call) {
+    const struct server *server = call_server(call);
     const struct saver_figures *figures = saver_figures(server->saver);
-    if (session->wait_number == 0) {
-        if (replica_applied_index(server->replica) == 0) {
-            reply_error(call->reply, "ERR there is nothing yet that a snapshot could hold");
-            return;
-        }
-        /* One under way may have begun before this client's last write: it gets one of its own. */
-        bool is_busy = replica_snapshot_status(server->replica).phase > REPLICA_SNAPSHOT_IDLE;
-        session->wait_number = figures->finished + (is_busy ? 2 : 1);
-        replica_snapshot_ask(server->replica);
-    }
     const char *trouble = find_trouble(server);
-    bool is_made = figures->finished >= session->wait_number;
-    call->later = !is_made && trouble == NULL;
-    if (call->later) return;
-    if (!is_made) {
-        reply_error_format(call->reply, "ERR no snapshot was made: %s", trouble);
-        return;
-    }
-    struct replica_snapshot_status status = replica_snapshot_status(server->replica);
-    if (figures->last_error == ERROR_NONE)
-        reply_integer(call->reply, (int64_t)status.position.index);
+    bool is_finished = figures->finished >= ((struct snapshot_task *)task)->finished;
+    if (!is_finished && trouble == NULL) return false;
+    if (is_finished && figures->last_error == ERROR_NONE)
+        reply_integer(call->reply,
+                      (int64_t)replica_snapshot_status(server->replica).position.index);
     else
         reply_error_format(call->reply, "ERR no snapshot was made: %s",
-                           error_text(figures->last_error));
+                           is_finished ? error_text(figures->last_error) : trouble);
+    return true;
+}
+
+static void run_snapshot(struct command_call *call) {
+    struct server *server = call_server(call);
+    if (replica_applied_index(server->replica) == 0) {
+        reply_error(call->reply, "ERR there is nothing yet that a snapshot could hold");
+        return;
+    }
+    /* A running snapshot may have begun before this client's last write, so it does not count. */
+    bool is_busy = replica_snapshot_status(server->replica).phase > REPLICA_SNAPSHOT_IDLE;
+    struct snapshot_task *snapshot = memory_allocate(sizeof(*snapshot));
+    *snapshot = (struct snapshot_task){
+        .task = {.poll = poll_snapshot, .release = task_free},
+        .finished = saver_figures(server->saver)->finished + (is_busy ? 2 : 1),
+    };
+    replica_snapshot_ask(server->replica);
+    task_start(call, &snapshot->task);
 }
 
 /* --- VERIFY ------------------------------------------------------------------------------------
@@ -521,21 +545,16 @@ static bool read_verify_timeout(struct command_call *call, uint64_t *timeout_us)
     return true;
 }
 
-static void run_verify(struct command_call *call) {
-    struct server *server = call_server(call);
-    struct session *session = call->session;
+struct verify_task {
+    struct operation_task base;
     uint64_t timeout_us;
-    if (!read_verify_timeout(call, &timeout_us)) return;
-    if (session->wait_operation == 0 && storages_source(call->storages)->phase == SOURCE_LOADING) {
-        reply_error(call->reply, REPLY_LOADING_SOURCE);
-        return;
-    }
-    if (session->wait_operation == 0) {
-        session->wait_operation =
-            replica_operate(server->replica, &(struct replica_operation){.kind = REPLICA_VERIFY});
-    }
+};
+
+static bool poll_verify(struct task *task, struct command_call *call) {
+    const struct verify_task *verify = (struct verify_task *)task;
+    struct server *server = call_server(call);
     struct replica_answer answer;
-    bool answered = replica_operation_answered(server->replica, session->wait_operation, &answer);
+    bool answered = operation_task_answered(&verify->base, &answer);
     bool refused = answered && answer.refusal != RAFT_REFUSED_NONE;
     struct digest_verdict verdict = {0};
     if (answered && !refused) {
@@ -545,9 +564,8 @@ static void run_verify(struct command_call *call) {
     }
     bool is_whole = answered && !refused && verdict.silent == 0;
     const char *trouble = find_trouble(server);
-    bool is_over = call->waited_us >= timeout_us;
-    call->later = !is_whole && !refused && verdict.differ == 0 && trouble == NULL && !is_over;
-    if (call->later) return;
+    bool is_over = call->waited_us >= verify->timeout_us;
+    if (!is_whole && !refused && verdict.differ == 0 && trouble == NULL && !is_over) return false;
     if (refused)
         reply_error_format(call->reply, "ERR %s", raft_refusal_text(answer.refusal));
     else if (verdict.differ != 0)
@@ -560,6 +578,20 @@ static void run_verify(struct command_call *call) {
         reply_error(call->reply, "CLUSTERDOWN too few nodes told their state in time");
     else
         reply_verdict(call->reply, answer.index, &verdict);
+    return true;
+}
+
+static void run_verify(struct command_call *call) {
+    uint64_t timeout_us;
+    if (!read_verify_timeout(call, &timeout_us)) return;
+    if (storages_source(call->storages)->phase == SOURCE_LOADING) {
+        reply_error(call->reply, REPLY_LOADING_SOURCE);
+        return;
+    }
+    struct verify_task *verify = memory_allocate(sizeof(*verify));
+    verify->timeout_us = timeout_us;
+    operation_task_start(call, &verify->base, (struct replica_operation){.kind = REPLICA_VERIFY},
+                         poll_verify);
 }
 
 /* --- FAILOVER ----------------------------------------------------------------------------------

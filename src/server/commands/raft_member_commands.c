@@ -4,7 +4,9 @@
  * reason. A client waits in its turn; the loop does not. */
 #include <stdio.h>
 
+#include "base/memory.h"
 #include "base/number.h"
+#include "src/replica/state/task.h"
 #include "src/server/cluster/admission.h"
 #include "src/server/cluster/cluster.h"
 #include "src/server/cluster/membership.h"
@@ -23,29 +25,35 @@ static void reply_refusal(struct command_call *call, const char *reason) {
     reply_error_format(call->reply, "ERR %s", reason);
 }
 
-/* Begun at the first call; asked about at each. False: an error reply was given. */
-static bool ask_for_change(struct command_call *call, const struct replica_change *change,
-                           struct replica_change_status *status) {
-    struct server *server = call_server(call);
-    struct session *session = call->session;
-    if (session->wait_change == 0)
-        session->wait_change =
-            replica_change_members(server->replica, change, server_moment(server));
-    if (session->wait_change == 0) {
-        reply_refusal(call, "too many changes of the members are open");
-        return false;
-    }
-    *status = replica_change_status(server->replica, session->wait_change);
-    if (status->state != REPLICA_CHANGE_OPEN) session->wait_change = 0;
-    return true;
+struct change_task {
+    struct task task;
+    struct replica *replica;
+    uint64_t ticket; /* of the open change; 0: none */
+};
+
+static void release_change(struct task *task) {
+    struct change_task *change = (struct change_task *)task;
+    replica_change_forget(change->replica, change->ticket);
+    task_free(task);
 }
 
-static void run_change(struct command_call *call, enum replica_change_kind kind, uint32_t id) {
-    struct replica_change change = {.kind = kind, .id = id};
-    struct replica_change_status status;
-    if (!ask_for_change(call, &change, &status)) return;
-    call->later = status.state == REPLICA_CHANGE_OPEN;
-    if (call->later) return;
+/* Returns the ticket, or 0 after an error reply. */
+static uint64_t open_change(struct command_call *call, const struct replica_change *change) {
+    struct server *server = call_server(call);
+    uint64_t ticket = replica_change_members(server->replica, change, server_moment(server));
+    if (ticket == 0) reply_refusal(call, "too many changes of the members are open");
+    return ticket;
+}
+
+static struct replica_change_status take_status(struct change_task *change) {
+    struct replica_change_status status = replica_change_status(change->replica, change->ticket);
+    if (status.state != REPLICA_CHANGE_OPEN) change->ticket = 0;
+    return status;
+}
+
+static bool poll_change(struct task *task, struct command_call *call) {
+    struct replica_change_status status = take_status((struct change_task *)task);
+    if (status.state == REPLICA_CHANGE_OPEN) return false;
     if (status.state == REPLICA_CHANGE_DONE)
         reply_ok(call->reply);
     else if (status.state == REPLICA_CHANGE_REFUSED)
@@ -53,6 +61,17 @@ static void run_change(struct command_call *call, enum replica_change_kind kind,
     else
         reply_error_format(call->reply, "ERR the outcome is not known yet: %s: look at RAFT NODES",
                            status.reason);
+    return true;
+}
+
+static void run_change(struct command_call *call, enum replica_change_kind kind, uint32_t id) {
+    uint64_t ticket = open_change(call, &(struct replica_change){.kind = kind, .id = id});
+    if (ticket == 0) return;
+    struct change_task *change = memory_allocate(sizeof(*change));
+    *change = (struct change_task){.task = {.poll = poll_change, .release = release_change},
+                                   .replica = call_server(call)->replica,
+                                   .ticket = ticket};
+    task_start(call, &change->task);
 }
 
 static bool take_id(struct command_call *call, uint32_t at, uint32_t *id) {
@@ -90,8 +109,12 @@ struct addition {
     const char *trouble;         /* with who is there; NULL: none */
 };
 
-/* What the ticket in a session is for, as a call knows nothing of the one before. */
-enum { ASKS_FOR_NAME = 1, ASKS_FOR_UNSEEN = 2, ASKS_FOR_SEEN = 4 /* and bits of its uuid */ };
+struct add_task {
+    struct change_task base;
+    struct addition addition;
+    bool has_asked;
+    struct replica_change asked; /* the latest change that it has opened */
+};
 
 static bool take_address(struct command_call *call, struct founding_address *address) {
     struct founding_address list[RAFT_NODES_MAX];
@@ -138,29 +161,22 @@ static bool is_over(const struct command_call *call, const struct addition *addi
     return call->waited_us >= (uint64_t)addition->timeout_ms * 1000;
 }
 
-/* Without a secret only this machine's nodes can come. A name has to be looked up for that: false
- * without a reply as long as it is. */
-static bool may_come(struct command_call *call, const struct addition *addition) {
+enum host_check { HOST_ALLOWED, HOST_REFUSED, HOST_RESOLVING };
+
+/* Without a secret, only nodes on this machine can join. A host name has to be resolved first. */
+static enum host_check check_host(const struct command_call *call,
+                                  const struct addition *addition) {
     struct server *server = call_server(call);
     const char *host = addition->address.host;
-    if (server_guards_peers(server)) return true;
-    bool is_near = address_is_loopback(host);
-    if (!is_near && !address_is_number(host)) {
-        const struct address_probe *visit = admission_look(server, &addition->address);
-        call->later = visit == NULL && !is_over(call, addition);
-        if (call->later) return false;
-        is_near = visit != NULL && visit->is_near;
-    }
-    if (!is_near)
-        reply_refusal(call,
-                      "a cluster beyond this machine needs a raft-secret or tls-cluster: start "
-                      "this node with it, and the new one with the same");
-    return is_near;
+    if (server_guards_peers(server) || address_is_loopback(host)) return HOST_ALLOWED;
+    if (address_is_number(host)) return HOST_REFUSED;
+    const struct address_probe *probe = admission_look(server, &addition->address);
+    if (probe == NULL) return is_over(call, addition) ? HOST_REFUSED : HOST_RESOLVING;
+    return probe->is_near ? HOST_ALLOWED : HOST_REFUSED;
 }
 
-/* Others have to be able to reach this node: the peer port of a lone one is closed. */
-static bool is_open_for(struct command_call *call, const struct addition *addition) {
-    if (!may_come(call, addition)) return false;
+/* The peer port of a single node is closed. False after an error reply. */
+static bool open_peer_port(struct command_call *call) {
     struct buffer problem = {0};
     bool is_open = cluster_open_port(call_server(call), &problem);
     if (!is_open) reply_error_format(call->reply, "ERR %.*s", (int)problem.size, problem.data);
@@ -182,6 +198,8 @@ static const struct member *find_by_uuid(const struct members *members, const ch
  * that is to be replaced may live. */
 static void look_there(struct command_call *call, struct addition *addition) {
     const struct address_probe *visit = admission_look(call_server(call), &addition->address);
+    memset(addition->uuid, 0, sizeof(addition->uuid));
+    addition->trouble = NULL;
     if (visit == NULL) return;
     if (visit->trouble[0] != '\0') addition->trouble = visit->trouble;
     for (uint32_t i = 0; i < visit->count; i++) {
@@ -225,75 +243,80 @@ static void reply_awaited(struct command_call *call, const struct addition *addi
                        addition->address.port, own.host, own.port, rest);
 }
 
-/* One ticket at a time: another question takes the place of the one before. */
-static bool ask_for(struct command_call *call, const struct replica_change *change, uint64_t what,
-                    struct replica_change_status *status) {
-    struct session *session = call->session;
-    if (session->wait_number != what && session->wait_change != 0) {
-        replica_change_forget(call_server(call)->replica, session->wait_change);
-        session->wait_change = 0;
+/* Opens the change unless it is open already. It replaces another open change of this task. False
+ * after an error reply. */
+static bool ask_for(struct add_task *add, struct command_call *call,
+                    const struct replica_change *change, struct replica_change_status *status) {
+    bool is_same = add->asked.kind == change->kind &&
+                   memcmp(add->asked.member.uuid, change->member.uuid, IDENTITY_ID_SIZE) == 0;
+    if (add->base.ticket == 0 || !is_same) {
+        replica_change_forget(add->base.replica, add->base.ticket);
+        add->base.ticket = open_change(call, change);
+        if (add->base.ticket == 0) return false;
+        add->asked = *change;
+        add->has_asked = true;
     }
-    session->wait_number = what;
-    return ask_for_change(call, change, status);
+    *status = take_status(&add->base);
+    return true;
 }
 
-/* The new node is a member. One that came under a number is called by its name from now on: numbers
- * change when a machine moves. */
-static void reply_added(struct command_call *call, const struct addition *addition,
-                        const struct member *member) {
+/* Like a poll, the await_ functions return true when they have replied.
+ *
+ * The new node is a member. If it joined under an IP address, its host name is recorded instead,
+ * because addresses change when a machine moves. */
+static bool await_name(struct add_task *add, struct command_call *call,
+                       const struct member *member) {
+    const struct addition *addition = &add->addition;
     bool has_name = !address_is_number(member->host) || address_is_number(addition->address.host);
     struct replica_change change = {
         .kind = REPLICA_MOVE, .id = member->id, .member = {.port = addition->address.port}};
     memcpy(change.member.host, addition->address.host, sizeof(change.member.host));
     struct replica_change_status status = {.state = REPLICA_CHANGE_DONE};
-    if (!has_name && !ask_for(call, &change, ASKS_FOR_NAME, &status)) return;
-    call->later = status.state == REPLICA_CHANGE_OPEN && !is_over(call, addition);
-    if (!call->later) reply_integer(call->reply, member->id);
+    if (!has_name && !ask_for(add, call, &change, &status)) return true;
+    if (status.state == REPLICA_CHANGE_OPEN && !is_over(call, addition)) return false;
+    reply_integer(call->reply, member->id);
+    return true;
 }
 
-/* The new node, which asks again and again, comes in by itself: this waits until it has. */
-static void await_new(struct command_call *call, const struct addition *addition) {
+/* The new node keeps asking to join, so it needs no change from this task. */
+static bool await_new(struct add_task *add, struct command_call *call) {
+    const struct addition *addition = &add->addition;
     const struct raft *raft = replica_raft(call_server(call)->replica);
     const struct member *member = find_added(call, addition);
-    if (member != NULL && (raft_members_are_committed(raft) || is_over(call, addition))) {
-        reply_added(call, addition, member);
-        return;
-    }
-    call->later = !is_over(call, addition);
-    if (!call->later) reply_awaited(call, addition, "the new node has not come yet");
+    if (member != NULL && (raft_members_are_committed(raft) || is_over(call, addition)))
+        return await_name(add, call, member);
+    if (!is_over(call, addition)) return false;
+    reply_awaited(call, addition, "the new node has not come yet");
+    return true;
 }
 
-/* It is here, and the old one is gone, or will be. A call that has not asked yet may name a node
- * that there never was. */
-static const struct member *find_replacement(struct command_call *call,
-                                             const struct addition *addition) {
+/* The new node, once it has joined and the old one is removed or will be. Before the leader was
+ * asked, the old one may be a node that never existed. */
+static const struct member *find_replacement(const struct add_task *add,
+                                             struct command_call *call) {
+    const struct addition *addition = &add->addition;
     const struct raft *raft = replica_raft(call_server(call)->replica);
-    const struct session *session = call->session;
     const struct member *member = find_added(call, addition);
-    bool is_settled = member != NULL && session->wait_number != 0 &&
-                      raft_members_are_committed(raft) &&
+    bool is_settled = member != NULL && add->has_asked && raft_members_are_committed(raft) &&
                       (member->replaces == addition->replaces ||
                        members_find(members_of(call), addition->replaces) == NULL);
     return is_settled ? member : NULL;
 }
 
-/* Whichever member lets the new node in, the leader knows whose place it is to take. */
-static void await_replacement(struct command_call *call, const struct addition *addition) {
-    const struct member *member = find_replacement(call, addition);
-    if (member != NULL) {
-        reply_added(call, addition, member);
-        return;
-    }
-    uint64_t what = is_seen(addition) ? load_u64(addition->uuid) | ASKS_FOR_SEEN : ASKS_FOR_UNSEEN;
+/* The leader has to know which node is replaced, whichever member admits the new one. */
+static bool await_replacement(struct add_task *add, struct command_call *call) {
+    const struct addition *addition = &add->addition;
+    const struct member *member = find_replacement(add, call);
+    if (member != NULL) return await_name(add, call, member);
     struct replica_change change = {.kind = REPLICA_REPLACE,
                                     .id = addition->replaces,
                                     .member = {.port = addition->address.port}};
     memcpy(change.member.host, addition->address.host, sizeof(change.member.host));
     memcpy(change.member.uuid, addition->uuid, sizeof(change.member.uuid));
     struct replica_change_status status;
-    if (!ask_for(call, &change, what, &status)) return;
-    call->later = status.state != REPLICA_CHANGE_REFUSED && !is_over(call, addition);
-    if (call->later) return; /* Once it is done the members will say so here, too. */
+    if (!ask_for(add, call, &change, &status)) return true;
+    /* A change that is done shows in this node's members soon. */
+    if (status.state != REPLICA_CHANGE_REFUSED && !is_over(call, addition)) return false;
     const char *reason = status.reason;
     if (status.state == REPLICA_CHANGE_DONE)
         reply_integer(call->reply, status.id);
@@ -301,16 +324,34 @@ static void await_replacement(struct command_call *call, const struct addition *
         reply_refusal(call, reason);
     else
         reply_awaited(call, addition, reason[0] == '\0' ? "the leader has not answered" : reason);
+    return true;
+}
+
+static bool poll_add(struct task *task, struct command_call *call) {
+    struct add_task *add = (struct add_task *)task;
+    enum host_check host = check_host(call, &add->addition);
+    if (host == HOST_RESOLVING) return false;
+    if (host == HOST_REFUSED) {
+        reply_refusal(call,
+                      "a cluster beyond this machine needs a raft-secret or tls-cluster: start "
+                      "this node with it, and the new one with the same");
+        return true;
+    }
+    if (!open_peer_port(call)) return true;
+    look_there(call, &add->addition);
+    return add->addition.replaces == 0 ? await_new(add, call) : await_replacement(add, call);
 }
 
 static void run_add(struct command_call *call) {
     struct addition addition;
-    if (!take_addition(call, &addition) || !is_open_for(call, &addition)) return;
-    look_there(call, &addition);
-    if (addition.replaces == 0)
-        await_new(call, &addition);
-    else
-        await_replacement(call, &addition);
+    if (!take_addition(call, &addition)) return;
+    struct add_task *add = memory_allocate(sizeof(*add));
+    *add = (struct add_task){
+        .base = {.task = {.poll = poll_add, .release = release_change},
+                 .replica = call_server(call)->replica},
+        .addition = addition,
+    };
+    task_start(call, &add->base.task);
 }
 
 /* --- NODES -------------------------------------------------------------------------------------

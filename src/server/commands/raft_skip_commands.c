@@ -3,7 +3,9 @@
  * drills. */
 #include <stdlib.h>
 
+#include "base/memory.h"
 #include "src/server/commands/commands.h"
+#include "src/server/commands/operation_task.h"
 
 /* The apply has no server to ask. enable-debug-command cannot change after start-up. */
 static bool crashes_on_request;
@@ -40,22 +42,21 @@ static void refuse(struct command_call *call, const struct replica_answer *answe
         reply_error_format(call->reply, "ERR %s", text);
 }
 
-static void decide(struct command_call *call, enum replica_operation_kind kind) {
+struct decision_task {
+    struct operation_task base;
+    struct replica_operation operation;
+};
+
+static bool poll_decision(struct task *task, struct command_call *call) {
+    const struct decision_task *decision = (struct decision_task *)task;
     struct server *server = call_server(call);
-    struct session *session = call->session;
-    int64_t index;
-    if (!command_at_least(call, 2, 1, "ERR index is not a positive integer", &index)) return;
-    struct replica_operation operation = {.kind = kind, .index = (uint64_t)index};
-    if (session->wait_operation == 0)
-        session->wait_operation = replica_operate(server->replica, &operation);
     struct replica_answer answer;
-    bool is_answered =
-        replica_operation_answered(server->replica, session->wait_operation, &answer);
+    bool is_answered = operation_task_answered(&decision->base, &answer);
     bool is_refused = is_answered && answer.refusal != RAFT_REFUSED_NONE;
-    bool is_done = is_answered && !is_refused && is_decided(server, &operation, answer.index);
+    bool is_done =
+        is_answered && !is_refused && is_decided(server, &decision->operation, answer.index);
     uint64_t patience_us = (uint64_t)CONFIG_NUMBER(&server->config, RAFT_UNSEALED_TIMEOUT) * 1000;
-    call->later = !is_done && !is_refused && call->waited_us < patience_us;
-    if (call->later) return;
+    if (!is_done && !is_refused && call->waited_us < patience_us) return false;
     if (is_done)
         reply_ok(call->reply);
     else if (is_refused)
@@ -63,6 +64,15 @@ static void decide(struct command_call *call, enum replica_operation_kind kind) 
     else
         reply_error(call->reply, "UNKNOWN no leader confirmed the decision in time: check RAFT "
                                  "STATUS, and repeat the command if the node is still halted");
+    return true;
+}
+
+static void decide(struct command_call *call, enum replica_operation_kind kind) {
+    int64_t index;
+    if (!command_at_least(call, 2, 1, "ERR index is not a positive integer", &index)) return;
+    struct decision_task *decision = memory_allocate(sizeof(*decision));
+    decision->operation = (struct replica_operation){.kind = kind, .index = (uint64_t)index};
+    operation_task_start(call, &decision->base, decision->operation, poll_decision);
 }
 
 static void run_skip(struct command_call *call) {

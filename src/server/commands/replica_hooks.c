@@ -2,11 +2,11 @@
  * The main one, commands_admit(), decides whether a client's command may run. */
 #include "src/server/commands/commands.h"
 
-#include "src/server/acl/initial_users.h"
 #include "src/server/cluster/status.h"
 #include "src/server/control/cluster_mode.h"
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/startup_gate.h"
+#include "src/server/control/startup_proposals.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/state/process_memory.h"
 #include "storages/generic/settings_commands.h"
@@ -29,13 +29,6 @@ bool commands_turn_is_long(const struct session *session) {
 /* PFCOUNT may store something, and can do without. */
 static bool needs_log(const struct command *command) {
     return command->place == COMMAND_LOG && (command->flags & COMMAND_READONLY) == 0;
-}
-
-/* A change of users that reached the log before the first users would keep them out. */
-static bool would_overtake_first_users(const struct server *server, const struct command *command) {
-    return command->level == LEVEL_OF_USERS && strncmp(command->name, "acl|", 4) == 0 &&
-           storages_level(replica_storages(server->replica)) >= LEVEL_OF_USERS &&
-           initial_users_are_pending(server);
 }
 
 static struct verdict hold_back(const struct server *server, const struct session *session) {
@@ -101,11 +94,8 @@ struct verdict commands_admit(struct session *session, const struct command *com
         return not_allowed("ERR Replica can't interact with the keyspace");
     if (UNLIKELY((command->flags & COMMAND_SUBSTITUTE) != 0) && client != NULL)
         return not_allowed(refuse_substitute(command));
-    if (UNLIKELY(server->first_users_wait) && would_overtake_first_users(server, command))
-        return hold_back(server, session);
-    /* A write that reached the log first would make the cluster refuse the directive replicaof. */
-    if (UNLIKELY(server->initial_source.is_pending) &&
-        (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0)
+    if (UNLIKELY(!server->startup_proposals.hold_nothing) &&
+        startup_proposals_hold(server, command))
         return hold_back(server, session);
     if (UNLIKELY(server->cluster_mode.is_expected || command->id == COMMANDS_ID_CLUSTER)) {
         struct verdict verdict = admit_in_cluster_mode(session, command);

@@ -46,17 +46,11 @@ static void promote(struct command_call *call) {
         promotion_expect(server);
         return;
     }
-    promotion_begin(server, call->session, call->instead_args, call->instead_count);
     call->instead = NULL;
-    call->later = true;
+    promotion_begin(server, call, call->instead_args, call->instead_count);
 }
 
 static void run_replicaof(struct command_call *call) {
-    struct promotion *promotion = promotion_of(call_server(call), call->session);
-    if (promotion != NULL) {
-        promotion_reply(promotion, call);
-        return;
-    }
     struct source_request request;
     const char *problem = source_parse_request(call->args + 1, call->count - 1, &request);
     if (storages_settings(call->storages)->cluster_enabled != 0)

@@ -3,6 +3,8 @@
  * A command may run inside the apply of an entry, between two writes, where the keyspace is at no
  * index: so it only asks, and the turn's end begins (saver.h). SAVE's client waits; the loop does
  * not. */
+#include "base/memory.h"
+#include "src/replica/state/task.h"
 #include "src/server/commands/commands.h"
 #include "src/server/persistence/saver.h"
 
@@ -42,17 +44,14 @@ static void run_bgsave(struct command_call *call) {
                  call->in_group ? "Background saving scheduled" : "Background saving started");
 }
 
-static void run_save(struct command_call *call) {
-    struct server *server = call_server(call);
-    struct session *session = call->session;
-    const struct saver_figures *figures = saver_figures(server->saver);
-    if (session->wait_save == 0) {
-        if (refuse_if_saving(call)) return;
-        saver_save(server->saver, false);
-        session->wait_save = figures->saves_finished + 1;
-    }
-    call->later = figures->saves_finished < session->wait_save;
-    if (call->later) return;
+struct save_task {
+    struct task task;
+    uint64_t saves_finished; /* the value in saver_figures that it waits for */
+};
+
+static bool poll_save(struct task *task, struct command_call *call) {
+    const struct saver_figures *figures = saver_figures(call_server(call)->saver);
+    if (figures->saves_finished < ((struct save_task *)task)->saves_finished) return false;
     if (figures->last_save_error == ERROR_NONE)
         reply_ok(call->reply);
     else
@@ -60,6 +59,17 @@ static void run_save(struct command_call *call) {
                            figures->last_error == ERROR_NONE ? "the dump" : "no snapshot",
                            figures->last_error == ERROR_NONE ? "not written" : "made",
                            error_text(figures->last_save_error));
+    return true;
+}
+
+static void run_save(struct command_call *call) {
+    struct saver *saver = call_server(call)->saver;
+    if (refuse_if_saving(call)) return;
+    saver_save(saver, false);
+    struct save_task *save = memory_allocate(sizeof(*save));
+    *save = (struct save_task){.task = {.poll = poll_save, .release = task_free},
+                               .saves_finished = saver_figures(saver)->saves_finished + 1};
+    task_start(call, &save->task);
 }
 
 static void run_lastsave(struct command_call *call) {

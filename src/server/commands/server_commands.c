@@ -1,6 +1,8 @@
 /* server_commands.c: INFO, ROLE, TIME, SHUTDOWN and LOLWUT. */
 #include <time.h>
 
+#include "base/memory.h"
+#include "src/replica/state/task.h"
 #include "src/server/cluster/node_figures.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
@@ -78,54 +80,64 @@ static void run_time(struct command_call *call) {
     reply_bulk_integer(call->reply, now.tv_nsec / 1000);
 }
 
-/* Its client hears of it by the end of its connection, or when somebody aborts it. */
-static void begin_shutdown(struct command_call *call, struct stop_options options) {
-    struct server *server = call_server(call);
-    struct session *session = call->session;
-    if (session->wait_number == 0) {
-        session->wait_number = 1;
-        log_line(&server->log, LOG_LEVEL_WARNING, "User requested shutdown...");
-        server_stop(server, options);
-    }
-    call->later = server->stop_phase != STOP_NONE;
-    if (call->later) return;
-    reply_error(call->reply, "ERR Errors trying to SHUTDOWN. Check logs.");
-}
+static const char shutdown_failed[] = "ERR Errors trying to SHUTDOWN. Check logs.";
 
-/* SHUTDOWN SAVE: the dump comes first, where there is something to save. True: it is not there yet,
- * or there will be none, which FORCE does not mind. */
-static bool is_held_by_save(struct command_call *call, bool force) {
+struct shutdown_task {
+    struct task task;
+    struct stop_options options;
+    bool saves;
+    uint64_t saves_finished; /* the value in saver_figures that it waits for; 0: not begun */
+    bool is_stopping;
+};
+
+enum final_save { FINAL_SAVE_OVER, FINAL_SAVE_PENDING, FINAL_SAVE_REFUSED };
+
+/* SHUTDOWN SAVE writes a dump first, if there is data. Without FORCE, a failure is an error reply.
+ */
+static enum final_save save_first(struct shutdown_task *shutdown, struct command_call *call) {
     struct server *server = call_server(call);
-    struct session *session = call->session;
     const struct saver_figures *figures = saver_figures(server->saver);
-    bool stops = session->wait_number != 0 || server->stop_phase != STOP_NONE;
     bool has_state = replica_state(server->replica) == REPLICA_RUNNING &&
                      replica_applied_index(server->replica) > 0;
-    if (stops || !has_state) return false;
-    if (replica_is_halted(server->replica)) {
-        if (!force)
-            reply_error(call->reply, "ERR a halted node cannot save: add FORCE or use NOSAVE");
-        return !force;
+    if (!shutdown->saves || server->stop_phase != STOP_NONE || !has_state) return FINAL_SAVE_OVER;
+    const char *error = "ERR a halted node cannot save: add FORCE or use NOSAVE";
+    if (!replica_is_halted(server->replica)) {
+        if (shutdown->saves_finished == 0) {
+            if (saver_is_saving(server->saver)) return FINAL_SAVE_PENDING;
+            saver_save(server->saver, false);
+            shutdown->saves_finished = figures->saves_finished + 1;
+        }
+        if (figures->saves_finished < shutdown->saves_finished) return FINAL_SAVE_PENDING;
+        error = figures->last_save_error == ERROR_NONE ? NULL : shutdown_failed;
     }
-    if (session->wait_save == 0 && !saver_is_saving(server->saver)) {
-        saver_save(server->saver, false);
-        session->wait_save = figures->saves_finished + 1;
-    }
-    call->later = session->wait_save == 0 || figures->saves_finished < session->wait_save;
-    if (call->later) return true;
-    session->wait_save = 0;
-    if (figures->last_save_error == ERROR_NONE || force) return false;
-    reply_error(call->reply, "ERR Errors trying to SHUTDOWN. Check logs.");
-    return true;
+    if (error == NULL || shutdown->options.force) return FINAL_SAVE_OVER;
+    reply_error(call->reply, error);
+    return FINAL_SAVE_REFUSED;
 }
 
-/* Checked before anything is saved or stopped. True after an error reply. */
-static bool refuse_shutdown(struct command_call *call, struct stop_options options) {
-    const struct session *session = call->session;
-    bool has_begun = session->wait_number != 0 || session->wait_save != 0;
-    const char *reason = has_begun ? NULL : server_why_not_stop(call_server(call), options);
+/* Checked until something is saved or stopped. True after an error reply. */
+static bool refuse_shutdown(const struct shutdown_task *shutdown, struct command_call *call) {
+    if (shutdown->saves_finished != 0) return false;
+    const char *reason = server_why_not_stop(call_server(call), shutdown->options);
     if (reason != NULL) reply_error_format(call->reply, "ERR %s", reason);
     return reason != NULL;
+}
+
+/* A shutdown that succeeds has no reply: it closes the connection. */
+static bool poll_shutdown(struct task *task, struct command_call *call) {
+    struct shutdown_task *shutdown = (struct shutdown_task *)task;
+    struct server *server = call_server(call);
+    if (!shutdown->is_stopping) {
+        if (refuse_shutdown(shutdown, call)) return true;
+        enum final_save save = save_first(shutdown, call);
+        if (save != FINAL_SAVE_OVER) return save == FINAL_SAVE_REFUSED;
+        shutdown->is_stopping = true;
+        log_line(&server->log, LOG_LEVEL_WARNING, "User requested shutdown...");
+        server_stop(server, shutdown->options);
+    }
+    if (server->stop_phase != STOP_NONE) return false;
+    reply_error(call->reply, shutdown_failed);
+    return true;
 }
 
 static void run_shutdown(struct command_call *call) {
@@ -156,8 +168,12 @@ static void run_shutdown(struct command_call *call) {
         reply_ok(call->reply);
     } else if (abort) {
         reply_error(call->reply, "ERR This shutdown is too far on to be aborted.");
-    } else if (!refuse_shutdown(call, options) && !(save && is_held_by_save(call, options.force))) {
-        begin_shutdown(call, options);
+    } else {
+        struct shutdown_task *shutdown = memory_allocate(sizeof(*shutdown));
+        *shutdown = (struct shutdown_task){.task = {.poll = poll_shutdown, .release = task_free},
+                                           .options = options,
+                                           .saves = save};
+        task_start(call, &shutdown->task);
     }
 }
 

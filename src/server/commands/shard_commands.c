@@ -3,6 +3,8 @@
  * Without cluster mode they all reply with the error of a standalone Redis, by which tools detect
  * the kind of server. That is why CLUSTER is one row with its own table of subcommands. ACL rules
  * know the subcommands from storages/acl/foreign_commands.c. */
+#include "base/memory.h"
+#include "src/replica/state/task.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/cluster_setup.h"
 #include "src/server/commands/commands.h"
@@ -23,32 +25,49 @@ static bool needs_catching_up(const struct command_call *call, const struct shar
            catch_up_may_lag(call);
 }
 
-/* False if the call has to wait. During an election the old master would be of no use to a client,
- * and its commands could not run before the election ends anyway. After the wait, the node replies
- * with what it knows. */
-static bool read_map(struct command_call *call, struct shard_map *map) {
-    struct shard own;
-    shard_view_read_own(call_client(call), &own);
-    call->later =
-        !call->in_group && shard_view_awaits_leader(call_server(call), &own, call->waited_us);
-    if (call->later || catch_up(call, needs_catching_up(call, &own)) == CATCH_UP_WAITING)
-        return false;
-    shard_view_read(call_client(call), &own, map);
-    return true;
-}
-
 static void read_map_now(const struct command_call *call, struct shard_map *map) {
     struct shard own;
     shard_view_read_own(call_client(call), &own);
     shard_view_read(call_client(call), &own, map);
 }
 
-static void describe(struct command_call *call,
-                     void (*generate)(const struct shard_map *map, struct reply *reply)) {
+typedef void map_reply(const struct shard_map *map, struct reply *reply);
+
+struct topology_task {
+    struct task task;
+    uint64_t barrier;
+    map_reply *reply; /* NULL: REPLICAS, which also needs its argument */
+};
+
+/* During an election the old master would be of no use to a client, and its commands could not run
+ * before the election ends anyway. After the wait, the node replies with what it knows. */
+static bool poll_topology(struct task *task, struct command_call *call) {
+    struct topology_task *topology = (struct topology_task *)task;
+    struct server *server = call_server(call);
+    if (topology->barrier == 0 && !server_is_cluster_mode(server)) {
+        reply_error(call->reply, disabled); /* It was turned off during the election. */
+        return true;
+    }
+    struct shard own;
+    shard_view_read_own(call_client(call), &own);
+    if (!call->in_group && shard_view_awaits_leader(server, &own, call->waited_us)) return false;
+    if (catch_up_poll(call, &topology->barrier, needs_catching_up(call, &own)) == CATCH_UP_WAITING)
+        return false;
     struct shard_map map;
-    if (!read_map(call, &map)) return;
-    generate(&map, call->reply);
+    shard_view_read(call_client(call), &own, &map);
+    if (topology->reply != NULL)
+        topology->reply(&map, call->reply);
+    else
+        shards_reply_replicas(&map, call->args[2], call->reply);
     shard_map_clear(&map);
+    return true;
+}
+
+static void describe(struct command_call *call, map_reply *reply) {
+    struct topology_task *topology = memory_allocate(sizeof(*topology));
+    *topology = (struct topology_task){.task = {.poll = poll_topology, .release = task_free},
+                                       .reply = reply};
+    task_start(call, &topology->task);
 }
 
 static void run_info(struct command_call *call) {
@@ -68,10 +87,7 @@ static void run_shards(struct command_call *call) {
 }
 
 static void run_replicas(struct command_call *call) {
-    struct shard_map map;
-    if (!read_map(call, &map)) return;
-    shards_reply_replicas(&map, call->args[2], call->reply);
-    shard_map_clear(&map);
+    describe(call, NULL);
 }
 
 static void run_links(struct command_call *call) {
@@ -106,22 +122,36 @@ static void run_keyslot(struct command_call *call) {
     reply_integer(call->reply, key_slot(call->args[2]));
 }
 
-/* Makes the call a linearizable read. False if it has to wait or has replied with an error. */
-static bool may_read_keys(struct command_call *call) {
-    const struct server *server = call_server(call);
-    if (!catch_up_or_refuse(call, !replica_may_read_at_once(server->replica))) return false;
-    if (replica_is_unloaded(server->replica))
+struct slot_keys_task {
+    struct task task;
+    uint64_t barrier;
+    struct slot_query query;
+};
+
+/* The wait makes the call a linearizable read. */
+static bool poll_slot_keys(struct task *task, struct command_call *call) {
+    struct slot_keys_task *keys = (struct slot_keys_task *)task;
+    struct replica *replica = call_server(call)->replica;
+    enum catch_up result = catch_up_poll(call, &keys->barrier, !replica_may_read_at_once(replica));
+    if (result == CATCH_UP_WAITING) return false;
+    if (result == CATCH_UP_TIMED_OUT)
+        catch_up_refuse(call);
+    else if (replica_is_unloaded(replica))
         reply_error(call->reply, commands_cluster_loading);
     else if (storages_settings(call->storages)->cluster_enabled == 0)
         reply_error(call->reply, disabled);
     else
-        return true;
-    return false;
+        slot_keys_reply(call, &keys->query);
+    return true;
 }
 
 static void run_slot_keys(struct command_call *call) {
     struct slot_query query;
-    if (slot_keys_parse(call, &query) && may_read_keys(call)) slot_keys_reply(call, &query);
+    if (!slot_keys_parse(call, &query)) return;
+    struct slot_keys_task *keys = memory_allocate(sizeof(*keys));
+    *keys = (struct slot_keys_task){.task = {.poll = poll_slot_keys, .release = task_free},
+                                    .query = query};
+    task_start(call, &keys->task);
 }
 
 /* --- administration --------------------------------------------------------------------------- */
@@ -129,7 +159,6 @@ static void run_slot_keys(struct command_call *call) {
 /* FORCE and TAKEOVER change nothing: a new leader always needs a quorum and the complete log. */
 static void run_failover(struct command_call *call) {
     const struct server *server = call_server(call);
-    bool has_begun = call_session(call)->wait_operation != 0;
     if (call->count > 3)
         reply_error_format(
             call->reply,
@@ -140,7 +169,7 @@ static void run_failover(struct command_call *call) {
         reply_error(call->reply, REPLY_SYNTAX_ERROR);
     else if (call->in_group)
         reply_error(call->reply, "ERR CLUSTER FAILOVER is not allowed in a transaction");
-    else if (!has_begun && status_is_leader(server))
+    else if (status_is_leader(server))
         reply_error(call->reply, "ERR You should send CLUSTER FAILOVER to a replica");
     else
         commands_transfer_leadership(call, server->identity.id);
@@ -238,10 +267,7 @@ static void refuse_subcommand(struct command_call *call) {
 
 static void run_cluster(struct command_call *call) {
     const struct command *subcommand = command_find_part(call->command, call->args[1]);
-    /* A call that waits for a barrier or a transfer goes on, whatever the mode is now. */
-    const struct session *session = call_session(call);
-    bool has_begun = session->wait_number != 0 || session->wait_operation != 0;
-    if (!has_begun && !server_is_cluster_mode(call_server(call)))
+    if (!server_is_cluster_mode(call_server(call)))
         reply_error(call->reply, disabled);
     else if (command_option(call, 1, "replicate"))
         cluster_run_replicate(call);

@@ -14,13 +14,15 @@
 #include "storages/command/levels.h"
 #include "storages/shards/shard_commands.h"
 
-/* False if the call has to wait or has replied with an error. */
-static bool may_change_shards(struct command_call *call, const char *name) {
-    if (call->in_group) {
+static void change_shards(struct command_call *call, const char *name, command_function *proceed) {
+    if (call->in_group)
         reply_error_format(call->reply, "ERR CLUSTER %s is not allowed in a transaction", name);
-        return false;
-    }
-    if (!catch_up_or_refuse(call, catch_up_may_lag(call))) return false;
+    else
+        catch_up_then(call, proceed);
+}
+
+/* False after an error reply. */
+static bool require_level(struct command_call *call, const char *name) {
     if (storages_level(call->storages) >= LEVEL_OF_SHARDS) return true;
     reply_error_format(call->reply,
                        "ERR CLUSTER %s needs feature level %d: upgrade all nodes of this shard",
@@ -44,8 +46,8 @@ static void substitute(struct command_call *call, struct log_arguments *argument
     call->instead_count = arguments->count;
 }
 
-void cluster_run_migrateslots(struct command_call *call) {
-    if (!may_change_shards(call, "MIGRATESLOTS")) return;
+static void migrate_slots(struct command_call *call) {
+    if (!require_level(call, "MIGRATESLOTS")) return;
     struct shard own;
     shard_view_read_own(call_client(call), &own);
     struct migration_request request = {.args = call->args + 2,
@@ -56,8 +58,11 @@ void cluster_run_migrateslots(struct command_call *call) {
     if (migration_request_translate(&request, arguments, call->reply)) substitute(call, arguments);
 }
 
-void cluster_run_getslotmigrations(struct command_call *call) {
-    if (!catch_up_or_refuse(call, catch_up_may_lag(call))) return;
+void cluster_run_migrateslots(struct command_call *call) {
+    change_shards(call, "MIGRATESLOTS", migrate_slots);
+}
+
+static void list_migrations(struct command_call *call) {
     const struct server *server = call_server(call);
     struct shard own;
     char self[SHARD_ID_SIZE];
@@ -69,21 +74,25 @@ void cluster_run_getslotmigrations(struct command_call *call) {
     migration_reply_jobs(&listing, call->reply);
 }
 
-void cluster_run_cancelslotmigrations(struct command_call *call) {
-    if (!may_change_shards(call, "CANCELSLOTMIGRATIONS")) return;
+void cluster_run_getslotmigrations(struct command_call *call) {
+    catch_up_then(call, list_migrations);
+}
+
+static void cancel_migrations(struct command_call *call) {
+    if (!require_level(call, "CANCELSLOTMIGRATIONS")) return;
     if (storages_shards(call->storages) == NULL)
         reply_error(call->reply, "ERR No migrations ongoing");
     else
         substitute(call, begin_substitute(call, "CANCEL"));
 }
 
-void cluster_run_forget(struct command_call *call) {
-    bool is_forced = call->count == 4 && command_option(call, 3, "force");
-    if (call->count > 3 && !is_forced) {
-        reply_error(call->reply, REPLY_SYNTAX_ERROR);
-        return;
-    }
-    if (!may_change_shards(call, "FORGET")) return;
+void cluster_run_cancelslotmigrations(struct command_call *call) {
+    change_shards(call, "CANCELSLOTMIGRATIONS", cancel_migrations);
+}
+
+static void forget_shard(struct command_call *call) {
+    bool is_forced = call->count == 4;
+    if (!require_level(call, "FORGET")) return;
     struct bytes id = call->args[2];
     struct shard own;
     char uuid[SHARD_UUID_SIZE];
@@ -99,4 +108,11 @@ void cluster_run_forget(struct command_call *call) {
         if (is_forced) log_arguments_add(arguments, BYTES("FORCE"));
         substitute(call, arguments);
     }
+}
+
+void cluster_run_forget(struct command_call *call) {
+    if (call->count > 4 || (call->count == 4 && !command_option(call, 3, "force")))
+        reply_error(call->reply, REPLY_SYNTAX_ERROR);
+    else
+        change_shards(call, "FORGET", forget_shard);
 }

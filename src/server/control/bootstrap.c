@@ -47,7 +47,7 @@ bool bootstrap_resume(struct server *server, struct buffer *error) {
 
 void bootstrap_tend(struct server *server) {
     if (!server->has_served || server->founding_waits || initial_users_are_pending(server)) return;
-    if (server->initial_source.is_pending) return;
+    if (server->initial_source_waits) return;
     server->plan = NULL;
     struct disk_request request = {
         .number = REMOVAL_REQUEST, .call = DISK_REMOVE, .name = BOOTSTRAP_FILE_NAME};

@@ -3,12 +3,13 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "src/server/acl/log_arguments.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/storages.h"
 #include "storages/structures/event_classes.h"
 
-static const uint64_t PROPOSE_AGAIN_US = 1000 * 1000, GIVEN_TO_FOUND_US = 3000 * 1000;
+static const uint64_t LEVEL_PATIENCE_US = 1000 * 1000, GIVEN_TO_FOUND_US = 3000 * 1000;
 
 const char cluster_settings_older[] =
     "ERR a member runs an older version that does not know this, or has not been heard of since "
@@ -190,8 +191,8 @@ static uint32_t make_founding(struct server *server) {
     return count == none ? 0 : count;
 }
 
-bool cluster_settings_are_pending(struct server *server) {
-    return server->founding_waits && make_founding(server) > 0;
+static bool is_pending(struct server *server) {
+    return make_founding(server) > 0;
 }
 
 /* What the file says and does not count. */
@@ -223,14 +224,15 @@ static void finish_if_understood(struct server *server) {
     if (!server->founding_waits) note_without_effect(server);
 }
 
-static void lead_founding(struct server *server) {
+static bool prepare_founding(struct server *server, struct log_arguments *arguments) {
     uint32_t count = make_founding(server);
     if (count == 0) {
         finish_if_understood(server);
-        return;
+        return false;
     }
     server->cluster_settings->proposed_us = clock_us();
-    (void)server_propose(server, server->cluster_settings->arguments, count);
+    log_arguments_add_all(arguments, server->cluster_settings->arguments, count);
+    return true;
 }
 
 /* Without a plan it can't see that the leader has said all, so it gives it time. */
@@ -243,22 +245,28 @@ static void follow_founding(struct server *server) {
     if (!server->founding_waits) note_without_effect(server);
 }
 
-void cluster_settings_tend(struct server *server) {
-    if (!server->founding_waits) return;
+static bool founding_waits(const struct server *server) {
+    return server->founding_waits;
+}
+
+static enum proposal_need tend_founding(struct server *server) {
     bool leads =
         replica_serves(server->replica) && raft_role(replica_raft(server->replica)) == RAFT_LEADER;
     /* All at once, if that is possible soon: then a part is never lost. */
     bool may_tell_all = leads && !replica_level_may_rise(server->replica);
     bool is_news = may_tell_all && !server->cluster_settings->founding_is_open;
     server->cluster_settings->founding_is_open = may_tell_all;
-    if (!leads)
+    if (!leads) {
         follow_founding(server);
-    else if (is_news || clock_us() - server->cluster_settings->proposed_us >= PROPOSE_AGAIN_US)
-        lead_founding(server);
+        return PROPOSAL_NOT_NOW;
+    }
+    if (is_news) return PROPOSAL_URGENT;
+    bool is_overdue = clock_us() - server->cluster_settings->proposed_us >= LEVEL_PATIENCE_US;
+    return may_tell_all || is_overdue ? PROPOSAL_WANTED : PROPOSAL_NOT_NOW;
 }
 
-void cluster_settings_take_reply(struct server *server, struct bytes reply) {
-    bool failed = reply.size > 0 && reply.data[0] == '-';
+static void end_founding(struct server *server, struct bytes reply) {
+    bool failed = reply.data[0] == '-';
     if (failed)
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "The configured cluster settings were not applied: %.*s", (int)reply.size,
@@ -288,8 +296,14 @@ void cluster_settings_found(struct server *server) {
     keep_file(server);
     server->founding_waits = server->founded_now || server->plan != NULL || is_untold(server);
     server->cluster_settings->proposed_us = clock_us();
-    if (server->founding_waits)
-        cluster_settings_tend(server);
-    else
-        note_without_effect(server);
+    if (!server->founding_waits) note_without_effect(server);
 }
+
+const struct startup_proposal cluster_settings_proposal = {
+    .is_open = founding_waits,
+    .tend = tend_founding,
+    .prepare = prepare_founding,
+    .done = end_founding,
+    .retry_us = 1000L * 1000,
+    .closes_gate = is_pending,
+};

@@ -2,7 +2,7 @@
  * config only shows them. */
 #pragma once
 
-#include "src/server/state/server_state.h"
+#include "src/server/state/startup_proposal.h"
 
 struct cluster_settings *cluster_settings_create(void);
 void cluster_settings_destroy(struct cluster_settings *settings); /* NULL is allowed. */
@@ -28,8 +28,6 @@ const char *cluster_settings_problem(struct server *server, const struct config 
 void cluster_settings_found(struct server *server);
 /* Replaces the value that a bootstrap takes from this node's file. Returns the previous one. */
 int64_t cluster_settings_replace_initial(struct server *server, enum config_id id, int64_t value);
-/* Whether the bootstrap has settings that the members support and that are not in force yet. */
-bool cluster_settings_are_pending(struct server *server);
-/* After each turn: what the founding had to leave open is told once every member understands it. */
-void cluster_settings_tend(struct server *server);
-void cluster_settings_take_reply(struct server *server, struct bytes reply);
+
+/* Proposes the bootstrap's settings, each as soon as every member supports it. */
+extern const struct startup_proposal cluster_settings_proposal;

@@ -227,21 +227,14 @@ static enum config_id changed_tls_row(const struct server *server, const struct 
     return id == CONFIG_ROW_COUNT && wanted->names_contents ? CONFIG_TLS_CERT_FILE_ROW : id;
 }
 
-static void copy_config(struct file_work *work, const void *config) {
-    config_copy(&work->config, config);
+bool server_lacks_tls_files(const struct server *server, const struct config *wanted,
+                            const struct file_work *read) {
+    if (changed_tls_row(server, wanted) == CONFIG_ROW_COUNT) return false;
+    return read == NULL || differing_tls_row(&read->config, wanted) != CONFIG_ROW_COUNT;
 }
 
-static bool read_tls_files(struct file_work *work) {
+bool server_read_tls_files(struct file_work *work) {
     return credentials_read(&work->config, &work->contexts, &work->error);
-}
-
-struct file_work *server_read_tls_files(struct command_call *call, const struct config *wanted) {
-    if (changed_tls_row(call_server(call), wanted) == CONFIG_ROW_COUNT) return NULL;
-    const struct file_steps steps = {copy_config, read_tls_files};
-    struct file_work *work = file_command_run(call, steps, wanted);
-    if (work == NULL || differing_tls_row(&work->config, wanted) == CONFIG_ROW_COUNT) return work;
-    file_work_destroy(work); /* Another client has changed a TLS directive meanwhile. */
-    return file_command_run(call, steps, wanted);
 }
 
 /* Before anything changes. False with an error in Redis's words. */

@@ -4,9 +4,11 @@
 #include "src/server/client/file_command.h"
 #include "src/server/state/server_state.h"
 
-/* Reads the TLS files of `wanted` on a thread. NULL: the change needs none, or call->later is set.
- * The caller destroys the result. */
-struct file_work *server_read_tls_files(struct command_call *call, const struct config *wanted);
+/* Whether the change needs TLS files other than those in `read`, which may be NULL. */
+bool server_lacks_tls_files(const struct server *server, const struct config *wanted,
+                            const struct file_work *read);
+/* The file_steps.run that reads the TLS files of work->config. */
+bool server_read_tls_files(struct file_work *work);
 /* Applies the values of `wanted` that differ; on failure all is as before. If `tls_files` is NULL
  * and the change needs them, they are read here. */
 bool server_reconfigure(struct server *server, const struct config *wanted,

@@ -5,13 +5,11 @@
  * adding databases cannot hide a key. The setting is never lowered this way. */
 #pragma once
 
-#include "src/server/state/server_state.h"
+#include "src/server/state/startup_proposal.h"
 
 /* Call at start-up, while the config still holds the file's value. */
 void more_databases_init(struct server *server);
 /* Also asks for this number, which a backup or another node names at bootstrap. */
 void more_databases_want(struct server *server, int64_t wanted);
-/* Call after each event-loop iteration while `wanted` is not 0. */
-void more_databases_tend(struct server *server);
-/* Returns true, and closes the session, if it is that of the proposal. */
-bool more_databases_take_reply(struct server *server, struct session *session);
+
+extern const struct startup_proposal more_databases_proposal;

@@ -1,10 +1,7 @@
 /* startup_gate.c: see startup_gate.h. */
 #include "src/server/control/startup_gate.h"
 
-#include "src/server/acl/initial_users.h"
-#include "src/server/control/cluster_settings.h"
-#include "storages/generic/settings_commands.h"
-#include "storages/keyspace/storages.h"
+#include "src/server/control/startup_proposals.h"
 
 /* If a member is lost during the bootstrap, the cluster serves with what it has after this time. */
 static const uint64_t served_max_us = 5L * 1000 * 1000;
@@ -20,11 +17,7 @@ void startup_gate_begin(struct server *server) {
 
 /* What needs a higher feature level than the members support is not waited for. */
 static bool is_configured(struct server *server) {
-    uint32_t level = storages_level(replica_storages(server->replica));
-    int64_t databases = server->more_databases.wanted;
-    return !replica_level_may_rise(server->replica) && !cluster_settings_are_pending(server) &&
-           (level < LEVEL_OF_USERS || !initial_users_are_pending(server)) &&
-           (databases == 0 || level < settings_level_of_databases(databases));
+    return !replica_level_may_rise(server->replica) && !startup_proposals_close_gate(server);
 }
 
 static bool is_alone(const struct server *server) {

@@ -17,8 +17,8 @@ void fork_guard_init(struct fork_guard *guard) {
 }
 
 bool fork_guard_tend(struct fork_guard *guard, struct server *server, uint64_t now_us) {
-    if (guard->command.session != NULL) {
-        enum own_command_status status = own_command_poll(server, &guard->command);
+    if (guard->command.is_open) {
+        enum own_command_status status = own_command_poll(&guard->command);
         if (status == OWN_COMMAND_FAILED) guard->retry_us = now_us + RETRY_US;
         if (status != OWN_COMMAND_SUCCEEDED) return false;
         log_line(

@@ -48,7 +48,7 @@ struct handover *handover_create(struct server *server) {
 
 void handover_destroy(struct handover *handover) {
     if (handover == NULL) return;
-    own_command_cancel(handover->server, &handover->command);
+    own_command_cancel(&handover->command);
     memory_release(handover);
 }
 
@@ -269,8 +269,8 @@ static bool await_promotion(struct handover *handover) {
 
 bool handover_tend(struct handover *handover) {
     if (handover->step == STEP_IDLE) return false;
-    if (handover->command.session != NULL) {
-        enum own_command_status status = own_command_poll(handover->server, &handover->command);
+    if (handover->command.is_open) {
+        enum own_command_status status = own_command_poll(&handover->command);
         if (status == OWN_COMMAND_RUNNING) return false;
         /* An abort that fails has come too late, and the state shows the outcome. */
         bool is_decided = handover->step == STEP_UNPAUSE || source_is_followed(source_of(handover));

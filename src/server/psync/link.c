@@ -71,7 +71,7 @@ static void on_client_closed(struct client *client) {
         *at = link->next;
     }
     begin_ending(link);
-    own_command_cancel(client->server, &link->command);
+    own_command_cancel(&link->command);
     buffer_clear(&link->queued);
     memory_release(link);
 }
@@ -304,7 +304,7 @@ static void begin_sync(struct psync_link *link, uint64_t now_us) {
 }
 
 static void await_catch_up(struct psync_link *link, uint64_t now_us) {
-    enum own_command_status status = own_command_poll(server_of(link), &link->command);
+    enum own_command_status status = own_command_poll(&link->command);
     if (status == OWN_COMMAND_FAILED) link_fail(link, "%s", link->command.error);
     if (status == OWN_COMMAND_SUCCEEDED) begin_sync(link, now_us);
 }

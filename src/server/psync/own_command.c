@@ -3,38 +3,37 @@
 
 #include <stdio.h>
 
-#define SESSION_NAME "psync"
+static void note_reply(void *context, struct bytes reply) {
+    struct own_command *command = context;
+    bool has_failed = reply.data[0] == '-';
+    int size = has_failed ? (int)reply.size - 1 : 0;
+    (void)snprintf(command->error, sizeof(command->error), "%.*s", size, reply.data + 1);
+    command->status = has_failed ? OWN_COMMAND_FAILED : OWN_COMMAND_SUCCEEDED;
+    command->submission = NULL;
+}
 
 void own_command_send(struct server *server, struct own_command *command, const char *format, ...) {
-    CHECK(command->session == NULL);
+    CHECK(!command->is_open);
     struct buffer text = {0};
     va_list arguments;
     va_start(arguments, format);
     buffer_append_format_list(&text, format, arguments);
     va_end(arguments);
     buffer_append_bytes(&text, BYTES("\r\n"));
-    command->session = server_open_session(server);
-    buffer_append_bytes(&command->session->name, BYTES(SESSION_NAME));
-    server_ask(server, command->session, buffer_bytes(&text));
+    command->is_open = true;
+    command->status = OWN_COMMAND_RUNNING;
+    command->submission = server_submit_request(server, buffer_bytes(&text), note_reply, command);
     buffer_clear(&text);
 }
 
-enum own_command_status own_command_poll(struct server *server, struct own_command *command) {
-    struct bytes reply = buffer_bytes(&command->session->output);
-    if (reply.size == 0 && command->session->ending == SESSION_STAYS) return OWN_COMMAND_RUNNING;
-    if (reply.size < strlen("-\r\n")) reply = BYTES("-ERR the command was interrupted\r\n");
-    bool has_failed = reply.data[0] == '-';
-    int size = has_failed ? (int)(reply.size - strlen("-\r\n")) : 0;
-    (void)snprintf(command->error, sizeof(command->error), "%.*s", size, reply.data + 1);
-    own_command_cancel(server, command);
-    return has_failed ? OWN_COMMAND_FAILED : OWN_COMMAND_SUCCEEDED;
+enum own_command_status own_command_poll(struct own_command *command) {
+    CHECK(command->is_open);
+    command->is_open = command->status == OWN_COMMAND_RUNNING;
+    return command->status;
 }
 
-void own_command_cancel(struct server *server, struct own_command *command) {
-    if (command->session != NULL) replica_client_close(server->replica, command->session);
-    command->session = NULL;
-}
-
-bool own_command_has_session(const struct session *session) {
-    return session->owner == NULL && bytes_equal(buffer_bytes(&session->name), BYTES(SESSION_NAME));
+void own_command_cancel(struct own_command *command) {
+    submission_cancel(command->submission);
+    command->submission = NULL;
+    command->is_open = false;
 }

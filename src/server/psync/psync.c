@@ -40,9 +40,9 @@ void psync_close(struct server *server, bool is_clean) {
     struct psync_links *links = server->psync_links;
     CHECK(links->first == NULL);
     fork_guard_close(&links->fork_guard, is_clean);
-    own_command_cancel(server, &links->fork_guard.command);
-    own_command_cancel(server, &server->psync->renewal);
-    own_command_cancel(server, &server->psync->getack);
+    own_command_cancel(&links->fork_guard.command);
+    own_command_cancel(&server->psync->renewal);
+    own_command_cancel(&server->psync->getack);
     handover_destroy(server->handover);
     memory_release(links);
     memory_release(server->psync);
@@ -77,9 +77,7 @@ uint32_t psync_count_acknowledged(const struct server *server, uint64_t offset) 
  * and the periodic ACKs have to do. */
 static void send_getack(struct server *server) {
     struct psync *psync = server->psync;
-    if (psync->getack.session != NULL &&
-        own_command_poll(server, &psync->getack) == OWN_COMMAND_RUNNING)
-        return;
+    if (psync->getack.is_open && own_command_poll(&psync->getack) == OWN_COMMAND_RUNNING) return;
     if (psync->wants_getack &&
         storages_pause(replica_storages(server->replica))->mode == PAUSE_NONE)
         own_command_send(server, &psync->getack, "RAFT EFFECTS GETACK");
@@ -93,8 +91,7 @@ bool psync_tend(struct server *server) {
     bool has_more = false;
     if (UNLIKELY(links->fork_guard.needs_new_id))
         has_more = fork_guard_tend(&links->fork_guard, server, clock_us());
-    if (UNLIKELY(server->psync->wants_getack || server->psync->getack.session != NULL))
-        send_getack(server);
+    if (UNLIKELY(server->psync->wants_getack || server->psync->getack.is_open)) send_getack(server);
     if (UNLIKELY(links->first != NULL)) {
         uint64_t now_us = clock_us();
         for (struct psync_link *link = links->first; link != NULL; link = link->next)
@@ -127,7 +124,7 @@ static const char *why_stalled(struct server *server, uint64_t now_us) {
 
 static void renew_effects(struct server *server, uint64_t now_us) {
     struct psync *psync = server->psync;
-    if (psync->renewal.session != NULL || now_us - psync->renewed_us < RENEW_AGAIN_US ||
+    if (psync->renewal.is_open || now_us - psync->renewed_us < RENEW_AGAIN_US ||
         source_is_followed(storages_source(replica_storages(server->replica))) ||
         !resync_needs_renewal(effects_of(server), CONFIG_NUMBER(&server->config, REPL_BACKLOG_TTL),
                               CONFIG_NUMBER(&server->config, REPL_PING_REPLICA_PERIOD),
@@ -155,7 +152,7 @@ void psync_cron(struct server *server) {
     effects_set_backlog_size(storages_effects(replica_storages(server->replica)),
                              (uint64_t)CONFIG_NUMBER(&server->config, REPL_BACKLOG_SIZE));
     sample_offset(server);
-    if (psync->renewal.session != NULL) (void)own_command_poll(server, &psync->renewal);
+    if (psync->renewal.is_open) (void)own_command_poll(&psync->renewal);
 
     const char *stall = why_stalled(server, now_us);
     bool has_stream = false;

@@ -1,42 +1,57 @@
 /* initial_source.c: see initial_source.h. */
 #include "src/server/replication/initial_source.h"
 
-static const uint64_t retry_us = 200 * 1000;
+#include "src/server/acl/log_arguments.h"
 
 void initial_source_begin(struct server *server) {
     if (CONFIG_STRING(&server->config, REPLICAOF)[0] == '\0') return;
-    server->initial_source.is_pending = server->founded_now || server->plan != NULL;
-    if (!server->initial_source.is_pending)
+    server->initial_source_waits = server->founded_now || server->plan != NULL;
+    if (!server->initial_source_waits)
         log_line(&server->log, LOG_LEVEL_NOTICE,
                  "The directive replicaof applies only at bootstrap and is ignored: use the "
                  "command REPLICAOF to change the source");
 }
 
-void initial_source_tend(struct server *server) {
-    struct initial_source *initial = &server->initial_source;
-    if (initial->session != NULL || !replica_serves(server->replica)) return;
-    if (storages_level(replica_storages(server->replica)) < LEVEL_OF_REPLICATION) return;
-    if (clock_us() < initial->propose_us) return;
-    initial->propose_us = clock_us() + retry_us;
+static bool is_open(const struct server *server) {
+    return server->initial_source_waits;
+}
+
+static enum proposal_need tend(struct server *server) {
+    bool is_possible = replica_serves(server->replica) &&
+                       storages_level(replica_storages(server->replica)) >= LEVEL_OF_REPLICATION;
+    return is_possible ? PROPOSAL_WANTED : PROPOSAL_NOT_NOW;
+}
+
+static bool prepare(struct server *server, struct log_arguments *arguments) {
     const char *address = CONFIG_STRING(&server->config, REPLICAOF);
     const char *space = strchr(address, ' ');
     CHECK(space != NULL); /* The directive's value is validated. */
     const struct bytes args[] = {BYTES("raft"), BYTES("replicaof"),
                                  bytes_of(address, (size_t)(space - address)),
                                  bytes_of_text(space + 1), BYTES("initial")};
-    initial->session = server_propose(server, args, COUNT_OF(args));
+    log_arguments_add_all(arguments, args, COUNT_OF(args));
+    return true;
 }
 
-bool initial_source_take_reply(struct server *server, struct session *session) {
-    struct initial_source *initial = &server->initial_source;
-    if (session != initial->session) return false;
-    struct bytes reply = buffer_bytes(&session->output);
+static void done(struct server *server, struct bytes reply) {
     bool is_refused = bytes_equal(bytes_slice(reply, 0, 5), BYTES("-ERR "));
     if (is_refused)
         log_line(&server->log, LOG_LEVEL_WARNING, "The directive replicaof is ignored: %.*s",
-                 (int)reply.size - 7, reply.data + 5);
-    initial->is_pending = !is_refused && (reply.size == 0 || reply.data[0] != '+');
-    initial->session = NULL;
-    replica_client_close(server->replica, session);
-    return true;
+                 (int)reply.size - 5, reply.data + 5);
+    server->initial_source_waits = !is_refused && reply.data[0] != '+';
 }
+
+/* A write that reached the log first would make the cluster refuse the directive. */
+static bool holds(const struct server *server, const struct command *command) {
+    (void)server;
+    return (command->flags & (COMMAND_WRITE | COMMAND_SCRIPTED)) != 0;
+}
+
+const struct startup_proposal initial_source_proposal = {
+    .is_open = is_open,
+    .tend = tend,
+    .prepare = prepare,
+    .done = done,
+    .retry_us = 200L * 1000,
+    .holds = holds,
+};

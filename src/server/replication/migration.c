@@ -7,7 +7,7 @@
 #include "base/number.h"
 #include "resp/parse_reply.h"
 #include "src/server/replication/migrate_link.h"
-#include "src/server/state/server_state.h"
+#include "src/server/state/submission.h"
 
 enum phase {
     PHASE_BEGINS,
@@ -27,9 +27,9 @@ struct moved_key {
 struct migration {
     struct migration *next;
     struct server *server;
-    struct ev_async watcher;      /* for the next step, outside of the replica's work */
-    const struct session *client; /* who waits; NULL: he has gone */
-    struct session *own;          /* through which the server asks itself */
+    struct ev_async watcher; /* for the next step, outside of the replica's work */
+    bool is_released;        /* its client no longer waits */
+    struct submission *own;  /* the dialog with this node */
     struct migrate_link *link;
     enum phase phase;
     struct buffer heard; /* by `own`, since it was last asked */
@@ -63,7 +63,7 @@ static void destroy(struct migration *migration) {
 }
 
 static void close_own(struct migration *migration) {
-    if (migration->own != NULL) replica_client_close(migration->server->replica, migration->own);
+    submission_cancel(migration->own);
     migration->own = NULL;
 }
 
@@ -73,7 +73,7 @@ static void end(struct migration *migration, struct bytes text) {
     buffer_append_byte(&migration->answer, 0);
     migration->phase = PHASE_OVER;
     close_own(migration);
-    if (migration->client == NULL) destroy(migration);
+    if (migration->is_released) destroy(migration);
 }
 
 static void end_with(struct migration *migration, const char *text) {
@@ -108,7 +108,7 @@ static void ask_self(struct migration *migration, struct buffer *request, uint32
     migration->heard.size = migration->counted_bytes = 0;
     migration->counted = 0;
     migration->awaited = answers;
-    server_ask(migration->server, migration->own, buffer_bytes(request));
+    submission_send(migration->own, buffer_bytes(request));
     buffer_clear(request);
 }
 
@@ -314,9 +314,22 @@ static void take_deletion(struct migration *migration) {
     end_with(migration, was_touched ? "-IOERR error or timeout writing to target instance" : "+OK");
 }
 
+static void receive(void *context, struct bytes replies) {
+    struct migration *migration = context;
+    struct buffer *heard = &migration->heard;
+    buffer_append_bytes(heard, replies);
+    struct bytes rest = bytes_slice(buffer_bytes(heard), migration->counted_bytes, SIZE_MAX);
+    for (struct reply_value *value; (value = next_answer(&rest)) != NULL; migration->counted++)
+        reply_value_destroy(value);
+    migration->counted_bytes = heard->size - rest.size;
+    if (migration->counted >= migration->awaited ||
+        submission_ending(migration->own) != SESSION_STAYS)
+        step_soon(migration);
+}
+
 static void begin(struct migration *migration) {
-    migration->own = server_open_session(migration->server);
-    migration->own->db = migration->wish.own_db;
+    migration->own =
+        server_open_dialog(migration->server, migration->wish.own_db, receive, migration);
     read_keys(migration);
 }
 
@@ -367,13 +380,11 @@ static void keep_wish(struct migration *migration, const struct migration_wish *
         migration->keys[i].name = keep(kept, wish->keys[i]);
 }
 
-void migration_begin(struct server *server, const struct session *client,
-                     const struct migration_wish *wish) {
-    CHECK(wish->key_count > 0 && migration_of(server, client) == NULL);
+struct migration *migration_begin(struct server *server, const struct migration_wish *wish) {
+    CHECK(wish->key_count > 0);
     struct migration *migration = memory_allocate_zeroed(sizeof(*migration));
     keep_wish(migration, wish);
     migration->server = server;
-    migration->client = client;
     migration->began_us = clock_us();
     ev_async_init(&migration->watcher, on_step);
     migration->watcher.data = migration;
@@ -381,12 +392,6 @@ void migration_begin(struct server *server, const struct session *client,
     migration->next = server->migrations;
     server->migrations = migration;
     step_soon(migration);
-}
-
-struct migration *migration_of(struct server *server, const struct session *client) {
-    struct migration *migration = server->migrations;
-    while (migration != NULL && migration->client != client)
-        migration = migration->next;
     return migration;
 }
 
@@ -394,35 +399,8 @@ const char *migration_answer(const struct migration *migration) {
     return migration->phase == PHASE_OVER ? migration->answer.data : NULL;
 }
 
-void migration_end(struct migration *migration) {
-    CHECK(migration->phase == PHASE_OVER);
-    destroy(migration);
-}
-
-/* --- for the server -----------------------------------------------------------------------------
- */
-
-bool migrations_hear(struct server *server, struct session *session) {
-    struct migration *migration = server->migrations;
-    while (migration != NULL && migration->own != session)
-        migration = migration->next;
-    if (migration == NULL) return false;
-    struct buffer *heard = &migration->heard;
-    buffer_append_bytes(heard, buffer_bytes(&session->output));
-    session->output.size = 0;
-    struct bytes rest = bytes_slice(buffer_bytes(heard), migration->counted_bytes, SIZE_MAX);
-    for (struct reply_value *value; (value = next_answer(&rest)) != NULL; migration->counted++)
-        reply_value_destroy(value);
-    migration->counted_bytes = heard->size - rest.size;
-    if (migration->counted >= migration->awaited || session->ending != SESSION_STAYS)
-        step_soon(migration);
-    return true;
-}
-
-void migrations_forget(struct server *server, const struct session *client) {
-    struct migration *migration = migration_of(server, client);
-    if (migration == NULL) return;
-    migration->client = NULL;
+void migration_release(struct migration *migration) {
+    migration->is_released = true;
     if (migration->phase == PHASE_OVER) destroy(migration);
 }
 

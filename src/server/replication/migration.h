@@ -8,7 +8,6 @@
 #include "base/bytes.h"
 
 struct server;
-struct session;
 
 struct migration_wish { /* spans are copied */
     struct bytes host, user, password;
@@ -21,19 +20,11 @@ struct migration_wish { /* spans are copied */
 
 struct migration; /* Opaque. */
 
-/* Of this client, who has none under way. */
-void migration_begin(struct server *server, const struct session *client,
-                     const struct migration_wish *wish);
-/* What this client has begun; NULL: nothing. */
-struct migration *migration_of(struct server *server, const struct session *client);
+struct migration *migration_begin(struct server *server, const struct migration_wish *wish);
 /* A line of RESP without its end; NULL: there is none yet. */
 const char *migration_answer(const struct migration *migration);
-/* Its answer was taken. */
-void migration_end(struct migration *migration);
+/* The caller no longer waits. An unfinished migration goes on, and frees itself when it ends. */
+void migration_release(struct migration *migration);
 
-/* Something was answered to this session of the server's own; false if it is none of these. */
-bool migrations_hear(struct server *server, struct session *session);
-/* The client does not wait any more. */
-void migrations_forget(struct server *server, const struct session *client);
-/* The server ends. */
+/* Ends the unfinished migrations when the server closes. Requires that all are released. */
 void migrations_clear(struct server *server);

@@ -2,17 +2,19 @@
 #include "src/server/replication/promotion.h"
 
 #include "base/memory.h"
+#include "src/replica/state/task.h"
 #include "src/server/cluster/status.h"
 #include "src/server/replication/source.h"
+#include "src/server/state/submission.h"
 
 enum { TRANSFER_ELECTIONS = 4 }; /* election timeouts for which leadership is awaited */
 
 enum promotion_step { STEP_LOG, STEP_END, STEP_TRANSFER, STEP_DONE };
 
 struct promotion {
+    struct task task;
     struct promotion *next;
-    const struct session *client; /* NULL: no reply is wanted */
-    const struct session *own;    /* in STEP_LOG */
+    bool is_awaited; /* a session holds the task */
     enum promotion_step step;
     bool is_applied; /* the command is; unknown for one in a transaction */
     uint64_t deadline_us, operation;
@@ -38,36 +40,6 @@ static void destroy(struct server *server, struct promotion *promotion) {
     memory_release(promotion);
 }
 
-void promotion_begin(struct server *server, const struct session *client, const struct bytes *args,
-                     uint32_t count) {
-    struct promotion *promotion = create(server, STEP_LOG);
-    promotion->client = client;
-    promotion->own = server_propose(server, args, count);
-}
-
-void promotion_expect(struct server *server) {
-    for (const struct promotion *other = server->promotions; other != NULL; other = other->next)
-        if (other->step == STEP_END && !other->is_applied) return;
-    (void)create(server, STEP_END);
-}
-
-struct promotion *promotion_of(const struct server *server, const struct session *client) {
-    struct promotion *promotion = server->promotions;
-    while (promotion != NULL && promotion->client != client)
-        promotion = promotion->next;
-    return promotion;
-}
-
-void promotion_reply(struct promotion *promotion, struct command_call *call) {
-    call->later = promotion->step != STEP_DONE;
-    if (call->later) return;
-    if (promotion->error.size > 0)
-        reply_error(call->reply, promotion->error.data);
-    else
-        reply_ok(call->reply);
-    destroy(((const struct session *)call->session)->server, promotion);
-}
-
 static void fail(struct promotion *promotion, const char *prefix, struct bytes text) {
     buffer_append_bytes(&promotion->error, bytes_of_text(prefix));
     buffer_append_bytes(&promotion->error, text);
@@ -75,21 +47,41 @@ static void fail(struct promotion *promotion, const char *prefix, struct bytes t
     promotion->step = STEP_DONE;
 }
 
-bool promotions_take_reply(struct server *server, struct session *session) {
-    struct promotion *promotion = server->promotions;
-    while (promotion != NULL && promotion->own != session)
-        promotion = promotion->next;
-    if (promotion == NULL) return false;
-    struct bytes reply = buffer_bytes(&session->output);
-    promotion->own = NULL;
+static void note_applied(void *context, struct bytes reply) {
+    struct promotion *promotion = context;
     promotion->is_applied = true;
     promotion->step = STEP_END;
-    if (reply.size < 3)
-        fail(promotion, "UNKNOWN ", BYTES("REPLICAOF NO ONE may have been executed"));
-    else if (reply.data[0] == '-')
-        fail(promotion, "", bytes_slice(reply, 1, reply.size - 3));
-    replica_client_close(server->replica, session);
+    if (reply.data[0] == '-') fail(promotion, "", bytes_slice(reply, 1, SIZE_MAX));
+}
+
+static bool poll_promotion(struct task *task, struct command_call *call) {
+    const struct promotion *promotion = (struct promotion *)task;
+    if (promotion->step != STEP_DONE) return false;
+    if (promotion->error.size > 0)
+        reply_error(call->reply, promotion->error.data);
+    else
+        reply_ok(call->reply);
     return true;
+}
+
+/* promotions_tend() frees it when it has ended. */
+static void release_promotion(struct task *task) {
+    ((struct promotion *)task)->is_awaited = false;
+}
+
+void promotion_begin(struct server *server, struct command_call *call, const struct bytes *args,
+                     uint32_t count) {
+    struct promotion *promotion = create(server, STEP_LOG);
+    promotion->task = (struct task){.poll = poll_promotion, .release = release_promotion};
+    promotion->is_awaited = true;
+    (void)server_submit(server, args, count, note_applied, promotion);
+    task_start(call, &promotion->task);
+}
+
+void promotion_expect(struct server *server) {
+    for (const struct promotion *other = server->promotions; other != NULL; other = other->next)
+        if (other->step == STEP_END && !other->is_applied) return;
+    (void)create(server, STEP_END);
 }
 
 static void await_end(struct server *server, struct promotion *promotion) {
@@ -129,13 +121,8 @@ void promotions_tend(struct server *server) {
         next = promotion->next;
         if (promotion->step == STEP_END) await_end(server, promotion);
         if (promotion->step == STEP_TRANSFER) await_leadership(server, promotion);
-        if (promotion->step == STEP_DONE && promotion->client == NULL) destroy(server, promotion);
+        if (promotion->step == STEP_DONE && !promotion->is_awaited) destroy(server, promotion);
     }
-}
-
-void promotions_forget(struct server *server, const struct session *client) {
-    struct promotion *promotion = promotion_of(server, client);
-    if (promotion != NULL) promotion->client = NULL;
 }
 
 void promotions_clear(struct server *server) {

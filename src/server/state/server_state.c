@@ -40,32 +40,3 @@ void rate_sample(struct rate *rate, uint64_t count, uint64_t now_us) {
     rate->last_count = count;
     rate->last_us = now_us;
 }
-
-/* --- sessions of its own ------------------------------------------------------------------------
- */
-
-struct session *server_open_session(struct server *server) {
-    struct session *session = replica_client_open(server->replica, NULL, server_moment(server));
-    session->server = server;
-    return session;
-}
-
-void server_ask(struct server *server, struct session *own, struct bytes requests) {
-    size_t size = requests.size;
-    memcpy(session_input_room(own, &size), requests.data, requests.size);
-    replica_client_received(server->replica, own, requests.size, server_moment(server));
-}
-
-struct session *server_propose(struct server *server, const struct bytes *args, uint32_t count) {
-    struct session *session = server_open_session(server);
-    struct buffer text = {0};
-    buffer_append_format(&text, "*%u\r\n", count);
-    for (uint32_t i = 0; i < count; i++) {
-        buffer_append_format(&text, "$%zu\r\n", args[i].size);
-        buffer_append_bytes(&text, args[i]);
-        buffer_append_bytes(&text, BYTES("\r\n"));
-    }
-    server_ask(server, session, buffer_bytes(&text));
-    buffer_clear(&text);
-    return session;
-}

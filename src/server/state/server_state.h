@@ -51,6 +51,7 @@ struct saver;
 struct sentinel;
 struct shard_log;
 struct stop;
+struct submission;
 struct tls_worker;
 struct verifier;
 struct watchdog;
@@ -100,10 +101,15 @@ enum stop_phase { STOP_NONE, STOP_HANDING_OVER, STOP_DRAINING, STOP_CLOSING };
 /* Which data connections are closed so that their clients ask a Sentinel again: client/release.h */
 enum client_release { RELEASE_NONE, RELEASE_REFUSED, RELEASE_ALL };
 
-struct more_databases {
-    int64_t wanted;          /* by the file; 0: the cluster has that many */
-    struct session *session; /* of the proposal in flight, or NULL */
-    uint64_t propose_us;     /* the earliest time of the next proposal */
+enum { STARTUP_PROPOSALS = 5 };
+
+struct startup_proposals { /* control/startup_proposals.h */
+    struct proposal_attempt {
+        struct server *server;
+        struct submission *submission; /* in flight, or NULL */
+        uint64_t retry_us;             /* the earliest time of the next one */
+    } attempts[STARTUP_PROPOSALS];
+    bool hold_nothing; /* no command has to wait for them any more */
 };
 
 struct expected_cluster_mode {
@@ -127,12 +133,6 @@ struct shard_port {
     uint64_t retry_us;    /* the earliest time of the next attempt to open it */
     bool is_failure_logged;
     uint64_t move; /* the ticket for the change of this node's address; 0: none */
-};
-
-struct initial_source {
-    bool is_pending;
-    struct session *session; /* of the proposal in flight, or NULL */
-    uint64_t propose_us;     /* the earliest time of the next proposal */
 };
 
 /* What a tool has asked of this node since it started: commands/cluster_setup.h. */
@@ -166,7 +166,9 @@ struct server {
     struct psync *psync;             /* Redis replicas: psync.h */
     struct psync_links *psync_links; /* link.h */
     struct handover *handover;
-    struct more_databases more_databases;
+    struct submission *submissions; /* open ones: submission.h */
+    struct startup_proposals startup_proposals;
+    int64_t databases_wanted; /* by this node's file; 0: the cluster has that many */
     struct expected_cluster_mode cluster_mode; /* control/cluster_mode.h */
     struct startup_gate startup_gate;          /* control/startup_gate.h */
     struct leader_outage leader_outage;        /* shards/shard_view.h */
@@ -189,13 +191,12 @@ struct server {
     void *script_region; /* script_memory.h */
     uint32_t script_probes[HANDSHAKE_PROBES];
     struct source_driver *source;
-    struct initial_source initial_source;
-    struct promotion *promotions;              /* in progress: promotion.h */
-    struct bytes replicaof_args[5];            /* scratch of replicaof_commands.c */
-    struct migration *migrations;              /* under way: migration.h */
-    struct config_transaction *joint_settings; /* likewise: config_transaction.h */
-    struct file_command *file_commands;        /* likewise: file_command.h */
-    const char *redis_log; /* aof_import.h; NULL: there is none, or it does not count */
+    bool initial_source_waits;         /* the directive replicaof is not in the log yet */
+    struct promotion *promotions;      /* in progress: promotion.h */
+    struct bytes replicaof_args[5];    /* scratch of replicaof_commands.c */
+    struct migration *migrations;      /* under way: migration.h */
+    struct file_command *file_command; /* whose job is running: file_command.h; or NULL */
+    const char *redis_log;             /* aof_import.h; NULL: there is none, or it does not count */
     char redis_log_name[512];
 
     struct event_loop *event_loop; /* server.c */
@@ -276,12 +277,6 @@ bool server_serves(const struct server *server);
 
 uint64_t rate_of(const struct rate *rate); /* per second */
 void rate_sample(struct rate *rate, uint64_t count, uint64_t now_us);
-/* Sessions of the server's own, through which it asks as a client would. Who has one hears the
- * replies, and closes it. */
-struct session *server_open_session(struct server *server);
-void server_ask(struct server *server, struct session *own, struct bytes requests);
-/* One command, through a new one. */
-struct session *server_propose(struct server *server, const struct bytes *args, uint32_t count);
 
 static inline bool server_guards_peers(const struct server *server) {
     return config_guards_peers(&server->config);

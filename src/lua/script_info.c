@@ -1,9 +1,9 @@
 /* script_info.c: see script_info.h. */
 #include "src/lua/script_info.h"
 
+#include "storages/generic/size_estimate.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/key_usage.h"
-#include "storages/keyspace/size_estimate.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/work.h"
 

@@ -13,6 +13,7 @@ storages_sources += files(
   'pause_commands.c',
   'restore_effect.c',
   'settings_commands.c',
+  'size_estimate.c',
   'slot_keys.c',
   'sort_commands.c',
   'user_commands.c',

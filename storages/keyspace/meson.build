@@ -22,7 +22,6 @@ storages_sources += files(
   'scan.c',
   'script_clock.c',
   'settings_table.c',
-  'size_estimate.c',
   'waiters.c',
   'subkey_events.c',
   'watched.c',

@@ -1,6 +1,6 @@
 /* size_estimate.c: see size_estimate.h. Keys have the same positions on every node, so evenly
  * spaced positions give the same sample everywhere. */
-#include "storages/keyspace/size_estimate.h"
+#include "storages/generic/size_estimate.h"
 
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/state.h"

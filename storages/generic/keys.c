@@ -278,7 +278,7 @@ static bool flush_options_fit(struct command_call *call) {
 static void run_flushdb(struct command_call *call) {
     if (!flush_options_fit(call)) return;
     keyspace_flush(call, call->db);
-    keyspace_tell_flushed(call);
+    keyspace_end_flush(call);
     reply_ok(call->reply);
 }
 
@@ -288,7 +288,7 @@ static void run_flushall(struct command_call *call) {
     for (unsigned db = 0; db < storages_database_count(call->storages); db++)
         if (db < STORAGES_DATABASES_DEFAULT || storages_db_size(call->storages, (uint8_t)db) > 0)
             keyspace_flush(call, (uint8_t)db);
-    keyspace_tell_flushed(call);
+    keyspace_end_flush(call);
     reply_ok(call->reply);
 }
 

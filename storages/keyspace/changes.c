@@ -192,8 +192,6 @@ static bool add_string(struct storages *storages, uint8_t db, struct bytes key, 
 
 void changes_note_event(struct command_call *call, struct bytes key, const char *event) {
     struct storages *storages = call->storages;
-    storages->change_count++;
-    if (LIKELY(storages->feeds.count == 0)) return;
     uint32_t mask = changes_match_feeds(storages, call->db, key);
     if (mask == 0) return;
     bool is_string = add_string(storages, call->db, key, event);
@@ -214,12 +212,8 @@ void changes_note_database(struct storages *storages, uint8_t db, const char *na
     if (mask != 0) add_change(storages, mask, (struct feed_value){0}, name);
 }
 
-/* --- expiry ----------------------------------------------------------------------------------- */
-
 void changes_note_expired(struct storages *storages, uint8_t db, const struct item *item) {
     struct bytes key = item_key_span(item);
-    if (storages->effects.state.is_on)
-        effect_write(&storages->effects, db, (struct bytes[]){BYTES("DEL"), key}, 2);
     uint32_t mask = changes_match_feeds(storages, db, key);
     if (mask == 0) return;
     fit_feeds_to_member(storages);
@@ -227,15 +221,4 @@ void changes_note_expired(struct storages *storages, uint8_t db, const struct it
     if (item_type_of(item) == ITEM_RECORD)
         feeds_add_element(&storages->feeds, (struct feed_element){.old = string_of(item, scratch)});
     add_change(storages, mask, feed_value(key), "expired");
-}
-
-void changes_note_expired_fields(struct storages *storages, uint8_t db, struct bytes key,
-                                 uint32_t count, struct bytes names) {
-    struct effects *effects = &storages->effects;
-    if (effects->state.is_on) {
-        effect_begin(effects, db, 2 + (uint64_t)count);
-        effect_add_all(effects, (struct bytes[]){BYTES("HDEL"), key}, 2);
-        effect_add_subkeys(effects, names);
-    }
-    changes_note_key(storages, db, key, "hexpired");
 }

@@ -70,14 +70,14 @@ void changes_commit(struct storages *storages);
  * work_done() was `began` that the remaining keys have to wait for the next entry. */
 bool changes_commit_expiry(struct storages *storages, uint64_t began) MUST_USE;
 
-void changes_note_event(struct command_call *call, struct bytes key, const char *event);
 /* Before a string is changed, deleted or created. `item` is NULL if the key is absent. */
 void changes_note_old_string(struct storages *storages, uint8_t db, struct bytes key,
                              const struct item *item);
+
+/* --- feeds, for key_change.c ------------------------------------------------------------------ */
+
+void changes_note_event(struct command_call *call, struct bytes key, const char *event);
 void changes_note_expired(struct storages *storages, uint8_t db, const struct item *item);
-/* `names` is subkeys.fields. */
-void changes_note_expired_fields(struct storages *storages, uint8_t db, struct bytes key,
-                                 uint32_t count, struct bytes names);
 /* An event that no command causes. */
 void changes_note_key(struct storages *storages, uint8_t db, struct bytes key, const char *event);
 /* An event that only feeds have, such as "flushdb". */

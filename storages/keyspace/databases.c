@@ -5,36 +5,17 @@
  * deleted and added again within one unit keeps its position (SAFETY 25). An overwrite replaces
  * the item in its position. An item that grows may move in memory: item_moved() then tells the
  * table and the heap of deadlines. */
-#include "base/hash.h"
 #include "base/memory.h"
-#include "storages/cluster/shard_planted.h"
-#include "storages/cluster/shard_state.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/forecast.h"
+#include "storages/keyspace/key_change.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
 #include "storages/slots/slot_index.h"
-
-/* What a structural change was, in the rolling digest. */
-enum change {
-    CHANGE_ADD = 1,
-    CHANGE_REPLACE,
-    CHANGE_DELETE,
-    CHANGE_EXPIRE,
-    CHANGE_DEADLINE,
-    CHANGE_FLUSH,
-    CHANGE_SWAP,
-    CHANGE_DATE, /* a deadline in wall time */
-};
-
-static void mix_change(struct storages *storages, enum change change, uint8_t db, uint64_t value) {
-    uint64_t what = (uint64_t)change << 8 | db;
-    storages_mix_digest(storages, hash_chain(what, value));
-}
 
 static inline bool has_slot_index(const struct storages *storages, uint8_t db) {
     return UNLIKELY(storages->slot_index != NULL) && db == 0;
@@ -260,7 +241,7 @@ static inline void note_loss(struct storages *storages, uint8_t db, struct item 
 
 /* Takes the item out of its database: the caller owns it now. */
 static void unlink_item(struct storages *storages, uint8_t db, struct item *item,
-                        enum change change) {
+                        enum table_operation operation) {
     struct database *database = &storages->databases[db];
     uint64_t hash = table_hash(database->table, item_key_span(item));
     uint32_t position = table_position(database->table, item, hash);
@@ -272,7 +253,7 @@ static void unlink_item(struct storages *storages, uint8_t db, struct item *item
     database_set_add(&storages->unit_databases, db);
     storages->unit_holes++;
     storages->work.done += COST_INSERT;
-    mix_change(storages, change, db, position);
+    keyspace_mix_operation(storages, operation, db, position);
 }
 
 /* Before the value of a string changes or goes. */
@@ -282,37 +263,38 @@ static inline void note_old_string(struct storages *storages, uint8_t db, const 
 }
 
 static void delete_item(struct storages *storages, uint8_t db, struct item *item,
-                        enum change change) {
-    if (change == CHANGE_DELETE) note_old_string(storages, db, item);
-    unlink_item(storages, db, item, change);
+                        enum table_operation operation) {
+    if (operation == OPERATION_DELETE) note_old_string(storages, db, item);
+    unlink_item(storages, db, item, operation);
     keyspace_release(storages, item);
 }
 
-/* Also where a new value takes its place. */
-static void note_expired(struct storages *storages, uint8_t db, const struct item *item) {
+static void note_expired(struct storages *storages, uint8_t db, const struct item *item,
+                         enum change_cause cause) {
     storages->statistics.expired_keys++;
-    keyspace_signal(storages, db, item_key_span(item), "expired");
-    if (changes_are_tracked(storages)) changes_note_expired(storages, db, item);
+    keyspace_announce(storages, &(struct key_change){.cause = cause,
+                                                     .db = db,
+                                                     .key = item_key_span(item),
+                                                     .event = "expired",
+                                                     .item = item});
 }
 
 void keyspace_expire_item(struct storages *storages, uint8_t db, struct item *item) {
     CHECK(keyspace_has_expired(storages, item));
-    note_expired(storages, db, item);
-    if (UNLIKELY(storages->tells_changes))
-        outbox_note(&storages->outbox, LETTER_CHANGED, item_key_span(item), 0, 0);
-    if (storages->level >= LEVEL_OF_TOUCHES)
-        watch_ring_note_expiry(&storages->touches, watch_ring_hash(db, item_key_span(item)));
-    delete_item(storages, db, item, CHANGE_EXPIRE);
+    note_expired(storages, db, item, CHANGE_EXPIRY);
+    delete_item(storages, db, item, OPERATION_EXPIRE);
 }
 
 void keyspace_delete_emptied(struct storages *storages, uint8_t db, struct item *item) {
-    keyspace_signal(storages, db, item_key_span(item), "del");
-    if (changes_are_tracked(storages)) changes_note_key(storages, db, item_key_span(item), "del");
-    delete_item(storages, db, item, CHANGE_DELETE);
+    keyspace_announce(storages, &(struct key_change){.cause = CHANGE_EMPTIED,
+                                                     .db = db,
+                                                     .key = item_key_span(item),
+                                                     .event = "del"});
+    delete_item(storages, db, item, OPERATION_DELETE);
 }
 
 void keyspace_delete_item(struct command_call *call, struct item *item) {
-    delete_item(call->storages, call->db, item, CHANGE_DELETE);
+    delete_item(call->storages, call->db, item, OPERATION_DELETE);
 }
 
 bool keyspace_delete(struct command_call *call, struct bytes key) {
@@ -344,13 +326,13 @@ static void put_item(struct storages *storages, uint8_t db, struct item *item, b
     key_usage_begin(&storages->access, item);
     if (position == TABLE_NONE) {
         position = link_item(storages, db, item, hash);
-        mix_change(storages, CHANGE_ADD, db, position);
+        keyspace_mix_operation(storages, OPERATION_ADD, db, position);
         note_new(storages, db, key);
         return;
     }
     struct item *old = table_at(database->table, position);
     if (keyspace_has_expired(storages, old)) {
-        note_expired(storages, db, old);
+        note_expired(storages, db, old, CHANGE_EXPIRY_REUSE);
         is_new = true;
     }
     note_loss(storages, db, old);
@@ -361,7 +343,7 @@ static void put_item(struct storages *storages, uint8_t db, struct item *item, b
     drop_from_deadlines(database, old);
     table_replace(database->table, position, item);
     keyspace_release(storages, old);
-    mix_change(storages, CHANGE_REPLACE, db, position);
+    keyspace_mix_operation(storages, OPERATION_REPLACE, db, position);
 }
 
 bool keyspace_load(struct storages *storages, uint8_t db, struct item *item, uint64_t hash) {
@@ -370,6 +352,8 @@ bool keyspace_load(struct storages *storages, uint8_t db, struct item *item, uin
     link_item(storages, db, item, hash);
     if (item->flags & ITEM_DEADLINE) add_to_deadlines(storages, db, item);
     if (item_type_of(item) != ITEM_RECORD) field_schedule_update(storages, db, item);
+    keyspace_announce(
+        storages, &(struct key_change){.cause = CHANGE_LOAD, .db = db, .key = item_key_span(item)});
     return true;
 }
 
@@ -430,6 +414,10 @@ struct item *keyspace_set_integer(struct command_call *call, struct item *item, 
 struct item *keyspace_edit_text(struct command_call *call, struct item *item, size_t size,
                                 struct text_range range, char **text) {
     note_old_string(call->storages, call->db, item);
+    if (!(item->flags & ITEM_RAW) || item->flags & ITEM_INTEGER) /* It becomes "raw". */
+        keyspace_announce(call->storages, &(struct key_change){.cause = CHANGE_ENCODING,
+                                                               .db = call->db,
+                                                               .key = item_key_span(item)});
     struct view *view = call->storages->view;
     struct item *old = item;
     size_t old_size = item->flags & ITEM_INTEGER ? 0 : item_text(item).size;
@@ -463,7 +451,7 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
         struct item *item = item_create_record(key, value, 0);
         key_usage_begin(&storages->access, item);
         position = link_item(storages, call->db, item, hash);
-        mix_change(storages, CHANGE_ADD, call->db, position);
+        keyspace_mix_operation(storages, OPERATION_ADD, call->db, position);
         keyspace_signal(storages, call->db, key, "new");
         return item;
     }
@@ -471,14 +459,14 @@ struct item *keyspace_put_record(struct command_call *call, struct bytes key, st
     table_touch(database->table, position);
     bool expired = keyspace_has_expired(storages, item);
     if (UNLIKELY(expired)) {
-        note_expired(storages, call->db, item);
+        note_expired(storages, call->db, item, CHANGE_EXPIRY_REUSE);
         keyspace_signal(storages, call->db, key, "new");
     } else if (UNLIKELY(storages->listening)) {
         events_tell_overwritten(storages, call->db, key, item_type_of(item), ITEM_RECORD);
     }
     if (UNLIKELY(storages->feeds.count > 0))
         changes_note_old_string(storages, call->db, key, expired ? NULL : item);
-    mix_change(storages, CHANGE_REPLACE, call->db, position);
+    keyspace_mix_operation(storages, OPERATION_REPLACE, call->db, position);
     if (LIKELY(!call->no_touch)) key_usage_note(&storages->access, item);
     if (item_type_of(item) == ITEM_RECORD) {
         if (item->flags & ITEM_DEADLINE && (expired || !keep_deadline)) {
@@ -510,8 +498,8 @@ static struct item *set_deadline(struct storages *storages, uint8_t db, struct i
                                  struct deadline deadline) {
     struct database *database = &storages->databases[db];
     struct item *old = item;
-    mix_change(storages, deadline.is_date ? CHANGE_DATE : CHANGE_DEADLINE, db,
-               (uint64_t)deadline.at_ms);
+    keyspace_mix_operation(storages, deadline.is_date ? OPERATION_DATE : OPERATION_DEADLINE, db,
+                           (uint64_t)deadline.at_ms);
     if (deadline.at_ms < 0) {
         if (!(item->flags & ITEM_DEADLINE)) return item;
         drop_from_deadlines(database, item);
@@ -575,7 +563,7 @@ static void put_with_deadline(struct storages *storages, uint8_t db, struct item
 void keyspace_move(struct command_call *call, struct item *item, uint8_t db, struct bytes key) {
     struct deadline deadline = item_deadline(item);
     work_add(call->storages, 4 * COST_INSERT);
-    unlink_item(call->storages, call->db, item, CHANGE_DELETE);
+    unlink_item(call->storages, call->db, item, OPERATION_DELETE);
     struct item *moved = item_take_value(item, key);
     item_destroy(item);
     /* Holes that the value got earlier in this unit have come along. */
@@ -620,21 +608,16 @@ void keyspace_flush(struct command_call *call, uint8_t db) {
     work_add(storages, COST_FLUSH);
     if (db == 0 && storages->settings.cluster_enabled != 0) /* the counters of a new slot index */
         work_add(storages, cost_of_new_bytes(SLOT_COUNT * sizeof(uint32_t)));
-    shard_state_void_copy(storages->shards);
-    if (db == 0 && storages->level >= LEVEL_OF_PORTIONS)
-        shard_state_note_flush(storages->shards, storages->now_ms);
-    mix_change(storages, CHANGE_FLUSH, db, table_size(database->table));
-    if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_flush(&storages->touches, db);
+    uint64_t keys = table_size(database->table);
     if (database->table != storages->no_keys) detach_database(storages, db);
-    changes_note_database(storages, db, "flushdb");
-    if (UNLIKELY(storages->is_waited_for)) waiters_note_database(storages, db);
+    keyspace_announce(
+        storages,
+        &(struct key_change){.cause = CHANGE_FLUSH, .db = db, .event = "flushdb", .detail = keys});
 }
 
-void keyspace_tell_flushed(struct command_call *call) {
-    struct storages *storages = call->storages;
-    if (UNLIKELY(storages->tells_changes))
-        outbox_note(&storages->outbox, LETTER_FLUSHED, (struct bytes){0}, call->origin,
-                    call->client);
+void keyspace_end_flush(struct command_call *call) {
+    keyspace_announce(call->storages,
+                      &(struct key_change){.cause = CHANGE_FLUSH_END, .call = call});
 }
 
 void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b) {
@@ -648,49 +631,12 @@ void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b) {
     database_set_swap(&storages->with_field_deadlines, a, b);
     database_set_swap(&storages->unit_databases, a, b);
     swap_noted(storages, a, b);
-    changes_note_database(storages, a, "swapdb");
-    changes_note_database(storages, b, "swapdb");
-    mix_change(storages, CHANGE_SWAP, a, b);
-    if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_swap(&storages->touches, a, b);
-    if (UNLIKELY(storages->is_waited_for)) {
-        waiters_note_database(storages, a);
-        waiters_note_database(storages, b);
-    }
+    keyspace_announce(
+        storages,
+        &(struct key_change){.cause = CHANGE_SWAP, .db = a, .other_db = b, .event = "swapdb"});
 }
 
-/* --- noting changes ------------------------------------------------------------------------- */
-
-/* This node's clients cache keys by name, whatever the database. */
-static __attribute__((noinline, cold)) void tell_changed(struct command_call *call,
-                                                         struct bytes key, const char *event) {
-    struct storages *storages = call->storages;
-    if (storages->tells_changes)
-        outbox_note(&storages->outbox, LETTER_CHANGED, key, call->origin, call->client);
-    keyspace_signal(storages, call->db, key, event);
-}
-
-/* A change of a frozen key voids the copy that is on its way to another shard. */
-static inline void note_frozen(struct storages *storages, struct bytes key) {
-    if (LIKELY(storages->shards == NULL)) return;
-    if (!(storages->planted_shards & SHARD_PLANTED_WRITE_WHILE_FROZEN))
-        shard_state_note_change(storages->shards, key);
-}
-
-void keyspace_changed(struct command_call *call, struct bytes key, const char *event,
-                      uint64_t detail) {
-    struct storages *storages = call->storages;
-    if (UNLIKELY(storages->listening | storages->tells_changes)) tell_changed(call, key, event);
-    note_frozen(storages, key);
-    if (changes_are_tracked(storages)) changes_note_event(call, key, event);
-    uint64_t what = (uint64_t)call->command->id << 16 | (uint64_t)call->db << 8 | (uint8_t)event[0];
-    if (UNLIKELY(storages->level < LEVEL_OF_TOUCHES)) {
-        storages_mix_digest(storages, hash_chain(hash_bytes(key, what), detail));
-        return;
-    }
-    uint64_t hash = watch_ring_hash(call->db, key); /* One hash of the key serves both. */
-    watch_ring_note_change(&storages->touches, hash);
-    storages_mix_digest(storages, hash_chain(hash_chain(hash, what), detail));
-}
+/* --- noting reads --------------------------------------------------------------------------- */
 
 void storages_note_reads(struct command_call *call, const struct command *command) {
     /* A script reads by what it calls. */
@@ -703,14 +649,4 @@ void storages_note_reads(struct command_call *call, const struct command *comman
                             call->args[load_u32(positions.data + at)], call->origin, call->client);
     }
     buffer_clear(&positions);
-}
-
-void keyspace_changed_within(struct command_call *call, struct bytes key, const char *event,
-                             uint64_t detail) {
-    struct storages *storages = call->storages;
-    keyspace_signal(storages, call->db, key, event);
-    note_frozen(storages, key);
-    if (changes_are_tracked(storages)) changes_note_event(call, key, event);
-    uint64_t what = (uint64_t)call->command->id << 16 | (uint64_t)call->db << 8 | (uint8_t)event[0];
-    storages_mix_digest(storages, hash_chain(hash_bytes(key, what), detail));
 }

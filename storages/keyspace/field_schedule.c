@@ -1,9 +1,8 @@
 /* field_schedule.c: see field_schedule.h. */
 #include "storages/keyspace/field_schedule.h"
 
-#include "base/hash.h"
 #include "storages/keyspace/changes.h"
-#include "storages/keyspace/events.h"
+#include "storages/keyspace/key_change.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/subkey_events.h"
@@ -141,16 +140,13 @@ int64_t field_schedule_next_ms(const struct storages *storages) {
 
 void field_schedule_note_expired(struct storages *storages, uint8_t db, struct item *item,
                                  struct expired_fields expired, struct subkeys *names) {
-    struct bytes key = item_key_span(item);
-    uint64_t key_hash = watch_ring_hash(db, key);
     storages->statistics.expired_fields += expired.count;
-    keyspace_signal(storages, db, key, "hexpired");
-    if (changes_are_tracked(storages))
-        changes_note_expired_fields(storages, db, key, expired.count, buffer_bytes(&names->fields));
-    subkeys_publish(storages, db, key, "hexpired", names);
-    if (storages->tells_changes) outbox_note(&storages->outbox, LETTER_CHANGED, key, 0, 0);
-    if (storages->level >= LEVEL_OF_TOUCHES) watch_ring_note_change(&storages->touches, key_hash);
-    storages_mix_digest(storages, hash_chain(key_hash, expired.count));
+    keyspace_announce(storages, &(struct key_change){.cause = CHANGE_FIELD_EXPIRY,
+                                                     .db = db,
+                                                     .key = item_key_span(item),
+                                                     .event = "hexpired",
+                                                     .detail = expired.count,
+                                                     .fields = names});
     if (expired.is_empty)
         keyspace_delete_emptied(storages, db, item);
     else

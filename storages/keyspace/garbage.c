@@ -1,6 +1,7 @@
 /* garbage.c: frees large values and flushed databases incrementally. See storages.h. */
 #include "base/memory.h"
 #include "storages/keyspace/field_schedule.h"
+#include "storages/keyspace/key_change.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/slots/slot_index.h"
@@ -125,6 +126,7 @@ void storages_unload(struct storages *storages) {
     storages_drop_source_reader(storages);
     detach_databases(storages, storages);
     storages_reset_slot_index(storages);
+    keyspace_announce_reload(storages);
     storages_set_engine(storages, NULL, NULL);
     scripts_clear(&storages->scripts);
     libraries_clear(&storages->libraries);

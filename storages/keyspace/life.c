@@ -8,6 +8,7 @@
 #include "storages/effects/effects.h"
 #include "storages/emitter/emitter_internal.h"
 #include "storages/keyspace/events.h"
+#include "storages/keyspace/key_change.h"
 #include "storages/keyspace/publish.h"
 #include "storages/keyspace/settings_table.h"
 #include "storages/keyspace/state.h"
@@ -186,6 +187,9 @@ void storages_take_followers(struct storages *storages, struct storages *old) {
     old->followers = empty;
     waiters_move(old->followers, old);
     waiters_move(storages->followers, storages);
+    keyspace_observe(storages, old->observer);
+    keyspace_observe(old, NULL);
+    keyspace_announce_reload(storages);
 }
 
 struct outbox *storages_outbox(struct storages *storages) {

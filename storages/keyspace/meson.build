@@ -12,6 +12,7 @@ storages_sources += files(
   'forecast.c',
   'garbage.c',
   'item.c',
+  'key_change.c',
   'key_usage.c',
   'known_libraries.c',
   'known_scripts.c',

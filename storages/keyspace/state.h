@@ -22,6 +22,7 @@
 #include "storages/structures/watch_ring.h"
 #include "storages/structures/work_counter.h"
 
+struct key_observer;
 struct rdb_reader;
 struct shard_state;
 struct slot_index;
@@ -76,6 +77,7 @@ struct storages {
     bool tells_changes;                 /* node-local: letters say which keys change */
     bool unit_serves;                   /* something has come to be that somebody waits for */
     bool listening;                     /* somebody may want to hear of changed keys: events.h */
+    struct key_observer *observer;      /* node-local; borrowed; key_change.h */
     struct database_set unit_databases; /* whose tables may have holes */
     struct buffer unit_noted;           /* struct noted_key with bytes, one behind the other */
     uint64_t unit_holes;                /* left in tables since the holes were last filled */
@@ -100,7 +102,8 @@ struct storages {
     struct work work;
     struct effects effects;
     struct feeds feeds;
-    /* For changes.c: calls of keyspace_changed(); whether the command has called effect_open(). */
+    /* While effects are on: the calls of keyspace_changed(), and whether the running command has
+     * called effect_open(). */
     uint64_t change_count;
     bool has_own_effect;
     struct storages_settings settings;
@@ -190,8 +193,8 @@ void keyspace_copy(struct command_call *call, const struct item *item, uint8_t d
  * is destroyed. */
 void keyspace_restore(struct command_call *call, struct item *item, struct deadline deadline);
 void keyspace_flush(struct command_call *call, uint8_t db);
-/* What was flushed by this command is to be told. */
-void keyspace_tell_flushed(struct command_call *call);
+/* Call once after keyspace_flush() of one or several databases. */
+void keyspace_end_flush(struct command_call *call);
 void keyspace_swap(struct command_call *call, uint8_t a, uint8_t b);
 
 /* Puts a new item behind all others; a deadline, if it has room for one, is set in it already. The

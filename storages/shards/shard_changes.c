@@ -2,6 +2,7 @@
 #include "storages/shards/shard_changes.h"
 
 #include "storages/emitter/emitter.h"
+#include "storages/keyspace/key_change.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
@@ -36,11 +37,9 @@ void release_slots(const struct shard_apply *apply) {
 }
 
 void release_any_slots(const struct shard_apply *apply) {
-    struct storages *storages = apply->storages;
     release_slots(apply);
-    watch_ring_note_slots(&storages->touches, (struct slot_range){0, SLOT_COUNT - 1});
-    if (storages->tells_changes)
-        (void)outbox_note(&storages->outbox, LETTER_FLUSHED, (struct bytes){0}, 0, 0);
+    keyspace_announce(apply->storages, &(struct key_change){.cause = CHANGE_SLOTS_RELEASED,
+                                                            .slots = {0, SLOT_COUNT - 1}});
 }
 
 /* --- jobs ------------------------------------------------------------------------------------- */

@@ -1,15 +1,14 @@
 /* slot_transfer.c: see slot_transfer.h. The bytes are in slot_format.c. */
 #include "storages/shards/slot_transfer.h"
 
-#include "base/hash.h"
 #include "base/memory.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/cluster/slot_clocks.h"
 #include "storages/generic/restore_effect.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/field_schedule.h"
+#include "storages/keyspace/key_change.h"
 #include "storages/keyspace/storages.h"
-#include "storages/keyspace/waiters.h"
 #include "storages/shards/slot_format.h"
 #include "storages/slots/slot_index.h"
 
@@ -206,36 +205,28 @@ bool slot_transfer_expire(struct storages *storages, struct slot_range range,
 
 /* --- deleting and inserting ------------------------------------------------------------------- */
 
-/* One touch and one letter stand for all keys of the slots, absent ones included. */
 static void end_move(struct storages *storages, struct slot_range range, int64_t growth) {
-    watch_ring_note_slots(&storages->touches, range);
-    if (storages->tells_changes)
-        (void)outbox_note(&storages->outbox, LETTER_SLOTS, bytes_of(&range, sizeof(range)), 0, 0);
     storages->meter.growth += growth;
     if (growth > 0) growth_watch_note(&storages->meter.watch, (uint64_t)growth);
-    storages_mix_digest(storages,
-                        hash_chain((uint64_t)range.first << 16 | range.last, (uint64_t)growth));
+    keyspace_announce(storages, &(struct key_change){.cause = CHANGE_SLOTS_MOVED,
+                                                     .slots = range,
+                                                     .detail = (uint64_t)growth});
     storages_unit_end(storages);
 }
 
-static void invalidate_key(struct storages *storages, struct bytes key) {
-    if (storages->tells_changes) (void)outbox_note(&storages->outbox, LETTER_CHANGED, key, 0, 0);
-}
+struct insertion {
+    struct storages *storages;
+    uint64_t repeated_bytes; /* the sum for the portion */
+};
 
-/* Each key is committed by itself: one MULTI would make a replica buffer the whole step. */
-static void replicate_deletion(struct storages *storages, struct bytes key) {
-    effect_write(&storages->effects, 0, (struct bytes[]){BYTES("UNLINK"), key}, 2);
-    changes_commit(storages);
-}
-
-/* *repeated_bytes is the sum for the portion. Beyond the limit, replicas get a full sync instead.
- */
-static void replicate_insertion(struct storages *storages, const struct item *item,
-                                uint64_t *repeated_bytes) {
+/* Beyond the limit, replicas get a full sync instead. */
+static void replicate_insertion(void *context, const struct item *item) {
     const uint64_t repeated_bytes_max = 256 << 20;
-    if (*repeated_bytes > repeated_bytes_max) return;
-    *repeated_bytes += item_key_span(item).size * restore_effect_commands(storages, item);
-    if (*repeated_bytes > repeated_bytes_max) {
+    struct insertion *insertion = context;
+    struct storages *storages = insertion->storages;
+    if (insertion->repeated_bytes > repeated_bytes_max) return;
+    insertion->repeated_bytes += item_key_span(item).size * restore_effect_commands(storages, item);
+    if (insertion->repeated_bytes > repeated_bytes_max) {
         effects_change_id(&storages->effects, storages_rolling_digest(storages));
         return;
     }
@@ -253,8 +244,8 @@ struct slot_portion slot_transfer_delete(struct storages *storages, struct slot_
     struct range_walk walk = walk_range(storages, range);
     for (struct item *item; load.bytes < portion_bytes && (item = next_item(&walk)) != NULL;) {
         add_to_load(&load, storages, item);
-        invalidate_key(storages, item_key_span(item));
-        if (effects_are_on(storages)) replicate_deletion(storages, item_key_span(item));
+        keyspace_announce(
+            storages, &(struct key_change){.cause = CHANGE_SLOT_OUT, .key = item_key_span(item)});
         keyspace_delete_item(&call, item);
     }
     end_move(storages, range, -(int64_t)load.bytes);
@@ -282,18 +273,11 @@ static struct slot_clocks clocks_of(const struct storages *storages, struct slot
     return (struct slot_clocks){given.log_ms, given.wall_ms, now.at_ms};
 }
 
-static void announce_insertion(struct storages *storages, const struct item *item) {
-    struct bytes key = item_key_span(item);
-    storages_mix_digest(storages, keyspace_key_digest(item));
-    invalidate_key(storages, key);
-    if (storages->is_waited_for) waiters_note_key(storages, 0, key);
-}
-
 struct slot_portion slot_transfer_insert(struct storages *storages, struct slot_range range,
                                          struct bytes keys, struct slot_moment given,
                                          uint64_t *offset, uint64_t portion_bytes) {
     struct slot_load load = {0}, dropped = {0};
-    uint64_t repeated_bytes = 0;
+    struct insertion insertion = {.storages = storages};
     struct slot_clocks clocks = clocks_of(storages, given);
     struct slot_reader reader;
     bool has_more = true;
@@ -312,8 +296,11 @@ struct slot_portion slot_transfer_insert(struct storages *storages, struct slot_
             break;
         }
         add_to_load(&load, storages, key.item);
-        announce_insertion(storages, key.item);
-        if (effects_are_on(storages)) replicate_insertion(storages, key.item, &repeated_bytes);
+        keyspace_announce(storages, &(struct key_change){.cause = CHANGE_SLOT_IN,
+                                                         .key = item_key_span(key.item),
+                                                         .item = key.item,
+                                                         .write_effect = replicate_insertion,
+                                                         .context = &insertion});
     }
     *offset = slot_reader_offset(&reader, keys);
     bool is_at_end = slot_reader_end(&reader);

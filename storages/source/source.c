@@ -3,6 +3,7 @@
 
 #include "base/number.h"
 #include "storages/effects/effects.h"
+#include "storages/keyspace/key_change.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/keyspace/waiters.h"
@@ -31,7 +32,7 @@ static void flush_data(struct storages *storages) {
     struct command_call call = {.storages = storages};
     for (unsigned db = 0; db < storages_database_count(storages); db++)
         keyspace_flush(&call, (uint8_t)db);
-    keyspace_tell_flushed(&call);
+    keyspace_end_flush(&call);
     storages_flush_libraries(storages);
 }
 
@@ -219,7 +220,8 @@ void source_finish_sync(struct storages *storages) {
         rdb_reader_statistics(storages->source_reader).skipped_modules;
     storages_drop_source_reader(storages);
     for (unsigned db = 0; db < storages_database_count(storages); db++)
-        waiters_note_database(storages, (uint8_t)db); /* for clients that are blocked in XREAD */
+        keyspace_announce(storages,
+                          &(struct key_change){.cause = CHANGE_SYNC_END, .db = (uint8_t)db});
 }
 
 void source_abort_sync(struct storages *storages, struct bytes error) {

@@ -1,8 +1,10 @@
-/* frozen_keys.c: checks the two rules on which the migration of slots relies, with generated calls
- * of every command that has keys or writes:
+/* frozen_keys.c: checks the rules on which the migration of slots and derived data rely, with
+ * generated calls of every command that has keys or writes:
  *
  * - A command changes only the keys that its row names, so the slot checks see all of them.
- * - Each change of a frozen key is counted, so GIVE never hands over an outdated copy. */
+ * - Each change of a frozen key is counted, so GIVE never hands over an outdated copy.
+ * - Each change of a key is announced (mirror.h), also if it is caused by an expiry, an eviction, a
+ *   flush, a swap, a migration or a load. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,21 +12,30 @@
 #include "base/memory.h"
 #include "src/server/commands/registry.h"
 #include "storages/cluster/shard_state.h"
+#include "storages/generic/eviction.h"
 #include "storages/generic/value_digest.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/snapshot/rdb_read.h"
+#include "storages/snapshot/rdb_write.h"
+#include "storages/source/source.h"
 #include "tests/generator/calls.h"
 #include "tests/generator/history.h"
+#include "tests/generator/mirror.h"
 #include "tests/generator/samples.h"
+#include "tests/unit/whole_slots.h"
 
 enum { ROUNDS_PER_COMMAND = 15, CALLS_PER_ROUND = 6, SAMPLES_PER_ROUND = 3 };
+enum { ROUNDS_WITH_MANY_KEYS = 20 };
 
 struct test {
     struct command_registry *registry;
     struct generator *generator;
     struct storages *storages;
+    struct mirror *mirror;
     struct history history;
     uint64_t frozen_changes; /* calls that have changed a frozen key */
+    uint64_t expired_keys, expired_fields, evicted_keys, migrated_keys;
 };
 
 static bool is_tested(const struct command *command) {
@@ -40,6 +51,14 @@ static void require(const struct test *test, bool condition, const char *failure
     if (condition) return;
     history_print(&test->history, HISTORY_ENTRIES, stderr);
     (void)fprintf(stderr, "the last command %s\n", failure);
+    abort();
+}
+
+static void compare_mirror(const struct test *test, const char *step) {
+    const char *failure = mirror_compare(test->mirror, test->storages);
+    if (failure == NULL) return;
+    history_print(&test->history, HISTORY_ENTRIES, stderr);
+    (void)fprintf(stderr, "after %s, %s\n", step, failure);
     abort();
 }
 
@@ -76,6 +95,7 @@ static void run_all(struct test *test, struct commands *commands) {
         memory_release((void *)call.args);
     }
     commands_clear(commands);
+    compare_mirror(test, "a list of commands");
 }
 
 /* --- comparing -------------------------------------------------------------------------------- */
@@ -121,6 +141,7 @@ static void check_call(struct test *test, struct command_call *call) {
     struct sums before = sum_keys(call, &positions);
     uint64_t changes = test->storages->shards->step.changes;
     run(call);
+    compare_mirror(test, "the last command");
     struct sums after = sum_keys(call, &positions);
     require(test, before.unnamed == after.unnamed, "has changed a key that its row does not name");
     require(test, before.frozen == after.frozen || test->storages->shards->step.changes != changes,
@@ -138,6 +159,7 @@ static void pass_time(struct test *test) {
     storages_set_now(test->storages, generator->wall_ms);
     (void)storages_expire(test->storages, UINT32_MAX);
     storages_unit_end(test->storages);
+    compare_mirror(test, "expiry");
 }
 
 static void test_command(struct test *test, const struct command *command) {
@@ -188,30 +210,152 @@ static void test_round(struct test *test, const struct command *command) {
     }
 }
 
+/* --- changes of many keys --------------------------------------------------------------------- */
+
+static void run_template(struct test *test, const char *template) {
+    struct commands commands = {0};
+    template_commands(test->generator, template, &commands);
+    run_all(test, &commands);
+}
+
+static void create_storages(struct test *test, uint64_t hash_seed) {
+    struct storages *storages = test->storages = storages_create(hash_seed);
+    storages_raise_level(storages, LEVEL_NEWEST);
+    storages->settings.proto_max_bulk_len = 1200000;
+    storages->settings.command_budget = 3000000;
+    mirror_attach(test->mirror, storages);
+    pass_time(test);
+}
+
+static void destroy_storages(struct test *test) {
+    const struct storages_statistics *statistics = storages_statistics(test->storages);
+    test->expired_keys += statistics->expired_keys;
+    test->expired_fields += statistics->expired_fields;
+    test->evicted_keys += statistics->evicted_keys;
+    storages_destroy(test->storages);
+}
+
+static void write_file(const struct test *test, struct buffer *file) {
+    struct rdb_writer *writer = rdb_writer_create(
+        test->storages, &(struct rdb_write_options){.redis_version = BYTES("7.0.15")});
+    while (!rdb_writer_next(writer, file, 1 << 20))
+        continue;
+    rdb_writer_destroy(writer);
+}
+
+static void test_eviction(struct test *test) {
+    run_template(test, "raft set maxmemory-policy 4"); /* allkeys-lru */
+    struct eviction eviction = {0};
+    struct buffer names = {0};
+    (void)eviction_choose(&eviction, test->storages, 1000, &names);
+    struct commands commands = {0};
+    template_commands(test->generator, "raft evict", &commands);
+    words_add(&commands.at[0], buffer_bytes(&names));
+    run_all(test, &commands);
+    buffer_clear(&names);
+    eviction_clear(&eviction);
+}
+
+/* The keys return a second after they left, so some of them and of their fields are dropped. */
+static void test_migration(struct test *test) {
+    struct storages *storages = test->storages;
+    struct slot_range range = {(uint16_t)generator_below(test->generator, SLOT_COUNT / 2),
+                               SLOT_COUNT - 1};
+    struct buffer keys = {0};
+    storages_index_slots(storages, true);
+    (void)encode_slots(storages, range, &keys);
+    (void)delete_slots(storages, range);
+    compare_mirror(test, "the deletion of slots");
+    int64_t given_ms = storages_now_ms(storages) + 1000;
+    test->migrated_keys +=
+        insert_slots(storages, range, buffer_bytes(&keys), (struct slot_moment){given_ms, given_ms})
+            .keys;
+    compare_mirror(test, "the insertion of slots");
+    storages_index_slots(storages, false);
+    buffer_clear(&keys);
+}
+
+static void test_full_sync(struct test *test) {
+    struct storages *storages = test->storages;
+    struct buffer file = {0};
+    write_file(test, &file);
+    source_follow(storages, (struct source_address){BYTES("127.0.0.1"), 6379}, true);
+    source_begin_sync(
+        storages, &(struct source_sync){.id = BYTES("0123456789012345678901234567890123456789")});
+    compare_mirror(test, "the start of a full sync");
+    source_load(storages, buffer_bytes(&file));
+    source_finish_sync(storages);
+    CHECK(storages_source(storages)->phase == SOURCE_STREAMING);
+    compare_mirror(test, "a full sync");
+    source_end(storages, 1, (struct bytes){0});
+    buffer_clear(&file);
+}
+
+/* As a node that installs a snapshot: the file is loaded into storages without an observer. */
+static void test_reload(struct test *test) {
+    struct storages *old = test->storages, *loaded = storages_create(1);
+    struct buffer file = {0};
+    write_file(test, &file);
+    storages_unload(old);
+    compare_mirror(test, "unloading");
+    struct rdb_reader *reader =
+        rdb_reader_create(&(struct rdb_read_options){.storages = loaded, .mode = RDB_LITERAL});
+    CHECK(rdb_reader_feed(reader, buffer_bytes(&file)) == ERROR_NONE);
+    CHECK(rdb_reader_end(reader) == ERROR_NONE);
+    rdb_reader_destroy(reader);
+    *storages_statistics(loaded) = *storages_statistics(old);
+    storages_take_followers(loaded, old);
+    storages_take_garbage(loaded, old);
+    test->storages = loaded;
+    compare_mirror(test, "the installation of a snapshot");
+    buffer_clear(&file);
+}
+
+static void test_many_keys(struct test *test) {
+    struct generator *generator = test->generator;
+    struct commands commands = {0};
+    create_storages(test, 0);
+    for (generator->sample = 0; generator->sample < sample_count; generator->sample++)
+        sample_build(generator, false, &commands);
+    generator->sample = 0;
+    run_all(test, &commands);
+    test_migration(test);
+    run_template(test, "move {anykey} 1;copy {anykey} {anykey} db 2");
+    test_full_sync(test);
+    test_reload(test);
+    run_template(test, "swapdb 0 1|swapdb 2 0|swapdb 0 3");
+    test_eviction(test);
+    pass_time(test);
+    run_template(test, "flushdb|flushall");
+    destroy_storages(test);
+}
+
 /* Cluster mode stays off, because it would refuse most calls with several keys. The seed is the
  * optional argument. */
 int main(int argc, char **argv) {
     struct test *test = memory_allocate_zeroed(sizeof(*test));
     test->registry = command_registry_create();
     registry_fill(test->registry);
+    test->mirror = mirror_create();
     struct generator *generator = test->generator =
         generator_create(test->registry, argc > 1 ? strtoull(argv[1], NULL, 10) : 1, is_tested);
     generator->wall_ms = 1700000000000;
     for (uint32_t row = 0; row < generator->row_count; row++) {
-        struct storages *storages = test->storages = storages_create(row);
-        storages_raise_level(storages, LEVEL_NEWEST);
-        storages->settings.proto_max_bulk_len = 1200000;
-        storages->settings.command_budget = 3000000;
-        storages->shards = shard_state_create(&(struct shard_id){0}, &(struct shard_id){0});
-        storages->shards->step.phase = STEP_FROZEN;
-        pass_time(test);
+        create_storages(test, row);
+        test->storages->shards = shard_state_create(&(struct shard_id){0}, &(struct shard_id){0});
+        test->storages->shards->step.phase = STEP_FROZEN;
         for (uint32_t round = 0; round < ROUNDS_PER_COMMAND; round++)
             test_round(test, generator->rows[row]);
-        storages_destroy(storages);
+        destroy_storages(test);
     }
+    for (uint32_t round = 0; round < ROUNDS_WITH_MANY_KEYS; round++)
+        test_many_keys(test);
+    CHECK(test->expired_keys > 0 && test->expired_fields > 0);
+    CHECK(test->evicted_keys > 0 && test->migrated_keys > 0);
     (void)printf("%u commands; %llu calls changed a frozen key\n", generator->row_count,
                  (unsigned long long)test->frozen_changes);
     require(test, test->frozen_changes > generator->row_count, "was one of too few changes");
+    mirror_destroy(test->mirror);
     generator_destroy(generator);
     command_registry_destroy(test->registry);
     memory_release(test);

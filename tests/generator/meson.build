@@ -8,11 +8,11 @@ counted = []
 foreach function : ['allocate', 'allocate_aligned', 'allocate_zeroed', 'resize', 'release']
   counted += '-Wl,--wrap=memory_' + function
 endforeach
-generate = executable('generate', ['coverage.c', 'generate.c', 'limits.c', 'run.c', 'twins.c'],
+generate = executable('generate', ['coverage.c', 'generate.c', 'limits.c', 'mirror.c', 'run.c', 'twins.c'],
   link_with: [helpers['unit/replica_box.c'], helpers['simulator/disk.c'], helpers['unit/shadow.c']], link_args: counted,
   include_directories: root, dependencies: [generator], override_options: quickly)
 test('generate', generate, args: ['--units', '1000'], suite: 'generator', timeout: 300)
 
-frozen_keys = executable('frozen_keys', 'frozen_keys.c',
+frozen_keys = executable('frozen_keys', ['frozen_keys.c', 'mirror.c'],
   include_directories: root, dependencies: [generator], override_options: quickly)
 test('frozen_keys', frozen_keys, suite: 'generator', timeout: 300)

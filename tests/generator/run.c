@@ -12,6 +12,7 @@
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
 #include "tests/generator/coverage.h"
+#include "tests/generator/mirror.h"
 #include "tests/generator/samples.h"
 #include "tests/generator/twins.h"
 #include "tests/unit/shadow.h"
@@ -83,6 +84,7 @@ struct run {
     struct coverage *coverage;
     struct twins twins;
     struct shadow *shadow; /* of node 1; NULL while effects are off */
+    struct mirror *mirror; /* of node 2 */
     uint64_t steps, followed_steps, cluster_steps;
     uint64_t evictions_awaited; /* by writes to a cache with a feed and a shadow */
     uint64_t empty_bytes;       /* twins_data_bytes() at the start */
@@ -451,6 +453,11 @@ static void follow_effects(struct run *run) {
         storages_effects_state(leader)->is_on ? shadow_create(run->registry, leader) : NULL;
 }
 
+static void compare_mirror(struct run *run) {
+    const char *failure = mirror_compare(run->mirror, twins_storages(&run->twins, 2));
+    if (failure != NULL) fail("%s", failure);
+}
+
 /* A full cache with a feed and a replica. Whatever the units add has to be evicted. */
 static void send_to_cache(struct run *run, const struct unit_plan *plans,
                           const uint32_t *conditions, uint32_t count) {
@@ -595,6 +602,7 @@ static void between_steps(struct run *run) {
         uint32_t node = any_node(run);
         record(run, node == 1 ? "node 1 restarts" : "node 2 restarts", (struct bytes){0});
         twins_restart(&run->twins, node);
+        if (node == 2) mirror_attach(run->mirror, twins_storages(&run->twins, 2));
         run->report->restarts++;
     }
 }
@@ -603,6 +611,7 @@ static bool limited_step(struct run *run) {
     limits_begin(step_limits);
     follow_effects(run);
     bool has_sent = step(run);
+    compare_mirror(run);
     run->steps++;
     run->followed_steps +=
         run->shadow != NULL && shadow_can_follow(run->shadow, twins_storages(&run->twins, 1));
@@ -623,6 +632,8 @@ void run_seed(const struct run_options *options, struct run_report *report) {
     create_registry(run);
     run->twins.prints_replies = options->traces;
     twins_start(&run->twins, run->registry, &observer, options->seed);
+    run->mirror = mirror_create();
+    mirror_attach(run->mirror, twins_storages(&run->twins, 2));
     run->generator = generator_create(run->registry, options->seed, runs_without_server);
     run->coverage = coverage_create(run->generator);
     report->goals = coverage_goal_count(run->coverage);
@@ -642,6 +653,7 @@ void run_seed(const struct run_options *options, struct run_report *report) {
         fail("no write has waited for eviction");
     shadow_destroy(run->shadow);
     twins_stop(&run->twins);
+    mirror_destroy(run->mirror);
     coverage_destroy(run->coverage);
     generator_destroy(run->generator);
     command_registry_destroy(run->registry);

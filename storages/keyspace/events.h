@@ -27,7 +27,8 @@ enum item_type events_type_before(const struct storages *storages, uint8_t db, s
 /* The setting has changed. */
 void events_follow_setting(struct storages *storages);
 
-/* The one hook for whatever happens to a key: costs a branch while nobody wants to hear of it. */
+/* For an event that is no change of its own, such as `new`; changes go through key_change.h. Costs
+ * one branch while events are disabled. */
 static inline void keyspace_signal(struct storages *storages, uint8_t db, struct bytes key,
                                    const char *event) {
     if (UNLIKELY(storages->listening)) events_tell(storages, db, key, event);

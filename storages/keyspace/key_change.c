@@ -1,7 +1,7 @@
 /* key_change.c: decides which consumers get a change of keys. See key_change.h.
  *
- * To add a cause, add a row to the table. To add a consumer, add a column and a function. Data that
- * is derived from the keys, such as an index, needs neither: it is a struct key_observer. */
+ * To add a cause, add a row to the table. To add a consumer, add a column and its functions. Data
+ * that is derived from the keys, such as an index, needs neither: it is a struct key_observer. */
 #include "storages/keyspace/key_change.h"
 
 #include "storages/cluster/shard_planted.h"

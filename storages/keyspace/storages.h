@@ -103,8 +103,8 @@ void storages_note_reads(struct command_call *call, const struct command *comman
  * wait to read, of whom the state knows nothing. */
 struct waiters *storages_waiters(struct storages *storages);
 struct waiters *storages_followers(struct storages *storages);
-/* Those who follow `old` follow this state from now on; whoever finds something in it is served at
- * the unit's end. */
+/* Moves the blocked stream readers and the observer (key_change.h) of `old` to this state. Readers
+ * that find something in it are served at the unit's end. */
 void storages_take_followers(struct storages *storages, struct storages *old);
 
 /* --- digests (SAFETY 23) ------------------------------------------------------------------- */

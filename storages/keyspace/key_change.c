@@ -37,7 +37,7 @@ enum { STEP_BITS = 4, STEP_MASK = (1 << STEP_BITS) - 1 };
     (AT(events, EVENTS) | AT(subkeys, SUBKEYS) | AT(caches, CACHES) | AT(watch, WATCH) |           \
      AT(feeds, FEEDS) | AT(replicas, REPLICAS) | AT(blocked, BLOCKED) | AT(frozen, FROZEN) |       \
      AT(digest, DIGEST) | AT(observer, OBSERVER))
-#define _ 0
+#define _ 0 // NOLINT(bugprone-reserved-identifier): undefined again after the table
 
 /* A row numbers its consumers in calling order, from 1 and without gaps; _ means not called.
  *

@@ -67,7 +67,6 @@ void replica_client_close(struct replica *replica, struct session *session) {
     if (session->is_parked)
         waiters_note_deaf(storages_waiters(replica->storages), replica->origin, session->id);
     session_clear_pending(replica, session);
-    replica_change_forget(replica, session->wait_change);
     session_unwatch(replica, session);
     session_untrack(replica, session);
     client_memory_close(session);

@@ -146,10 +146,8 @@ struct command_call {
      * only its own node knows of: the caller ends that, and answers whether there was any. */
     enum command_unblocking unblocks;
     uint64_t unblocked_client;
-    /* LOCAL, and SESSION where the row `waits`: how long it has been first in line; and out: it has
-     * no answer yet and wants to be called again (WAIT). */
+    /* LOCAL, and SESSION where the row `waits`: how long it has waited. */
     uint64_t waited_us;
-    bool later;
     bool replies_as_redis_8; /* LOCAL only: the setting, for COMMAND, which cannot read it */
     /* A command of the LOG runs as a READ (command_place_of): it must change nothing. Out: it found
      * something to be stored, and is to run in the log too, where nobody waits for its reply. */
@@ -216,7 +214,7 @@ struct command {
     bool looks_only;   /* does not count as a use of its keys (key_usage.h) */
     bool is_of_node;   /* what it answers is each node's own, except in logged scripts */
     /* Its client's next commands wait for its reply. LOCAL, SESSION: it may have no answer yet
-     * (call.later). LOG: it changes the users or settings by which those commands are admitted. */
+     * (task.h). LOG: it changes the users or settings by which those commands are admitted. */
     bool waits;
     /* LOCAL, SESSION: it need not wait for its client's earlier commands. Set this only if all that
      * it reads or changes of its connection is copied into each command when that is parsed. */

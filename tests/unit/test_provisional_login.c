@@ -1,6 +1,8 @@
 /* Connections without a password on a follower that has not yet applied a new password. */
 #include <criterion/criterion.h>
 
+#include "base/memory.h"
+#include "src/replica/state/task.h"
 #include "storages/acl/users.h"
 #include "tests/unit/replica_box.h"
 
@@ -27,13 +29,20 @@ static void configure(struct replica_config *config) {
 }
 
 /* Like CLUSTER MEET, it waits for a while and then continues as a command of the log. */
-static void run_late_write(struct command_call *call) {
+static bool poll_late_write(struct task *task, struct command_call *call) {
+    (void)task;
     static const struct bytes args[] = {BYTES("set"), BYTES("a"), BYTES("1")};
-    call->later = call->waited_us < 10 * 1000;
-    if (call->later) return;
+    if (call->waited_us < 10 * 1000) return false;
     call->instead = command_find(call->registry, args[0]);
     call->instead_args = args;
     call->instead_count = COUNT_OF(args);
+    return true;
+}
+
+static void run_late_write(struct command_call *call) {
+    struct task *task = memory_allocate(sizeof(*task));
+    *task = (struct task){.poll = poll_late_write, .release = task_free};
+    task_start(call, task);
 }
 
 /* Like CONFIG SET, it is allowed while the node loads, and continues as a command of the log. */

@@ -3,7 +3,9 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
+#include "src/replica/state/task.h"
 #include "storages/generic/eviction.h"
 #include "storages/keyspace/key_usage.h"
 #include "storages/keyspace/state.h"
@@ -23,9 +25,16 @@ static void run_wrong(struct command_call *call) {
     reply_error(call->reply, "ERR as always");
 }
 
-static void run_later(struct command_call *call) {
-    call->later = !is_ready;
+static bool poll_later(struct task *task, struct command_call *call) {
+    (void)task;
     if (is_ready) reply_ok(call->reply);
+    return is_ready;
+}
+
+static void run_later(struct command_call *call) {
+    struct task *task = memory_allocate(sizeof(*task));
+    *task = (struct task){.poll = poll_later, .release = task_free};
+    task_start(call, task);
 }
 
 static void run_through(struct command_call *call) {

@@ -84,12 +84,10 @@ static bool run_at_once(struct replica *replica, struct session *session,
     }
     struct reply_extent added = reply_since(&immediate.reply, before);
     immediate_end(replica, session, &immediate);
-    CHECK(!call.later || request->command->waits);
-    if (UNLIKELY(call.later || session->task != NULL)) {
+    if (UNLIKELY(session->task != NULL)) {
         wait_in_line(replica, session, request);
         return true;
     }
-    if (request->command->waits) session_end_wait(replica, session);
     replica_observe_request(replica, session, request, added, &began_ns);
     return true;
 }

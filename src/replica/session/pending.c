@@ -254,13 +254,6 @@ void immediate_end(struct replica *replica, struct session *session, struct imme
     }
 }
 
-void session_end_wait(struct replica *replica, struct session *session) {
-    replica_change_forget(replica, session->wait_change);
-    replica_operation_forget(replica, session->wait_operation);
-    session->wait_save = session->wait_change = 0;
-    session->wait_number = session->wait_operation = 0;
-}
-
 static void note_compatibility(const struct replica *replica, struct command_call *call) {
     call->replies_as_redis_8 =
         call->command->place == COMMAND_LOCAL && storages_replies_as_redis_8(replica->storages);
@@ -280,7 +273,6 @@ void session_run_call(struct replica *replica, struct command_call *call, uint64
         call->command->run(call);
     else
         subscriptions_run_early(replica, call, own);
-    if (call->command->waits) session_end_wait(replica, call->session);
     replica_observe_request(replica, call->session, &request, reply_since(call->reply, before),
                             &began_ns);
 }
@@ -341,11 +333,7 @@ bool session_run(struct replica *replica, struct session *session, const struct 
         session_poll_task(&call);
     else
         storages_run(&call);
-    CHECK(!call.later || command->waits);
-    if (UNLIKELY(command->waits)) {
-        if (call.later || session->task != NULL) return false;
-        session_end_wait(replica, session);
-    }
+    if (UNLIKELY(command->waits) && session->task != NULL) return false;
     if (UNLIKELY(call.instead != NULL) && !write_substitute(replica, session, request, &call))
         return false;
     session->follows = call.is_parked;

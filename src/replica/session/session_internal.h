@@ -148,8 +148,6 @@ void session_refuse_write(struct replica *replica, struct session *session, enum
 /* What a subscriber is subscribed to is no longer what was planned when its commands were parsed:
  * it begins anew on a new connection. */
 void session_end_subscriber(struct replica *replica, struct session *session);
-/* A command whose row `waits` has ended, in whatever way: clears its progress. */
-void session_end_wait(struct replica *replica, struct session *session);
 /* Drops everything that waits. */
 void session_clear_pending(struct replica *replica, struct session *session);
 /* Runs a READ or LOCAL command into `reply`; false if it met a deadline that has passed by the

@@ -168,11 +168,6 @@ struct session {
     uint64_t ask_us;         /* not before that */
     uint32_t waiting_locals; /* those in the FIFO that parsing stops behind */
     struct task *task;       /* of the command that waits for its reply (task.h); or NULL */
-    /* A waiting command's progress, down to wait_operation. session_end_wait() clears it. */
-    uint64_t wait_save;      /* SAVE: the attempt that it waits for, counted from 1; 0: none */
-    uint64_t wait_change;    /* RAFT REMOVE and kin: the ticket of the change; 0: none */
-    uint64_t wait_number;    /* RAFT …: what its command waits for; 0: it has not begun */
-    uint64_t wait_operation; /* RAFT TRANSFER, VERIFY, SKIP: from replica_operate(); 0: none */
     uint32_t indexed_reads;  /* PENDING_READs that are not attached */
     bool is_out_of_memory;   /* its node, when it last sent a script */
     struct wait wait;        /* of its next command */

@@ -1,5 +1,11 @@
 replica_sources = files(
   'apply.c',
+  'apply/batches.c',
+  'apply/blocking.c',
+  'apply/lookahead.c',
+  'apply/refusals.c',
+  'apply/replies.c',
+  'apply/transaction.c',
   'clients.c',
   'cluster/announcements.c',
   'cluster/changes.c',

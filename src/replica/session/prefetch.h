@@ -2,7 +2,7 @@
  *
  * These are hints only. A command hashes its key again when it runs, so a wrong guess (after a
  * SELECT, a write or a snapshot load) costs time and cannot change a result. Writes are prefetched
- * by apply.c. */
+ * by apply/lookahead.h. */
 #pragma once
 
 #include "src/replica/state/replica.h"

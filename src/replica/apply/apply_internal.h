@@ -1,0 +1,123 @@
+/* apply_internal.h: the state of a batch while it is applied, and the features that apply.c calls.
+ *
+ * A session is passed only on the node where a client waits for the reply. On every other node it
+ * is NULL, and the reply has no output. Nothing replicated may depend on that difference. */
+#pragma once
+
+#include "base/hash.h"
+#include "src/replica/shards/shards_internal.h"
+#include "storages/keyspace/allowance.h"
+
+/* A transaction is a group of records: EXEC, an optional guard, and one record for each command. */
+struct apply_transaction {
+    uint32_t left; /* records still to come; 0 outside a transaction */
+    struct session *session;
+    struct reply reply;
+    uint64_t began_ns;
+    struct command_record guard; /* its count is 0 until it has been applied */
+    bool is_guarded, waits_for_guard, is_skipped;
+    /* It is guarded and has node-local commands, which may change the session. Otherwise
+     * session->own may belong to a later transaction of the pipeline. */
+    bool has_own;
+};
+
+struct apply {
+    struct replica *replica;
+    const struct outbox *outbox; /* messages for clients, sent after each command or transaction */
+    struct apply_marker *marker;
+    const struct meter *meter;
+    struct entry_header header;
+    struct batch *own; /* the in-flight batch, if this node proposed the entry */
+    bool has_skips;    /* the log has a decision to skip a command of this entry */
+
+    /* The current record. */
+    struct bytes rest; /* the entry's body, from this record on */
+    uint32_t ordinal;
+    uint64_t key_hash; /* of its first argument; 0 if unknown */
+
+    /* The current command or transaction. */
+    enum unit_admission admission;
+    uint64_t began_ns;  /* the time at which the last command ended, or 0 if other work followed */
+    uint64_t name_case; /* how the client spelled the command, or EXEC */
+    bool is_tracked;    /* its reads are noted for client-side caching */
+    struct apply_transaction transaction;
+};
+
+/* The random seed of the current record. It is the same on every node. */
+static inline uint64_t apply_seed(struct apply *apply) {
+    struct replica *replica = apply->replica;
+    if (UNLIKELY(replica->config.planted & REPLICA_PLANTED_LOCAL_SEED))
+        return random_next(&replica->random);
+    return hash_chain(apply->header.seed, apply->ordinal);
+}
+
+static inline struct bytes apply_records_after(const struct apply *apply,
+                                               const struct command_record *record) {
+    return bytes_slice(apply->rest, record->size, SIZE_MAX);
+}
+
+/* Sends the published messages, notifications and replies to blocked clients. */
+static inline void apply_deliver(struct apply *apply) {
+    if (UNLIKELY(apply->outbox->count > 0)) replica_deliver(apply->replica);
+}
+
+/* --- batches.c -------------------------------------------------------------------------------- */
+/* Registers the proposer session that an ORIGIN entry opens. */
+void apply_origin(struct replica *replica, const struct entry_header *header, struct bytes body);
+/* Fills `apply`. Returns false if the batch does not run: it is a duplicate, is out of order, or
+ * goes back to its node because of maxmemory or CLIENT PAUSE. `node` receives its proposer. */
+bool apply_begin_batch(struct apply *apply, struct replica *replica,
+                       const struct entry_header *header, uint32_t *node);
+void apply_end_batch(struct apply *apply, uint32_t node);
+
+/* --- replies.c -------------------------------------------------------------------------------- */
+/* Takes the session that waits for the current record, or returns NULL, and begins its reply. */
+struct session *apply_begin_reply(struct apply *apply, const struct command_record *record,
+                                  struct reply *reply);
+/* Ends the reply, runs the commands that waited behind it, and releases the session. */
+void apply_end_reply(struct apply *apply, struct session *session, struct reply *reply);
+
+/* --- refusals.c ------------------------------------------------------------------------------- */
+/* Returns false, and stops the node, if the record cannot be applied at this place. */
+bool apply_validate(struct apply *apply, const struct command_record *record);
+void apply_fail_malformed(struct apply *apply);
+/* Returns true, with an error reply, if the log has decided to skip the command or transaction that
+ * begins here, because it crashes the server. */
+bool apply_skips_crashing(struct apply *apply, struct session *session, struct reply *reply);
+/* Checks permissions and slots again, because they may have changed since the command was parsed.
+ * Returns true if the command must not run. */
+bool apply_refuses(struct apply *apply, const struct command_record *record,
+                   const struct request *request, struct session *session, struct reply *reply);
+
+/* --- blocking.c ------------------------------------------------------------------------------- */
+/* Lets a blocking command record in `undo` what it pops, if its client may never get the reply.
+ * Returns false if the command must not run. */
+bool apply_prepare_blocking(struct apply *apply, struct session *session, struct command_call *call,
+                            struct buffer *undo);
+/* Proposes to put the popped elements back unless the client got them, and frees `undo`. */
+void apply_finish_blocking(struct apply *apply, const struct command_call *call, uint8_t db,
+                           struct buffer *undo);
+
+/* --- transaction.c ---------------------------------------------------------------------------- */
+/* Returns true, with an error reply, if this shard does not serve the slots of the transaction. */
+bool transaction_refuses_slots(struct apply *apply, const struct command_record *exec,
+                               struct session *session, struct reply *reply);
+/* Takes over the session and its reply. None of the records of a skipped transaction run. */
+void transaction_begin(struct apply *apply, const struct command_record *exec,
+                       struct session *session, const struct reply *reply, bool is_skipped);
+/* Takes the next record. Returns its command if this node must run it, otherwise NULL. */
+const struct command *transaction_take(struct apply *apply, const struct command_record *record);
+/* How the client spelled the name of the command just taken. */
+uint64_t transaction_name_case(const struct apply *apply);
+
+/* The reply of one command: a part of the transaction's reply, or a confirmation of its own. */
+struct transaction_reply {
+    struct reply *reply;
+    struct reply confirmation;
+    size_t output_before;
+};
+void transaction_begin_reply(struct apply *apply, const struct command_record *record,
+                             const struct command *command, struct transaction_reply *part);
+void transaction_end_reply(struct apply *apply, struct transaction_reply *part);
+/* After the last record: serves blocked clients, ends the reply and releases the session. */
+void transaction_end(struct apply *apply);

@@ -1,0 +1,42 @@
+/* replies.c: connects a record of this node's own batch with the client that waits for it. */
+#include "src/replica/apply/apply_internal.h"
+#include "src/replica/session/output.h"
+#include "src/replica/session/tracking.h"
+
+/* Also answers the commands that are before this write in the session's reply queue. */
+static struct session *take_session(struct apply *apply) {
+    if (apply->own == NULL) return NULL;
+    CHECK(apply->ordinal < apply->own->count);
+    struct session *session = apply->own->slots[apply->ordinal].session;
+    if (session == NULL) return NULL;
+    apply->own->slots[apply->ordinal].session = NULL;
+    /* An empty queue means that an earlier write got -UNKNOWN, and the connection is closing. */
+    if (session->closed || session->pending_count == 0) {
+        session_let_go(session);
+        return NULL;
+    }
+    session_pump_to_write(apply->replica, session);
+    apply->is_tracked = session->tracking != 0 && session_tracks_first(session);
+    apply->name_case = session_pop_write(apply->replica, session);
+    return session;
+}
+
+struct session *apply_begin_reply(struct apply *apply, const struct command_record *record,
+                                  struct reply *reply) {
+    struct session *session = take_session(apply);
+    uint8_t protocol = record->flags & RECORD_PROTOCOL;
+    *reply = session == NULL ? (struct reply){.protocol = protocol}
+                             : session_begin_reply(apply->replica, session, protocol,
+                                                   record->flags & RECORD_SILENT);
+    return session;
+}
+
+void apply_end_reply(struct apply *apply, struct session *session, struct reply *reply) {
+    struct replica *replica = apply->replica;
+    replica->statistics.error_replies += reply->errors;
+    session_end_reply(replica, session, reply);
+    session_mark_dirty(replica, session);
+    if (session->pending_count > 0) apply->began_ns = 0; /* Queued commands may run now. */
+    session_pump(replica, session);
+    session_let_go(session);
+}

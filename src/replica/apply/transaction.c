@@ -1,0 +1,181 @@
+/* transaction.c: applies the records of one MULTI/EXEC (session/multi.c) as a unit with one reply.
+ *
+ * A transaction with WATCH or with conditions begins with a guard record. If the guard does not
+ * hold, no node runs any of its commands. */
+#include "src/replica/apply/apply_internal.h"
+#include "src/replica/session/exec_conditions.h"
+#include "src/replica/session/output.h"
+#include "src/replica/session/slot_checks.h"
+#include "src/replica/session/tracking.h"
+
+bool transaction_refuses_slots(struct apply *apply, const struct command_record *exec,
+                               struct session *session, struct reply *reply) {
+    return replica_is_in_cluster_mode(apply->replica) &&
+           replica_slots_refuse_group(apply->replica, session, apply_records_after(apply, exec),
+                                      exec->count, reply);
+}
+
+void transaction_begin(struct apply *apply, const struct command_record *exec,
+                       struct session *session, const struct reply *reply, bool is_skipped) {
+    struct apply_transaction *transaction = &apply->transaction;
+    bool is_guarded = (exec->flags & RECORD_GUARDED) != 0;
+    *transaction = (struct apply_transaction){.left = exec->count,
+                                              .session = session,
+                                              .reply = *reply,
+                                              .is_guarded = is_guarded,
+                                              .waits_for_guard = is_guarded && !is_skipped,
+                                              .is_skipped = is_skipped};
+    if (!is_guarded && !is_skipped) reply_array(&transaction->reply, exec->count);
+    if (session == NULL) return;
+    transaction->began_ns = observe_begin(apply->replica);
+    session_mark_dirty(apply->replica, session);
+}
+
+static void apply_guard(struct apply *apply, const struct command_record *guard) {
+    struct replica *replica = apply->replica;
+    struct apply_transaction *transaction = &apply->transaction;
+    struct bytes *args = replica_args(replica, guard->count);
+    command_record_arguments(guard, args);
+    transaction->waits_for_guard = false;
+    transaction->guard = *guard;
+    transaction->is_skipped = true;
+    if (!guard_holds(replica->storages, args, guard->count)) {
+        reply_null_array(&transaction->reply);
+    } else if (exec_conditions_hold(replica, guard, transaction->session, &transaction->reply)) {
+        transaction->is_skipped = false;
+        reply_array(&transaction->reply, transaction->left);
+    }
+}
+
+static void copy_literal(struct reply *reply, const struct command_record *record) {
+    if (reply->out == NULL) return;
+    struct bytes literal;
+    command_record_arguments(record, &literal);
+    reply_raw(reply, literal);
+}
+
+/* The subscriptions of a guarded transaction cannot be planned until its guard has held. */
+static void plan_subscriptions(struct apply *apply, const struct command *command,
+                               const struct command_record *record) {
+    struct bytes *args = replica_args(apply->replica, record->count);
+    command_record_arguments(record, args + 1);
+    struct request request = {
+        .command = command, .args = args, .count = record->count + 1, .in_group = true};
+    session_plan(apply->replica, apply->transaction.session, &request);
+}
+
+static const struct command *take_command(struct apply *apply,
+                                          const struct command_record *record) {
+    const struct apply_transaction *transaction = &apply->transaction;
+    const struct command *command = command_by_id(apply->replica->config.registry, record->id);
+    bool has_client = transaction->session != NULL;
+    if (transaction->is_guarded && has_client && (command->flags & COMMAND_PUBSUB) != 0)
+        plan_subscriptions(apply, command, record);
+    /* A read runs only on its client's node. */
+    return command->place == COMMAND_LOG || has_client ? command : NULL;
+}
+
+const struct command *transaction_take(struct apply *apply, const struct command_record *record) {
+    struct apply_transaction *transaction = &apply->transaction;
+    transaction->left--;
+    transaction->has_own |= record->id == RECORD_OWN && transaction->is_guarded;
+    if (record->id == RECORD_CANCELLED || transaction->is_skipped) return NULL;
+    switch (record->id) {
+    case RECORD_GUARD:
+        apply_guard(apply, record);
+        return NULL;
+    case RECORD_OWN:
+        if (transaction->session != NULL)
+            session_run_own(apply->replica, transaction->session, &transaction->reply);
+        return NULL;
+    case RECORD_LITERAL:
+        copy_literal(&transaction->reply, record);
+        return NULL;
+    default:
+        return take_command(apply, record);
+    }
+}
+
+uint64_t transaction_name_case(const struct apply *apply) {
+    const struct apply_transaction *transaction = &apply->transaction;
+    if (transaction->session == NULL) return apply->name_case;
+    struct bytes cases = buffer_bytes(&transaction->session->group_cases);
+    size_t from_end = (transaction->left + (size_t)1) * sizeof(uint64_t);
+    return from_end > cases.size ? 0 : load_u64(cases.data + cases.size - from_end);
+}
+
+/* A HELLO in the transaction changes the protocol when it is queued or, under a guard, when it
+ * runs. Without one, the session may already have the protocol of a HELLO later in the pipeline. */
+static uint8_t protocol_of(const struct apply_transaction *transaction,
+                           const struct command_record *record) {
+    bool changes_now = transaction->has_own && transaction->session != NULL;
+    return changes_now ? transaction->session->protocol : record->flags & RECORD_PROTOCOL;
+}
+
+/* A change of subscriptions is confirmed even if CLIENT REPLY suppresses the reply to EXEC. */
+void transaction_begin_reply(struct apply *apply, const struct command_record *record,
+                             const struct command *command, struct transaction_reply *part) {
+    struct apply_transaction *transaction = &apply->transaction;
+    struct session *session = transaction->session;
+    transaction->reply.protocol = protocol_of(transaction, record);
+    part->reply = &transaction->reply;
+    bool is_silent = transaction->reply.out == NULL && session != NULL;
+    if (!is_silent || (command->flags & COMMAND_SUBSCRIBES) == 0) return;
+    part->output_before = session->output.size;
+    part->confirmation =
+        session_begin_reply(apply->replica, session, transaction->reply.protocol, false);
+    part->reply = &part->confirmation;
+}
+
+/* An error in place of a confirmation is counted, but not sent. */
+void transaction_end_reply(struct apply *apply, struct transaction_reply *part) {
+    struct apply_transaction *transaction = &apply->transaction;
+    if (part->reply != &part->confirmation) return;
+    if (part->reply->errors > 0) session_rewind_output(transaction->session, part->output_before);
+    transaction->reply.errors += part->reply->errors;
+    session_end_reply(apply->replica, transaction->session, part->reply);
+}
+
+/* Reports EXEC itself to MONITOR, the slow log and the command statistics. */
+static void observe_exec(struct apply *apply) {
+    struct replica *replica = apply->replica;
+    struct apply_transaction *transaction = &apply->transaction;
+    struct session *session = transaction->session;
+    const struct bytes args[] = {BYTES("exec")};
+    struct request request = {.command = command_find(replica->config.registry, args[0]),
+                              .args = args,
+                              .name_case = apply->name_case,
+                              .count = COUNT_OF(args),
+                              .db = transaction->has_own ? session->db : session->group_db};
+    if (transaction->guard.count > 0) {
+        struct request with_conditions = exec_of_guard(replica, &transaction->guard);
+        request.args = with_conditions.args;
+        request.count = with_conditions.count;
+    }
+    replica_observe_request(replica, session, &request, (struct reply_extent){0},
+                            &transaction->began_ns);
+    apply->began_ns = 0;
+}
+
+void transaction_end(struct apply *apply) {
+    struct replica *replica = apply->replica;
+    struct apply_transaction *transaction = &apply->transaction;
+    storages_unit_end(replica->storages);
+    apply_deliver(apply);
+    replica_mark_running(replica, 0);
+
+    struct session *session = transaction->session;
+    if (session == NULL) return;
+    replica->statistics.error_replies += transaction->reply.errors;
+    session_end_reply(replica, session, &transaction->reply);
+    observe_exec(apply);
+    session->group_cases.size = 0;
+    buffer_trim(&session->group_cases);
+    if (transaction->has_own) {
+        session_drop_own(session);
+        session->tracking &= (uint8_t)~TRACKING_CHOSEN;
+    }
+    session_pump(replica, session);
+    session_let_go(session);
+    transaction->session = NULL;
+}

@@ -46,5 +46,6 @@ static inline uint64_t ahead_step(struct replica *replica, struct ahead *ahead, 
             ahead_advance(replica, ahead);
     }
     const struct ahead_key *key = &ahead->keys[ordinal % AHEAD_SIZE];
+    /* NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Branch): `next` is beyond `ordinal`. */
     return key->present ? key->hash : 0;
 }

@@ -2,9 +2,9 @@
 """Every keyspace event that a command tells has a row in storages/keyspace/events.c: a node that came upon
 one without would stop, as soon as somebody listens.
 
-An event's name is a literal: an argument of a function that takes a `const char *event`, or what a
-function whose name ends with _event returns. A few commands tell their own name: those are found by
-the unit tests, whose fixture always listens."""
+An event's name is a literal: an argument of a function that takes a `const char *event`, the member
+`.event` of a struct key_change, or what a function whose name ends with _event returns. A few commands
+tell their own name: those are found by the unit tests, whose fixture always listens."""
 import glob
 import os
 import re
@@ -13,6 +13,7 @@ import sys
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 FORWARDS = r"(\w+)\((?:[^;{}()])*const char \*event\b"
 LITERAL = r'(?<![\w.])"([a-z_-]+)"'
+FEED_ONLY_CAUSES = ("CHANGE_FLUSH", "CHANGE_SWAP")  # They send no keyspace event.
 
 
 def read(path):
@@ -40,6 +41,9 @@ def names_told(sources):
                 yield name, path
         for match in re.finditer(r"\w+_event\([^;{}]*\) \{", text):
             for name in re.findall(LITERAL, balanced(text, match.end() - 1, "{}")):
+                yield name, path
+        for cause, name in re.findall(r'\.cause = (\w+),[^;]*?\.event = "([a-z_-]+)"', text):
+            if cause not in FEED_ONLY_CAUSES:
                 yield name, path
 
 

@@ -20,6 +20,8 @@ struct poison {
     bool only_in_replay; /* a node survives its first time */
     uint32_t applied_by; /* the nodes that have survived it */
     uint64_t index;      /* of its entry; 0: no node has got to it */
+    uint32_t node;       /* that it was sent to */
+    uint64_t session;    /* the id of the session that sent it */
     bool is_acknowledged, is_refused, is_forced;
 };
 
@@ -117,7 +119,8 @@ static void send_poison(struct world *world, struct node *node) {
     struct replica_moment moment = node_moment(world, node);
     struct session *session = replica_client_open(node->replica, NULL, moment);
     size_t room = (size_t)size;
-    session->wait_number = number;
+    crashing->poisons[number].node = node->id;
+    crashing->poisons[number].session = session->id;
     memcpy(session_input_room(session, &room), text, (size_t)size);
     replica_client_received(node->replica, session, (size_t)size, moment);
 }
@@ -127,8 +130,19 @@ static bool has_text(const struct session *session, const char *text) {
            memmem(session->output.data, session->output.size, text, strlen(text)) != NULL;
 }
 
+/* The newest match is the right one, because a restarted node may use a session id again. */
+static struct poison *poison_of(struct crashing *crashing, const struct node *node,
+                                const struct session *session) {
+    struct poison *found = NULL;
+    for (uint32_t i = 0; i < crashing->count; i++)
+        if (crashing->poisons[i].node == node->id && crashing->poisons[i].session == session->id)
+            found = &crashing->poisons[i];
+    CHECK(found != NULL);
+    return found;
+}
+
 void crashing_hear(struct world *world, struct node *node, struct session *session) {
-    struct poison *poison = &world->crashing->poisons[session->wait_number];
+    struct poison *poison = poison_of(world->crashing, node, session);
     poison->is_acknowledged = has_text(session, "*2\r\n+OK\r\n+OK\r\n");
     poison->is_refused = has_text(session, "not executed");
     if (poison->is_acknowledged || poison->is_refused || session_may_end(session))

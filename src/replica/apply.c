@@ -10,6 +10,7 @@
 #include "src/replica/session/memory_admission.h"
 #include "src/replica/session/tracking.h"
 #include "src/replica/source/source_apply.h"
+#include "src/replica/state/request_record.h"
 
 /* Limits of the background work of one entry: keys expired, and elements freed. */
 enum { EXPIRED_BY_TICK = 4096, FREED_BY_ENTRY = 4096 };
@@ -254,17 +255,11 @@ static void apply_in_transaction(struct apply *apply, const struct command_recor
 
 static struct request request_of(struct apply *apply, const struct command_record *record,
                                  const struct command *command, bool in_transaction) {
-    struct bytes *args = replica_args(apply->replica, record->count);
-    args[0] = bytes_of_text(command->name);
-    command_record_arguments(record, args + 1);
-    return (struct request){.command = command,
-                            .args = args,
-                            .name_case = UNLIKELY(in_transaction) ? transaction_name_case(apply)
-                                                                  : apply->name_case,
-                            .count = record->count + 1,
-                            .db = record->db,
-                            .in_group = in_transaction,
-                            .no_touch = (record->flags & RECORD_NO_TOUCH) != 0};
+    struct request request =
+        request_of_record(command, record, replica_args(apply->replica, record->count));
+    request.name_case = UNLIKELY(in_transaction) ? transaction_name_case(apply) : apply->name_case;
+    request.in_group = in_transaction;
+    return request;
 }
 
 /* Everything that the command may depend on comes from the log. */

@@ -7,6 +7,7 @@
 #include "src/replica/session/output.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/session/tracking.h"
+#include "src/replica/state/request_record.h"
 
 bool transaction_refuses_slots(struct apply *apply, const struct command_record *exec,
                                struct session *session, struct reply *reply) {
@@ -57,10 +58,9 @@ static void copy_literal(struct reply *reply, const struct command_record *recor
 /* The subscriptions of a guarded transaction cannot be planned until its guard has held. */
 static void plan_subscriptions(struct apply *apply, const struct command *command,
                                const struct command_record *record) {
-    struct bytes *args = replica_args(apply->replica, record->count);
-    command_record_arguments(record, args + 1);
-    struct request request = {
-        .command = command, .args = args, .count = record->count + 1, .in_group = true};
+    struct request request =
+        request_of_record(command, record, replica_args(apply->replica, record->count));
+    request.in_group = true;
     session_plan(apply->replica, apply->transaction.session, &request);
 }
 

@@ -16,6 +16,7 @@
 #include "src/replica/session/admission.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
+#include "storages/generic/eviction.h"
 
 /* A client that has this many bytes of waiting reads and replies is not read from any further. */
 static const size_t waiting_max = 1 << 20;
@@ -89,6 +90,52 @@ bool session_may_read(const struct replica *replica, const struct session *sessi
     if (!session->paused) return true;
     return !awaits_room(replica, session, replica_is_full(replica)) &&
            awaits_its_reader(replica, session);
+}
+
+/* --- commands that a full node still takes ---------------------------------------------------- */
+
+/* A read runs at once only if no key is due that a tick would have to expire first (SAFETY 3). */
+static bool read_runs_at_once(struct replica *replica) {
+    int64_t next_ms = storages_next_deadline_ms(replica->storages);
+    return replica_may_read_at_once(replica) && (replica->config.read_mode == REPLICA_READ_LOCAL ||
+                                                 next_ms > (int64_t)replica_present_ms(replica));
+}
+
+/* Whether the command that was just parsed, with an empty reply queue, is answered without being
+ * stored. An operator can thus inspect a full node. CONFIG SET and WAIT may be stored, but they are
+ * small, and a client has only one at a time. */
+static bool is_answered_at_once(struct replica *replica, struct session *session) {
+    const struct request_parser *parser = &session->parser;
+    struct reply nowhere = {.protocol = session->protocol};
+    const struct command *command =
+        command_resolve(session->names, parser->args, parser->count, &nowhere);
+    if (command == NULL || session_admit_by_name(replica, session, command).kind != VERDICT_RUN)
+        return true;
+    if (session->in_multi || is_multi_command(session, command->id)) return false;
+    switch (command_place_of(command, replica->storages, parser->args, parser->count)) {
+    case COMMAND_LOG: /* An exception: deferred commands may be waiting for this eviction. */
+        return command->id == COMMAND_ID_RAFT_EVICT && replica->deferral.is_holding;
+    case COMMAND_READ:
+        return read_runs_at_once(replica);
+    case COMMAND_SESSION:
+    case COMMAND_LOCAL:
+        return true;
+    }
+    return false;
+}
+
+bool session_needs_room(struct replica *replica, struct session *session,
+                        enum request_status status) {
+    enum { PARTIAL_BYTES_MAX = 64 << 10 };
+    switch (status) {
+    case REQUEST_NEED_MORE:
+        return kept_bytes(session) + session->parser.wanted > PARTIAL_BYTES_MAX;
+    case REQUEST_DONE:
+        return !is_answered_at_once(replica, session);
+    case REQUEST_ERROR:
+        break;
+    }
+    return false;
 }
 
 /* --- those that are held ------------------------------------------------------------------------

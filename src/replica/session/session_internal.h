@@ -66,6 +66,13 @@ static inline void replica_observe_request(const struct replica *replica, struct
     replica_observe(replica, session, &observed, began_ns);
 }
 
+/* `session` is NULL if the command's client is on another node. */
+static inline void replica_observe_refusal(const struct replica *replica, struct session *session,
+                                           const struct command *command) {
+    const struct replica_observer *observer = replica->config.observer;
+    if (session != NULL && observer != NULL) observer->refused(session, command);
+}
+
 /* --- rights.c --------------------------------------------------------------------------------- */
 /* A script's call was not carried out: for this reason, perhaps. */
 void replica_note_refused_call(const struct replica *replica, struct session *session,
@@ -102,31 +109,47 @@ uint64_t replica_tracking_deadline_us(const struct replica *replica);
 void session_untrack(struct replica *replica, struct session *session);
 void replica_clear_tracking(struct replica *replica);
 
-/* --- pending.c -------------------------------------------------------------------------------- */
-void session_hold(struct session *session);
+/* --- lifetime.c ------------------------------------------------------------------------------- */
+
+static inline void session_hold(struct session *session) {
+    session->references++;
+}
+
 void session_let_go(struct session *session);
 void session_list_add(struct session_list *list, struct session *session);
 void session_list_clear(struct session_list *list);
-void session_mark_dirty(struct replica *replica, struct session *session);
+/* After a disconnection: cancels the writes that are not sealed, and tells the cluster. */
+void session_cancel_unsealed(struct replica *replica, struct session *session);
+void session_note_gone(struct replica *replica, struct session *session);
+/* Closes a subscriber whose subscriptions differ from those planned when its commands were parsed.
+ * Its client subscribes again on a new connection. */
+void session_end_subscriber(struct replica *replica, struct session *session);
+
+/* Asks the driver to look at the session: it has new output, or may be read from again. */
+static inline void session_mark_dirty(struct replica *replica, struct session *session) {
+    if (session->dirty || session->closed) return;
+    session->dirty = true;
+    session_hold(session);
+    session->dirty_next = NULL;
+    if (replica->dirty_last == NULL) {
+        replica->dirty_first = session;
+    } else {
+        replica->dirty_last->dirty_next = session;
+    }
+    replica->dirty_last = session;
+}
+
+/* --- pending.c -------------------------------------------------------------------------------- */
 struct pending *session_push(struct replica *replica, struct session *session,
                              enum pending_kind kind, bool silent);
-/* Of a write that stands in the open batch now. */
+/* For a write that goes into the open batch. */
 void session_push_write(struct replica *replica, struct session *session,
                         const struct request *request);
-/* Attaches the name cases of the queued commands to the EXEC that was just pushed. */
-void session_keep_group_cases(struct replica *replica, struct session *session);
-/* Nothing more is parsed until what was pushed last is answered. */
-void session_wait_for_last(struct session *session);
-/* What was pushed last is an EXEC, after which the session's present database is selected. */
-void session_keep_group_db(struct session *session);
-/* What that reads is noted. */
-void session_track_last(struct session *session);
-bool session_tracks_first(struct session *session);
-/* Writes the command behind the FIFO's bytes and counts it to `pending`. */
-void session_wait_with(struct replica *replica, struct session *session, struct pending *pending,
-                       const struct request *request);
+/* For a read or a node-local command. Stores a copy of it. */
+struct pending *session_push_command(struct replica *replica, struct session *session,
+                                     enum pending_kind kind, const struct request *request);
 
-/* A reply that is known now goes to the output, or behind what is pending. */
+/* A reply that is known now. It goes to the output, or to the end of the queue. */
 struct immediate {
     struct reply reply;
     struct buffer *out;
@@ -135,34 +158,54 @@ struct immediate {
 
 struct immediate immediate_begin(struct replica *replica, struct session *session, bool silent);
 void immediate_end(struct replica *replica, struct session *session, struct immediate *immediate);
-/* Runs and writes out what is first in line, as far as it may go. */
+
+/* Parsing stops until the last entry is answered. */
+void session_wait_for_last(struct session *session);
+/* The keys that the last entry reads are tracked for client-side caching. */
+void session_track_last(struct session *session);
+bool session_tracks_first(struct session *session);
+/* The last entry is an EXEC. Attaches the database that is selected after it, or the name cases of
+ * its commands. */
+void session_keep_group_db(struct session *session);
+void session_keep_group_cases(struct replica *replica, struct session *session);
+
+/* Answers entries from the front of the queue until one has to wait. */
 void session_pump(struct replica *replica, struct session *session);
 /* Before the client's next write is applied: the reads before it run now, whatever their index. */
 void session_pump_to_write(struct replica *replica, struct session *session);
-/* Takes the write that was just answered off the FIFO; or the command that had been parked. */
+/* The client's next write was certainly not executed. `kind` selects its error. */
+void session_refuse_write(struct replica *replica, struct session *session, enum pending_kind kind);
 /* Returns the write's name case. Those of a transaction's commands move to `group_cases`. */
 uint64_t session_pop_write(struct replica *replica, struct session *session);
 void session_pop_parked(struct replica *replica, struct session *session);
-/* The client's next write was certainly not executed: says so in its turn, by `kind`. */
-void session_refuse_write(struct replica *replica, struct session *session, enum pending_kind kind);
-/* What a subscriber is subscribed to is no longer what was planned when its commands were parsed:
- * it begins anew on a new connection. */
-void session_end_subscriber(struct replica *replica, struct session *session);
-/* Drops everything that waits. */
+/* Drops all entries without a reply. */
 void session_clear_pending(struct replica *replica, struct session *session);
-/* Runs a READ or LOCAL command into `reply`; false if it met a deadline that has passed by the
- * leader's present time: then nothing was written and a tick is wanted (SAFETY 3). */
+
+/* --- execute.c -------------------------------------------------------------------------------- */
+/* Runs a read or a LOCAL command, and writes its reply to the output. Returns false, without a
+ * reply, if the command has to run again: it waits for its task or its login, it is a failed trial,
+ * or `may_need_tick` is set and it saw a key that is due (SAFETY 3). */
 bool session_run(struct replica *replica, struct session *session, const struct request *request,
                  bool may_need_tick, uint64_t waited_us);
-/* Runs a call that has its reply's place, told to the observer. `own`, if not NULL: it publishes or
- * subscribes while the log is read, and what the client hears by it goes there. */
+/* Runs a SESSION command, which may leave a task. Returns false if it has done nothing, because it
+ * needs the log and its client's login is not final. */
+bool session_run_at_once(struct replica *replica, struct session *session,
+                         const struct request *request);
+/* Runs a prepared call and reports it to the observer. If `own` is not NULL, the command publishes
+ * or subscribes during the replay of the log, and its client's own messages go there. */
 void session_run_call(struct replica *replica, struct command_call *call, uint64_t name_case,
                       struct buffer *own);
+/* Runs such a command outside of a transaction: see subscriptions_are_early(). */
+void session_run_early(struct replica *replica, struct session *session,
+                       const struct request *request);
+
+/* --- wakeups.c -------------------------------------------------------------------------------- */
 void replica_add_reader(struct replica *replica, struct session *session);
-/* Pumps all sessions with waiting reads: the ready context has risen. */
+/* Pumps all sessions with waiting reads, after a read index has been applied. */
 void replica_pump_readers(struct replica *replica);
-/* Asks LOCAL commands that had no answer yet once more, the longer they have waited the less often;
- * `at_once`: all of them. */
+/* Schedules the next poll of the session's task, which has waited since `since_us`. */
+void replica_poll_later(struct replica *replica, struct session *session, uint64_t since_us);
+/* Polls the tasks that are due, or with `at_once` all of them. */
 void replica_pump_asking(struct replica *replica, bool at_once);
 
 /* --- client_pause.c --------------------------------------------------------------------------- */
@@ -230,17 +273,14 @@ static inline bool command_runs_alone(const struct command *command) {
     return command_is_node_local(command) ? !command->pipelines : command->waits;
 }
 
-/* Parses and routes what stands in the session's query buffer. */
+/* Parses and routes the commands in the session's query buffer. */
 void session_take_in(struct replica *replica, struct session *session);
-/* The client is gone: cancels what was not sealed. */
-void session_cancel_unsealed(struct replica *replica, struct session *session);
-void session_note_gone(struct replica *replica, struct session *session);
 /* Where a command outside of a transaction would run now. */
 enum command_place session_place_of(const struct replica *replica, const struct session *session,
                                     const struct request *request);
 /* Puts a command into the open batch. */
 void session_write(struct replica *replica, struct session *session, const struct request *request);
-/* Runs a READ now, or when it may. */
+/* Runs a read now, or queues it. */
 void session_read(struct replica *replica, struct session *session, const struct request *request);
 
 /* --- multi.c ---------------------------------------------------------------------------------- */
@@ -351,6 +391,9 @@ void subscriptions_end_early(struct replica *replica);
 enum { QUERY_BYTES_MAX = 1 << 30 };
 /* Whether the client's next command has to wait. `full`: replica_is_full(). */
 bool session_is_held(struct replica *replica, const struct session *session, bool full);
+/* On a full node: whether the input that was just parsed with this result has to wait. */
+bool session_needs_room(struct replica *replica, struct session *session,
+                        enum request_status status);
 /* Puts it on the list of those that replica_resume_paused() looks at. */
 void session_pause(struct replica *replica, struct session *session);
 void replica_resume_paused(struct replica *replica);

@@ -50,12 +50,6 @@ static bool is_allowed_where_run(const struct replica *replica, enum slot_verdic
             (replica->config.shards.planted & SHARD_PLANTED_CHECK_AT_PARSE) != 0);
 }
 
-static void observe_refusal(const struct replica *replica, struct session *session,
-                            const struct command *command) {
-    const struct replica_observer *observer = replica->config.observer;
-    if (session != NULL && observer != NULL) observer->refused(session, command);
-}
-
 /* --- transactions ----------------------------------------------------------------------------- */
 
 static enum slot_verdict check_record(const struct replica *replica, const struct command *command,
@@ -103,7 +97,7 @@ bool replica_slots_refuse_group(struct replica *replica, struct session *session
     }
     if (is_allowed_where_run(replica, verdict)) return false;
     reply_error(reply, refusal_text(replica, session, verdict, &scope));
-    observe_refusal(replica, session, command_by_id(registry, ID_EXEC));
+    replica_observe_refusal(replica, session, command_by_id(registry, ID_EXEC));
     /* Its subscriptions were planned when it was parsed. */
     if (subscribes && session != NULL) session_end_subscriber(replica, session);
     return true;
@@ -228,7 +222,7 @@ bool replica_slots_refuse(struct replica *replica, struct session *session,
     struct slot_scope scope = {0};
     enum slot_verdict verdict = check_alone(replica, request, request->db, &scope);
     if (is_allowed_where_run(replica, verdict)) return false;
-    if (!request->in_group) observe_refusal(replica, session, request->command);
+    if (!request->in_group) replica_observe_refusal(replica, session, request->command);
     reply_error(reply, refusal_text(replica, session, verdict, &scope));
     return true;
 }

@@ -1,0 +1,49 @@
+/* rejections.c: see rejections.h. */
+#include "src/replica/session/rejections.h"
+
+#include "src/replica/session/reply_mode.h"
+#include "src/replica/session/session_internal.h"
+#include "storages/structures/settings.h"
+
+void reject_protocol_error(struct replica *replica, struct session *session) {
+    char text[REQUEST_ERROR_SIZE];
+    request_error(&session->parser, text);
+    struct immediate immediate = immediate_begin(replica, session, reply_mode_take(session));
+    reply_error(&immediate.reply, text);
+    immediate_end(replica, session, &immediate);
+    session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    session->input.size = session->input_consumed = 0;
+}
+
+/* A web page can make a browser send commands in the body of an HTTP request. */
+static bool is_http(struct bytes name) {
+    return bytes_equal_ignoring_case(name, BYTES("post")) ||
+           bytes_equal_ignoring_case(name, BYTES("host:"));
+}
+
+void reject_unresolved(struct replica *replica, struct session *session,
+                       const struct request *request) {
+    const struct command *named = command_lookup(session->names, request->args, request->count);
+    if (named != NULL) replica_observe_refusal(replica, session, named);
+    struct immediate immediate = immediate_begin(replica, session, request->silent);
+    if (is_http(request->args[0])) {
+        session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    } else if (named == NULL && request->count == 1 &&
+               storages_replies_as_redis_8(replica->storages)) {
+        command_reply_unknown_name(request->args[0], &immediate.reply);
+    } else {
+        const struct command *command =
+            command_resolve(session->names, request->args, request->count, &immediate.reply);
+        CHECK(command == NULL);
+    }
+    immediate_end(replica, session, &immediate);
+    session->multi_failed = session->in_multi;
+}
+
+void reject_refused(struct replica *replica, struct session *session, const struct request *request,
+                    struct verdict refusal) {
+    replica_observe_refusal(replica, session, request->command);
+    struct immediate immediate = immediate_begin(replica, session, request->silent);
+    multi_refuse(replica, session, request->command, refusal, &immediate.reply);
+    immediate_end(replica, session, &immediate);
+}

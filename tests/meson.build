@@ -249,8 +249,8 @@ if get_option('tests') and not get_option('fuzzing')
     'waiters': command_lines,
     'watch': ['unit/replica_box.c', 'simulator/disk.c'],
   }
-  # Tables of cases gain nothing from -O3, and compile in half the time without.
-  quickly = ['optimization=1']
+  # A test's own code takes little of its run time, and compiles three times as fast without optimization.
+  quickly = ['optimization=0']
   helpers = {}
   foreach name, libraries : unit_tests
     own_helpers = []

@@ -40,9 +40,6 @@ harness_lib = static_library('harness', 'harness.c', include_directories: root, 
 harness = declare_dependency(link_with: harness_lib, include_directories: root, compile_args: server_built,
   dependencies: harness_uses)
 
-# They wait for others most of the time, and compile in half the time without -O3.
-quickly = ['optimization=1']
-
 foreach name, libraries : cluster_tests
   program = executable('test_cluster_' + name, 'test_' + name + '.c', dependencies: libraries + [harness],
     override_options: quickly)

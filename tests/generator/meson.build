@@ -1,7 +1,7 @@
 # Generates commands from the command rows; torture uses it too.
 generator_lib = static_library('generator',
   ['calls.c', 'generator.c', 'history.c', 'programs.c', 'samples.c', 'templates.c', 'units.c', 'values.c', 'words.c'],
-  include_directories: root, dependencies: [base], override_options: quickly)
+  include_directories: root, dependencies: [base], override_options: ['optimization=1'])
 generator = declare_dependency(link_with: generator_lib, dependencies: [server])
 
 counted = []
@@ -10,9 +10,9 @@ foreach function : ['allocate', 'allocate_aligned', 'allocate_zeroed', 'resize',
 endforeach
 generate = executable('generate', ['coverage.c', 'generate.c', 'limits.c', 'mirror.c', 'run.c', 'twins.c'],
   link_with: [helpers['unit/replica_box.c'], helpers['simulator/disk.c'], helpers['unit/shadow.c']], link_args: counted,
-  include_directories: root, dependencies: [generator], override_options: quickly)
+  include_directories: root, dependencies: [generator], override_options: ['optimization=1'])
 test('generate', generate, args: ['--units', '1000'], suite: 'generator', timeout: 300)
 
 frozen_keys = executable('frozen_keys', ['frozen_keys.c', 'mirror.c'],
-  include_directories: root, dependencies: [generator], override_options: quickly)
+  include_directories: root, dependencies: [generator], override_options: ['optimization=1'])
 test('frozen_keys', frozen_keys, suite: 'generator', timeout: 300)

@@ -42,14 +42,16 @@ simulate = executable('simulate',
   ],
   include_directories: root, dependencies: [replica])
 
+# Under sanitizers, most seeds run only in scripts/test --long.
+is_sanitized = get_option('b_sanitize') != 'none'
 test('simulate', simulate, suite: 'simulator', timeout: 300,
-  args: ['--seeds', '80', '--regressions', files('regressions.txt')])
-
-# Sanitizers get only a few seeds.
+  args: ['--seeds', is_sanitized ? '10' : '80', '--regressions', files('regressions.txt')])
 test('simulate-shards', simulate, suite: 'simulator', timeout: 300,
-  args: ['--shards', '--seeds', get_option('b_sanitize') == 'none' ? '250' : '20',
-    '--regressions', files('shards/regressions.txt')])
+  args: ['--shards', '--seeds', is_sanitized ? '20' : '250', '--regressions', files('shards/regressions.txt')])
+if is_sanitized
+  test('simulate-more', simulate, suite: ['simulator', 'long'], timeout: 300, args: ['--first', '11', '--seeds', '190'])
+endif
 
-# The planted mistakes that few seeds find; the others: docs/internals/simulator.md.
+# The injected bugs that few seeds find. The step `injected_bugs` of scripts/test seeks all of them.
 test('simulate-planted', simulate, suite: ['simulator', 'planted', 'full'], timeout: 600,
-  args: ['--find-planted', '--cheap'])
+  args: ['--find-planted', '--cheap', '--once'])

@@ -30,7 +30,7 @@ struct options {
     uint64_t first, seeds, max_seeds;
     uint32_t jobs;
     const char *regressions;
-    bool one, find_planted, only_cheap;
+    bool one, find_planted, only_cheap, seeks_once;
     const char *only;
 };
 
@@ -38,7 +38,7 @@ static void usage(void) {
     fprintf(stderr,
             "usage: simulate --seeds N [--first S] [--jobs J] [--regressions FILE]\n"
             "       simulate --seed N [--trace]\n"
-            "       simulate --find-planted [--planted NAME | --cheap] [--max-seeds M]\n"
+            "       simulate --find-planted [--planted NAME | --cheap] [--once] [--max-seeds M]\n"
             "options: --nodes 1|3|5   instead of what the seed says\n"
             "         --shards        two or three Raft groups that move slots between them\n"
             "         --planted NAME  switches a mistake on; NAME is one of:\n");
@@ -353,8 +353,9 @@ static int by_size(const void *left, const void *right) {
 static bool judge_bug(const struct options *options, const struct planted_bug *bug) {
     uint64_t counts[STARTS], seed = 0;
     bool fine = true;
+    uint32_t starts = options->seeks_once ? 1 : STARTS;
     char violation[sizeof(shared[0].violation)] = "";
-    for (uint32_t i = 0; i < STARTS; i++) {
+    for (uint32_t i = 0; i < starts; i++) {
         uint64_t first = options->first + (uint64_t)i * START_STEP;
         counts[i] = seek_bug(options, bug, first, &seed, violation);
         if (counts[i] == 0) {
@@ -366,13 +367,13 @@ static bool judge_bug(const struct options *options, const struct planted_bug *b
         if (shared[0].violated) complain(options, seed, &shared[0]);
         fine &= !shared[0].violated;
     }
-    qsort(counts, STARTS, sizeof(counts[0]), by_size);
+    qsort(counts, starts, sizeof(counts[0]), by_size);
     printf("%-23s %-28s", bug->name, bug->rule);
-    if (counts[STARTS / 2] == UINT64_MAX) {
+    if (counts[starts / 2] == UINT64_MAX) {
         printf(" NOT FOUND within %llu seeds\n", (unsigned long long)seeds_max_of(options, bug));
     } else {
-        printf(" median %4llu seeds (", (unsigned long long)counts[STARTS / 2]);
-        for (uint32_t i = 0; i < STARTS; i++) {
+        printf(" median %4llu seeds (", (unsigned long long)counts[starts / 2]);
+        for (uint32_t i = 0; i < starts; i++) {
             if (counts[i] == UINT64_MAX) {
                 printf("%snever", i == 0 ? "" : ", ");
             } else {
@@ -457,6 +458,8 @@ static struct options options_of(int count, char **arguments) {
             options.world.trace = true;
         } else if (strcmp(name, "--cheap") == 0) {
             options.only_cheap = true;
+        } else if (strcmp(name, "--once") == 0) {
+            options.seeks_once = true;
         } else if (strcmp(name, "--find-planted") == 0) {
             options.find_planted = true;
         } else {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "src/replica/session/session_internal.h"
+#include "src/replica/shards/group_summary.h"
 #include "storages/acl/users.h"
 #include "storages/generic/user_commands.h"
 #include "tests/unit/replica_box.h"
@@ -313,4 +314,26 @@ Test(rights, are_in_snapshots) {
                            storages_find_user(replica_storages(replica), BYTES("worker"))->number);
     exchange(working, "SET b 1\r\n", NO_KEY);
     exchange(working, "SET a 1\r\n", "+OK\r\n");
+}
+
+Test(rights, decide_what_a_client_without_a_password_can_reach) {
+    static const struct {
+        const char *change;
+        enum anonymous_access access, if_default_is_closed;
+    } steps[] = {
+        {"RAFT USER worker resetchannels off\r\n", ANONYMOUS_AS_DEFAULT, ANONYMOUS_NONE},
+        {"RAFT USER guest resetchannels on nopass -@all +@connection -@admin\r\n",
+         ANONYMOUS_AS_DEFAULT, ANONYMOUS_NONE},
+        {"RAFT USER guest resetchannels +get\r\n", ANONYMOUS_AS_DEFAULT, ANONYMOUS_BY_NAME},
+        {"RAFT USER default resetchannels on nopass ~* +@all\r\n", ANONYMOUS_AS_DEFAULT,
+         ANONYMOUS_BY_NAME},
+        {"RAFT USER default resetchannels off\r\n", ANONYMOUS_BY_NAME, ANONYMOUS_BY_NAME},
+    };
+    struct replica *replica = box.replicas[operating->node];
+    for (size_t i = 0; i < COUNT_OF(steps); i++) {
+        exchange(operating, steps[i].change, "+OK\r\n");
+        cr_expect_eq(group_anonymous_access(replica, false), steps[i].access, "step %zu", i);
+        cr_expect_eq(group_anonymous_access(replica, true), steps[i].if_default_is_closed,
+                     "step %zu", i);
+    }
 }

@@ -167,6 +167,30 @@ Test(smallest_member, limits_commands_and_scripts) {
     }
 }
 
+Test(smallest_member, limits_large_arguments) {
+    static const struct {
+        const char *before, *after, *replies;
+        int size;
+    } rows[] = {{"", "", "+OK\r\n", 6000000},
+                {"", "", "-" TOO_LARGE, 10000000},
+                {"MULTI\r\n", "EXEC\r\n", "+OK\r\n" QUEUED DISCARDED, 10000000}};
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        begin(12);
+        struct box_client *client = replica_box_client(&box, other);
+        struct buffer request = {0};
+        buffer_append_format(&request, "%s*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%*s\r\n%s",
+                             rows[i].before, rows[i].size, rows[i].size, "", rows[i].after);
+        buffer_append_byte(&request, '\0');
+        box_client_send(&box, client, request.data);
+        char replies[256];
+        (void)snprintf(replies, sizeof(replies), rows[i].replies, small);
+        cr_expect(box_client_expect(&box, client, replies), "row %zu", i);
+        buffer_clear(&request);
+        box_client_close(&box, client);
+        end();
+    }
+}
+
 Test(smallest_member, refuses_malformed_reports) {
     begin(80);
     static const char zeros[33] = {(char)PACKET_CAPACITY};

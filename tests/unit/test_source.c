@@ -353,6 +353,44 @@ Test(source, stops_above_maxmemory_and_resumes) {
     EXPECT("GET a", "$1\r\n1\r\n");
 }
 
+static void report_memory(uint64_t data_mb) {
+    const uint64_t mb = 1 << 20;
+    struct replica_process process = {24 * mb, 12 * mb, data_mb * mb};
+    replica_report_process(box.replicas.replicas[1], &process,
+                           replica_box_moment(&box.replicas, 1));
+    source_box_run(&box, 3 * second_us);
+}
+
+Test(source, stops_if_a_member_has_no_memory_left) {
+    synchronize();
+    report_memory(12);
+    expect_state(SOURCE_STOPPED, "no memory left");
+}
+
+Test(source, stops_at_an_entry_that_exceeds_a_members_memory) {
+    synchronize();
+    report_memory(0);
+    RECEIVE("SETRANGE a 2999999 x\r\n");
+    expect_state(SOURCE_STREAMING, "");
+    RECEIVE("COPY a b\r\nCOPY a c\r\nCOPY a d\r\nCOPY a e\r\nCOPY a f\r\n");
+    expect_state(SOURCE_STOPPED, "the memory limit of node 1");
+    EXPECT("EXISTS f", ":0\r\n");
+}
+
+Test(source, stops_after_a_value_that_exceeds_a_members_memory) {
+    enum { SIZE = 10000000 };
+    synchronize();
+    report_memory(0);
+    struct buffer stream = {0};
+    buffer_append_format(&stream, "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d\r\n%*s\r\nSET b 1\r\n", SIZE,
+                         SIZE, "");
+    source_box_receive(&box, SOURCE_REPLICATION, buffer_bytes(&stream));
+    buffer_clear(&stream);
+    source_box_run(&box, second_us);
+    expect_state(SOURCE_STOPPED, "the source's commands exceed the memory limit of node 1");
+    EXPECT("EXISTS b", ":0\r\n");
+}
+
 Test(source, keeps_its_copy_if_the_source_restarts_empty_during_a_stop) {
     synchronize();
     box.settings.is_out_of_memory = true;

@@ -107,3 +107,35 @@ Test(subscriptions, a_member_confirms_when_it_serves, .fini = end) {
     box_client_send(&box, second, "PUBLISH a 1\r\n");
     cr_expect(box_client_expect(&box, second, ":1\r\n"));
 }
+
+/* --- on a running cluster --------------------------------------------------------------------- */
+
+static void begin_running(void) {
+    replica_box_begin(&box, 3);
+    first = replica_box_client(&box, 1);
+    second = replica_box_client(&box, 2);
+}
+
+static void expect_reply(struct box_client *client, const char *request, const char *expected) {
+    box_client_send(&box, client, request);
+    cr_expect(box_client_expect(&box, client, expected), "%s", request);
+}
+
+Test(subscriptions, end_on_all_nodes_with_reset) {
+    begin_running();
+    cr_expect_not(replica_session_unsubscribe(box.replicas[1], first->session));
+    expect_reply(first, "SUBSCRIBE a\r\n", SUBSCRIBED("9\r\nsubscribe", "a", "1"));
+    cr_expect(replica_session_unsubscribe(box.replicas[1], first->session));
+    expect_reply(first, "EXISTS a\r\n", ":0\r\n");
+    expect_reply(second, "PUBLISH a text\r\n", ":0\r\n");
+    end();
+}
+
+Test(subscriptions, are_confirmed_in_a_transaction_without_replies) {
+    begin_running();
+    first->session->reply_mode = SESSION_REPLY_OFF;
+    expect_reply(first, "MULTI\r\nINCR n\r\nSSUBSCRIBE b\r\nSUBSCRIBE a\r\nEXEC\r\n",
+                 SUBSCRIBED("9\r\nsubscribe", "a", "1"));
+    expect_reply(second, "PUBLISH a text\r\nGET n\r\n", ":1\r\n$1\r\n1\r\n");
+    end();
+}

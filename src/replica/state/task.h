@@ -12,7 +12,8 @@ struct session;
 
 /* The first member of the command's own state. */
 struct task {
-    /* True: it has replied, has set call->instead, or has started a task that takes its place. */
+    /* True: it has replied, has set call->instead, or has started a task that takes its place.
+     * It must not close its own session, which would release the task while it runs. */
     bool (*poll)(struct task *task, struct command_call *call);
     /* Called exactly once, whether or not the task has finished. Frees the task. */
     void (*release)(struct task *task);

@@ -48,7 +48,10 @@ Test(eviction, makes_room_for_whatever_comes, .fini = end) {
     if (!memory_is_exact(client)) return;
     for (int i = 0; i < 3 * FITTING; i++)
         AWAIT(set(i));
-    AWAIT(number("used_memory") < 1.2 * LIMIT);
+    /* The buffers of I/O threads are in used_memory, but do not count towards maxmemory. */
+    const char *threads = getenv("HAMOK_TEST_IO_THREADS");
+    double thread_bytes = threads == NULL ? 0 : atof(threads) * (1 << 20);
+    AWAIT(number("used_memory") < 1.2 * LIMIT + thread_bytes);
     cr_expect_gt(number("evicted_keys"), 1.5 * FITTING);
 }
 

@@ -269,7 +269,7 @@ if get_option('tests') and not get_option('fuzzing')
       env: {'TEST_DATA': meson.current_source_dir() / 'data',
         'TEST_SCENARIOS': meson.current_source_dir() / 'scenarios', 'SCRIPTS': meson.project_source_root() / 'scripts'})
     if name == 'source_simulation'
-      test('source_simulation_long', run_criterion, args: [program], suite: ['unit', 'long'], timeout: 1800,
+      test('source_simulation_long', run_criterion, args: [program], suite: ['unit', 'long'], timeout: 900,
         env: {'SOURCE_SEEDS': '3000'})
     endif
     if name == 'journal'

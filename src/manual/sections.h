@@ -27,6 +27,10 @@
         "it or tls-cluster.")                                                                      \
     DIRECTIVE(RAFT_SECRET_FILE,                                                                    \
         "A file that contains raft-secret. It is read at start-up, without one trailing newline.") \
+    DIRECTIVE(RAFT_ROLE,                                                                           \
+        "data: the node holds all keys in memory and serves clients. witness: it votes and "       \
+        "stores the Raft log and a snapshot on disk, but loads no data and serves no data "        \
+        "commands.")                                                                               \
     DIRECTIVE(RAFT_PRIORITY,                                                                       \
         "If 0, the node votes and serves clients, but leads only if it is the only voter, or "     \
         "until it has replicated entries that no other candidate has.")                            \

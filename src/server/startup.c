@@ -129,6 +129,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.script_region = server->script_region;
     wanted.registry = server->registry;
     wanted.has_log = server->identity.phase == IDENTITY_VOTING;
+    wanted.is_witness = CONFIG_NUMBER(config, RAFT_ROLE) == CONFIG_ROLE_WITNESS;
     wanted.read_mode = (enum replica_read_mode)CONFIG_NUMBER(config, RAFT_READ_MODE);
     wanted.protocol = (uint32_t)CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL);
     wanted.sync = sync_of(config);

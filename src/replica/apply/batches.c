@@ -18,6 +18,7 @@ void apply_origin(struct replica *replica, const struct entry_header *header, st
     origin.id = header->index;
     if (!origins_open(&replica->origins, origin, replica_release_origin, replica)) return;
     notify_proposer(replica, origin.node);
+    replica->roles.is_outdated = true;
     bool is_own = origin.uuid[0] == replica->config.node_uuid[0] &&
                   origin.uuid[1] == replica->config.node_uuid[1];
     if (is_own && origin.nonce == replica->nonce) {

@@ -34,6 +34,10 @@ struct verdict check_unavailable_node(const struct replica *replica,
                                       const struct command *command) {
     static const char halted[] = "CLUSTERDOWN this node is halted at a command that crashed it "
                                  "(see RAFT STATUS): not executed";
+    if (replica->config.is_witness && !needs_no_data(command))
+        return verdict_refuse(REASON_UNAVAILABLE,
+                              "CLUSTERDOWN this node is a witness and has no data: not executed");
+    if (replica->config.is_witness && replica->state == REPLICA_RUNNING) return verdict_run();
     bool has_data = !replica->is_removed && !replica->is_unloaded;
     if (has_data && (replica_is_halted(replica) || replica->availability.is_sidelined)) {
         if (needs_no_data(command)) return verdict_run();

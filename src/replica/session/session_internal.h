@@ -22,7 +22,7 @@ void replica_observe(const struct replica *replica, struct session *session,
 
 /* For commands of COMMAND_SCRIPTED: tells the observer of those that they call. Lent to the call.
  */
-struct replica_witness {
+struct script_observer {
     struct command_witness witness;
     const struct replica *replica;
     struct session *session;
@@ -30,9 +30,9 @@ struct replica_witness {
 };
 
 /* `began_ns`: as the program begins, by observe_begin(). */
-void replica_lend_witness(const struct replica *replica, struct session *session,
-                          struct command_call *call, uint64_t name_case, uint64_t began_ns,
-                          struct replica_witness *witness);
+void replica_observe_script(const struct replica *replica, struct session *session,
+                            struct command_call *call, uint64_t name_case, uint64_t began_ns,
+                            struct script_observer *observer);
 
 /* The errors and bytes that a reply has so far, or that a command has added to it. */
 struct reply_extent {

@@ -194,9 +194,12 @@ void replica_sender_tend(struct replica *replica) {
         if (source.file.size > 0) {
             begin_read(replica, at, &ask, &source);
         } else {
-            /* A follower that cannot reload its own files needs a newer one (reload.c). */
-            bool is_needed = replica->leading && ask.file.size == 0 &&
-                             ask.file.position.index <= replica->applied_index;
+            /* A follower that cannot reload its own files needs a newer one (reload.c), and so
+             * does a witness that compacts its log. */
+            bool may_ask = replica->leading || (replica_knows_as_witness(replica, ask.from) &&
+                                                !replica->config.is_witness);
+            bool is_needed =
+                may_ask && ask.file.size == 0 && ask.file.position.index <= replica->applied_index;
             if (is_needed) replica_snapshots_want(replica);
             tell_gone(replica, &ask);
         }
@@ -216,8 +219,14 @@ static void send_part(struct replica *replica, const struct asked_part *ask,
     if (sender->fed_generation != replica->snapshots.generation)
         sender->fed_since_us = replica->now.now_us;
     sender->fed_generation = replica->snapshots.generation;
-    sender->sent_us = replica->now.now_us;
-    if (ask->offset + part.size == file.size) sender->whole[ask->from] = source->generation + 1;
+    bool is_last = ask->offset + part.size == file.size;
+    bool is_for_compaction = replica_knows_as_witness(replica, ask->from) &&
+                             replica->catch_ups.nodes[ask->from].report.phase == CATCH_UP_NONE;
+    if (is_for_compaction)
+        sender->witness_sent_us = is_last ? 0 : replica->now.now_us;
+    else
+        sender->sent_us = replica->now.now_us;
+    if (is_last) sender->whole[ask->from] = source->generation + 1;
     replica->statistics.snapshot_parts_sent++;
 }
 
@@ -247,8 +256,9 @@ bool replica_sender_is_busy(const struct replica *replica) {
     const struct snapshot_sender *sender = &replica->sender;
     uint64_t now_us = replica->now.now_us;
     uint64_t bound_us = FED_MAX_US + replica->snapshots.size * FED_MAX_US_PER_BYTE;
-    return sender->sent_us != 0 && now_us - sender->sent_us < FED_US &&
-           now_us - sender->fed_since_us < bound_us;
+    uint64_t sent_us =
+        sender->sent_us > sender->witness_sent_us ? sender->sent_us : sender->witness_sent_us;
+    return sent_us != 0 && now_us - sent_us < FED_US && now_us - sender->fed_since_us < bound_us;
 }
 
 void replica_sender_clear(struct replica *replica) {

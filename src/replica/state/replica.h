@@ -24,6 +24,7 @@
 #include "src/replica/state/session.h"
 #include "src/replica/state/shard_config.h"
 #include "src/replica/state/snapshot.h"
+#include "src/replica/state/witness.h"
 #include "storages/acl/acl_check.h"
 #include "storages/keyspace/storages.h"
 #include "storages/structures/source_state.h"
@@ -154,6 +155,8 @@ struct replica_config {
     void (*marker_completed)(void *driver);
     void (*marker_running)(void *driver);
     const struct command_registry *registry; /* outlives the replica */
+    bool is_witness;                         /* witness.h */
+    uint64_t scrub_interval_us;              /* between two reads of a witness's files */
     enum replica_read_mode read_mode;
     uint32_t protocol; /* the newest version of the peer protocol that this node speaks */
     char cluster[JOURNAL_ID_SIZE]; /* the cluster's id, in the journal's headers */
@@ -695,6 +698,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(snapshots_kept)                                                                              \
     X(snapshots_received)                                                                          \
     X(snapshots_installed)                                                                         \
+    X(successor_slowdowns)                                                                         \
     X(reloads)                                                                                     \
     X(log_cuts)                                                                                    \
     X(input_bytes)                                                                                 \

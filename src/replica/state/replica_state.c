@@ -74,8 +74,13 @@ uint32_t replica_origin_count(const struct replica *replica) {
 
 bool replica_serves(const struct replica *replica) {
     return replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
-           replica->origin != 0 && !replica->is_removed && !replica->is_unloaded &&
-           !replica_is_halted(replica) && !replica->availability.is_sidelined;
+           !replica->config.is_witness && replica->origin != 0 && !replica->is_removed &&
+           !replica->is_unloaded && !replica_is_halted(replica) &&
+           !replica->availability.is_sidelined;
+}
+
+bool replica_is_witness(const struct replica *replica) {
+    return replica->config.is_witness;
 }
 
 bool replica_disk_is_full(const struct replica *replica) {

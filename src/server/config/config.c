@@ -56,6 +56,7 @@ CONFIG_CHOICES(log_format) = {{"legacy", 0}, {"logfmt", 1}, {"json", 2}, {NULL, 
 CONFIG_CHOICES(timestamp_format) = {{"legacy", 0}, {"iso8601", 1}, {"milliseconds", 2}, {NULL, 0}};
 CONFIG_CHOICES(version_check) = {{"strict", 0}, {"relaxed", 1}, {NULL, 0}};
 CONFIG_CHOICES(cluster_save) = {{"sync", 0}, {"best-effort", 1}, {NULL, 0}};
+CONFIG_CHOICES(role) = {{"data", CONFIG_ROLE_DATA}, {"witness", CONFIG_ROLE_WITNESS}, {NULL, 0}};
 CONFIG_CHOICES(read_mode) = {{"lease", CONFIG_READ_LEASE},
                              {"index", CONFIG_READ_INDEX},
                              {"local", CONFIG_READ_LOCAL},

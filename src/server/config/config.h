@@ -44,6 +44,7 @@ enum config_flag {
 enum { IO_THREADS_MAX = 128 }; /* with the main thread */
 
 enum config_sync { CONFIG_SYNC_EACH_SECOND, CONFIG_SYNC_ALWAYS, CONFIG_SYNC_NEVER };
+enum config_role { CONFIG_ROLE_DATA, CONFIG_ROLE_WITNESS };
 enum config_read_mode { CONFIG_READ_LEASE, CONFIG_READ_INDEX, CONFIG_READ_LOCAL };
 
 struct config_choice {

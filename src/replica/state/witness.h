@@ -1,0 +1,44 @@
+/* witness.h: the roles of the members, and what a driver may ask about a witness.
+ *
+ * A witness is a member with the ordinary log and snapshot files. It loads no data and runs no
+ * command, so its keyspace is empty and replica_applied_index() is only the index up to which it
+ * has scanned the log. The role is replica_config.is_witness, and is not in the configuration.
+ * See docs/internals/witness.md.
+ *
+ * Sets of nodes are bits 1 << id. */
+#pragma once
+
+#include "base/bytes.h"
+
+struct replica;
+struct source_state;
+
+bool replica_is_witness(const struct replica *replica);
+/* The members that are known to be witnesses, this node included. A member's own report counts
+ * while its link is up; otherwise the role with which it last opened an origin. */
+uint32_t replica_witnesses(const struct replica *replica);
+
+static inline bool replica_knows_as_witness(const struct replica *replica, uint32_t node) {
+    return (replica_witnesses(replica) & 1u << node) != 0;
+}
+
+/* The leader if it is a data node; otherwise 0, as if there were none. A witness also returns 0
+ * until that leader has reported to it. */
+uint32_t replica_data_leader(const struct replica *replica);
+/* The Redis that the cluster follows. A witness knows only its phase, host and port. Lent until
+ * the next event. */
+const struct source_state *replica_followed_source(const struct replica *replica);
+
+/* All zero on a data node. */
+struct witness_status {
+    bool participates;     /* it runs, follows a data leader, and has opened its origin */
+    uint64_t wanted_index; /* it needs a snapshot that reaches this index; 0: none */
+    uint32_t source;       /* the data node that it asks for that snapshot; 0: there is none */
+    /* The data nodes' digests differ at this index, so it fetches no snapshot. 0: they agree. */
+    uint64_t disagreement_index;
+    uint64_t scrubs, scrub_errors; /* complete reads of its files, and the faults found */
+};
+struct witness_status replica_witness_status(const struct replica *replica);
+
+/* Leader: the data follower for which writes are slowed down, or 0. */
+uint32_t replica_paced_successor(const struct replica *replica);

@@ -225,6 +225,12 @@ static void exit_if_stalled(struct server *server) {
     _exit(1);
 }
 
+static bool is_ready(const struct server *server) {
+    if (replica_is_witness(server->replica))
+        return replica_witness_status(server->replica).participates;
+    return replica_serves(server->replica) && !server->awaits_users; /* else nobody may log in */
+}
+
 static void note_state(struct server *server) {
     struct event_loop *state = server->event_loop;
     role_log_tell(server);
@@ -255,8 +261,7 @@ static void note_state(struct server *server) {
     if (server->promotions != NULL) promotions_tend(server);
     if (server->plan != NULL) bootstrap_tend(server);
     auth_cache_tend(server);
-    if (server->ready_announced || !replica_serves(server->replica)) return;
-    if (server->awaits_users) return; /* nobody may log in yet */
+    if (server->ready_announced || !is_ready(server)) return;
     server->ready_announced = true;
     uint64_t took_ms = (clock_us() - server->started_us) / 1000;
     log_line(&server->log, LOG_LEVEL_NOTICE, "Ready to accept connections (after %llu ms)",

@@ -890,6 +890,10 @@ int64_t config_own_port(const struct config *config) {
     return port != 0 ? port : CONFIG_NUMBER(config, TLS_PORT);
 }
 
+bool config_is_witness(const struct config *config) {
+    return CONFIG_NUMBER(config, RAFT_ROLE) == CONFIG_ROLE_WITNESS;
+}
+
 void config_settle(struct config *config, bool alone) {
     bool chosen = CONFIG_IS_GIVEN(config, APPENDONLY) && CONFIG_IS_ON(config, APPENDONLY);
     CONFIG_NUMBER(config, APPENDONLY) = 1;

@@ -148,6 +148,7 @@ bool config_is_equal(const struct config *a, const struct config *b, enum config
 bool config_encrypts_links(const struct config *config);
 /* Other nodes have to prove who they are: by a secret, or by a certificate for their address. */
 bool config_guards_peers(const struct config *config);
+bool config_is_witness(const struct config *config);
 /* By which other nodes know this one: `port`, or `tls-port` where that is the only one. */
 int64_t config_own_port(const struct config *config);
 

@@ -129,7 +129,7 @@ bool bootstrap_store(struct server *server, const struct identity *identity,
     struct bootstrap_plan merged;
     bool is_done;
     bool has_source = CONFIG_STRING(&server->config, REPLICAOF)[0] != '\0';
-    if (plans != NULL &&
+    if (plans != NULL && !config_is_witness(&server->config) &&
         (bootstrap_plan_merge(plans, identity->member_count, &merged) || has_source)) {
         char cluster[2 * IDENTITY_ID_SIZE + 1];
         struct buffer text = {0};

@@ -154,6 +154,7 @@ if get_option('tests') and not get_option('fuzzing')
     'waiters': [storages],
     'watch': [replica],
     'watchdog': [server],
+    'witness': [replica],
   }
   # What a test has besides its own file.
   command_lines = ['unit/storages_fixture.c', 'unit/view_box.c', 'unit/feed_model.c', 'unit/shadow.c']
@@ -250,6 +251,7 @@ if get_option('tests') and not get_option('fuzzing')
     'view': command_lines,
     'waiters': command_lines,
     'watch': ['unit/replica_box.c', 'simulator/disk.c'],
+    'witness': ['unit/replica_box.c', 'simulator/disk.c'],
   }
   # A test's own code takes little of its run time, and compiles three times as fast without optimization.
   quickly = ['optimization=0']

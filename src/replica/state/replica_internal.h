@@ -348,7 +348,7 @@ struct witness_fetch {
     bool is_requested;          /* by replica_snapshot_ask(), which awaits an outcome */
     uint32_t source, failed_source;
     uint64_t sourced_us; /* when there was last a source that could write a file */
-    uint64_t asked_us, asked_snapshot_index; /* the last request, and what the source had then */
+    uint64_t wanted_us, asked_us;
     uint64_t seen_generation, seen_failures;
 };
 /* witness/scrub.c */

@@ -12,16 +12,17 @@ enum {
      * its snapshots by replay time too. */
     DATA_SNAPSHOTS_MAX = 4,
     REPORT_FRESH_US = 2 * 1000 * 1000, /* several reports */
-    ASK_AGAIN_ELECTIONS = 2,
-    SOURCELESS_ELECTIONS = 8, /* after that long without a source, a request has failed */
+    APPLY_GRACE_US = 1000 * 1000, /* for a node to report that it has applied the wanted index */
+    SOURCELESS_ELECTIONS = 8,     /* after that long without a source, a request has failed */
 };
 
 /* --- when ------------------------------------------------------------------------------------- */
 
 static void want(struct replica *replica, uint64_t index) {
     struct witness_fetch *fetch = &replica->witness.fetch;
-    if (fetch->wanted_index == 0) fetch->sourced_us = replica->now.now_us;
-    if (index > fetch->wanted_index) fetch->wanted_index = index;
+    if (index <= fetch->wanted_index) return;
+    fetch->wanted_index = index;
+    fetch->wanted_us = fetch->sourced_us = replica->now.now_us;
 }
 
 /* The highest snapshot index of a data node that has written enough snapshots since this node's. */
@@ -107,9 +108,11 @@ static void note_outcome(struct replica *replica) {
 static uint32_t rate_source(const struct replica *replica, uint32_t node) {
     const struct witness_fetch *fetch = &replica->witness.fetch;
     const struct data_report *report = &replica->witness.reports[node];
-    if (report->received_us == 0 || replica->now.now_us - report->received_us >= REPORT_FRESH_US ||
-        report->has_diverged || report->applied_index < fetch->wanted_index ||
-        replica_available_nodes(replica, 1u << node) == 0)
+    uint64_t now_us = replica->now.now_us;
+    bool lags =
+        report->applied_index < fetch->wanted_index && now_us - fetch->wanted_us >= APPLY_GRACE_US;
+    if (report->received_us == 0 || now_us - report->received_us >= REPORT_FRESH_US || lags ||
+        report->has_diverged || replica_available_nodes(replica, 1u << node) == 0)
         return 0;
     bool has_file = report->snapshot_index >= fetch->wanted_index;
     return 1 + 16 * (has_file || report->can_save) + 8 * (node != fetch->failed_source) +
@@ -139,19 +142,16 @@ static void fail_if_sourceless(struct replica *replica) {
     replica->snapshots.failed++;
 }
 
+/* Asks at once, and again after each report of the source. */
 static void ask_source(struct replica *replica) {
     struct witness_fetch *fetch = &replica->witness.fetch;
-    uint32_t previous = fetch->source;
     fetch->source = choose_source(replica);
     fail_if_sourceless(replica);
-    if (fetch->source == 0) return;
-    uint64_t reported = replica->witness.reports[fetch->source].snapshot_index;
-    uint64_t pause_us = ASK_AGAIN_ELECTIONS * replica->config.raft.election_us;
-    bool has_news = fetch->source != previous || reported != fetch->asked_snapshot_index;
-    if (!has_news && replica->now.now_us - fetch->asked_us < pause_us) return;
-    if (!replica_receiver_fetch(replica, fetch->source, fetch->wanted_index)) return;
-    fetch->asked_us = replica->now.now_us;
-    fetch->asked_snapshot_index = reported;
+    if (fetch->source == 0 ||
+        replica->witness.reports[fetch->source].received_us <= fetch->asked_us)
+        return;
+    if (replica_receiver_fetch(replica, fetch->source, fetch->wanted_index))
+        fetch->asked_us = replica->now.now_us;
 }
 
 void witness_fetch_tend(struct replica *replica) {

@@ -31,9 +31,11 @@ const struct source_state *replica_followed_source(const struct replica *replica
 
 /* All zero on a data node. */
 struct witness_status {
-    bool participates;     /* it runs, follows a data leader, and has opened its origin */
-    uint64_t wanted_index; /* it needs a snapshot that reaches this index; 0: none */
-    uint32_t source;       /* the data node that it asks for that snapshot; 0: there is none */
+    bool participates;      /* it runs, follows a data leader, and has opened its origin */
+    uint64_t wanted_index;  /* it needs a snapshot that reaches this index; 0: none */
+    uint32_t source;        /* the data node that it asks for that snapshot; 0: there is none */
+    uint64_t sourceless_us; /* for how long there has been none */
+    bool replaces_files; /* it needs that snapshot because its own files are corrupt or in doubt */
     /* The data nodes' digests differ at this index, so it fetches no snapshot. 0: they agree. */
     uint64_t disagreement_index;
     uint64_t scrubs, scrub_errors; /* complete reads of its files, and the faults found */

@@ -52,11 +52,14 @@ void witness_scan_entry(struct replica *replica, const char *image) {
 struct witness_status replica_witness_status(const struct replica *replica) {
     const struct witness *witness = &replica->witness;
     if (!replica->config.is_witness) return (struct witness_status){0};
+    bool is_sourceless = witness->fetch.wanted_index != 0 && witness->fetch.source == 0;
     return (struct witness_status){
         .participates =
             replica_data_leader(replica) != 0 && replica->origin != 0 && !replica->is_removed,
         .wanted_index = witness->fetch.wanted_index,
         .source = witness->fetch.source,
+        .sourceless_us = is_sourceless ? replica->now.now_us - witness->fetch.sourced_us : 0,
+        .replaces_files = witness->fetch.wanted_generation != 0,
         .disagreement_index = witness->disagreement_index,
         .scrubs = witness->scrub.completed,
         .scrub_errors = witness->scrub.errors,

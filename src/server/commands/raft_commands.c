@@ -56,14 +56,15 @@ typedef void status_text(const struct page *page, struct buffer *out);
     }
 DEFINE_STATUS(node_id, page->server->identity.id)
 DEFINE_STATUS(term, page->raft.term)
-DEFINE_STATUS(leader_id, page->raft.leader)
+DEFINE_STATUS(leader_id, status_leader(page->server))
 DEFINE_STATUS(voted_for, page->raft.voted_for)
 DEFINE_STATUS(serves, status_is_serving(page->server))
+DEFINE_STATUS(participates, status_participates(page->server))
 DEFINE_STATUS(first_index, page->is_up ? page->raft.base_index + 1 : 0)
 DEFINE_STATUS(last_index, page->raft.last_index)
 DEFINE_STATUS(durable_index, page->raft.persisted_index)
 DEFINE_STATUS(commit_index, page->raft.commit_index)
-DEFINE_STATUS(applied_index, replica_applied_index(page->server->replica))
+DEFINE_STATUS(applied_index, status_applied_index(page->server))
 DEFINE_STATUS(snapshot_index, page->snapshot.position.index)
 DEFINE_STATUS(snapshot_term, page->snapshot.position.term)
 DEFINE_STATUS(snapshot_bytes, page->snapshot.size)
@@ -90,6 +91,10 @@ static void print_state(const struct page *page, struct buffer *out) {
 static void print_role(const struct page *page, struct buffer *out) {
     buffer_append_format(out, "%s", status_role_name(page->server));
 }
+static void print_node_role(const struct page *page, struct buffer *out) {
+    buffer_append_format(out, "%s",
+                         status_node_role_name(replica_is_witness(page->server->replica)));
+}
 static const char *standing_name(enum raft_standing standing) {
     static const char *const names[] = {
         [RAFT_OUTSIDE] = "outside", [RAFT_LEARNER] = "learner", [RAFT_VOTER] = "voter"};
@@ -102,12 +107,14 @@ static void print_snapshot_state(const struct page *page, struct buffer *out) {
     buffer_append_format(out, "%s", status_snapshot_phase(page->snapshot.phase));
 }
 static void print_digest(const struct page *page, struct buffer *out) {
+    if (replica_is_witness(page->server->replica)) return;
     buffer_append_format(out, "%016llx", (unsigned long long)replica_digest(page->server->replica));
 }
 static void print_trouble(const struct page *page, struct buffer *out) {
     const char *trouble = replica_trouble(page->server->replica);
     buffer_append_format(out, "%s", trouble == NULL ? "" : trouble);
     halt_describe(page->server, out);
+    if (out->size == 0) outage_describe_witness(page->server, out);
     if (out->size == 0) outage_describe(page->server, out);
 }
 static void print_catch_ups(const struct page *page, struct buffer *out) {
@@ -118,6 +125,19 @@ static void print_catch_ups(const struct page *page, struct buffer *out) {
                              catch_up_describe(&status).text,
                              status.slows_writes ? ", writes are slowed down" : "");
     }
+    uint32_t paced = replica_paced_successor(page->server->replica);
+    if (paced != 0)
+        buffer_append_format(out, "%snode %u: falling behind, writes are slowed down",
+                             out->size == 0 ? "" : "; ", paced);
+}
+static void print_fetch(const struct page *page, struct buffer *out) {
+    struct witness_status witness = replica_witness_status(page->server->replica);
+    if (witness.wanted_index == 0) return;
+    buffer_append_format(out, "up to index %llu, ", (unsigned long long)witness.wanted_index);
+    if (witness.source == 0)
+        buffer_append_format(out, "no source yet");
+    else
+        buffer_append_format(out, "from node %u", witness.source);
 }
 
 static const struct status_row {
@@ -152,6 +172,9 @@ static const struct status_row {
     {"snapshot-state", NULL, print_snapshot_state},
     {"inflight-bytes", inflight_bytes, NULL},
     {"catch-up", NULL, print_catch_ups},
+    {"node-role", NULL, print_node_role},
+    {"participates", participates, NULL},
+    {"snapshot-fetch", NULL, print_fetch},
 };
 /* The map has this many rows before the members. Newer rows follow them, so that no released field
  * moves. */
@@ -182,14 +205,17 @@ static const char *node_role(const struct node_figures *node) {
 
 static void print_headline(const struct page *page, struct buffer *out) {
     const struct identity *identity = &page->server->identity;
-    buffer_append_format(out, "Node %u of %u: %s", identity->id, page->node_count,
+    buffer_append_format(out, "Node %u of %u%s: %s", identity->id, page->node_count,
+                         replica_is_witness(page->server->replica) ? " (witness)" : "",
                          status_state_name(page->server));
     if (page->is_up && replica_state(page->server->replica) == REPLICA_RUNNING) {
         buffer_append_format(out, ", %s", status_role_name(page->server));
         if (page->raft.leader == 0)
             buffer_append_format(out, ", knows no leader");
         else if (page->raft.leader != identity->id)
-            buffer_append_format(out, " of node %u", page->raft.leader);
+            buffer_append_format(out, " of %s %u",
+                                 status_leader(page->server) == 0 ? "witness" : "node",
+                                 page->raft.leader);
         buffer_append_format(out, " in term %llu", (unsigned long long)page->raft.term);
     }
     buffer_append_format(out, "\r\n\r\n");
@@ -205,7 +231,9 @@ static const char *link_name(const struct node_figures *node) {
 static void print_node_line(const struct node_figures *node, struct buffer *out) {
     char address[IDENTITY_HOST_SIZE + 8];
     snprintf(address, sizeof(address), "%s:%u", node->member.host, node->member.port);
-    buffer_append_format(out, "%-5u %-24s %-8s %-13s", node->member.id, address, node_role(node),
+    const char *role =
+        node->is_witness && node->standing == RAFT_VOTER ? "witness" : node_role(node);
+    buffer_append_format(out, "%-5u %-24s %-8s %-13s", node->member.id, address, role,
                          link_name(node));
     for (size_t i = 0; i < COUNT_OF(node_rows) && node->is_followed; i++)
         buffer_append_format(out, " %12llu", (unsigned long long)node_value(node, &node_rows[i]));
@@ -234,7 +262,7 @@ static void print_page(const struct page *page, struct buffer *out) {
 }
 
 static void reply_node(struct reply *reply, const struct node_figures *node) {
-    reply_map(reply, 6 + (node->is_followed ? COUNT_OF(node_rows) : 0));
+    reply_map(reply, 7 + (node->is_followed ? COUNT_OF(node_rows) : 0));
     reply_bulk_text(reply, "node");
     reply_integer(reply, node->member.id);
     reply_bulk_text(reply, "host");
@@ -251,6 +279,8 @@ static void reply_node(struct reply *reply, const struct node_figures *node) {
     }
     reply_bulk_text(reply, "disk");
     reply_bulk_text(reply, status_disk_name(node->disk));
+    reply_bulk_text(reply, "node-role");
+    reply_bulk_text(reply, status_node_role_name(node->is_witness));
 }
 
 static void reply_row(struct reply *reply, const struct page *page, const struct status_row *row) {

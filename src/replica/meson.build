@@ -71,6 +71,7 @@ replica_sources = files(
   'session/tracking.c',
   'session/wakeups.c',
   'session/watching.c',
+  'session/witness_checks.c',
   'shards/admission.c',
   'shards/export.c',
   'shards/group_summary.c',

@@ -58,12 +58,13 @@ void replica_peer_speaks(struct replica *replica, uint32_t peer, uint32_t protoc
     replica->speaks[peer] = protocol;
     if (protocol < LEVEL_OF_DISK_STATE) disk_watch_forget_report(replica, peer);
     /* An older node would take this one for a data node. */
-    if (replica->config.is_witness && protocol < LEVEL_OF_WITNESSES)
-        replica_fail(replica,
-                     "a witness needs peer protocol version %u on every member, but node %u "
-                     "supports only %u: upgrade that node first, or start this one with "
-                     "raft-role data",
-                     LEVEL_OF_WITNESSES, peer, protocol);
+    if (!replica->config.is_witness || protocol >= LEVEL_OF_WITNESSES) return;
+    replica->witness.is_rejected = true;
+    replica_fail(replica,
+                 "a witness needs peer protocol version %u on every member, but node %u "
+                 "supports only %u: upgrade that node first, or start this one with "
+                 "raft-role data",
+                 LEVEL_OF_WITNESSES, peer, protocol);
 }
 
 uint32_t replica_older_members(const struct replica *replica, uint32_t protocol) {

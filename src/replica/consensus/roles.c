@@ -11,9 +11,10 @@
  *
  * All numbers are little-endian. */
 #include "src/replica/consensus/consensus_internal.h"
+#include "storages/acl/users.h"
 
 enum { WITNESS_BODY_SIZE = 8, REPORT_HEAD_SIZE = 28 };
-enum { REPORT_CAN_SAVE = 1, REPORT_HAS_DIVERGED = 2 };
+enum { REPORT_CAN_SAVE = 1, REPORT_HAS_DIVERGED = 2, REPORT_IS_OPEN = 4 };
 
 /* --- roles ------------------------------------------------------------------------------------ */
 
@@ -61,6 +62,7 @@ static void fail_without_data_voter(struct replica *replica) {
     if (!raft_members_are_committed(replica->raft) ||
         replica->config.raft.joined_index > raft_members_index(replica->raft))
         return;
+    replica->witness.is_rejected = true;
     replica_fail(replica, "no voter of the cluster is a data node: start this node with "
                           "raft-role data");
 }
@@ -77,6 +79,10 @@ void roles_tend(struct replica *replica) {
         replica_note_leadership(replica);
     }
     fail_without_data_voter(replica);
+}
+
+bool replica_role_is_rejected(const struct replica *replica) {
+    return replica->witness.is_rejected;
 }
 
 uint32_t replica_data_leader(const struct replica *replica) {
@@ -108,6 +114,15 @@ enum error roles_receive_witness(struct replica *replica, uint32_t from, struct 
 
 /* --- to a witness ----------------------------------------------------------------------------- */
 
+/* Whether a client may do everything on this node without a password. */
+static bool is_open_to_all(const struct replica *replica) {
+    const struct replica_config *config = &replica->config;
+    const struct user *user = storages_user(replica->storages, config->registry, USER_DEFAULT);
+    bool requires_login = config->shards.requires_login != NULL &&
+                          config->shards.requires_login(config->shards.context);
+    return !requires_login && (user == NULL || user_is_free(user));
+}
+
 void roles_send_report(struct replica *replica, uint32_t to) {
     if (LIKELY((replica->roles.reported_witnesses & 1u << to) == 0)) return;
     if (replica->config.is_witness || replica->state != REPLICA_RUNNING) return;
@@ -122,8 +137,9 @@ void roles_send_report(struct replica *replica, uint32_t to) {
     buffer_append_u64(out, replica->snapshots.position.index);
     buffer_append_u32(out, (uint32_t)settings->raft_heartbeat_interval);
     buffer_append_u32(out, (uint32_t)settings->raft_election_timeout);
-    buffer_append_byte(
-        out, (char)((can_save ? REPORT_CAN_SAVE : 0) | (has_diverged ? REPORT_HAS_DIVERGED : 0)));
+    buffer_append_byte(out, (char)((can_save ? REPORT_CAN_SAVE : 0) |
+                                   (has_diverged ? REPORT_HAS_DIVERGED : 0) |
+                                   (is_open_to_all(replica) ? REPORT_IS_OPEN : 0)));
     buffer_append_byte(out, (char)source->phase);
     char port[2];
     store_u16(port, source->port);
@@ -162,6 +178,8 @@ enum error roles_receive_report(struct replica *replica, uint32_t from, struct b
                                    .can_save = (body.data[24] & REPORT_CAN_SAVE) != 0,
                                    .has_diverged = (body.data[24] & REPORT_HAS_DIVERGED) != 0,
                                    .received_us = replica->now.now_us};
+    report->access =
+        (body.data[24] & REPORT_IS_OPEN) != 0 ? CLUSTER_ACCESS_OPEN : CLUSTER_ACCESS_RESTRICTED;
     if (report->applied_index >= replica->witness.settings_index) adopt_settings(replica, body);
     return ERROR_NONE;
 }
@@ -169,4 +187,15 @@ enum error roles_receive_report(struct replica *replica, uint32_t from, struct b
 const struct source_state *replica_followed_source(const struct replica *replica) {
     return replica->config.is_witness ? &replica->witness.source
                                       : storages_source(replica->storages);
+}
+
+enum cluster_access replica_cluster_access(const struct replica *replica) {
+    const struct members *members = replica_members(replica);
+    enum cluster_access access = CLUSTER_ACCESS_UNKNOWN;
+    for (uint32_t i = 0; members != NULL && i < members->count; i++) {
+        uint32_t node = members->at[i].id;
+        enum cluster_access reported = replica->witness.reports[node].access;
+        if (reported > access && !replica_knows_as_witness(replica, node)) access = reported;
+    }
+    return access;
 }

@@ -286,7 +286,7 @@ static void append_group(struct replica *replica, struct session *session,
 }
 
 /* While the log is read, what may be queued can be done at once, as in Redis: all of it touches
- * only this node. */
+ * only this node. The same holds on a witness. */
 static void run_early(struct replica *replica, struct session *session, bool silent) {
     struct immediate immediate = immediate_begin(replica, session, silent);
     struct buffer own = {0};
@@ -318,7 +318,7 @@ static bool take_exec(struct replica *replica, struct session *session,
     bool is_watched = session_watches(session);
     bool is_empty = session->multi_count == 0 && exec->count == 1;
     if (is_watched ? session_watch_is_lost(replica, session) : is_empty) return false;
-    if (UNLIKELY(subscriptions_are_early(replica)))
+    if (UNLIKELY(subscriptions_are_early(replica) || replica->config.is_witness))
         run_early(replica, session, exec->silent);
     else
         append_group(replica, session, exec);

@@ -157,6 +157,7 @@ struct replica_config {
     const struct command_registry *registry; /* outlives the replica */
     bool is_witness;                         /* witness.h */
     uint64_t scrub_interval_us;              /* between two reads of a witness's files */
+    struct bytes witness_users; /* a witness's own, as users_save() writes them; lent */
     enum replica_read_mode read_mode;
     uint32_t protocol; /* the newest version of the peer protocol that this node speaks */
     char cluster[JOURNAL_ID_SIZE]; /* the cluster's id, in the journal's headers */

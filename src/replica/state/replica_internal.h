@@ -339,7 +339,8 @@ struct data_report {
     uint64_t applied_index, snapshot_index;
     uint32_t newer_snapshots; /* that it has written since this node's */
     bool can_save, has_diverged;
-    uint64_t received_us; /* 0: there is no report */
+    enum cluster_access access; /* kept while its link is down */
+    uint64_t received_us;       /* 0: there is no report */
 };
 /* witness/fetch.c */
 struct witness_fetch {
@@ -368,6 +369,7 @@ struct witness {
     uint32_t heartbeat_ms, election_ms;
     struct source_state source;
     uint64_t disagreement_index;
+    bool is_rejected; /* replica_role_is_rejected() */
     struct witness_fetch fetch;
     struct witness_scrub scrub;
 };

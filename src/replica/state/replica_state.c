@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
+#include "storages/acl/users.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/scripts/scripts.h"
 
@@ -137,6 +138,8 @@ static uint32_t node_of_origin(const void *origins, uint64_t id) {
 
 void replica_set_storages(struct replica *replica, struct storages *storages) {
     replica->storages = storages;
+    if (replica->config.witness_users.size > 0)
+        CHECK(storages_restore_users(storages, replica->config.witness_users));
     storages_lend_region(storages, replica->config.script_region);
     storages_plant_shard_bugs(storages, replica->config.shards.planted);
     emitter_lend_origins(storages_emitter(storages),

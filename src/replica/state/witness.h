@@ -42,5 +42,19 @@ struct witness_status {
 };
 struct witness_status replica_witness_status(const struct replica *replica);
 
+/* Whether the snapshot that is being received serves only to compact this witness's log. */
+bool replica_is_compacting_by_fetch(const struct replica *replica);
+/* Whether this node has failed (replica_trouble()) because its cluster cannot have it as a witness.
+ */
+bool replica_role_is_rejected(const struct replica *replica);
+
+/* On a witness: what the data nodes last reported about clients that do not authenticate. */
+enum cluster_access {
+    CLUSTER_ACCESS_UNKNOWN,
+    CLUSTER_ACCESS_OPEN,       /* they may do everything */
+    CLUSTER_ACCESS_RESTRICTED, /* on at least one data node, they may not */
+};
+enum cluster_access replica_cluster_access(const struct replica *replica);
+
 /* Leader: the data follower for which writes are slowed down, or 0. */
 uint32_t replica_paced_successor(const struct replica *replica);

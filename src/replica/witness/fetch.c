@@ -170,6 +170,11 @@ void witness_fetch_tend(struct replica *replica) {
         ask_source(replica);
 }
 
+bool replica_is_compacting_by_fetch(const struct replica *replica) {
+    return replica->receiver.phase != REPLICA_RECEIVE_NOTHING &&
+           replica->receiver.is_for_compaction;
+}
+
 /* --- digests ---------------------------------------------------------------------------------- */
 
 /* While the data nodes differ, the witness's older snapshot and its log can show which is right. */

@@ -25,6 +25,7 @@
 #include "src/server/control/startup_gate.h"
 #include "src/server/control/startup_proposals.h"
 #include "src/server/control/stop.h"
+#include "src/server/control/witness.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
 #include "src/server/monitor/catch_up_log.h"
@@ -36,6 +37,7 @@
 #include "src/server/monitor/role_log.h"
 #include "src/server/monitor/shard_log.h"
 #include "src/server/monitor/status_log.h"
+#include "src/server/monitor/witness_log.h"
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/init_process.h"
@@ -89,6 +91,8 @@ struct event_loop {
     struct halt_log halt_log;
     struct outage_log outage_log;
     struct clock_warnings clock_warnings;
+    struct witness_log witness_log;
+    bool witness_is_locked; /* witness_tend_logins() */
 };
 
 /* --- the end of a turn --------------------------------------------------------------------------
@@ -252,6 +256,7 @@ static void note_state(struct server *server) {
     status_log_fetches(&state->status_log, server);
     membership_note(server);
     if (runs) note_transfers(server);
+    if (runs) witness_log_update(&state->witness_log, server);
     if (!server->has_served && replica_serves(server->replica)) {
         cluster_settings_found(server);
         server->has_served = true;
@@ -393,7 +398,7 @@ static void on_turn_begin(struct ev_loop *loop, struct ev_check *watcher, int ev
     server->wall_ms = wall_clock_ms();
     server->turn_began_us = clock_us();
     watchdog_turn_begins(server->watchdog, server->turn_began_us);
-    if (CONFIG_NUMBER(&server->config, MAXMEMORY) == 0) return;
+    if (config_maxmemory(&server->config) == 0) return;
     if (server->turn_began_us - server->memory_looked_us < memory_look_us) return;
     server->memory_looked_us = server->turn_began_us;
     manage_memory(server, server->turn_began_us);
@@ -445,6 +450,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     rate_sample(&server->input_rate, server->statistics.input_bytes, now_us);
     rate_sample(&server->output_rate, server->statistics.output_bytes, now_us);
     stopwatch_calibrate();
+    witness_tend_logins(server, &server->event_loop->witness_is_locked);
     clients_cron(server);
     listeners_resume(server);
     credentials_cron(server->credentials);

@@ -130,6 +130,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.registry = server->registry;
     wanted.has_log = server->identity.phase == IDENTITY_VOTING;
     wanted.is_witness = config_is_witness(config);
+    wanted.witness_users = initial_users_of_witness(server);
     wanted.read_mode = (enum replica_read_mode)CONFIG_NUMBER(config, RAFT_READ_MODE);
     wanted.protocol = (uint32_t)CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL);
     wanted.sync = sync_of(config);
@@ -298,7 +299,10 @@ bool server_open(struct server *server, struct buffer *error) {
         replica_found(server->replica, &described);
     }
     if (server->peers != NULL) cluster_start(server);
-    if (!described.is_witness) begin_proposals(server);
+    if (described.is_witness)
+        auth_cache_mark_witness(server);
+    else
+        begin_proposals(server);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     history_update(server->history);

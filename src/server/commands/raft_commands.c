@@ -379,6 +379,10 @@ static bool poll_transfer(struct task *task, struct command_call *call) {
 }
 
 void commands_transfer_leadership(struct command_call *call, uint32_t node) {
+    if (replica_knows_as_witness(call_server(call)->replica, node)) {
+        reply_error_format(call->reply, "ERR %s", raft_refusal_text(RAFT_REFUSED_WITNESS));
+        return;
+    }
     if (node != 0 && node == present_leader(call_server(call))) {
         reply_ok(call->reply);
         return;
@@ -479,10 +483,49 @@ static bool poll_snapshot(struct task *task, struct command_call *call) {
     return true;
 }
 
+struct fetch_task {
+    struct task task;
+    uint64_t made, failed; /* replica_snapshot_status(), before the replica took up the request */
+};
+
+/* A witness merges the request with a fetch that is due or running, so one outcome answers both. */
+static bool poll_fetch(struct task *task, struct command_call *call) {
+    struct fetch_task *fetch = (struct fetch_task *)task;
+    const struct replica *replica = call_server(call)->replica;
+    struct replica_snapshot_status status = replica_snapshot_status(replica);
+    const char *trouble = replica_trouble(replica);
+    if (status.asked_for) {
+        fetch->made = status.made;
+        fetch->failed = status.failed;
+    }
+    if (status.made > fetch->made) {
+        reply_integer(call->reply, (int64_t)status.position.index);
+        return true;
+    }
+    if (trouble == NULL && status.failed > fetch->failed)
+        trouble = status.last_error == ERROR_NOT_FOUND
+                      ? "no data node can supply one to this witness"
+                      : status.receive_problem;
+    if (trouble == NULL && replica_is_removed(replica)) trouble = "this node was removed";
+    if (trouble != NULL) reply_error_format(call->reply, "ERR no snapshot was made: %s", trouble);
+    return trouble != NULL;
+}
+
+static void fetch_snapshot(struct command_call *call) {
+    struct fetch_task *fetch = memory_allocate(sizeof(*fetch));
+    *fetch = (struct fetch_task){.task = {.poll = poll_fetch, .release = task_free}};
+    replica_snapshot_ask(call_server(call)->replica);
+    task_start(call, &fetch->task);
+}
+
 static void run_snapshot(struct command_call *call) {
     struct server *server = call_server(call);
     if (replica_applied_index(server->replica) == 0) {
         reply_error(call->reply, "ERR there is nothing yet that a snapshot could hold");
+        return;
+    }
+    if (replica_is_witness(server->replica)) {
+        fetch_snapshot(call);
         return;
     }
     /* A running snapshot may have begun before this client's last write, so it does not count. */
@@ -499,7 +542,7 @@ static void run_snapshot(struct command_call *call) {
 /* --- VERIFY ------------------------------------------------------------------------------------
  */
 
-/* The voters by what they have told of one entry; bits 1 << id. */
+/* The data voters by what they have told of one entry; bits 1 << id. */
 struct digest_verdict {
     uint32_t voters, agree, differ, silent;
     uint64_t digest; /* that of the most */
@@ -516,7 +559,7 @@ static void judge(const struct page *page, uint64_t index, struct digest_verdict
         for (uint32_t k = 0; k < page->node_count; k++) {
             uint64_t other;
             uint32_t bit = 1u << page->nodes[k].member.id;
-            if (page->nodes[k].standing != RAFT_VOTER) continue;
+            if (page->nodes[k].standing != RAFT_VOTER || page->nodes[k].is_witness) continue;
             one.voters |= bit;
             if (!replica_verified(replica, page->nodes[k].member.id, index, &other)) {
                 one.silent |= bit;
@@ -670,9 +713,10 @@ static const char *failover_problem(const struct server *server, const struct fa
     for (uint32_t i = 0; i < count; i++) {
         const struct node_figures *one = &nodes[i];
         if (one->is_self || one->standing != RAFT_VOTER) continue;
-        connected += one->is_available;
+        connected += one->is_available && !one->is_witness;
         bool is_named = failover->has_target && one->member.port == failover->port &&
                         bytes_equal(failover->host, bytes_of_text(one->member.host));
+        if (is_named && one->is_witness) return "ERR FAILOVER target HOST and PORT is a witness.";
         if (is_named) target = one;
     }
     if (connected == 0) return "ERR FAILOVER requires connected replicas.";

@@ -98,7 +98,8 @@ static enum final_save save_first(struct shutdown_task *shutdown, struct command
     struct server *server = call_server(call);
     const struct saver_figures *figures = saver_figures(server->saver);
     bool has_state = replica_state(server->replica) == REPLICA_RUNNING &&
-                     replica_applied_index(server->replica) > 0;
+                     replica_applied_index(server->replica) > 0 &&
+                     !replica_is_witness(server->replica);
     if (!shutdown->saves || server->stop_phase != STOP_NONE || !has_state) return FINAL_SAVE_OVER;
     const char *error = "ERR a halted node cannot save: add FORCE or use NOSAVE";
     if (!replica_is_halted(server->replica)) {

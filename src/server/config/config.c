@@ -868,7 +868,19 @@ bool config_is_equal(const struct config *a, const struct config *b, enum config
            bytes_equal(text_of(a, id), text_of(b, id));
 }
 
+/* A witness fetches each snapshot over the network, and serves nothing from its log's tail. */
+static const struct {
+    enum config_id id;
+    int64_t number;
+} witness_defaults[] = {
+    {CONFIG_RAFT_SNAPSHOT_LOG_RATIO_ROW, 400},
+    {CONFIG_RAFT_LOG_MEMORY_ROW, 8 << 20},
+};
+
 bool config_is_standard(const struct config *config, enum config_id id) {
+    for (size_t i = 0; i < COUNT_OF(witness_defaults) && config_is_witness(config); i++)
+        if (witness_defaults[i].id == id)
+            return config->values[id].number == witness_defaults[i].number;
     struct config fresh = {0};
     fresh.values[id].text = memory_allocate_zeroed(1);
     assign_standard(&fresh, id);
@@ -892,6 +904,17 @@ int64_t config_own_port(const struct config *config) {
 
 bool config_is_witness(const struct config *config) {
     return CONFIG_NUMBER(config, RAFT_ROLE) == CONFIG_ROLE_WITNESS;
+}
+
+void config_apply_role(struct config *config) {
+    for (size_t i = 0; i < COUNT_OF(witness_defaults) && config_is_witness(config); i++) {
+        struct config_value *value = &config->values[witness_defaults[i].id];
+        if (!value->given) value->number = witness_defaults[i].number;
+    }
+}
+
+int64_t config_maxmemory(const struct config *config) {
+    return config_is_witness(config) ? 0 : CONFIG_NUMBER(config, MAXMEMORY);
 }
 
 void config_settle(struct config *config, bool alone) {

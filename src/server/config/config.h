@@ -149,6 +149,10 @@ bool config_encrypts_links(const struct config *config);
 /* Other nodes have to prove who they are: by a secret, or by a certificate for their address. */
 bool config_guards_peers(const struct config *config);
 bool config_is_witness(const struct config *config);
+/* After all files and arguments: gives a witness its own defaults. */
+void config_apply_role(struct config *config);
+/* `maxmemory`, or 0 on a witness, which has no data to limit. */
+int64_t config_maxmemory(const struct config *config);
 /* By which other nodes know this one: `port`, or `tls-port` where that is the only one. */
 int64_t config_own_port(const struct config *config);
 

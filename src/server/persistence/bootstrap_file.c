@@ -36,6 +36,8 @@ static bool is_given(const struct config *config, enum config_id id) {
 void bootstrap_open(struct server *server) {
     server->bootstrap = memory_allocate_zeroed(sizeof(*server->bootstrap));
     struct bootstrap_plan *own = &server->bootstrap->own;
+    own->is_of_witness = config_is_witness(&server->config);
+    if (own->is_of_witness) return;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         if ((config_rows[id].flags & CONFIG_CLUSTER) == 0 || !is_given(&server->config, id))
             continue;

@@ -27,7 +27,7 @@ void process_memory_read_limit(struct server *server) {
 }
 
 static uint64_t maxmemory_of(const struct server *server) {
-    return (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY);
+    return (uint64_t)config_maxmemory(&server->config);
 }
 
 struct memory_plan process_memory_plan(const struct server *server) {
@@ -37,6 +37,7 @@ struct memory_plan process_memory_plan(const struct server *server) {
 }
 
 struct transient_limits server_transient_limits(const struct server *server) {
+    enum { WITNESS_WINDOW = 16 << 20 }; /* Its memory does not grow with its machine's. */
     const struct config *config = &server->config;
     uint64_t usable = memory_usable(server->process_memory);
     /* Deferred writes are in memory several times: sealed, in the log, and in the next batch. */
@@ -46,7 +47,8 @@ struct transient_limits server_transient_limits(const struct server *server) {
         .inflight_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BYTES), inflight),
         .snapshot_bytes =
             smaller((uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_MEMORY), usable / 64),
-        .window_bytes = usable / 64,
+        .window_bytes =
+            smaller(usable / 64, config_is_witness(config) ? WITNESS_WINDOW : UINT64_MAX),
     };
 }
 

@@ -51,6 +51,7 @@ endforeach
 # With a library in front of libc, which notes the moments of system calls or lets them fail; a
 # sanitizer wants to be there itself. A row: the test's name, its library.
 if get_option('b_sanitize') == 'none'
+  other_strtod = shared_library('other_strtod', 'other_strtod.c')
   foreach name, library_name : {'trace': 'tracer', 'disk': 'faulty_disk', 'clocks': 'shifted_clock'}
     library = shared_library(library_name, library_name + '.c')
     if name == 'clocks'
@@ -64,6 +65,11 @@ if get_option('b_sanitize') == 'none'
     if name == 'disk' and microhttpd.found()
       test('status_page', find_program('test-status-page'), suite: ['cluster', 'once', 'long'], timeout: 400,
         args: [hamok_server, library])
+      test('witness_discovery', find_program('test-witness-discovery'), suite: ['cluster', 'once'], timeout: 300,
+        args: [hamok_server, library, other_strtod])
+      test('witness_discovery_long', find_program('test-witness-discovery'), timeout: 400,
+        suite: ['cluster', 'libraries', 'once', 'long'],
+        args: [hamok_server, library, other_strtod, '--long', meson.project_build_root() / 'npm'])
       test('stalled_disk_reports', find_program('test-stalled-disk'), suite: ['cluster', 'once'], timeout: 300,
         args: [hamok_server, library])
       test('stalled_disk_long', find_program('test-stalled-disk'), suite: ['cluster', 'once', 'long'], timeout: 400,
@@ -71,7 +77,7 @@ if get_option('b_sanitize') == 'none'
     endif
   endforeach
   test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200,
-    args: [hamok_server, shared_library('other_strtod', 'other_strtod.c')])
+    args: [hamok_server, other_strtod])
   failing_step = shared_library('failing_step', 'failing_step.c')
   test('recover_interrupted', find_program('test-recover'), suite: ['cluster', 'once'], timeout: 200,
     args: [hamok_server, '--interrupted', failing_step])

@@ -78,7 +78,7 @@ static const struct {
     {{WITNESS_UP}, "ok", "can tolerate 1 node failure"},
     {{SERVING, TWO_AND_ONE, .voters_available = 2, .data_available = 1 << 1, .unreachable = 1 << 2},
      "warning",
-     "Node 2 is unreachable; the cluster is serving, but only node 1 has the data loaded. Its "
+     "Node 2 is unreachable; the cluster is serving, but only node 1 has the data loaded. Another "
      "failure would stop the service, although no write would be lost."},
     {{SERVING, TWO_AND_ONE, .voters_available = 2, .data_available = 1 << 2, .not_serving = 1 << 1},
      "warning",
@@ -106,7 +106,7 @@ static const struct {
     /* A quorum would remain, but no data node. */
     {{THREE_UP, .witnesses = 1 << 2 | 1 << 3, .data_available = 1 << 1},
      "ok",
-     "only node 1 has the data loaded"},
+     "only node 1 has the data loaded. Its failure would"},
     {{.state = "up", .voters = 3, .voters_available = 2, .witnesses = 1 << 2 | 1 << 3},
      "critical",
      "Only witnesses are reachable"},
@@ -129,6 +129,9 @@ static const struct {
      "Node 2 is falling behind, so writes are slowed down"},
     {{.state = "loading", .is_witness = true}, "starting", "verifying its snapshot"},
     {{.state = "up", .is_witness = true, .sees_divergence = true}, "critical", "states differ"},
+    {{.state = "up", .is_witness = true, .replaces_files = true, .interim_leader = 3},
+     "critical",
+     "No data node has the newest writes"},
     {{WITNESS_UP, .replaces_files = true}, "warning", "not a complete copy"},
     {{WITNESS_UP, .lacks_snapshot_source = true}, "warning", "cannot fetch a snapshot"},
     {{WITNESS_UP, .has_failed_save = true}, "warning", "cannot fetch a snapshot"},

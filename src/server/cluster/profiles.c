@@ -67,6 +67,7 @@ static bool is_working_witness(const struct server *server) {
     struct replica_repair repair;
     replica_get_repair(replica, &repair);
     return replica_origin(replica) != 0 && !repair.is_damaged && !repair.vote_is_lost &&
+           !replica_witness_status(replica).replaces_files &&
            replica_outage(replica) != OUTAGE_OWN_DISK &&
            replica_catch_up_status(replica, server->identity.id).phase == CATCH_UP_NONE;
 }

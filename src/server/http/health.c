@@ -77,14 +77,14 @@ static void append_subject(struct buffer *out, uint32_t nodes, uint32_t witnesse
     buffer_append_format(out, "%s", is_one ? " is" : " are");
 }
 
-static bool has_one_data_node(const struct health_facts *facts) {
-    return facts->witnesses != 0 && __builtin_popcount(facts->data_available) <= 1;
+static uint32_t spare_voters(const struct health_facts *facts) {
+    uint32_t quorum = facts->voters / 2 + 1;
+    return facts->voters_available > quorum ? facts->voters_available - quorum : 0;
 }
 
 /* After which service continues, whichever nodes fail: that takes a quorum and a data node. */
 static uint32_t tolerated_failures(const struct health_facts *facts) {
-    uint32_t quorum = facts->voters / 2 + 1;
-    uint32_t spare = facts->voters_available > quorum ? facts->voters_available - quorum : 0;
+    uint32_t spare = spare_voters(facts);
     if (facts->witnesses == 0) return spare;
     uint32_t data = (uint32_t)__builtin_popcount(facts->data_available);
     uint32_t spare_data = data > 0 ? data - 1 : 0;
@@ -93,9 +93,10 @@ static uint32_t tolerated_failures(const struct health_facts *facts) {
 
 /* A witness keeps writes safe without keeping the cluster available, so the two are told apart. */
 static void append_risk(struct buffer *text, const struct health_facts *facts) {
-    if (has_one_data_node(facts) && facts->data_available != 0)
-        buffer_append_format(text, ", but only node %d has the data loaded. Its failure",
-                             __builtin_ctz(facts->data_available));
+    if (__builtin_popcount(facts->data_available) == 1)
+        buffer_append_format(text, ", but only node %d has the data loaded. %s failure",
+                             __builtin_ctz(facts->data_available),
+                             spare_voters(facts) > 0 ? "Its" : "Another");
     else
         buffer_append_format(text, ", but another failure");
     bool has_second_copy =
@@ -130,15 +131,13 @@ static struct health describe_nodes(const struct health_facts *facts, uint32_t n
 static struct health describe_wait_for_data_node(const struct health_facts *facts) {
     if (facts->data_available == 0)
         return (struct health){
-            "critical",
-            "Only witnesses are reachable, so the cluster cannot serve. No write is lost.",
+            "critical", "Only witnesses are reachable, so the cluster cannot serve.",
             "Start a data node. Service resumes when it has caught up.", "operate/monitoring.md"};
     struct health health = {"critical", "",
                             "Keep the witness running. Service resumes automatically.",
                             "operate/monitoring.md"};
     snprintf(health.summary, sizeof(health.summary),
-             "Witness %u leads until a data node has caught up, so the cluster cannot serve yet. "
-             "No write is lost.",
+             "Witness %u leads until a data node has caught up, so the cluster cannot serve yet.",
              facts->interim_leader);
     return health;
 }
@@ -363,6 +362,12 @@ static const struct health witness_corruption = {
     "a new snapshot.",
     "Keep the data nodes running until it has finished, then check its disk.", "operate/disks.md"};
 
+static const struct health witness_cannot_hand_over = {
+    "critical",
+    "No data node has the newest writes, and this witness's snapshot or log is unusable.",
+    "Repair this witness's disk, or start the data node that was the leader last.",
+    "operate/disaster-recovery.md"};
+
 struct health health_assess(const struct health_facts *facts) {
     if (facts->is_stopping)
         return (struct health){"warning", "This node is shutting down.", "", ""};
@@ -371,6 +376,7 @@ struct health health_assess(const struct health_facts *facts) {
     for (size_t i = 0; i < COUNT_OF(state_cases); i++)
         if (has_state(facts, state_cases[i].state)) return state_cases[i].health;
     if (facts->sees_divergence) return witness_divergence;
+    if (facts->replaces_files && facts->interim_leader != 0) return witness_cannot_hand_over;
     bool is_outage_the_cause =
         facts->outage == OUTAGE_NO_COMMIT ? facts->has_leader : facts->outage != OUTAGE_NONE;
     if (is_outage_the_cause && !facts->refuses_writes) return describe_outage(facts);

@@ -28,7 +28,8 @@ struct profile_announcement {
 struct profile {
     bool serves;      /* it has its data and a working disk; an election does not change this */
     bool is_stopping; /* it has begun a clean shutdown */
-    bool is_working_witness; /* what `serves` is for a data node: it has caught up, and can vote */
+    bool
+        is_working_witness; /* what `serves` is for a data node: it votes, and is a complete copy */
     uint16_t port, tls_port, sentinel_port, sentinel_tls_port, http_port; /* 0: none */
     uint64_t applied_index;
     char run_id[PROFILE_RUN_ID_SIZE];

@@ -135,8 +135,10 @@ const dataFigures = (node) => [
 function witnessFigures({ snapshot_index, wanted_index, snapshot_source, scrubs, scrub_errors }) {
   const fetching = snapshot_source ? `next from node ${snapshot_source}` : "next has no source";
   return [
-    ["Snapshot index", snapshot_index ? exact(snapshot_index) : NONE, wanted_index ? html("small", {}, fetching) : null],
-    ["Scrubs", integer(scrubs), html("small", {}, `${integer(scrub_errors)} ${scrub_errors === 1 ? "error" : "errors"}`)],
+    ["Snapshot index", snapshot_index ? exact(snapshot_index) : NONE,
+      wanted_index ? html("small", {}, fetching) : null],
+    ["Scrubs", integer(scrubs),
+      html("small", {}, `${integer(scrub_errors)} ${scrub_errors === 1 ? "error" : "errors"}`)],
   ];
 }
 

@@ -76,8 +76,7 @@ if get_option('b_sanitize') == 'none'
         args: [hamok_server, library, '--long'])
     endif
   endforeach
-  test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200,
-    args: [hamok_server, other_strtod])
+  test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200, args: [hamok_server, other_strtod])
   failing_step = shared_library('failing_step', 'failing_step.c')
   test('recover_interrupted', find_program('test-recover'), suite: ['cluster', 'once'], timeout: 200,
     args: [hamok_server, '--interrupted', failing_step])

@@ -69,6 +69,11 @@ if get_option('b_sanitize') == 'none'
     if name == 'disk' and microhttpd.found()
       test('status_page', find_program('test-status-page'), suite: ['cluster', 'once', 'long'], timeout: 400,
         args: [hamok_server, library])
+      test('witness_discovery', find_program('test-witness-discovery'), suite: ['cluster', 'once'], timeout: 300,
+        args: [hamok_server, library, other_strtod])
+      test('witness_discovery_long', find_program('test-witness-discovery'), timeout: 400,
+        suite: ['cluster', 'libraries', 'once', 'long'],
+        args: [hamok_server, library, other_strtod, '--long', meson.project_build_root() / 'npm'])
       test('stalled_disk_reports', find_program('test-stalled-disk'), suite: ['cluster', 'once'], timeout: 300,
         args: [hamok_server, library])
       test('stalled_disk_long', find_program('test-stalled-disk'), suite: ['cluster', 'once', 'long'], timeout: 400,

@@ -16,7 +16,8 @@ static bool is_fit_enough(const struct raft *raft, const struct raft_peer *peer)
     const uint32_t tolerated =
         RAFT_UNFIT_PRIORITY | RAFT_UNFIT_FULL | RAFT_UNFIT_STOPS | RAFT_UNFIT_DAMAGED;
     uint32_t unfit = raft_peer_unfit(raft, peer);
-    if (raft_is_witness(raft)) return (unfit & ~tolerated) == 0;
+    if (raft_is_witness(raft) && !raft_is_planted(raft, RAFT_PLANTED_WITNESS_WANTS_FIT))
+        return (unfit & ~tolerated) == 0;
     return unfit == 0 || ((unfit & ~(uint32_t)RAFT_UNFIT_PRIORITY) == RAFT_UNFIT_WITNESS &&
                           (raft->unfit & RAFT_UNFIT_HALTED) != 0);
 }

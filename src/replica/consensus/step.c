@@ -57,9 +57,11 @@ static void send_message(struct replica *replica, const struct raft_message *mes
 /* A witness that leads takes no batch and grants no read, so it counts as no leader. */
 void replica_note_leadership(struct replica *replica) {
     uint32_t leader = raft_leader(replica->raft);
-    if (UNLIKELY(replica_knows_as_witness(replica, leader))) leader = 0;
+    if (UNLIKELY(replica_knows_as_witness(replica, leader)) &&
+        !witness_is_planted(replica, WITNESS_PLANTED_ACCEPTS_BATCH))
+        leader = 0;
     uint64_t term = raft_term(replica->raft);
-    bool leading = raft_role(replica->raft) == RAFT_LEADER && !replica->config.is_witness;
+    bool leading = raft_role(replica->raft) == RAFT_LEADER && leader != 0;
     if (leading && (!replica->leading || replica->leading_term != term)) {
         replica->leading_term = term;
         replica->statistics.elections++;

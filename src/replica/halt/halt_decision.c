@@ -34,7 +34,8 @@ static struct halt_report own_report(const struct replica *replica) {
     memcpy(report.uuid, replica->config.node_uuid, sizeof(report.uuid));
     if (!replica->config.is_witness) return report;
     /* Halted nodes would wait for a snapshot at the scanned index, which a witness cannot write. */
-    report.applied_index = replica_state_index(replica);
+    if (!witness_is_planted(replica, WITNESS_PLANTED_REPORTS_SCAN))
+        report.applied_index = replica_state_index(replica);
     if (report.completed_index < report.applied_index)
         report.completed_index = report.applied_index;
     report.is_exact =

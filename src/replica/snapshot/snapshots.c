@@ -348,6 +348,8 @@ void replica_snapshots_adopt(struct replica *replica) {
     CHECK(replica_snapshots_may_adopt(replica) && receiver->phase == REPLICA_RECEIVE_READY);
     /* A witness may be replacing a corrupt file, in a cluster that is idle. */
     uint64_t index_min = snapshots->position.index + !receiver->is_for_compaction;
+    if (receiver->is_for_compaction && witness_is_planted(replica, WITNESS_PLANTED_OLDER_FILE))
+        index_min = 0;
     if (receiver->file.position.index < index_min) { /* SAFETY 13 */
         replica_receiver_end(replica, false);
         return;

@@ -186,7 +186,8 @@ struct replica_config {
     size_t query_buffer_limit;
     uint64_t tracked_keys_max; /* tracking.h; 0: no limit */
     uint32_t planted;
-    uint32_t planted_source; /* enum source_planted */
+    uint32_t planted_source;  /* enum source_planted */
+    uint32_t planted_witness; /* enum witness_planted */
     struct shard_config shards;
 
     /* The driver's admission check (session/admission.c). NULL: it admits every command. */

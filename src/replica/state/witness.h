@@ -13,6 +13,20 @@
 struct replica;
 struct source_state;
 
+/* Injected bugs, by which the simulator proves that it finds them. Bits of
+ * replica_config.planted_witness, which is 0 in every build that serves. */
+enum witness_planted {
+    WITNESS_PLANTED_UNSYNCED = 1 << 0,      /* it compacts before the fetched file is durable */
+    WITNESS_PLANTED_OLDER_FILE = 1 << 1,    /* it adopts any snapshot, even an older one */
+    WITNESS_PLANTED_DROPS_SUFFIX = 1 << 2,  /* it compacts up to the scanned index */
+    WITNESS_PLANTED_ACCEPTS_BATCH = 1 << 3, /* it counts as an ordinary leader */
+    WITNESS_PLANTED_WALL_STAMP = 1 << 4,    /* it stamps its entry with its wall clock */
+    WITNESS_PLANTED_NO_ORIGIN = 1 << 5,     /* it opens no origin */
+    WITNESS_PLANTED_REPORTS_SCAN = 1 << 6,  /* it reports its scanned index as applied */
+    WITNESS_PLANTED_DIGEST_VOTER = 1 << 7,  /* it counts as a voter for digests */
+    WITNESS_PLANTED_VOID_PROMISE = 1 << 8,  /* its promise is void once it is a data node */
+};
+
 bool replica_is_witness(const struct replica *replica);
 /* The members that are known to be witnesses, this node included. A member's own report counts
  * while its link is up; otherwise the role with which it last opened an origin. */

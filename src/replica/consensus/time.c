@@ -198,7 +198,7 @@ void replica_tend_clock(struct replica *replica) {
         smallest_member_send_capacity(replica, members->at[i].id);
         disk_watch_send_report(replica, members->at[i].id);
     }
-    if (replica->leading) move_wall_time(replica);
+    if (replica->leading && keeps_dates(replica)) move_wall_time(replica);
 }
 
 uint64_t replica_clock_deadline_us(const struct replica *replica) {

@@ -41,7 +41,10 @@ static void note_requests(struct replica *replica) {
     struct witness_fetch *fetch = &replica->witness.fetch;
     uint64_t own = snapshots->position.index;
     uint64_t newest = replica->applied_index > own ? replica->applied_index : own;
-    if (newest == 0) return;
+    /* A request waits for the fetch before it. If it raised that one's index, frequent requests
+     * would outdate each file before it is fetched. */
+    bool is_under_way = fetch->source != 0 && replica->witness.reports[fetch->source].can_save;
+    if (newest == 0 || is_under_way) return;
     /* The file or a part of the log is in doubt, so another file is needed even at this index. */
     if (snapshots->is_wanted || (snapshots->is_unsure && fetch->wanted_index == 0)) {
         snapshots->is_wanted = false;

@@ -136,7 +136,8 @@ void witness_checks_committed(struct world *world, const char *image, bool is_of
 
 /* --- at rest -------------------------------------------------------------------------------- */
 
-/* Only whole segments are removed, and a segment ends after the entry that fills it. */
+/* Only whole segments are removed, and a segment ends after the entry that fills it. The log that
+ * a node needed to catch up stays for a minute if its last report was lost (catch_up.c). */
 static bool has_bounded_log(const struct world *world, const struct node *node) {
     const struct witnesses *witnesses = &world->witnesses;
     const struct replica_snapshot_limits *limits = &world->replica_config.snapshot;
@@ -145,11 +146,15 @@ static bool has_bounded_log(const struct world *world, const struct node *node) 
     if (bound < node->log_retain) bound = node->log_retain;
     bound += world->replica_config.journal_segment_size_max + witnesses->largest_entry;
     uint64_t start = journal_start(replica_journal(node->replica)).index;
+    uint64_t retained = node->replica->catch_ups.retained_index;
+    if (retained != UINT64_MAX) start = node->replica->snapshots.position.index;
     return bytes_up_to(witnesses, UINT64_MAX) - bytes_up_to(witnesses, start) <= bound;
 }
 
 static bool has_former_origin(const struct world *world, const struct node *witness) {
-    const struct origins *origins = &world_newest(world)->origins;
+    const struct node *data_node = &world->nodes[__builtin_ctz(roles_data_nodes(world))];
+    if (!runs(data_node)) return true;
+    const struct origins *origins = &data_node->replica->origins;
     for (uint32_t i = 0; i < origins->count; i++)
         if (origins->at[i].uuid[0] == witness->uuid && !origins->at[i].is_witness) return true;
     return false;

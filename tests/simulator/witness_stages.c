@@ -185,8 +185,18 @@ bool witness_stages_when_healthy(struct world *world) {
 
 /* --- after the verdict ---------------------------------------------------------------------- */
 
+static bool are_all_linked(const struct world *world) {
+    uint32_t nodes = roles_data_nodes(world) | roles_witnesses(world);
+    for (uint32_t from = 1; from <= world->node_count; from++)
+        for (uint32_t to = 1; to <= world->node_count; to++)
+            if (from != to && has(nodes, from) && has(nodes, to) && !world->nodes[from].link_up[to])
+                return false;
+    return true;
+}
+
 static bool is_at_rest(struct world *world) {
-    return checks_converged(world) && witness_checks_unfinished(world) == NULL;
+    return are_all_linked(world) && witness_checks_unfinished(world) == NULL &&
+           checks_converged(world);
 }
 
 static bool comes_to_rest(struct world *world) {

@@ -247,9 +247,9 @@ static const char *unfinished(struct world *world) {
             return "a node has writes in flight";
     }
     const char *reason = ownership_unfinished(world);
-    if (reason != NULL) return reason;
-    if (!checks_converged(world)) return "its nodes do not all serve, or do not agree";
-    return witness_checks_unfinished(world);
+    if (reason == NULL) reason = witness_checks_unfinished(world);
+    if (reason != NULL || checks_converged(world)) return reason;
+    return "its nodes do not all serve, or do not agree";
 }
 
 static bool have_finished(struct coordinator *coordinator) {

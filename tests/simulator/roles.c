@@ -91,7 +91,8 @@ void roles_configure(struct world *world, struct node *node, struct replica_conf
     node->changes_role = node->had_blocked_clients = false;
     config->is_witness = node->is_witness;
     config->has_log = node->has_run;
-    config->scrub_interval_us = world_paced_us(world, 1000, 3);
+    /* A scrub takes many steps, so it is frequent only where it has something to find. */
+    config->scrub_interval_us = world_paced_us(world, world->fault_on[FAULT_decays] ? 1000 : 8000, 3);
     if (node->id == world->witnesses.without_priority) config->raft.unfit |= RAFT_UNFIT_PRIORITY;
     if (node->is_witness) world_trace(world, node->id, "n%u is a witness", node->id);
 }

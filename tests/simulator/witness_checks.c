@@ -167,7 +167,7 @@ static const char *unfinished(const struct world *world, const struct node *node
         return "a witness's origin as a data node is open, so its dead clients can take elements";
     if (!status.participates) return "a witness does not participate";
     if (!has_bounded_log(world, node)) return "a witness does not compact its log";
-    if (status.wanted_index != 0) return "a witness does not get the snapshot that it needs";
+    if (status.replaces_files) return "a witness does not get a snapshot to replace its files";
     bool has_bad_file = node->decayed_id != 0 &&
                         simulated_disk_file_id(node->disk, SNAPSHOT_NAME) == node->decayed_id;
     return has_bad_file ? "a witness keeps a corrupt snapshot" : NULL;

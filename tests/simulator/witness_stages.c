@@ -10,8 +10,8 @@
 #include "tests/simulator/witnesses.h"
 
 enum {
-    LAG_ROUNDS = 12,
-    LAG_ROUND_US = 250 * 1000,
+    LAG_US = 2000 * 1000, /* then the succession goes on without compaction */
+    LAG_ROUND_US = 100 * 1000,
     CRASH_US = 100 * 1000,  /* until a command that was sent has crashed its node */
     BLOCK_US = 150 * 1000,  /* until the workers have emptied the lists */
     VERIFY_US = 500 * 1000, /* between two requests for RAFT VERIFY */
@@ -78,13 +78,29 @@ static bool are_left_behind(struct world *world) {
     return last_index < base_index && base_index != UINT64_MAX;
 }
 
+static bool have_snapshots_after(const struct world *world, uint64_t index) {
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        const struct node *node = &world->nodes[id];
+        if (has(roles_witnesses(world), id) &&
+            (raft_of(node) == NULL || replica_snapshot_status(node->replica).position.index <= index))
+            return false;
+    }
+    return true;
+}
+
+/* In a healthy cluster, RAFT SNAPSHOT must get each witness a file, however often it is sent. */
 static void leave_behind(struct world *world, uint32_t lagging) {
     world_trace(world, lagging, "succession: the nodes of mask %x fall behind", lagging);
     stop(world, lagging);
     retain_no_log(world);
     if (world->healed) clients_spread(world);
-    for (uint32_t round = 0; round < LAG_ROUNDS; round++) {
-        if (world_run_until(world, world->now_us + LAG_ROUND_US, are_left_behind)) return;
+    uint64_t began_us = world->now_us, index = world->witnesses.commit_index;
+    while (!world_run_until(world, world->now_us + LAG_ROUND_US, are_left_behind) && !world->result->violated) {
+        uint64_t waited_us = world->now_us - began_us;
+        bool is_owed = world->healed && world->crashing == NULL && !have_snapshots_after(world, index);
+        if (waited_us >= LAG_US && !is_owed) return;
+        if (waited_us >= LAG_US + world_patience_us(world))
+            world_violation(world, "a witness gets no snapshot although it is asked to");
         for (uint32_t id = 1; id <= world->node_count; id++)
             if (world->nodes[id].is_witness && raft_of(&world->nodes[id]) != NULL)
                 replica_snapshot_ask(world->nodes[id].replica);

@@ -237,16 +237,35 @@ static void note_done(struct halt *halt, const char *image) {
     }
 }
 
-/* A later replay as a data node must find a decision in the file before it meets the command. */
-static bool may_scan(struct halt *halt, const char *image) {
-    halt->is_blocked = entry_is_of_kind(image, REPLICA_ENTRY_SKIP) && !file_is_current(halt);
+/* Whether this entry is promised. A promise from the node's time as a data node becomes a
+ * witness's, because the commit mark that follows the scan would void it. */
+static bool keep_promise(struct replica *replica, uint64_t index) {
+    struct halt *halt = &replica->halt;
+    if (witness_is_planted(replica, WITNESS_PLANTED_VOID_PROMISE)) return false;
+    for (uint32_t i = 0; i < halt->skips.count; i++) {
+        struct skip *skip = &halt->skips.at[i];
+        if (skip->kind != SKIP_PROMISE || skip->position.index != index) continue;
+        halt->is_dirty |= !skip->is_of_witness;
+        skip->is_of_witness = true;
+        return true;
+    }
+    return false;
+}
+
+/* A later replay as a data node must find a promise or a decision in the file before it meets the
+ * command. */
+static bool may_scan(struct replica *replica, const char *image) {
+    struct halt *halt = &replica->halt;
+    bool needs_file =
+        keep_promise(replica, entry_index(image)) || entry_is_of_kind(image, REPLICA_ENTRY_SKIP);
+    halt->is_blocked = needs_file && !file_is_current(halt);
     return !halt->is_blocked;
 }
 
 bool replica_may_apply(struct replica *replica, const char *image) {
     struct halt *halt = &replica->halt;
     if (LIKELY(halt->skips.count == 0 && !halt->has_crashes)) return true;
-    if (replica->config.is_witness) return may_scan(halt, image);
+    if (replica->config.is_witness) return may_scan(replica, image);
     halt_if_diverged(replica);
     if (halt->kind == HALT_NONE) halt_if_crashed(replica, image);
     bool is_decided = skips_last_decision(&halt->skips, entry_index(image)) != 0;
@@ -277,11 +296,11 @@ bool replica_may_replay(struct replica *replica, const char *image) {
     struct halt *halt = &replica->halt;
     struct skip decision;
     if (skip_of_entry(image, &decision)) replica_learn_decision(replica, &decision);
+    drop_promises(replica, entry_index(image));
     if (replica->config.is_witness) return true;
     /* A data node records an index as committed only after it has applied it. If marker or promise
      * say otherwise, an older version has run, which knows neither, or this node was a witness. */
     if (entry_index(image) > halt->marker->completed_index) halt->marker->is_exact = false;
-    drop_promises(replica, entry_index(image));
     halt->replay_stopped = halt->replay_stopped || !replica_may_apply(replica, image);
     return !halt->replay_stopped;
 }

@@ -153,7 +153,7 @@ static bool is_over(struct world *world) {
         return false;
     case REPLICA_CHANGE_DONE:
         plan->ticket = 0; /* A new node's place has to be seen as committed. */
-        if (plan->takes_last_data_node && roles_is_last_data_node(world, plan->change.id))
+        if (plan->takes_last_data_node && (roles_data_nodes(world) & ~(1u << plan->change.id)) == 0)
             world_violation(world, "the last data node, n%u, is removed", plan->change.id);
         world->result->figures.nodes_removed += !adds;
         return !adds;

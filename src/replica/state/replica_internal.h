@@ -206,8 +206,9 @@ struct snapshot_sender {
         struct chunk *chunk; /* it is read into; NULL: free */
         struct sent_file source;
     } reads[SEND_READS];
-    uint64_t sent_us;         /* when a part was last sent; 0: never */
-    uint64_t witness_sent_us; /* the same for a witness's compaction; 0 after its last part */
+    uint64_t sent_us; /* when a part was last sent; 0: never */
+    /* By node: the same for a witness's compaction; 0 after its last part. */
+    uint64_t witness_sent_us[RAFT_NODES_MAX + 1];
     /* By node: the generation of the file whose end it was sent last, plus one. */
     uint64_t whole[RAFT_NODES_MAX + 1];
     /* When a file was last replaced because a receiver began anew with it, and how long the next

@@ -40,5 +40,6 @@ enum storages_level {
     LEVEL_OF_CATCH_UP = 15,       /* members report the progress of a catch-up */
     LEVEL_OF_DISK_STATE = 15,     /* members report whether their disks respond */
     LEVEL_OF_RECOVERY = 15,       /* a shard that was recovered from one node */
-    LEVEL_NEWEST = LEVEL_OF_DISK_STATE,
+    LEVEL_OF_WITNESSES = 16,      /* voters that store the log and load no data */
+    LEVEL_NEWEST = LEVEL_OF_WITNESSES,
 };

@@ -259,9 +259,15 @@ void source_note_unlinked(struct storages *storages, struct bytes error) {
 }
 
 void source_note_heard(struct storages *storages, uint64_t source_offset) {
+    storages->source.heard_ms = storages->now_ms;
+    source_note_offset(storages, source_offset);
+}
+
+void source_note_offset(struct storages *storages, uint64_t source_offset) {
     struct source_state *source = &storages->source;
-    source->heard_ms = storages->now_ms;
-    if (source_offset > source->source_offset) source->source_offset = source_offset;
+    bool is_unknown =
+        source->source_offset == SOURCE_OFFSET_UNKNOWN && storages->level >= LEVEL_OF_SOURCE_LAG;
+    if (is_unknown || source_offset > source->source_offset) source->source_offset = source_offset;
 }
 
 /* Scripts lack COMMAND_WRITE. A budget could cut them short, and Redis sends their effects. */

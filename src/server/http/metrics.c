@@ -21,6 +21,7 @@ struct metric {
     const char *equals; /* the sample is 1 if the field has this text, otherwise 0 */
     double divisor;     /* converts to the base unit; 0: none */
     bool omits_zero;    /* INFO's 0 stands for "none" */
+    bool omits_unknown; /* INFO's -1 stands for "unknown" */
 };
 
 /* --- samples --------------------------------------------------------------------------------- */
@@ -95,6 +96,7 @@ static void write_field(const struct metric *metric, const struct observation *n
         value = bytes_equal(value, bytes_of_text(metric->equals)) ? BYTES("1") : BYTES("0");
     if (!info_value_is_number(value)) return;
     if (metric->omits_zero && bytes_equal(value, BYTES("0"))) return;
+    if (metric->omits_unknown && bytes_equal(value, BYTES("-1"))) return;
     struct sample sample = begin_sample(metric, "", out);
     end_with_info(&sample, metric, value);
 }
@@ -556,7 +558,8 @@ static const struct metric metrics[] = {
     GAUGE("hamok_history_gaps", "Periods within the history that cannot be restored.", FIELD("raft_history_gaps")),
     GAUGE("hamok_source_state", "Always 1, with INFO's source_state in the label state.", write_state,
           .field = "source_state"),
-    GAUGE("hamok_source_lag_bytes", "How far the cluster is behind its Redis source.", FIELD("source_lag_bytes")),
+    GAUGE("hamok_source_lag_bytes", "How far the cluster is behind its Redis source. Absent if that is unknown.",
+          FIELD("source_lag_bytes"), .omits_unknown = true),
     GAUGE("hamok_certificate_expiry_timestamp_seconds", "Unix time at which tls-cert-file expires, if it is set.",
           FIELD("tls_certificate_expires"), .omits_zero = true),
 

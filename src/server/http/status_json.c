@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "src/replica/source/source_link.h"
 #include "src/server/cluster/status.h"
 #include "src/server/http/health.h"
 #include "src/server/http/quoted.h"
@@ -206,14 +207,16 @@ static void put_node(const struct observation *now, struct buffer *out) {
     buffer_append_byte(out, '}');
 }
 
-static void put_source(const struct source_state *source, struct buffer *out) {
+static void put_source(struct replica *replica, struct buffer *out) {
+    const struct source_state *source = storages_source(replica_storages(replica));
     if (!source_is_followed(source)) return;
     put_raw(out, "source", "{");
     put_text(out, "host", source->host);
     put_number(out, "port", source->port);
     put_text(out, "state", source_phase_name(source->phase));
     put_flag(out, "link_up", source_link_is_up(source));
-    put_number(out, "lag_bytes", source_lag_bytes(source));
+    int64_t lag_bytes = source_current_lag_bytes(replica);
+    if (lag_bytes >= 0) put_number(out, "lag_bytes", (uint64_t)lag_bytes);
     buffer_append_byte(out, '}');
 }
 
@@ -398,7 +401,7 @@ void status_json_write(const struct observation *now, const struct charts *chart
                        struct buffer *out) {
     put_health(now, charts, out);
     put_node(now, out);
-    put_source(storages_source(replica_storages(now->server->replica)), out);
+    put_source(now->server->replica, out);
     put_shards(now, out);
     put_catch_ups(now->server, out);
     put_raw(out, "members", "[");

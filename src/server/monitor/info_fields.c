@@ -714,7 +714,9 @@ static void print_source_state(const struct info_facts *facts, struct buffer *ou
 static void print_source_error(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s", server_source(facts->server)->error);
 }
-DEFINE_NUMBER(source_lag, source_lag_bytes(server_source(facts->server)))
+static void print_source_lag(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%lld", (long long)source_current_lag_bytes(facts->server->replica));
+}
 
 static struct info_fields role_fields(const struct info_facts *facts) {
     if (source_is_followed(server_source(facts->server)))
@@ -741,7 +743,7 @@ static const struct info_field replication_fields[] = {
     CHOICE(role_fields),
     TEXT("source_state", print_source_state),
     TEXT("source_error", print_source_error),
-    NUMBER("source_lag_bytes", source_lag),
+    TEXT("source_lag_bytes", print_source_lag),
     TEXT("master_failover_state", print_failover_state),
     TEXT("master_replid", print_replication_id),
     TEXT("master_replid2", print_previous_id),

@@ -186,7 +186,7 @@ function renderRedisLinks({ node, source }) {
     const state = source.state === "streaming" && !source.link_up ? "reconnecting" : source.state;
     rows.push(html("li", {}, html("span", {}, "Source"), html("code", {}, withPort(source.host, source.port)),
       html("span", { class: `pill ${tone}` }, capitalized(state)),
-      html("span", { class: "muted" }, source.link_up ? `${bytes(source.lag_bytes)} behind` : "")));
+      html("span", { class: "muted" }, "lag_bytes" in source ? `${bytes(source.lag_bytes)} behind` : "")));
   }
   if (node.redis_replicas)
     rows.push(html("li", {}, html("span", {}, `Redis replicas connected to this node: ${node.redis_replicas}`)));

@@ -28,6 +28,7 @@ struct source_handover {
     struct source_address address;
     bool is_forced;  /* the replica may lack writes, and a full sync may delete them here */
     bool is_redis_8; /* it is known to be newer than Redis 7.0 */
+    bool is_valkey;
 };
 /* NONE, with effects on: follows a replica of the outgoing stream. */
 void source_hand_over(struct storages *storages, const struct source_handover *handover);

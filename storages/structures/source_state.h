@@ -40,6 +40,7 @@ struct source_state { /* zeroed: never followed anything */
     uint64_t source_offset;     /* the latest offset that the source is known to have reached */
     uint8_t db;                 /* selected in the stream */
     bool is_redis_8;            /* the source is newer than Redis 7.0 */
+    bool is_valkey;             /* never set below LEVEL_OF_VALKEY_GROUPS */
 
     bool is_linked;    /* the leader of this term has a working link */
     bool may_replace;  /* REPLICAOF or FAILOVER FORCE permits a full sync under another ID */

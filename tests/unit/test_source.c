@@ -734,7 +734,33 @@ Test(source, runs_commands_as_redis_8_after_a_handover_to_it) {
 
 #define VALKEY_RDB "REDIS0011\xfa\x0avalkey-ver\0059.1.0\xff\0\0\0\0\0\0\0\0"
 
-Test(source, runs_the_commands_of_valkey_as_redis_8) {
+static void expect_entries_read(int count) {
+    char text[40];
+    (void)snprintf(text, sizeof(text), "entries-read\r\n:%d\r\n", count);
+    cr_expect(strstr(source_box_ask(&box, "XINFO GROUPS s"), text) != NULL, "not %d", count);
+}
+
+Test(source, keeps_the_entries_read_of_valkey) {
+    follow();
+    RECEIVE(FULL_RESYNC "$36\r\n" VALKEY_RDB "XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 77\r\n");
+    cr_expect(state()->is_redis_8);
+    expect_entries_read(77);
+    cr_assert(replica_box_snapshot(&box.replicas, 1));
+    source_box_restart(&box);
+    RECEIVE(SOURCE_BOX_GREETING "+CONTINUE\r\nXGROUP SETID s g 0 ENTRIESREAD 78\r\n");
+    expect_entries_read(78);
+}
+
+Test(source, keeps_the_entries_read_after_a_handover_to_valkey) {
+    hand_over_with("REDIS8 VALKEY");
+    RECEIVE(SOURCE_BOX_GREETING "+CONTINUE\r\nXGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 77\r\n");
+    expect_entries_read(77);
+}
+
+Test(source, runs_the_commands_of_valkey_as_redis_8_at_level_15) {
+    source_box_clear(&box);
+    source_box_begin_at_level(&box, LEVEL_OF_VALKEY_GROUPS - 1);
+    EXPECT("RAFT HANDOVER redis 6379 " OTHER_ID " 0 VALKEY", "-ERR syntax error\r\n");
     follow();
     RECEIVE(FULL_RESYNC "$36\r\n" VALKEY_RDB "XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 77\r\n");
     cr_expect(strstr(source_box_ask(&box, "XINFO GROUPS s"), "entries-read\r\n:0\r\n") != NULL);

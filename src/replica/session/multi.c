@@ -205,10 +205,6 @@ static void append_guard(struct replica *replica, const struct session *session,
     buffer_clear(&text);
 }
 
-static bool begins_subscription(const struct command *command) {
-    return (command->flags & COMMAND_SUBSCRIBES) != 0 && !emitter_subscribing(command).ends;
-}
-
 /* If the guard fails nothing of the group may have been done, on this node either, and
  * what the client sent behind it must find that: so it waits where it matters. */
 static void append_guarded(struct replica *replica, struct session *session,
@@ -229,7 +225,7 @@ static void append_guarded(struct replica *replica, struct session *session,
             multi_append_record(replica, session, request);
         }
         /* It is planned only in the apply, but the client may disconnect before that. */
-        session->subscribed_ever |= begins_subscription(request->command);
+        session->subscribed_ever |= command_begins_subscription(request->command);
         matters |= queued.is_local || (request->command->flags & COMMAND_PUBSUB) != 0;
         request_args_clear(&queued.args);
     }

@@ -339,6 +339,8 @@ static inline uint8_t request_touch_flag(const struct request *request) {
 }
 
 /* --- subscriptions.c -------------------------------------------------------------------------- */
+/* SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE. */
+bool command_begins_subscription(const struct command *command);
 /* Notes what the client will be subscribed to when this command is done. */
 void session_plan_topics(struct replica *replica, struct session *session,
                          const struct request *request);

@@ -203,6 +203,7 @@ static bool fits_allowance(struct apply *apply, const struct command_record *rec
 
 static void apply_unit(struct apply *apply, const struct command_record *record) {
     struct replica *replica = apply->replica;
+    if (UNLIKELY(apply->blocked_client != 0) && apply_skips_speculative(apply, record)) return;
     struct batch_unit unit;
     bool is_metered = UNLIKELY(apply->meter->is_active);
     if (is_metered && !fits_allowance(apply, record, &unit)) return;
@@ -330,7 +331,7 @@ static bool run_command(struct apply *apply, const struct command_record *record
     count_command(replica, command, &call, digest_before);
     if (session != NULL) replica->statistics.error_replies += call.caught;
     if (!in_transaction) apply_deliver(apply);
-    if (UNLIKELY(undo.size > 0)) apply_finish_blocking(apply, &call, record->db, &undo);
+    if (UNLIKELY(command->blocks_on != 0)) apply_finish_blocking(apply, &call, record, &undo);
     if (session == NULL) {
         apply->began_ns = 0;
         return true;

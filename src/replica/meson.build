@@ -66,6 +66,7 @@ replica_sources = files(
   'session/rejections.c',
   'session/rights.c',
   'session/slot_checks.c',
+  'session/speculation.c',
   'session/subscriptions.c',
   'session/substitute.c',
   'session/tracking.c',

@@ -41,5 +41,6 @@ enum storages_level {
     LEVEL_OF_DISK_STATE = 15,     /* members report whether their disks respond */
     LEVEL_OF_RECOVERY = 15,       /* a shard that was recovered from one node */
     LEVEL_OF_WITNESSES = 16,      /* voters that store the log and load no data */
+    LEVEL_OF_SPECULATION = 16,    /* a command that blocks skips its client's next records */
     LEVEL_NEWEST = LEVEL_OF_WITNESSES,
 };

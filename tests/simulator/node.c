@@ -73,6 +73,7 @@ static void add_statistics(struct world *world, struct node *node) {
     figures->batches_given_up += statistics->batches_given_up;
     figures->batches_revoked += statistics->batches_revoked;
     figures->batches_deferred += statistics->batches_deferred;
+    figures->commands_withdrawn += statistics->commands_withdrawn;
     figures->reads_lease += statistics->reads_lease;
     figures->reads_index += statistics->reads_index;
     figures->reads_in_batch += statistics->reads_in_batch;

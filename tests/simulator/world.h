@@ -90,6 +90,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(batches_resent)                                                                              \
     X(batches_duplicate)                                                                           \
     X(batches_given_up)                                                                            \
+    X(commands_withdrawn)                                                                          \
     X(batches_deferred)                                                                            \
     X(batches_revoked)                                                                             \
     X(reads_lease)                                                                                 \

@@ -118,6 +118,7 @@ void apply_end_batch(struct apply *apply, uint32_t node) {
     replica->statistics.batches_applied++;
     notify_proposer(replica, node);
     if (apply->own == NULL) return;
+    apply_give_back(apply);
     if (apply->header.count == 0) replica_revoked(replica, apply->own);
     retire_own_batch(replica);
 }

@@ -275,6 +275,9 @@ static inline bool command_runs_alone(const struct command *command) {
 
 /* Parses and routes the commands in the session's query buffer. */
 void session_take_in(struct replica *replica, struct session *session);
+/* The command in `parser`. Its row is NULL if its name or its number of arguments is wrong. */
+struct request session_parsed_request(const struct session *session,
+                                      const struct request_parser *parser);
 /* Where a command outside of a transaction would run now. */
 enum command_place session_place_of(const struct replica *replica, const struct session *session,
                                     const struct request *request);

@@ -671,6 +671,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(batches_throttled)                                                                           \
     X(batches_revoked)                                                                             \
     X(batches_deferred)                                                                            \
+    X(commands_withdrawn)                                                                          \
     X(given_back)                                                                                  \
     X(publish_relayed)                                                                             \
     X(publish_relay_dropped)                                                                       \

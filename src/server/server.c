@@ -63,9 +63,6 @@ enum { ROUNDS_MAX = 4 };
  * I/O threads the loop does not spend time on sending, so there are no slices. */
 enum { SLICE_SESSIONS = 16, SLICES_MAX = 4 };
 
-/* With a maxmemory, the allocator is asked this often at most. */
-static const uint64_t memory_look_us = 1000;
-
 struct event_loop {
     struct ev_prepare end_watcher;
     struct ev_check begin_watcher, read_watcher;
@@ -394,7 +391,7 @@ static void on_turn_begin(struct ev_loop *loop, struct ev_check *watcher, int ev
     server->turn_began_us = clock_us();
     watchdog_turn_begins(server->watchdog, server->turn_began_us);
     if (CONFIG_NUMBER(&server->config, MAXMEMORY) == 0) return;
-    if (server->turn_began_us - server->memory_looked_us < memory_look_us) return;
+    if (!process_memory_look_is_due(server, server->turn_began_us)) return;
     server->memory_looked_us = server->turn_began_us;
     manage_memory(server, server->turn_began_us);
 }

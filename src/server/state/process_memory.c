@@ -189,10 +189,26 @@ static void make_room(void *driver, uint64_t bytes) {
     return_free_pages(server);
 }
 
+/* A look costs tens of microseconds, because the allocator adds up all its statistics. Far from the
+ * limits it can wait longer: no process fills memory at ROOM_PER_INTERVAL. A command that reserves
+ * much memory without filling it shows in the growth. */
+bool process_memory_look_is_due(const struct server *server, uint64_t now_us) {
+    enum { INTERVAL_US = 1000, INTERVALS_MAX = 8, ROOM_PER_INTERVAL = 32 << 20 };
+    uint64_t intervals = (now_us - server->memory_looked_us) / INTERVAL_US;
+    if (intervals == 0) return false;
+    if (intervals >= INTERVALS_MAX || server->replica == NULL) return true;
+    uint64_t room = smaller(difference(maxmemory_of(server), server->used_memory),
+                            difference(memory_usable(server->process_memory), server->footprint));
+    int64_t growth = storages_meter(replica_storages(server->replica))->growth;
+    return room < (intervals + 1) * ROOM_PER_INTERVAL ||
+           growth > server->growth_at_look + ROOM_PER_INTERVAL;
+}
+
 void server_look_at_memory(struct server *server) {
     uint64_t max = maxmemory_of(server);
     measure_memory(server);
     if (server->replica == NULL) return;
+    server->growth_at_look = storages_meter(replica_storages(server->replica))->growth;
     if (max != 0 && shorten_tail(server, max)) measure_memory(server);
     if (max != 0 && server_counted_memory(server) > max && shrink_images(server))
         measure_memory(server);

@@ -82,7 +82,8 @@ static bool have_snapshots_after(const struct world *world, uint64_t index) {
     for (uint32_t id = 1; id <= world->node_count; id++) {
         const struct node *node = &world->nodes[id];
         if (has(roles_witnesses(world), id) &&
-            (raft_of(node) == NULL || replica_snapshot_status(node->replica).position.index <= index))
+            (raft_of(node) == NULL ||
+             replica_snapshot_status(node->replica).position.index <= index))
             return false;
     }
     return true;
@@ -95,9 +96,11 @@ static void leave_behind(struct world *world, uint32_t lagging) {
     retain_no_log(world);
     if (world->healed) clients_spread(world);
     uint64_t began_us = world->now_us, index = world->witnesses.commit_index;
-    while (!world_run_until(world, world->now_us + LAG_ROUND_US, are_left_behind) && !world->result->violated) {
+    while (!world_run_until(world, world->now_us + LAG_ROUND_US, are_left_behind) &&
+           !world->result->violated) {
         uint64_t waited_us = world->now_us - began_us;
-        bool is_owed = world->healed && world->crashing == NULL && !have_snapshots_after(world, index);
+        bool is_owed =
+            world->healed && world->crashing == NULL && !have_snapshots_after(world, index);
         if (waited_us >= LAG_US && !is_owed) return;
         if (waited_us >= LAG_US + world_patience_us(world))
             world_violation(world, "a witness gets no snapshot although it is asked to");

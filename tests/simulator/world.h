@@ -196,12 +196,12 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
 #define WITNESS_FIGURES(X)                                                                         \
     X(witness_seeds)                                                                               \
     X(witness_elections)                                                                           \
-    X(witness_compactions) X(witness_installs) X(witness_scrubs) X(witness_scrub_errors)           \
-        X(witness_refusals) X(witness_reads_refused) X(witness_promises) X(witnesses_joined)       \
-            X(witnesses_removed) X(last_data_node_kept) X(became_witness)                          \
-                X(became_witness_blocked) X(became_data_node) X(successions)                       \
-                    X(successions_priority_0) X(successions_halted) X(successions_restarted)       \
-                        X(witness_copies_loaded) X(digests_diverged)
+    X(witness_compactions)                                                                         \
+    X(witness_installs) X(witness_scrubs) X(witness_scrub_errors) X(witness_refusals)              \
+        X(witness_reads_refused) X(witness_promises) X(witnesses_joined) X(witnesses_removed)      \
+            X(last_data_node_kept) X(became_witness) X(became_witness_blocked) X(became_data_node) \
+                X(successions) X(successions_priority_0) X(successions_halted)                     \
+                    X(successions_restarted) X(witness_copies_loaded) X(digests_diverged)
 struct figures {
 #define FIGURE(name) uint64_t name;
     FIGURES(FIGURE)

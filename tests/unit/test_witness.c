@@ -93,7 +93,8 @@ static void fetch_now(void) {
     uint64_t made = snapshot_of(WITNESS).made;
     replica_snapshot_ask(box.replicas[WITNESS]);
     run(2 * SECOND_US);
-    cr_assert_eq(snapshot_of(WITNESS).made, made + 1);
+    cr_assert_gt(snapshot_of(WITNESS).made, made); /* An earlier fetch may have finished first. */
+    cr_assert_eq(snapshot_of(WITNESS).position.index, replica_applied_index(box.replicas[WITNESS]));
 }
 
 /* The box has no CONFIG SET. */

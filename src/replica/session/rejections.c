@@ -54,7 +54,8 @@ void reject_refused(struct replica *replica, struct session *session, const stru
     struct immediate immediate = immediate_begin(replica, session, request->silent);
     multi_refuse(replica, session, request->command, refusal, &immediate.reply);
     immediate_end(replica, session, &immediate);
-    if (ends_subscriber(request->command, refusal) && session->ending == SESSION_STAYS) {
+    bool ends = ends_subscriber(request->command, refusal) && !session->in_multi;
+    if (ends && session->ending == SESSION_STAYS) {
         session->ending = SESSION_ENDS_AFTER_OUTPUT;
         session_mark_dirty(replica, session);
     }

@@ -488,7 +488,7 @@ struct fetch_task {
     uint64_t made, failed; /* replica_snapshot_status(), before the replica took up the request */
 };
 
-/* A witness merges the request with a fetch that is due or running, so one outcome answers both. */
+/* A fetch that ends before the replica has taken up the request does not answer it. */
 static bool poll_fetch(struct task *task, struct command_call *call) {
     struct fetch_task *fetch = (struct fetch_task *)task;
     const struct replica *replica = call_server(call)->replica;

@@ -82,6 +82,7 @@ if get_option('tests') and not get_option('fuzzing')
     'operations': [replica],
     'packed': [base],
     'blocked': [replica],
+    'speculation': [replica],
     'stalled_disk': [replica],
     'pacing': [replica],
     'pause': [replica],
@@ -154,6 +155,7 @@ if get_option('tests') and not get_option('fuzzing')
     'waiters': [storages],
     'watch': [replica],
     'watchdog': [server],
+    'witness': [replica],
   }
   # What a test has besides its own file.
   command_lines = ['unit/storages_fixture.c', 'unit/view_box.c', 'unit/feed_model.c', 'unit/shadow.c']
@@ -180,6 +182,7 @@ if get_option('tests') and not get_option('fuzzing')
     'disk_space': ['unit/replica_box.c', 'simulator/disk.c'],
     'catch_up': ['unit/replica_box.c', 'simulator/disk.c'],
     'blocked': ['unit/replica_box.c', 'simulator/disk.c'],
+    'speculation': ['unit/replica_box.c', 'simulator/disk.c'],
     'stalled_disk': ['unit/replica_box.c', 'simulator/disk.c'],
     'rights': ['unit/replica_box.c', 'simulator/disk.c'],
     'pacing': ['unit/replica_box.c', 'simulator/disk.c'],
@@ -250,6 +253,7 @@ if get_option('tests') and not get_option('fuzzing')
     'view': command_lines,
     'waiters': command_lines,
     'watch': ['unit/replica_box.c', 'simulator/disk.c'],
+    'witness': ['unit/replica_box.c', 'simulator/disk.c'],
   }
   # A test's own code takes little of its run time, and compiles three times as fast without optimization.
   quickly = ['optimization=0']

@@ -55,6 +55,10 @@ enum raft_planted {
     RAFT_PLANTED_HEARTBEAT_WAITS = 1 << 22,
     /* Two nodes that have lost their votes believe each other's terms (SAFETY 11). */
     RAFT_PLANTED_BELIEVE_LOST_TERMS = 1 << 23,
+    /* A witness that leads grants read indexes. */
+    RAFT_PLANTED_WITNESS_GRANTS_READ = 1 << 24,
+    /* A witness that leads transfers only to a node that is fit to lead. */
+    RAFT_PLANTED_WITNESS_WANTS_FIT = 1 << 25,
 };
 
 /* Of the journal, among the replica's. */

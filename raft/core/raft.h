@@ -41,6 +41,8 @@ enum raft_unfit {
     RAFT_UNFIT_HALTED = 32,   /* it cannot apply its log, and needs a snapshot: the same */
     RAFT_UNFIT_STALLED = 64,  /* its disk completes no writes: it hands over only if the others
                                  can elect a leader without it */
+    RAFT_UNFIT_WITNESS = 128, /* it stores the log and applies nothing. It leads only until a data
+                                 node has its log, and grants no read. Never changes */
 };
 
 /* Why a node's role, its leader or the one it hands over to has changed: with `node` and
@@ -69,6 +71,7 @@ enum raft_unfit {
     X(DAMAGED, "its Raft log is corrupt")                                                          \
     X(UNLOADED, "it is loading a snapshot")                                                        \
     X(HALTED, "it cannot apply its log")                                                           \
+    X(WITNESS, "it is a witness")                                                                  \
     X(KEPT, "canceled by an operator")                                                             \
     X(TIMED_OUT, "the target did not take over in time")                                           \
     X(UNREACHABLE, "the target is unreachable")                                                    \
@@ -162,6 +165,8 @@ enum raft_event_type {
                                node there is. Refused: output.refusal */
     RAFT_EVENT_KEEP,        /* leader: stop handing over, if TIMEOUT_NOW has not left yet */
     RAFT_EVENT_UNFIT,       /* why this node should not lead has changed: `unfit` */
+    RAFT_EVENT_WITNESSES,   /* the other `nodes` that are known to be witnesses have changed. No
+                               quorum depends on this */
     RAFT_EVENT_RESIGN,      /* it must not lead a moment longer: asks the best node there is to
                                campaign, and is a follower */
     RAFT_EVENT_PAUSED,      /* the clock behind now_us may have stood still: promises given before
@@ -204,7 +209,9 @@ enum raft_event_type {
     X(UNREPORTED, "has not reported yet how far it has applied: try again")                        \
     X(APPLIED, "has applied that entry, so the command must not be skipped")                       \
     X(MAY_BE_APPLIED, "may have applied that entry. Add FORCE to skip the command anyway, "        \
-                      "which may lose an acknowledged write")
+                      "which may lose an acknowledged write")                                      \
+    X(WITNESS, "that node is a witness")                                                           \
+    X(NO_DATA_VOTER, "no data node would be left among the voters")
 #define RAFT_REFUSAL_ENUMERATOR(NAME, text) RAFT_REFUSED_##NAME,
 enum raft_refusal { RAFT_REFUSALS(RAFT_REFUSAL_ENUMERATOR) };
 #undef RAFT_REFUSAL_ENUMERATOR
@@ -224,6 +231,7 @@ struct raft_event {
     uint64_t timeout_us; /* TRANSFER */
     uint64_t heartbeat_us, election_us; /* TIMING: the second at least twice the first */
     uint32_t unfit;                     /* UNFIT */
+    uint32_t nodes;                     /* WITNESSES: bits 1 << id */
     uint64_t term;                      /* INSTALLED */
     struct raft_position position;      /* SNAPSHOT_DURABLE, INSTALLED */
     const struct members *members;      /* RECONFIGURE, INSTALLED; copied */

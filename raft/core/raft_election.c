@@ -5,8 +5,17 @@
  * comes back without deposing a leader that others can hear. */
 #include "raft/core/raft_internal.h"
 
+/* Whether all voters but this data node and its leader are witnesses. */
+static bool is_only_successor(const struct raft *raft) {
+    if (LIKELY(raft->witnesses == 0) || raft->leader == 0 || raft_is_witness(raft)) return false;
+    uint32_t others = raft_all_voters(raft) & ~(1u << raft->config.id | 1u << raft->leader);
+    return others != 0 && (others & ~raft->witnesses) == 0;
+}
+
 void raft_reset_election_timer(struct raft *raft) {
     uint64_t spread_us = random_below(&raft->random, raft->config.election_us);
+    /* Without a competitor, it only has to wait until the witnesses' promises have ended. */
+    if (is_only_successor(raft)) spread_us = (raft->config.election_us + spread_us) / 8;
     raft->election_deadline_us = raft->now_us + raft->config.election_us + spread_us;
 }
 
@@ -42,13 +51,16 @@ static bool may_vote(const struct raft *raft) {
     return !raft->diverged && !is_damaged && !raft->vote_lost && has_arrived;
 }
 
+static bool can_lead(const struct raft *raft) {
+    return (raft->unfit & RAFT_UNFIT_UNLOADED) == 0 && may_vote(raft) && raft_is_eligible(raft);
+}
+
 /* One that should never lead does where nobody else can: alone, or for as long as it takes to bring
  * to another voter what only this one has. */
 static bool may_campaign(const struct raft *raft) {
-    if ((raft->unfit & RAFT_UNFIT_UNLOADED) != 0) return false;
-    bool may_lead =
-        (raft->unfit & RAFT_UNFIT_PRIORITY) == 0 || raft_is_only_voter(raft) || raft->is_needed;
-    return may_vote(raft) && raft_is_eligible(raft) && may_lead;
+    bool may_lead = (raft->unfit & RAFT_UNFIT_PRIORITY) == 0 || raft_is_only_voter(raft) ||
+                    raft->is_needed || raft_is_witness(raft);
+    return can_lead(raft) && may_lead;
 }
 
 static bool has_promised(const struct raft *raft) {
@@ -97,6 +109,7 @@ static void pre_campaign(struct raft *raft) {
     bool was_heard = raft->heard_us != 0;
     raft_because(raft, was_heard ? RAFT_CAUSE_SILENCE : RAFT_CAUSE_STARTED, raft->leader,
                  was_heard ? raft->now_us - raft->heard_us : 0);
+    if (raft_is_witness(raft)) raft->is_needed = false;
     raft->role = RAFT_PRE_CANDIDATE;
     raft->leader = 0;
     raft->votes_granted = 1u << raft->config.id;
@@ -114,7 +127,8 @@ uint64_t raft_election_deadline_us(const struct raft *raft) {
     if (!may_campaign(raft)) return UINT64_MAX;
     uint64_t deadline = raft->election_deadline_us;
     /* Those who can stay and have sound disks with room come first, but somebody has to lead. */
-    bool comes_last = raft->unfit != 0 && !raft_is_only_voter(raft);
+    bool is_needed_witness = raft_is_witness(raft) && raft->is_needed;
+    bool comes_last = raft->unfit != 0 && !raft_is_only_voter(raft) && !is_needed_witness;
     if (comes_last) deadline += 2 * raft->config.election_us;
     if (deadline < raft->promise_until_us) deadline = raft->promise_until_us;
     if (deadline < raft->silence_until_us) deadline = raft->silence_until_us;
@@ -136,7 +150,9 @@ void raft_election_tick(struct raft *raft) {
 
 void raft_on_timeout_now(struct raft *raft, const struct raft_message *message) {
     if (raft->role != RAFT_FOLLOWER || message->from != raft->leader) return;
-    if (may_campaign(raft)) campaign(raft, RAFT_CAUSE_ASKED);
+    /* A witness cannot serve, so its request overrides raft-priority 0. */
+    bool is_from_witness = (raft->witnesses & 1u << message->from) != 0;
+    if (is_from_witness ? can_lead(raft) : may_campaign(raft)) campaign(raft, RAFT_CAUSE_ASKED);
 }
 
 /* --- voting --------------------------------------------------------------------------------- */
@@ -163,15 +179,31 @@ static void note_need(struct raft *raft) {
     if (had_no_timer) raft_reset_election_timer(raft);
 }
 
+/* The candidate lacks entries that this witness has, so the witness campaigns as soon as its own
+ * leader has timed out. Several witnesses get the same request, and take turns by their ids. */
+static void hasten_witness(struct raft *raft) {
+    if (raft->role >= RAFT_CANDIDATE || raft->is_needed || bears_with_leader(raft)) return;
+    uint32_t earlier = raft->witnesses & raft_all_voters(raft) & ((1u << raft->config.id) - 1);
+    uint64_t due_us = raft->leader == 0 ? 0 : raft->heard_us + raft->config.election_us;
+    if (due_us < raft->now_us) due_us = raft->now_us;
+    raft->is_needed = true;
+    raft->election_deadline_us =
+        due_us + (uint64_t)__builtin_popcount(earlier) * (raft->config.election_us / 2);
+}
+
 void raft_on_pre_vote(struct raft *raft, const struct raft_message *message) {
     uint64_t campaign_term = message->as.pre_vote.campaign_term;
     bool is_free = may_vote(raft) && campaign_term > raft->term && raft->role != RAFT_LEADER &&
                    !has_promised(raft) && !hears_its_leader(raft) && !bears_with_leader(raft);
-    bool granted = is_free && is_up_to_date(raft, message->as.pre_vote.last_index,
-                                            message->as.pre_vote.last_term);
+    bool is_behind =
+        !is_up_to_date(raft, message->as.pre_vote.last_index, message->as.pre_vote.last_term);
+    bool granted = is_free && !is_behind;
     bool would_lead = (raft_all_voters(raft) & 1u << message->from) != 0 &&
                       campaign_term <= RAFT_TERM_MAX; /* else it asks for terms: raft_repair.c */
-    if (is_free && !granted && would_lead) note_need(raft);
+    if (is_behind && would_lead && raft_is_witness(raft))
+        hasten_witness(raft);
+    else if (is_behind && would_lead && is_free)
+        note_need(raft);
     raft_send(raft, (struct raft_message){
                         .type = RAFT_PRE_VOTE_REPLY,
                         .to = message->from,

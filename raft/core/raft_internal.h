@@ -127,6 +127,7 @@ struct raft {
     uint64_t commit_index, applied_index;
     struct raft_position snapshot; /* the newest durable one */
     uint32_t unfit;
+    uint32_t witnesses; /* RAFT_EVENT_WITNESSES */
 
     /* Ascending; the last one is in force, the first one holds at the applied index or before. */
     struct raft_configuration *configurations;
@@ -233,6 +234,15 @@ static inline bool raft_disk_is_stalled(const struct raft *raft) {
 
 static inline uint32_t raft_unfit(const struct raft *raft) {
     return raft->unfit | (raft->damaged ? (uint32_t)RAFT_UNFIT_DAMAGED : 0);
+}
+
+static inline bool raft_is_witness(const struct raft *raft) {
+    return (raft->unfit & RAFT_UNFIT_WITNESS) != 0;
+}
+/* A new leader knows the witnesses before their first heartbeat response. */
+static inline uint32_t raft_peer_unfit(const struct raft *raft, const struct raft_peer *peer) {
+    bool is_witness = (raft->witnesses & 1u << peer->id) != 0;
+    return peer->unfit | (is_witness ? (uint32_t)RAFT_UNFIT_WITNESS : 0);
 }
 
 /* --- raft_membership.c ---------------------------------------------------------------------- */

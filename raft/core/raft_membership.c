@@ -243,9 +243,18 @@ static uint32_t count_both(const struct members *from, const struct members *to)
     return count;
 }
 
+static bool has_data_voter(const struct raft *raft, const struct members *members) {
+    uint32_t witnesses = raft_is_witness(raft) ? 1u << raft->config.id : 0;
+    for (uint32_t i = 0; i < raft->peer_count; i++)
+        if ((raft_peer_unfit(raft, &raft->peers[i]) & RAFT_UNFIT_WITNESS) != 0)
+            witnesses |= 1u << raft->peers[i].id;
+    return (members_voters(members) & ~witnesses) != 0;
+}
+
 static enum raft_refusal judge_target(const struct raft *raft, const struct members *target) {
     const struct members *present = &raft_in_force(raft)->members;
     if (members_voters(target) == 0) return RAFT_REFUSED_NO_VOTERS;
+    if (!has_data_voter(raft, target)) return RAFT_REFUSED_NO_DATA_VOTER;
     if (target->joint || members_validate(target) != ERROR_NONE) return RAFT_REFUSED_INVALID;
     if (count_both(present, target) > RAFT_NODES_MAX) return RAFT_REFUSED_INVALID;
     for (uint32_t i = 0; i < target->count; i++) {
@@ -317,7 +326,8 @@ static void promote_learners(struct raft *raft) {
     }
     for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
         if ((replaced & ~promoted & 1u << id) != 0) members_drop(&target, id);
-    begin_change(raft, &target);
+    /* A witness that is to replace the last data node stays a learner. */
+    if (has_data_voter(raft, &target)) begin_change(raft, &target);
 }
 
 /* --- at the end of a step ------------------------------------------------------------------- */

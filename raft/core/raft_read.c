@@ -79,7 +79,9 @@ static void read_as_follower(struct raft *raft, struct raft_pending_read read, b
 void raft_read(struct raft *raft, uint64_t context, uint32_t from, bool confirm) {
     struct raft_pending_read read = {.context = context, .from = from};
     bool leads = raft->role == RAFT_LEADER;
-    bool can_ask = leads || (from == 0 && raft->leader != 0);
+    /* A grant carries the leader's log time, which a witness does not know. */
+    bool grants = !raft_is_witness(raft) || raft_is_planted(raft, RAFT_PLANTED_WITNESS_GRANTS_READ);
+    bool can_ask = leads ? grants : from == 0 && raft->leader != 0;
     if (!can_ask || raft->pending_count >= RAFT_READS_MAX) {
         answer(raft, &read, false);
         return;

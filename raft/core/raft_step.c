@@ -539,6 +539,9 @@ static void take_event(struct raft *raft, const struct raft_event *event) {
     case RAFT_EVENT_UNFIT:
         raft_on_unfit(raft, event->unfit);
         break;
+    case RAFT_EVENT_WITNESSES:
+        raft->witnesses = event->nodes & ~(1u << raft->config.id);
+        break;
     case RAFT_EVENT_RESIGN:
         raft_on_resign(raft);
         break;
@@ -679,7 +682,7 @@ size_t raft_tail_memory(const struct raft *raft) {
 }
 
 bool raft_has_lease(const struct raft *raft, uint64_t now_us) {
-    return raft_own_term_is_committed(raft) && !raft->lease_given_up &&
+    return raft_own_term_is_committed(raft) && !raft->lease_given_up && !raft_is_witness(raft) &&
            now_us < raft->lease_until_us;
 }
 
@@ -757,7 +760,7 @@ uint32_t raft_peers(const struct raft *raft, struct raft_peer_status *peers, uin
             .round_trips = peer->round_trips,
             .is_caught_up = peer->caught_up,
             .inflight = peer->inflight_count,
-            .unfit = peer->unfit,
+            .unfit = raft_peer_unfit(raft, peer),
         };
     }
     return count;

@@ -10,10 +10,35 @@ static bool is_reachable(const struct raft *raft, const struct raft_peer *peer) 
     return raft->now_us - peer->last_contact_us < raft->config.election_us;
 }
 
+/* A witness serves nothing, so any data node that can run as leader is better. A halted leader
+ * can install a snapshot only as a follower, so a witness may lead in the meantime. */
+static bool is_fit_enough(const struct raft *raft, const struct raft_peer *peer) {
+    const uint32_t tolerated =
+        RAFT_UNFIT_PRIORITY | RAFT_UNFIT_FULL | RAFT_UNFIT_STOPS | RAFT_UNFIT_DAMAGED;
+    uint32_t unfit = raft_peer_unfit(raft, peer);
+    if (raft_is_witness(raft) && !raft_is_planted(raft, RAFT_PLANTED_WITNESS_WANTS_FIT))
+        return (unfit & ~tolerated) == 0;
+    return unfit == 0 || ((unfit & ~(uint32_t)RAFT_UNFIT_PRIORITY) == RAFT_UNFIT_WITNESS &&
+                          (raft->unfit & RAFT_UNFIT_HALTED) != 0);
+}
+
+/* No proposal waits for a witness's transfer, so it chooses among the nodes that have its whole
+ * log and have reported their state in a heartbeat response. */
+static bool is_ready_for_witness(const struct raft *raft, const struct raft_peer *peer) {
+    return peer->match_index == raft_log_last_index(&raft->log) && peer->round_trip_us != 0;
+}
+
 /* Who counts afterwards: in a joint configuration only the set to come is sure to. */
 static bool may_lead(const struct raft *raft, const struct raft_peer *peer) {
     uint32_t voters = raft->voters.next != 0 ? raft->voters.next : raft->voters.present;
-    return (voters & 1u << peer->id) != 0 && peer->unfit == 0;
+    if (raft_is_witness(raft) && !is_ready_for_witness(raft, peer)) return false;
+    return (voters & 1u << peer->id) != 0 && is_fit_enough(raft, peer);
+}
+
+static bool is_better(const struct raft *raft, const struct raft_peer *peer,
+                      const struct raft_peer *other) {
+    uint32_t unfit = raft_peer_unfit(raft, peer), others = raft_peer_unfit(raft, other);
+    return unfit != others ? unfit < others : peer->match_index > other->match_index;
 }
 
 /* NULL: nobody. */
@@ -22,7 +47,7 @@ static struct raft_peer *best_target(struct raft *raft) {
     for (uint32_t i = 0; i < raft->peer_count; i++) {
         struct raft_peer *peer = &raft->peers[i];
         if (!may_lead(raft, peer) || !is_reachable(raft, peer)) continue;
-        if (best == NULL || peer->match_index > best->match_index) best = peer;
+        if (best == NULL || is_better(raft, peer, best)) best = peer;
     }
     return best;
 }
@@ -50,6 +75,8 @@ void raft_on_transfer(struct raft *raft, const struct raft_event *event) {
         raft->refusal = RAFT_REFUSED_NO_TARGET;
     else if (peer == NULL || (raft_all_voters(raft) & 1u << peer->id) == 0)
         raft->refusal = RAFT_REFUSED_NOT_A_VOTER;
+    else if ((raft_peer_unfit(raft, peer) & RAFT_UNFIT_WITNESS) != 0)
+        raft->refusal = event->node == 0 ? RAFT_REFUSED_NO_TARGET : RAFT_REFUSED_WITNESS;
     else if (peer->unfit != 0)
         raft->refusal = RAFT_REFUSED_UNFIT;
     else
@@ -65,6 +92,7 @@ void raft_on_keep(struct raft *raft) {
 
 void raft_on_unfit(struct raft *raft, uint32_t unfit) {
     uint32_t changed = raft->unfit ^ unfit;
+    CHECK((changed & RAFT_UNFIT_WITNESS) == 0);
     raft->unfit = unfit;
     raft->give_way_us = 0;
     if ((changed & RAFT_UNFIT_UNLOADED) == 0) return;
@@ -110,6 +138,7 @@ static bool has_left(const struct raft *raft) {
 
 static enum raft_cause why_unfit(const struct raft *raft) {
     return has_left(raft)                             ? RAFT_CAUSE_LEFT
+           : raft_is_witness(raft)                    ? RAFT_CAUSE_WITNESS
            : (raft->unfit & RAFT_UNFIT_STOPS) != 0    ? RAFT_CAUSE_STOPS
            : (raft->unfit & RAFT_UNFIT_PRIORITY) != 0 ? RAFT_CAUSE_PRIORITY
            : (raft->unfit & RAFT_UNFIT_DAMAGED) != 0  ? RAFT_CAUSE_DAMAGED
@@ -135,7 +164,7 @@ static void give_way(struct raft *raft) {
     bool may_begin = has_left(raft) || (target != NULL && is_near(raft, target));
     if (!may_begin) return;
     raft_because(raft, why_unfit(raft), 0, 0);
-    raft->give_way_us = raft->now_us + 4 * raft->config.election_us;
+    if (!raft_is_witness(raft)) raft->give_way_us = raft->now_us + 4 * raft->config.election_us;
     if (target != NULL)
         begin_transfer(raft, target, 0);
     else
@@ -156,7 +185,7 @@ void raft_tend_transfer(struct raft *raft) {
     if (raft->role != RAFT_LEADER || raft->transfer_to == 0) return;
     const struct raft_peer *peer = raft_peer_find(raft, raft->transfer_to);
     bool is_gone = peer == NULL || peer->leaving || !is_reachable(raft, peer);
-    if (is_gone || peer->unfit != 0) {
+    if (is_gone || !is_fit_enough(raft, peer)) {
         enum raft_cause cause = is_gone ? RAFT_CAUSE_UNREACHABLE : RAFT_CAUSE_TARGET_UNFIT;
         raft_because(raft, cause, raft->transfer_to, 0);
         raft->transfer_to = 0;

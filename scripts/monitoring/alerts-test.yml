@@ -443,3 +443,122 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", instance: "a"}
             exp_annotations: {summary: "A migration from a has failed. Run CLUSTER GETSLOTMIGRATIONS."}
+
+  - name: "HamokSingleDataNode: b has a second data node, and c is a single node"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_data_voters_serving{instance="a"}', values: '1x25'}
+      - {series: 'hamok_witnesses{instance="a"}', values: '1x25'}
+      - {series: 'hamok_is_leader{instance="a"}', values: '1x25'}
+      - {series: 'hamok_data_voters_serving{instance="b"}', values: '2x25'}
+      - {series: 'hamok_witnesses{instance="b"}', values: '1x25'}
+      - {series: 'hamok_is_leader{instance="b"}', values: '1x25'}
+      - {series: 'hamok_data_voters_serving{instance="c"}', values: '1x25'}
+      - {series: 'hamok_witnesses{instance="c"}', values: '0x25'}
+      - {series: 'hamok_is_leader{instance="c"}', values: '1x25'}
+    alert_rule_test:
+      - {alertname: HamokSingleDataNode, eval_time: 19m}
+      - alertname: HamokSingleDataNode
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations:
+              summary: "Only a has the data loaded. Its failure would stop the service."
+
+  - name: "HamokWritesPaced: one burst on b does not count"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_successor_slowdowns_total{instance="a"}', values: '0+1x20'}
+      - {series: 'hamok_successor_slowdowns_total{instance="b"}', values: '0x5 1x15'}
+    alert_rule_test:
+      - {alertname: HamokWritesPaced, eval_time: 5m}
+      - alertname: HamokWritesPaced
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations:
+              summary: "a keeps slowing down writes, because its data follower falls behind."
+
+  - name: "HamokWitnessNotParticipating: b participates, and c is a data node"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_participates{instance="a"}', values: '0x20'}
+      - {series: 'hamok_is_witness{instance="a"}', values: '1x20'}
+      - {series: 'hamok_participates{instance="b"}', values: '1x20'}
+      - {series: 'hamok_is_witness{instance="b"}', values: '1x20'}
+      - {series: 'hamok_participates{instance="c"}', values: '0x20'}
+      - {series: 'hamok_is_witness{instance="c"}', values: '0x20'}
+    alert_rule_test:
+      - {alertname: HamokWitnessNotParticipating, eval_time: 14m}
+      - alertname: HamokWitnessNotParticipating
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations:
+              summary: "The witness a does not participate. See /member on it."
+
+  - name: "HamokWitnessCannotCompact: b is always fetching, but its fetches succeed"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_witness_wanted_index{instance="a"}', values: '7x40'}
+      - {series: 'redis_rdb_saves_total{instance="a"}', values: '1x40'}
+      - {series: 'hamok_witness_wanted_index{instance="b"}', values: '7+7x40'}
+      - {series: 'redis_rdb_saves_total{instance="b"}', values: '1+1x40'}
+    alert_rule_test:
+      - {alertname: HamokWitnessCannotCompact, eval_time: 29m}
+      - alertname: HamokWitnessCannotCompact
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations:
+              summary: "The witness a has been waiting for a snapshot for 30 minutes."
+
+  - name: "HamokWitnessFilesUnusable: a scrub error counts after the repair, and a short replacement on b does not"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_witness_scrub_errors_total{instance="a"}', values: '0 0 1x20'}
+      - {series: 'hamok_witness_replaces_files{instance="a"}', values: '0 0 1 0x19'}
+      - {series: 'hamok_witness_scrub_errors_total{instance="b"}', values: '0x22'}
+      - {series: 'hamok_witness_replaces_files{instance="b"}', values: '0x8 1 1 0x11'}
+    alert_rule_test:
+      - {alertname: HamokWitnessFilesUnusable, eval_time: 4m}
+      - alertname: HamokWitnessFilesUnusable
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations:
+              summary: "The witness a has found its snapshot or log unusable. See its server log."
+
+  - name: "HamokDataNodesDiverged: it fires at once"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_witness_disagreement_index{instance="a"}', values: '0 0 512'}
+      - {series: 'hamok_witness_disagreement_index{instance="b"}', values: '0x2'}
+    alert_rule_test:
+      - {alertname: HamokDataNodesDiverged, eval_time: 1m}
+      - alertname: HamokDataNodesDiverged
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations:
+              summary: "The witness a sees data nodes whose states differ. Keep its directory."
+
+  - name: "HamokDiskFillingUp: on the witness b only the log grows, but on the witness a other files do"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_disk_free_bytes{instance="a"}', values: '900-3x300'}
+      - {series: 'hamok_disk_size_bytes{instance="a"}', values: '1000x300'}
+      - {series: 'hamok_log_bytes{instance="a"}', values: '50x300'}
+      - {series: 'hamok_is_witness{instance="a"}', values: '1x300'}
+      - {series: 'hamok_disk_free_bytes{instance="b"}', values: '900-3x300'}
+      - {series: 'hamok_disk_size_bytes{instance="b"}', values: '1000x300'}
+      - {series: 'hamok_log_bytes{instance="b"}', values: '50+3x300'}
+      - {series: 'hamok_is_witness{instance="b"}', values: '1x300'}
+    alert_rule_test:
+      - {alertname: HamokDiskFillingUp, eval_time: 120m}
+      - alertname: HamokDiskFillingUp
+        eval_time: 240m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations:
+              summary: "At the present rate, the disk of a is full within four hours."

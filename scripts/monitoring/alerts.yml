@@ -82,6 +82,44 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not replicate from its Redis source. See source_error in INFO."
 
+  - name: hamok-witnesses
+    rules:
+      - alert: HamokSingleDataNode
+        expr: hamok_data_voters_serving == 1 and hamok_witnesses > 0 and hamok_is_leader == 1
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "Only {{ $labels.instance }} has the data loaded. Its failure would stop the service."
+      - alert: HamokWritesPaced
+        expr: increase(hamok_successor_slowdowns_total[15m]) >= 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps slowing down writes, because its data follower falls behind."
+      - alert: HamokWitnessNotParticipating
+        expr: hamok_participates == 0 and hamok_is_witness == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The witness {{ $labels.instance }} does not participate. See /member on it."
+      - alert: HamokWitnessCannotCompact
+        expr: hamok_witness_wanted_index > 0 and changes(redis_rdb_saves_total[5m]) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The witness {{ $labels.instance }} has been waiting for a snapshot for 30 minutes."
+      - alert: HamokWitnessFilesUnusable
+        expr: increase(hamok_witness_scrub_errors_total[1h]) > 0 or hamok_witness_replaces_files == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The witness {{ $labels.instance }} has found its snapshot or log unusable. See its server log."
+      - alert: HamokDataNodesDiverged
+        expr: hamok_witness_disagreement_index > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The witness {{ $labels.instance }} sees data nodes whose states differ. Keep its directory."
+
   - name: hamok-shards
     rules:
       - alert: HamokShardUnreachable
@@ -152,9 +190,12 @@ groups:
           summary: "The disk of {{ $labels.instance }} is at least 95 % full."
       - alert: HamokDiskFillingUp
         # The log grows and shrinks with each compaction, so a trend alone would give false alarms.
+        # A witness lets its log fill much of the volume, so there the log counts as free space.
         expr: >-
-          predict_linear(hamok_disk_free_bytes[4h], 4 * 3600) < 0
-          and hamok_disk_free_bytes / hamok_disk_size_bytes < 0.4
+          (predict_linear(hamok_disk_free_bytes[4h], 4 * 3600) < 0
+          and hamok_disk_free_bytes / hamok_disk_size_bytes < 0.4)
+          unless (hamok_is_witness == 1
+          and predict_linear((hamok_disk_free_bytes + hamok_log_bytes)[4h:1m], 4 * 3600) >= 0)
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -27,6 +27,10 @@
         "it or tls-cluster.")                                                                      \
     DIRECTIVE(RAFT_SECRET_FILE,                                                                    \
         "A file that contains raft-secret. It is read at start-up, without one trailing newline.") \
+    DIRECTIVE(RAFT_ROLE,                                                                           \
+        "data: the node holds all keys in memory and serves clients. witness: it votes and "       \
+        "stores the Raft log and a snapshot on disk, but loads no data and serves no data "        \
+        "commands.")                                                                               \
     DIRECTIVE(RAFT_PRIORITY,                                                                       \
         "If 0, the node votes and serves clients, but leads only if it is the only voter, or "     \
         "until it has replicated entries that no other candidate has.")                            \
@@ -351,7 +355,8 @@
         "The minimum growth of the Raft log that triggers a snapshot and log compaction.")         \
     DIRECTIVE(RAFT_SNAPSHOT_LOG_RATIO,                                                             \
         "The minimum growth of the Raft log that triggers a snapshot, as a percentage of the "     \
-        "last snapshot's size. Both this and raft-snapshot-log-min must be exceeded.")             \
+        "last snapshot's size. Both this and raft-snapshot-log-min must be exceeded. On a "        \
+        "witness the default is 400.")                                                             \
     DIRECTIVE(RAFT_SNAPSHOT_REPLAY_TIME,                                                           \
         "Also take a snapshot when a restart would spend this many milliseconds replaying "        \
         "scripts and other expensive commands. 0 disables this trigger.")                          \
@@ -409,7 +414,9 @@
         "How long a write may be in flight before the node tries to abort it, in milliseconds.")   \
     DIRECTIVE(RAFT_SEALED_TIMEOUT,                                                                 \
         "How long a write may have no known outcome before it returns UNKNOWN, in milliseconds.")  \
-    DIRECTIVE(RAFT_LOG_MEMORY, "How much of the most recent Raft log is cached in memory.")        \
+    DIRECTIVE(RAFT_LOG_MEMORY,                                                                     \
+        "How much of the most recent Raft log is cached in memory. On a witness the default is "   \
+        "8mb.")                                                                                    \
     SECTION("Monitoring")                                                                          \
     DIRECTIVE(SLOWLOG_LOG_SLOWER_THAN,                                                             \
         "Record commands that take at least this many microseconds in SLOWLOG. -1 disables the "   \

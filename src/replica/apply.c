@@ -40,6 +40,10 @@ static void mark_completed(struct replica *replica, bool has_written) {
 }
 
 void replica_apply_entry(struct replica *replica, const char *image) {
+    if (UNLIKELY(replica->config.is_witness)) {
+        witness_scan_entry(replica, image);
+        return;
+    }
     uint64_t changing_before = replica->statistics.commands_changing;
     uint64_t began_us = replica_work_clock_us(replica);
     apply_entry(replica, image);
@@ -199,6 +203,7 @@ static bool fits_allowance(struct apply *apply, const struct command_record *rec
 
 static void apply_unit(struct apply *apply, const struct command_record *record) {
     struct replica *replica = apply->replica;
+    if (UNLIKELY(apply->blocked_client != 0) && apply_skips_speculative(apply, record)) return;
     struct batch_unit unit;
     bool is_metered = UNLIKELY(apply->meter->is_active);
     if (is_metered && !fits_allowance(apply, record, &unit)) return;
@@ -306,9 +311,10 @@ static bool run_command(struct apply *apply, const struct command_record *record
     if (UNLIKELY(command->blocks_on != 0) && !apply_prepare_blocking(apply, session, &call, &undo))
         return true;
     if (session != NULL && apply->began_ns == 0) apply->began_ns = observe_begin(replica);
-    struct replica_witness witness;
+    struct script_observer observer;
     if (UNLIKELY((command->flags & COMMAND_SCRIPTED) != 0))
-        replica_lend_witness(replica, session, &call, request.name_case, apply->began_ns, &witness);
+        replica_observe_script(replica, session, &call, request.name_case, apply->began_ns,
+                               &observer);
 
     /* Run it. */
     struct reply_extent before = reply_extent(reply);
@@ -325,7 +331,7 @@ static bool run_command(struct apply *apply, const struct command_record *record
     count_command(replica, command, &call, digest_before);
     if (session != NULL) replica->statistics.error_replies += call.caught;
     if (!in_transaction) apply_deliver(apply);
-    if (UNLIKELY(undo.size > 0)) apply_finish_blocking(apply, &call, record->db, &undo);
+    if (UNLIKELY(command->blocks_on != 0)) apply_finish_blocking(apply, &call, record, &undo);
     if (session == NULL) {
         apply->began_ns = 0;
         return true;

@@ -32,6 +32,7 @@ struct session *replica_client_open(struct replica *replica, void *owner,
         owner == NULL ? RECORD_OF_NOBODY : USER_DEFAULT; /* the driver's own: no rights */
     session->references = 1;
     session->read_window = READ_WINDOW_FIRST;
+    session->speculation_limit = SPECULATION_LIMIT_FIRST;
     session->opened_us = session->last_active_us = replica->now.now_us;
     client_memory_open(replica, session);
     (void)table_add(replica->sessions, session);

@@ -11,8 +11,9 @@ static void resign(struct replica *replica) {
 }
 
 static void judge(struct replica *replica, const struct compare *compare, uint64_t index) {
-    const struct members *members = raft_members(replica->raft);
-    uint32_t voters = members_voters(members) | members_next_voters(members);
+    uint32_t voters = replica_data_voters(replica); /* A witness's opinion would never come. */
+    if (witness_is_planted(replica, WITNESS_PLANTED_DIGEST_VOTER))
+        voters = members_voters(raft_members(replica->raft));
     if (replica->state == REPLICA_DAMAGED) return;
     switch (compare_judge(compare, replica->config.raft.id, index, voters)) {
     case COMPARE_AGREES:
@@ -32,6 +33,16 @@ static void judge(struct replica *replica, const struct compare *compare, uint64
                      (unsigned long long)index);
         return;
     }
+}
+
+static void note_peer_digest(struct replica *replica, struct compare *compare, uint32_t from,
+                             struct bytes body) {
+    uint64_t index = load_u64(body.data);
+    compare_note(compare, from, index, load_u64(body.data + 8));
+    if (replica->config.is_witness)
+        witness_note_digest(replica, compare, from, index);
+    else
+        judge(replica, compare, index);
 }
 
 static void send_digest(struct replica *replica, struct replica_packet *packet, uint64_t index,
@@ -64,8 +75,7 @@ void replica_compare(struct replica *replica) {
 
 enum error replica_receive_digest(struct replica *replica, uint32_t from, struct bytes body) {
     if (body.size != 16 || !compare_is_due(load_u64(body.data))) return ERROR_MALFORMED;
-    compare_note(&replica->digests.compare, from, load_u64(body.data), load_u64(body.data + 8));
-    judge(replica, &replica->digests.compare, load_u64(body.data));
+    note_peer_digest(replica, &replica->digests.compare, from, body);
     return ERROR_NONE;
 }
 
@@ -108,8 +118,7 @@ void replica_resend_verified(struct replica *replica, uint32_t peer) {
 
 enum error replica_receive_verified(struct replica *replica, uint32_t from, struct bytes body) {
     if (body.size != 16 || load_u64(body.data) == 0) return ERROR_MALFORMED;
-    compare_note(&replica->digests.verified, from, load_u64(body.data), load_u64(body.data + 8));
-    judge(replica, &replica->digests.verified, load_u64(body.data));
+    note_peer_digest(replica, &replica->digests.verified, from, body);
     return ERROR_NONE;
 }
 

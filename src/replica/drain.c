@@ -43,10 +43,12 @@ static bool drain_fetched(struct replica *replica) {
         fetched.error != ERROR_NONE && fetched.error != ERROR_NOT_FOUND;
     replica_note_fetch(replica, fetched.error, fetched.reached);
     if (fetched.error != ERROR_NONE) event.unreadable = replica->unreadable_index;
-    if (fetched.node == replica->config.raft.id)
-        replica_reload_fetched(replica, &fetched);
-    else
+    if (fetched.node != replica->config.raft.id)
         replica_raft_step(replica, &event);
+    else if (replica->config.is_witness)
+        witness_scrub_fetched(replica, &fetched);
+    else
+        replica_reload_fetched(replica, &fetched);
     return true;
 }
 
@@ -127,9 +129,14 @@ static void drain(struct replica *replica, size_t budget) {
         moved |= drain_committed(replica, &budget);
         moved |= replica_drain_reads(replica);
     }
+    roles_tend(replica);
     replica_tend_repair(replica);
     replica_tend_halt(replica);
     replica_snapshots_tend(replica);
+    if (UNLIKELY(replica->config.is_witness)) {
+        witness_fetch_tend(replica);
+        witness_scrub_tend(replica);
+    }
     if (replica->notify_nodes != 0) drain_notices(replica);
     if (replica->turned_away != 0) replica_call_back(replica);
     replica_tend_level(replica);

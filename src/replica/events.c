@@ -89,6 +89,11 @@ static enum error receive_packet(struct replica *replica, uint32_t from, struct 
     case PACKET_CLOCK:
         replica_expire_unsynced(replica, from);
         return replica_receive_clock(replica, from, body);
+    case PACKET_WITNESS:
+        replica_expire_unsynced(replica, from);
+        return roles_receive_witness(replica, from, body);
+    case PACKET_DATA_REPORT:
+        return roles_receive_report(replica, from, body);
     case PACKET_USES_ASK:
         return replica_send_key_usage(replica, from, body);
     case PACKET_USES:
@@ -126,10 +131,11 @@ static enum error receive_before_the_first_data(struct replica *replica, uint32_
     return error;
 }
 
-/* WAITAOF must know from the first command on which peers do not sync. */
+/* WAITAOF must know from the first command on which peers do not sync. Roles matter as early. */
 static enum error receive_while_loading(struct replica *replica, uint32_t from, struct bytes packet,
                                         struct chunk *chunk) {
-    bool is_notice = packet.size > 0 && packet.data[0] == PACKET_UNSYNCED;
+    bool is_notice =
+        packet.size > 0 && (packet.data[0] == PACKET_UNSYNCED || packet.data[0] == PACKET_WITNESS);
     if (is_notice && from != 0 && from <= RAFT_NODES_MAX)
         return receive_packet(replica, from, packet, chunk);
     if (!replica->config.awaits_snapshot) return ERROR_NONE;
@@ -159,10 +165,13 @@ void replica_peer_link(struct replica *replica, uint32_t peer, bool up,
     bool was_up = replica->link_up[peer];
     replica->link_up[peer] = up;
     if (!up) replica_sender_forget(replica, peer);
+    if (!up) roles_forget(replica, peer);
     if (up && replica->snapshots.is_awaited) replica_receiver_await(replica);
     if (!up || was_up) return;
     replica_tell_unsynced(replica, peer);  /* also while it loads, to precede any acknowledgement */
     disk_watch_send_report(replica, peer); /* and to replace the report of an earlier process */
+    if (replica->state == REPLICA_RECOVERING && replica->config.is_witness)
+        roles_announce_witness(replica, peer);
     if (replica->state != REPLICA_RUNNING) return;
     replica_receiver_linked(replica, peer);
     replica_tell_clock(replica, peer);
@@ -201,7 +210,10 @@ static bool complete_own_request(struct replica *replica,
         return true;
     }
     if (slot == SLOT_RELOAD) {
-        replica_reload_read(replica, completion);
+        if (replica->config.is_witness)
+            witness_scrub_read(replica, completion);
+        else
+            replica_reload_read(replica, completion);
         return true;
     }
     if (slot == SLOT_SPACE) {

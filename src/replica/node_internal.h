@@ -2,7 +2,7 @@
 #pragma once
 
 #include "src/replica/shards/shards_internal.h"
-#include "src/replica/snapshot/snapshot_internal.h"
+#include "src/replica/witness/witness_internal.h"
 
 /* --- apply.c ---------------------------------------------------------------------------------- */
 void replica_apply_entry(struct replica *replica, const char *image);

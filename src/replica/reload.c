@@ -35,10 +35,10 @@ static struct storages *end_attempt(struct reload *reload) {
 /* The core installs only a snapshot that is ahead of the applied index. The tick makes sure that an
  * idle leader has such a state. */
 static void ask_leader(struct replica *replica) {
-    if (replica->known_leader == 0) return;
+    uint32_t leader = raft_leader(replica->raft); /* A witness may have such a snapshot too. */
+    if (leader == 0) return;
     replica->tick_wanted = true;
-    struct raft_wanted wanted = {.node = replica->known_leader,
-                                 .position = {.index = replica->applied_index + 1}};
+    struct raft_wanted wanted = {.node = leader, .position = {.index = replica->applied_index + 1}};
     replica_receiver_want(replica, &wanted);
 }
 

@@ -32,6 +32,7 @@ void replica_config_defaults(struct replica_config *config) {
         .tracked_keys_max = 1000000,
         .snapshot = {.log_min = 64 << 20, .log_ratio = 100, .log_retain = 256 << 20},
         .snapshot_part_size = 256 << 10,
+        .scrub_interval_us = 24ull * 3600 * 1000 * 1000,
         .shards = {.step_keys = 1024,
                    .step_bytes = 1 << 20,
                    .piece_bytes = 256 << 10,
@@ -53,6 +54,7 @@ static struct bytes session_key(const void *entry) {
  * log says none. */
 static void take_raft_config(struct replica *replica) {
     struct raft_config *raft = &replica->config.raft;
+    if (replica->config.is_witness) raft->unfit |= RAFT_UNFIT_WITNESS;
     replica->disk_full.unfit_told = raft->unfit; /* as the core is created */
     replica->own_timing = replica_timing(replica);
     if (raft->members == NULL) return;
@@ -182,6 +184,7 @@ void replica_destroy(struct replica *replica) {
     replica_sender_clear(replica);
     replica_receiver_clear(replica);
     replica_reload_clear(replica);
+    witness_scrub_clear(replica);
     shards_clear(replica);
     replica_clear_tracking(replica);
     storages_destroy(replica->storages);
@@ -202,6 +205,7 @@ void replica_expire_lazily(struct replica *replica, bool lazily) {
 void replica_set_unfit(struct replica *replica, uint32_t unfit, struct replica_moment moment) {
     replica_begin_event(replica, moment);
     CHECK((unfit & RAFT_UNFIT_FULL) == 0);
+    if (replica->config.is_witness) unfit |= RAFT_UNFIT_WITNESS;
     replica->config.raft.unfit = unfit; /* The core hears of it with the next drain. */
 }
 
@@ -221,6 +225,9 @@ void replica_check(const struct replica *replica) {
     raft_check(replica->raft);
     CHECK(replica->applied_index <= raft_commit_index(replica->raft));
     if (replica->is_unloaded) CHECK(raft_role(replica->raft) == RAFT_FOLLOWER);
+    if (replica->config.is_witness && !witness_is_planted(replica, WITNESS_PLANTED_ACCEPTS_BATCH))
+        CHECK(!replica->leading && !replica->is_unloaded && replica->halt.kind == HALT_NONE &&
+              replica->window_count == 0);
     uint32_t count = 0;
     size_t bytes = 0;
     uint64_t number = 0;

@@ -203,6 +203,8 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     if (snapshots < deadline) deadline = snapshots;
     uint64_t space = disk_space_deadline_us(replica);
     if (space < deadline) deadline = space;
+    uint64_t scrub = witness_scrub_deadline_us(replica);
+    if (scrub < deadline) deadline = scrub;
     uint64_t watch = disk_watch_deadline_us(replica);
     if (watch < deadline) deadline = watch;
     uint64_t tracking = replica_tracking_deadline_us(replica);

@@ -35,7 +35,8 @@ static bool require_master(const struct sentinel_call *call) {
 }
 
 static bool is_replica(const struct sentinel_call *call, const struct sentinel_node *node) {
-    return node->id != tracker_of(call)->master_id && endpoint_of(call, &node->data).port != 0;
+    return !node->is_witness && node->id != tracker_of(call)->master_id &&
+           endpoint_of(call, &node->data).port != 0;
 }
 
 static bool is_other_sentinel(const struct sentinel_call *call, const struct sentinel_node *node) {

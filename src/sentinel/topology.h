@@ -14,6 +14,7 @@ struct sentinel_address {
 struct sentinel_node {
     uint32_t id; /* 1 to SENTINEL_NODES_MAX */
     bool is_self, is_voter, is_connected;
+    bool is_witness;  /* only a Sentinel: never a master or a replica */
     bool has_profile; /* if not, `data` comes from the membership and `sentinel` has no ports */
     bool serves, is_stopping, has_stalled_disk;
     uint64_t last_packet_us; /* 0: never */
@@ -32,7 +33,8 @@ enum sentinel_writer {
 struct sentinel_topology {
     uint64_t now_us, election_us;
     uint64_t term;
-    uint32_t leader; /* 0: none is known, there is no link to it, or this node does not serve */
+    uint32_t
+        leader; /* 0: none is known, there is no link to it, or this node does not participate */
     enum sentinel_writer writer;
     struct sentinel_address source;
     uint32_t count;

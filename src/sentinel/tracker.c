@@ -18,7 +18,8 @@ static bool is_same_address(const struct sentinel_address *a, const struct senti
 static const struct sentinel_address *find_master(const struct sentinel_topology *topology,
                                                   uint32_t *id) {
     const struct sentinel_node *leader = sentinel_find_node(topology, topology->leader);
-    if (leader == NULL || topology->writer == SENTINEL_WRITER_UNDECIDED) return NULL;
+    if (leader == NULL || leader->is_witness || topology->writer == SENTINEL_WRITER_UNDECIDED)
+        return NULL;
     *id = topology->writer == SENTINEL_WRITER_LEADER ? leader->id : 0;
     return *id != 0 ? &leader->data : &topology->source;
 }
@@ -88,7 +89,7 @@ static void check_member(struct sentinel_tracker *tracker, const struct sentinel
 
     /* A node that shuts down has released its clients; an event would only disturb the others'. */
     bool is_failed = health->is_down && !node->is_stopping;
-    if (is_failed == health->was_published) return;
+    if (node->is_witness || is_failed == health->was_published) return;
     health->was_published = is_failed;
     add_event(changes, (struct sentinel_event){
                            .kind = is_failed ? SENTINEL_EVENT_DOWN : SENTINEL_EVENT_UP,
@@ -99,7 +100,8 @@ static void check_member(struct sentinel_tracker *tracker, const struct sentinel
 
 bool sentinel_tracker_is_usable(const struct sentinel_tracker *tracker,
                                 const struct sentinel_node *node) {
-    return node->serves && !node->is_stopping && !tracker->health[node->id].is_down;
+    return node->serves && !node->is_witness && !node->is_stopping &&
+           !tracker->health[node->id].is_down;
 }
 
 /* Clients that read from replicas list them again only after an event, and skip those with a flag.
@@ -118,6 +120,17 @@ static void announce_member(struct sentinel_tracker *tracker, const struct senti
         add_event(changes, (struct sentinel_event){.kind = kind, .address = node->data});
     health->is_announced = true;
     health->is_new = false;
+}
+
+/* For clients, a data node that restarts as a witness has left, and the reverse is a new replica.
+ */
+static void withdraw_witness(struct sentinel_health *health, const struct sentinel_node *node,
+                             struct sentinel_changes *changes) {
+    if (health->is_announced)
+        add_event(changes,
+                  (struct sentinel_event){.kind = SENTINEL_EVENT_DOWN, .address = node->data});
+    health->is_announced = health->was_published = false;
+    health->is_new = true;
 }
 
 /* A removed node rejects commands, so clients must stop reading from it. */
@@ -149,8 +162,12 @@ void sentinel_tracker_update(struct sentinel_tracker *tracker,
         miss_master(tracker, changes);
     publish_switch(tracker, changes);
     for (uint32_t i = 0; i < topology->count; i++) {
-        check_member(tracker, &topology->nodes[i], has_started, changes);
-        announce_member(tracker, &topology->nodes[i], changes);
+        const struct sentinel_node *node = &topology->nodes[i];
+        check_member(tracker, node, has_started, changes);
+        if (node->is_witness)
+            withdraw_witness(&tracker->health[node->id], node, changes);
+        else
+            announce_member(tracker, node, changes);
     }
 }
 

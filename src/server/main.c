@@ -18,6 +18,7 @@
 #include "src/server/config/secret_files.h"
 #include "src/server/control/cluster_mode.h"
 #include "src/server/control/control.h"
+#include "src/server/control/witness.h"
 #include "src/server/export/convert_dump.h"
 #include "src/server/export/export.h"
 #include "src/server/export/export_options.h"
@@ -56,6 +57,8 @@ static int print_help(void) {
            "                                           bootstrap these three, or join them\n"
            "  hamok-server --port 7004 --dir n4 --join h1:7001\n"
            "                                           join a running cluster\n"
+           "  hamok-server --port 7001 --dir n3 --cluster h1:7001,h2:7001,h3:7001 \\\n"
+           "      --raft-role witness                  vote and store the log, but load no data\n"
            "  hamok-server --dir n1 --export dump.rdb  export a node's data\n"
            "  hamok-server --dir n1 --list             find a FLUSHALL in the history\n"
            "  hamok-server --dir n1 --export dump.rdb --until 2023-11-14T22:13:20Z\n"
@@ -219,6 +222,7 @@ static void log_banner(const struct server *server) {
 static void log_memory_limit(const struct server *server) {
     unsigned long long limit = server->config.system_memory;
     unsigned long long maxmemory = (unsigned long long)CONFIG_NUMBER(&server->config, MAXMEMORY);
+    if (config_is_witness(&server->config)) return;
     if (limit >= memory_of_machine() || (maxmemory != 0 && maxmemory < limit)) return;
     log_line(&server->log, LOG_LEVEL_WARNING,
              "The memory of this container is limited to %llu MiB, but maxmemory is %s: the node "
@@ -243,8 +247,9 @@ static bool load_config(struct server *server, int count, char **arguments, stru
     bool is_loaded = config_load(config, &validator, count, arguments, &server->config_path, error);
     user_validator_destroy(&validator);
     config_hide_secrets(count, arguments);
+    config_apply_role(config);
     return is_loaded && check_port(config, error) && check_timing(config, error) &&
-           check_disk_timeout(config, error);
+           check_disk_timeout(config, error) && witness_check_config(config, error);
 }
 
 static bool start(struct server *server, struct buffer *error) {

@@ -25,6 +25,7 @@
 #include "src/server/control/startup_gate.h"
 #include "src/server/control/startup_proposals.h"
 #include "src/server/control/stop.h"
+#include "src/server/control/witness.h"
 #include "src/server/event_loop.h"
 #include "src/server/history/history.h"
 #include "src/server/monitor/catch_up_log.h"
@@ -36,6 +37,7 @@
 #include "src/server/monitor/role_log.h"
 #include "src/server/monitor/shard_log.h"
 #include "src/server/monitor/status_log.h"
+#include "src/server/monitor/witness_log.h"
 #include "src/server/net/credentials.h"
 #include "src/server/os/crash.h"
 #include "src/server/os/init_process.h"
@@ -63,9 +65,6 @@ enum { ROUNDS_MAX = 4 };
  * I/O threads the loop does not spend time on sending, so there are no slices. */
 enum { SLICE_SESSIONS = 16, SLICES_MAX = 4 };
 
-/* With a maxmemory, the allocator is asked this often at most. */
-static const uint64_t memory_look_us = 1000;
-
 struct event_loop {
     struct ev_prepare end_watcher;
     struct ev_check begin_watcher, read_watcher;
@@ -89,6 +88,8 @@ struct event_loop {
     struct halt_log halt_log;
     struct outage_log outage_log;
     struct clock_warnings clock_warnings;
+    struct witness_log witness_log;
+    bool witness_is_locked; /* witness_tend_logins() */
 };
 
 /* --- the end of a turn --------------------------------------------------------------------------
@@ -225,6 +226,12 @@ static void exit_if_stalled(struct server *server) {
     _exit(1);
 }
 
+static bool is_ready(const struct server *server) {
+    if (replica_is_witness(server->replica))
+        return replica_witness_status(server->replica).participates;
+    return replica_serves(server->replica) && !server->awaits_users; /* else nobody may log in */
+}
+
 static void note_state(struct server *server) {
     struct event_loop *state = server->event_loop;
     role_log_tell(server);
@@ -246,6 +253,7 @@ static void note_state(struct server *server) {
     status_log_fetches(&state->status_log, server);
     membership_note(server);
     if (runs) note_transfers(server);
+    if (runs) witness_log_update(&state->witness_log, server);
     if (!server->has_served && replica_serves(server->replica)) {
         cluster_settings_found(server);
         server->has_served = true;
@@ -255,8 +263,7 @@ static void note_state(struct server *server) {
     if (server->promotions != NULL) promotions_tend(server);
     if (server->plan != NULL) bootstrap_tend(server);
     auth_cache_tend(server);
-    if (server->ready_announced || !replica_serves(server->replica)) return;
-    if (server->awaits_users) return; /* nobody may log in yet */
+    if (server->ready_announced || !is_ready(server)) return;
     server->ready_announced = true;
     uint64_t took_ms = (clock_us() - server->started_us) / 1000;
     log_line(&server->log, LOG_LEVEL_NOTICE, "Ready to accept connections (after %llu ms)",
@@ -388,8 +395,8 @@ static void on_turn_begin(struct ev_loop *loop, struct ev_check *watcher, int ev
     server->wall_ms = wall_clock_ms();
     server->turn_began_us = clock_us();
     watchdog_turn_begins(server->watchdog, server->turn_began_us);
-    if (CONFIG_NUMBER(&server->config, MAXMEMORY) == 0) return;
-    if (server->turn_began_us - server->memory_looked_us < memory_look_us) return;
+    if (config_maxmemory(&server->config) == 0) return;
+    if (!process_memory_look_is_due(server, server->turn_began_us)) return;
     server->memory_looked_us = server->turn_began_us;
     manage_memory(server, server->turn_began_us);
 }
@@ -440,6 +447,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     rate_sample(&server->input_rate, server->statistics.input_bytes, now_us);
     rate_sample(&server->output_rate, server->statistics.output_bytes, now_us);
     stopwatch_calibrate();
+    witness_tend_logins(server, &server->event_loop->witness_is_locked);
     clients_cron(server);
     listeners_resume(server);
     credentials_cron(server->credentials);

@@ -129,6 +129,8 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.script_region = server->script_region;
     wanted.registry = server->registry;
     wanted.has_log = server->identity.phase == IDENTITY_VOTING;
+    wanted.is_witness = config_is_witness(config);
+    wanted.witness_users = initial_users_of_witness(server);
     wanted.read_mode = (enum replica_read_mode)CONFIG_NUMBER(config, RAFT_READ_MODE);
     wanted.protocol = (uint32_t)CONFIG_NUMBER(config, RAFT_PEER_PROTOCOL);
     wanted.sync = sync_of(config);
@@ -206,6 +208,14 @@ static void resolve_bind(struct server *server) {
         bind_names_await(server->bind_names, CONFIG_STRING(config, HTTP_BIND), limit_us);
 }
 
+/* The users, settings and source of this node's configuration. A witness proposes nothing. */
+static void begin_proposals(struct server *server) {
+    auth_cache_open(server);
+    initial_users_begin(server);
+    initial_source_begin(server);
+    startup_gate_begin(server);
+}
+
 bool server_open(struct server *server, struct buffer *error) {
     server->started_us = server->turn_began_us = clock_us();
     server->wall_ms = server->started_wall_ms = wall_clock_ms();
@@ -252,8 +262,10 @@ bool server_open(struct server *server, struct buffer *error) {
     CONFIG_NUMBER(&server->config, MAXCLIENTS) = (int64_t)server->maxclients; /* what is in force */
     io_setup_start(server);
     server->observer = observer_create();
-    more_databases_init(server);
-    cluster_mode_expect(server, CONFIG_IS_ON(&server->config, CLUSTER_ENABLED));
+    if (!config_is_witness(&server->config)) {
+        more_databases_init(server);
+        cluster_mode_expect(server, CONFIG_IS_ON(&server->config, CLUSTER_ENABLED));
+    }
     server->acl_log = acl_log_create();
     server->elections = elections_create();
     server->login_log = login_log_create();
@@ -287,10 +299,10 @@ bool server_open(struct server *server, struct buffer *error) {
         replica_found(server->replica, &described);
     }
     if (server->peers != NULL) cluster_start(server);
-    auth_cache_open(server);
-    initial_users_begin(server);
-    initial_source_begin(server);
-    startup_gate_begin(server);
+    if (described.is_witness)
+        auth_cache_mark_witness(server);
+    else
+        begin_proposals(server);
     server_look_at_memory(server);
     server->startup_memory = server->used_memory;
     history_update(server->history);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "src/server/cluster/cluster.h"
+#include "src/server/control/witness.h"
 #include "src/server/persistence/aof_import.h"
 #include "src/server/persistence/bootstrap_file.h"
 #include "src/server/persistence/former_role.h"
@@ -126,6 +127,8 @@ bool startup_open_identity(struct server *server, struct buffer *error) {
         return false;
     bool has_nothing = wrong == ERROR_NOT_FOUND || begins_anew || import_is_missing(server);
     if (has_nothing && !aof_import_choose(server, error)) return false;
+    bool is_usable = wrong == ERROR_NONE || wrong == ERROR_NOT_FOUND;
+    if (is_usable && !witness_check_directory(server, error)) return false;
     if (wrong == ERROR_NOT_FOUND || begins_anew) {
         if (!begins_anew && has_orphaned_log(server, error)) return false;
         draw_identity(server);

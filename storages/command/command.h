@@ -209,10 +209,11 @@ struct command {
     /* The argument that names an element of the key's value (a field, a member), 0 if none does:
      * for prefetches; a wrong one costs nothing but time. */
     uint8_t element;
-    uint8_t growth;    /* enum command_growth */
-    uint8_t blocks_on; /* LOG: its client may wait for keys of this enum item_type; 0: never */
-    bool looks_only;   /* does not count as a use of its keys (key_usage.h) */
-    bool is_of_node;   /* what it answers is each node's own, except in logged scripts */
+    bool prefetches_value; /* it names no element, but item_class.prefetch finds what it uses */
+    uint8_t growth;        /* enum command_growth */
+    uint8_t blocks_on;     /* LOG: its client may wait for keys of this enum item_type; 0: never */
+    bool looks_only;       /* does not count as a use of its keys (key_usage.h) */
+    bool is_of_node;       /* what it answers is each node's own, except in logged scripts */
     /* Its client's next commands wait for its reply. LOCAL, SESSION: it may have no answer yet
      * (task.h). LOG: it changes the users or settings by which those commands are admitted. */
     bool waits;

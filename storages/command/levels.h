@@ -40,5 +40,9 @@ enum storages_level {
     LEVEL_OF_CATCH_UP = 15,       /* members report the progress of a catch-up */
     LEVEL_OF_DISK_STATE = 15,     /* members report whether their disks respond */
     LEVEL_OF_RECOVERY = 15,       /* a shard that was recovered from one node */
-    LEVEL_NEWEST = LEVEL_OF_DISK_STATE,
+    LEVEL_OF_SOURCE_LAG = 16,     /* a RUN without commands reports the source's offset */
+    LEVEL_OF_VALKEY_GROUPS = 16,  /* a Valkey source's ENTRIESREAD is stored as it is given */
+    LEVEL_OF_WITNESSES = 16,      /* voters that store the log and load no data */
+    LEVEL_OF_SPECULATION = 16,    /* a command that blocks skips its client's next records */
+    LEVEL_NEWEST = LEVEL_OF_WITNESSES,
 };

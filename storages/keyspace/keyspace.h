@@ -82,6 +82,9 @@ struct item_class {
 
     /* Most types leave the remaining members zero. */
 
+    /* Prefetches what most commands use of a value without `elements`. Stage 0 has prefetched the
+     * value's own structure. Stages 1 and 2 may each read what the stage before has prefetched. */
+    void (*prefetch)(const void *value, unsigned stage);
     /* Whether Redis 8 would keep the value in a listpack, although `encoding` names another. */
     bool (*fits_listpack)(struct storages *storages, const void *value);
     /* Bytes to add to `logical_size` that depend on a cluster setting. */

@@ -1,5 +1,6 @@
 /* run.c: prefetches keys, runs a command and ends a command or transaction. See storages.h. */
 #include "base/hash.h"
+#include "base/prefetch.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/prefetch.h"
@@ -37,6 +38,17 @@ void storages_prefetch_element(const struct storages *storages, uint8_t db, uint
                                uint64_t element_hash, unsigned stage) {
     const struct table *table = guess_elements(storages, db, key_hash);
     if (table != NULL) prefetch_stage(table, element_hash, stage);
+}
+
+void storages_prefetch_value(const struct storages *storages, uint8_t db, uint64_t key_hash,
+                             unsigned stage) {
+    const struct item *item = table_guess(storages->databases[db].table, key_hash);
+    if (item == NULL || item_type_of(item) == ITEM_RECORD) return;
+    const struct item_class *class = storages_class(storages, item_type_of(item));
+    if (stage == 0)
+        prefetch_line(item_value(item));
+    else if (class->prefetch != NULL)
+        class->prefetch(item_value(item), stage);
 }
 
 static void prefetch_group(const struct command_call *call, const struct table *table,

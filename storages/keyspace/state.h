@@ -109,6 +109,7 @@ struct storages {
     struct storages_settings settings;
     struct key_usage access;
     bool runs_source; /* inside storages_run_from_source() */
+    bool runs_valkey; /* the running command comes from a Valkey's stream or append-only file */
     struct source_state source;
     /* Node-local, in SOURCE_LOADING: the reader of the full sync, and the function that frees it.
      */

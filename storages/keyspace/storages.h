@@ -58,6 +58,9 @@ uint64_t storages_key_hash(const struct storages *storages, struct bytes key);
 void storages_prefetch(const struct storages *storages, uint8_t db, uint64_t hash, unsigned stage);
 void storages_prefetch_element(const struct storages *storages, uint8_t db, uint64_t key_hash,
                                uint64_t element_hash, unsigned stage);
+/* The same three further stages for a command that names no element (item_class.prefetch). */
+void storages_prefetch_value(const struct storages *storages, uint8_t db, uint64_t key_hash,
+                             unsigned stage);
 
 /* Runs the command of the call; afterwards ends the atomic unit (holes are filled) unless the
  * call is inside a group (MULTI), which ends with storages_unit_end(). */

@@ -15,6 +15,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "storages/structures/block_view.h"
 
 enum {
@@ -527,6 +528,20 @@ uint64_t queue_blocks(const struct queue *queue) {
 }
 
 /* --- both ends ----------------------------------------------------------------------------- */
+
+void queue_prefetch(const struct queue *queue, unsigned stage) {
+    const struct chain *chain = chain_of(queue);
+    if (stage == 1) {
+        prefetch_line(chain != NULL ? (const void *)chain : head_of(queue));
+    } else if (chain != NULL) {
+        prefetch_line(chain->head);
+        prefetch_line(chain->tail);
+    } else if (queue->word != 0) {
+        const struct queue_block *block = head_of(queue);
+        prefetch_line((const char *)block + block->start);
+        prefetch_line((const char *)block + block->end);
+    }
+}
 
 static void push(struct queue *queue, enum queue_end end, struct bytes item, struct limits limits) {
     CHECK(item.size <= QUEUE_ITEM_MAX);

@@ -33,6 +33,9 @@ uint64_t queue_size(const struct queue *queue);
 uint64_t queue_bytes(const struct queue *queue);
 uint64_t queue_blocks(const struct queue *queue); /* what destroying it costs */
 
+/* item_class.prefetch: both ends. */
+void queue_prefetch(const struct queue *queue, unsigned stage);
+
 void queue_push(struct queue *queue, enum queue_end end, struct bytes item, int64_t limit);
 /* One after the other: so the last one comes to stand at this end. */
 void queue_push_all(struct queue *queue, enum queue_end end, const struct bytes *items,

@@ -398,6 +398,10 @@ static uint64_t class_logical_size(const void *value) {
     return 48 + queue_bytes(value);
 }
 
+static void class_prefetch(const void *value, unsigned stage) {
+    queue_prefetch(value, stage);
+}
+
 static size_t class_memory(const void *value) {
     return queue_memory(value);
 }
@@ -460,6 +464,7 @@ const struct item_class queue_class = {
     .logical_size = class_logical_size,
     .effort = class_effort,
     .extent = queue_extent,
+    .prefetch = class_prefetch,
     .view_blocks = class_view_blocks,
     .viewed_blocks = class_viewed_blocks,
     .check = class_check,
@@ -476,6 +481,7 @@ static const struct command queue_commands[] = {
      .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .prefetches_value = true,
      .key_flags = "RW INSERT",
      .categories = "list",
      .group = "list",
@@ -492,6 +498,7 @@ static const struct command queue_commands[] = {
      .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .prefetches_value = true,
      .key_flags = "RW INSERT",
      .categories = "list",
      .group = "list",
@@ -508,6 +515,7 @@ static const struct command queue_commands[] = {
      .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .prefetches_value = true,
      .key_flags = "RW INSERT",
      .categories = "list",
      .group = "list",
@@ -524,6 +532,7 @@ static const struct command queue_commands[] = {
      .effect = EFFECT_AS_GIVEN,
      .flags = COMMAND_WRITE | COMMAND_DENYOOM | COMMAND_FAST,
      .keys = {.first = 1, .last = 1, .step = 1},
+     .prefetches_value = true,
      .key_flags = "RW INSERT",
      .categories = "list",
      .group = "list",

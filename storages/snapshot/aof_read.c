@@ -28,6 +28,7 @@ struct aof_reader {
     struct buffer reply;
     uint8_t db;
     bool runs_as_redis_8; /* the base file's writer is newer than Redis 7.0 */
+    bool is_of_valkey;
     bool is_relaxed;
     int64_t moment_ms; /* the last that a command of streams told */
     struct aof_statistics statistics;
@@ -139,7 +140,9 @@ static void run_as_in_redis(const struct aof_reader *reader, struct command_call
     settings->lua_memory = LUA_MEMORY_MAX;
     if (reader->runs_as_redis_8) settings->redis_compatibility = COMPATIBILITY_REDIS_8;
     settings->rdb_version_is_relaxed = reader->is_relaxed;
+    call->storages->runs_valkey = reader->is_of_valkey;
     storages_run(call);
+    call->storages->runs_valkey = false;
     settings->rdb_version_is_relaxed = 0;
     settings->redis_compatibility = COMPATIBILITY_REDIS_7_0;
     settings->proto_max_bulk_len = limit;
@@ -306,6 +309,7 @@ static bool feed_rdb(struct aof_reader *reader, struct bytes bytes) {
     reader->statistics.has_newer_base = rdb_reader_is_of_redis_8(reader->rdb);
     reader->runs_as_redis_8 =
         reader->statistics.has_newer_base || rdb_reader_writer_is_newer(reader->rdb, LEVEL_NEWEST);
+    reader->is_of_valkey = rdb_reader_writer_is_valkey(reader->rdb);
     buffer_append_bytes(&reader->input, rdb_reader_rest(reader->rdb));
     rdb_reader_destroy(reader->rdb);
     reader->rdb = NULL;

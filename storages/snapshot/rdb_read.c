@@ -869,11 +869,14 @@ bool rdb_reader_is_of_redis_8(const struct rdb_reader *reader) {
     return !rdb_source_is_supported(before) || rdb_file_version(reader->storages) > RDB_VERSION;
 }
 
+bool rdb_reader_writer_is_valkey(const struct rdb_reader *reader) {
+    struct bytes version;
+    return rdb_reader_find_pair(reader, BYTES("valkey-ver"), &version);
+}
+
 bool rdb_reader_writer_is_newer(const struct rdb_reader *reader, uint32_t level) {
     struct bytes version;
-    if (level >= LEVEL_OF_VALKEY_SOURCE &&
-        rdb_reader_find_pair(reader, BYTES("valkey-ver"), &version))
-        return true;
+    if (level >= LEVEL_OF_VALKEY_SOURCE && rdb_reader_writer_is_valkey(reader)) return true;
     if (!rdb_reader_find_pair(reader, BYTES("redis-ver"), &version)) return false;
     bool has_one_digit = version.size > 1 && version.data[1] == '.';
     return !has_one_digit || bytes_compare(version, BYTES("7.1")) > 0;

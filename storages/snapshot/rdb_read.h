@@ -68,6 +68,7 @@ bool rdb_reader_is_complete(const struct rdb_reader *reader);
 /* For a complete file: whether it needs LEVEL_OF_REDIS_8, because of its version or because it has
  * field expiry. The releases before that level refuse exactly these files. */
 bool rdb_reader_is_of_redis_8(const struct rdb_reader *reader);
+bool rdb_reader_writer_is_valkey(const struct rdb_reader *reader);
 /* Whether the file names a writer that runs commands as Redis 7.2 and later do, which includes
  * Valkey. Below LEVEL_OF_VALKEY_SOURCE only `redis-ver` is read, which Valkey 8 and 9 omit. */
 bool rdb_reader_writer_is_newer(const struct rdb_reader *reader, uint32_t level);

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/packed.h"
+#include "base/prefetch.h"
 #include "base/table.h"
 #include "storages/keyspace/costs.h"
 
@@ -450,6 +451,11 @@ static uint64_t class_logical_size(const void *value) {
     return 32 + (uint64_t)packed_size(set->packed);
 }
 
+static void class_prefetch(const void *value, unsigned stage) {
+    const struct sorted_set *set = value;
+    if (stage == 1) prefetch_line(set->packed != NULL ? (const void *)set->packed : set->table);
+}
+
 static size_t class_memory(const void *value) {
     const struct sorted_set *set = value;
     size_t own = memory_usable_size(set);
@@ -536,6 +542,7 @@ const struct item_class sorted_set_class = {
     .logical_size = class_logical_size,
     .effort = class_effort,
     .extent = sorted_set_extent,
+    .prefetch = class_prefetch,
     .elements = class_elements,
     .check = class_check,
 };

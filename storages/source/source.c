@@ -89,6 +89,7 @@ void source_hand_over(struct storages *storages, const struct source_handover *h
     source->db = effects->db < 0 ? 0 : (uint8_t)effects->db;
     source->may_replace = handover->is_forced;
     source->is_redis_8 = handover->is_redis_8;
+    source->is_valkey = handover->is_valkey;
     begin_following(storages, handover->address);
     source->phase = SOURCE_HANDING_OVER;
 }
@@ -211,6 +212,8 @@ void source_finish_sync(struct storages *storages) {
         return;
     }
     source->is_redis_8 = rdb_reader_writer_is_newer(storages->source_reader, storages->level);
+    source->is_valkey = storages->level >= LEVEL_OF_VALKEY_GROUPS &&
+                        rdb_reader_writer_is_valkey(storages->source_reader);
     source->db = stream_database(storages->source_reader);
     source->total_bytes = source->loaded_bytes;
     source->phase = SOURCE_STREAMING;
@@ -259,9 +262,15 @@ void source_note_unlinked(struct storages *storages, struct bytes error) {
 }
 
 void source_note_heard(struct storages *storages, uint64_t source_offset) {
+    storages->source.heard_ms = storages->now_ms;
+    source_note_offset(storages, source_offset);
+}
+
+void source_note_offset(struct storages *storages, uint64_t source_offset) {
     struct source_state *source = &storages->source;
-    source->heard_ms = storages->now_ms;
-    if (source_offset > source->source_offset) source->source_offset = source_offset;
+    bool is_unknown =
+        source->source_offset == SOURCE_OFFSET_UNKNOWN && storages->level >= LEVEL_OF_SOURCE_LAG;
+    if (is_unknown || source_offset > source->source_offset) source->source_offset = source_offset;
 }
 
 /* Scripts lack COMMAND_WRITE. A budget could cut them short, and Redis sends their effects. */
@@ -299,7 +308,9 @@ static void run_as_on_source(struct command_call *call) {
     int64_t wanted = storages->source.is_redis_8 ? COMPATIBILITY_REDIS_8 : COMPATIBILITY_REDIS_7_0;
     if (wanted != own && strcmp(call->command->group, "scripting") != 0)
         storages->settings.redis_compatibility = wanted;
+    storages->runs_valkey = storages->source.is_valkey;
     storages_run_from_source(call);
+    storages->runs_valkey = false;
     storages->settings.redis_compatibility = own;
 }
 

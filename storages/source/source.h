@@ -28,6 +28,7 @@ struct source_handover {
     struct source_address address;
     bool is_forced;  /* the replica may lack writes, and a full sync may delete them here */
     bool is_redis_8; /* it is known to be newer than Redis 7.0 */
+    bool is_valkey;
 };
 /* NONE, with effects on: follows a replica of the outgoing stream. */
 void source_hand_over(struct storages *storages, const struct source_handover *handover);
@@ -73,6 +74,8 @@ void source_note_linked(struct storages *storages, struct bytes id);
 void source_note_unlinked(struct storages *storages, struct bytes error);
 /* The source has sent something, and has reached at least this offset. */
 void source_note_heard(struct storages *storages, uint64_t source_offset);
+/* The same without new data on the link. Accepts SOURCE_OFFSET_UNKNOWN. */
+void source_note_offset(struct storages *storages, uint64_t source_offset);
 
 /* Whether a source may send this command, with `count` arguments including the name. */
 bool source_may_send(const struct command *command, uint32_t count, uint32_t level);

@@ -114,6 +114,8 @@ static const char *hand_over(const struct command_call *call) {
             handover.is_forced = true;
         else if (command_option(call, at, "redis8"))
             handover.is_redis_8 = true;
+        else if (command_option(call, at, "valkey") && storages->level >= LEVEL_OF_VALKEY_GROUPS)
+            handover.is_valkey = true;
         else
             return REPLY_SYNTAX_ERROR;
     }

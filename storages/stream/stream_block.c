@@ -57,6 +57,7 @@ static void put_number(struct stream_block **block, uint64_t number) {
 }
 
 static size_t listpack_integer_size(uint64_t number) {
+    if (LIKELY(number <= LISTPACK_UINT7_MAX)) return 2; /* its byte, and its size */
     struct packed_value value = packed_value_of_integer((int64_t)number);
     return listpack_value_size(&value);
 }

@@ -82,12 +82,12 @@ static bool parse_group_id(struct command_call *call, const struct stream *strea
     return true;
 }
 
-/* Redis 8 does not let a group have read more entries than were ever added. */
+/* Redis 8 does not let a group have read more entries than were ever added. Valkey does. */
 static int64_t entries_read_of(const struct command_call *call, const struct xgroup *wanted) {
     uint64_t added = wanted->stream->entries_added;
     bool is_beyond = wanted->entries_read > 0 && (uint64_t)wanted->entries_read > added;
-    return is_beyond && storages_replies_as_redis_8(call->storages) ? (int64_t)added
-                                                                    : wanted->entries_read;
+    bool is_limited = storages_replies_as_redis_8(call->storages) && !call->storages->runs_valkey;
+    return is_beyond && is_limited ? (int64_t)added : wanted->entries_read;
 }
 
 /* Without the client's ENTRIESREAD, which Redis versions limit differently. */

@@ -11,7 +11,8 @@ enum {
     FLAG_LINKED = 1 << 1,
     FLAG_MAY_REPLACE = 1 << 2,
     FLAG_ONLY_COPY = 1 << 3,
-    FLAGS_ALL = (1 << 4) - 1,
+    FLAG_VALKEY = 1 << 4,
+    FLAGS_ALL = (1 << 5) - 1,
     NUMBERS_AT = 7,
     TEXTS_AT = NUMBERS_AT + 7 * 8,
 };
@@ -58,7 +59,7 @@ void source_set_error(struct source_state *source, struct bytes text) {
 void source_state_save(const struct source_state *source, struct buffer *out) {
     int flags = (source->is_redis_8 ? FLAG_REDIS_8 : 0) | (source->is_linked ? FLAG_LINKED : 0) |
                 (source->may_replace ? FLAG_MAY_REPLACE : 0) |
-                (source->is_only_copy ? FLAG_ONLY_COPY : 0);
+                (source->is_only_copy ? FLAG_ONLY_COPY : 0) | (source->is_valkey ? FLAG_VALKEY : 0);
     buffer_append_byte(out, (char)source->phase);
     buffer_append_byte(out, (char)flags);
     buffer_append_byte(out, (char)source->db);
@@ -95,6 +96,7 @@ bool source_state_load(struct source_state *source, struct bytes value) {
     *source = (struct source_state){
         .phase = (enum source_phase)phase,
         .is_redis_8 = (flags & FLAG_REDIS_8) != 0,
+        .is_valkey = (flags & FLAG_VALKEY) != 0,
         .is_linked = (flags & FLAG_LINKED) != 0,
         .may_replace = (flags & FLAG_MAY_REPLACE) != 0,
         .is_only_copy = (flags & FLAG_ONLY_COPY) != 0,

@@ -10,6 +10,9 @@ struct storages;
 
 enum { SOURCE_ID_SIZE = 40, SOURCE_HOST_MAX = 255, SOURCE_ERROR_MAX = 400 };
 
+/* As a `source_offset`: the source neither sends nor answers (LEVEL_OF_SOURCE_LAG). */
+#define SOURCE_OFFSET_UNKNOWN UINT64_MAX
+
 /* Snapshots store these numbers. In every phase but the first, clients cannot write, and the
  * cluster neither expires nor evicts keys. */
 enum source_phase {
@@ -37,6 +40,7 @@ struct source_state { /* zeroed: never followed anything */
     uint64_t source_offset;     /* the latest offset that the source is known to have reached */
     uint8_t db;                 /* selected in the stream */
     bool is_redis_8;            /* the source is newer than Redis 7.0 */
+    bool is_valkey;             /* never set below LEVEL_OF_VALKEY_GROUPS */
 
     bool is_linked;    /* the leader of this term has a working link */
     bool may_replace;  /* REPLICAOF or FAILOVER FORCE permits a full sync under another ID */
@@ -67,9 +71,12 @@ static inline bool source_link_is_up(const struct source_state *source) {
     return source->is_linked && source->phase != SOURCE_LOADING;
 }
 
-/* INFO's source_lag_bytes. */
-static inline uint64_t source_lag_bytes(const struct source_state *source) {
-    return source->source_offset > source->offset ? source->source_offset - source->offset : 0;
+/* -1 if the lag is unknown. Without a link, the source may be any distance ahead. */
+static inline int64_t source_lag_bytes(const struct source_state *source) {
+    if (!source_is_followed(source)) return 0;
+    if (!source_link_is_up(source) || source->source_offset > INT64_MAX) return -1;
+    if (source->source_offset <= source->offset) return 0;
+    return (int64_t)(source->source_offset - source->offset);
 }
 
 /* INFO's source_state: "none", "connecting", …, "taking-over". */

@@ -38,6 +38,8 @@ import sharding
 import streaming
 import string_memory
 import waiting
+import witness
+import workloads
 from chart import Chart
 from figures import FAILURES, Summary, Void, expect, expect_distinct, fields
 
@@ -234,6 +236,8 @@ def measure_throughput(options, report):
 
 
 PARTS = {
+    "workloads": workloads.measure_workloads,
+    "witness": witness.measure_witness,
     "peers": peers.measure_peers,
     "etcd": consensus.measure_etcd,
     "latency": latency.measure_latency,
@@ -265,7 +269,8 @@ PARTS = {
     "tls": encrypted.measure_tls,
 }
 # The options that a part cannot run without. By default, such a part runs only if they are given.
-NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"]}
+NEEDS = {"peers": ["--redis-8", "--valkey"], "etcd": ["--etcd"], "latency": ["--redis-8", "--valkey", "--etcd"],
+         "workloads": ["--redis-8", "--valkey"]}
 
 
 class Report:
@@ -361,6 +366,8 @@ def check_parts(parser, options):
         return
     if options.keys != KEYS or options.latency_seconds < 20 or options.run_seconds < 1:
         parser.error("--update-manual cannot be combined with --keys or with shorter runs")
+    if options.cases.pattern:
+        parser.error("--update-manual cannot be combined with --cases")
     for name in manual.missing_blocks(options.parts):
         parser.error(f"--update-manual: {manual.PAGE.name} has no block <!-- {name} -->")
 
@@ -385,7 +392,7 @@ def parse_options(arguments):
     parser.add_argument("--valkey", metavar="SERVER", help="the path of Valkey 9's server")
     parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")
     parser.add_argument("--run-seconds", type=positive(float), default=1.0,
-                        help="peers, etcd, io-threads: the length of one run")
+                        help="workloads, witness, peers, etcd, io-threads: the length of one run")
     parser.add_argument("--keys", type=positive(int), default=KEYS,
                         help="peers, etcd, latency, io-threads, shards, migration: the number of keys")
     parser.add_argument("--delay-us", type=positive(int), default=1000,
@@ -395,14 +402,16 @@ def parse_options(arguments):
     parser.add_argument("--rate", type=positive(int), default=1000,
                         help="latency, migration: reads per second, and as many writes")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
-                        help="newer: only the cases whose names match, e.g. '^X'")
+                        help="newer, workloads: only the cases whose names match, e.g. '^X'")
     parser.add_argument("--failovers", type=int, default=operations.FAILOVERS,
                         help="how many leaders to kill")
+    parser.add_argument("--megabytes", type=positive(int), default=witness.MEGABYTES,
+                        help="witness: the size of the keys and values with which its memory is measured")
     parser.add_argument("--elements", type=int, default=growth.SIZES[-1],
                         help="growth, slot-index: how far the data grows")
     parser.add_argument("--plot", metavar="FILE", help="draw what growth costs there, as an SVG")
     parser.add_argument("--quick", action="store_true",
-                        help="SET and GET, P = 1 and 16, 2 pairs, 3 failovers")
+                        help="SET and GET, P = 1 and 16, 2 pairs, 3 failovers, at most 100 megabytes")
     parser.add_argument("--directive", action="append", default=[],
                         help="one more argument for each Hamok node, e.g. --directive=--raft-fsync --directive=no")
     parser.add_argument("--markdown", metavar="FILE", help="write the tables there")
@@ -415,6 +424,7 @@ def parse_options(arguments):
     parser.add_argument("--load", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--delay", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--storages", required=True, help=argparse.SUPPRESS)
+    parser.add_argument("--packages", required=True, help=argparse.SUPPRESS)
     options = parser.parse_args(arguments)
     if options.update_manual and (options.beside or options.directive or options.at != "leader"):
         parser.error("--update-manual cannot be combined with --beside, --directive or --at")
@@ -422,6 +432,7 @@ def parse_options(arguments):
     if options.quick:
         options.only, options.pipelines = ["SET", "GET"], [1, 16]
         options.pairs, options.failovers = 2, 3
+        options.megabytes = min(options.megabytes, 100)
     return options
 
 
@@ -440,7 +451,8 @@ def measure_part(options, report, part):
 
 def main(arguments):
     options = parse_options(arguments)
-    shown = [a for a in arguments if not a.startswith(("--server=", "--mix=", "--load=", "--delay=", "--storages="))]
+    hidden = ("--server=", "--mix=", "--load=", "--delay=", "--storages=", "--packages=")
+    shown = [a for a in arguments if not a.startswith(hidden)]
     for program in ("redis-server", "redis-benchmark"):
         if shutil.which(program) is None:
             sys.exit(f"bench: {program} is missing")

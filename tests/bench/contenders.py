@@ -28,10 +28,12 @@ class Contender(NamedTuple):
 
 
 class Run(NamedTuple):
-    rate: float              # requests per second
-    cpu_us: float            # per request, of all server processes
-    main_cpu_us: float = 0   # per request, of the leader's main thread
-    client_share: float = 0  # of one core, used by the load generator
+    rate: float                 # requests per second
+    cpu_us: float               # per request, of all server processes
+    main_cpu_us: float = 0      # per request, of the leader's main thread
+    client_share: float = 0     # of one core, used by the load generator
+    follower_cpu_us: float = 0  # per request, of one data follower
+    witness_cpu_us: float = 0   # per request, of one witness
 
 
 def version(program):
@@ -40,18 +42,24 @@ def version(program):
     return re.search(r"(?:v=|Version: )(\d+\.\d+)", output).group(1)
 
 
-def redis(options):
-    return Contender(f"Redis {version(options.redis_8)}", lambda: servers.start_redis(program=options.redis_8))
+def redis(options, directives=()):
+    return Contender(f"Redis {version(options.redis_8)}",
+                     lambda: servers.start_redis(None, directives, options.redis_8))
 
 
-def valkey(options, syncs=None):
+def valkey(options, syncs=None, directives=()):
     name = f"Valkey {version(options.valkey)}" + (f", fsync {syncs}" if syncs else "")
-    return Contender(name, lambda: servers.start_redis(syncs, program=options.valkey))
+    return Contender(name, lambda: servers.start_redis(syncs, directives, options.valkey))
 
 
 def hamok(options, count, directives=()):
     name = f"Hamok, {count} node{'s' if count > 1 else ''}"
     return Contender(name, lambda: servers.start_hamok(options.server, count, [*options.directive, *directives]))
+
+
+def with_witness(options, directives=()):
+    return Contender("Hamok, 2 + 1",
+                     lambda: servers.start_hamok(options.server, 2, [*options.directive, *directives], witnesses=1))
 
 
 def three_nodes(options, delayed):
@@ -156,13 +164,21 @@ def check_keys(options, cluster):
 
 
 @contextlib.contextmanager
-def running(options, contenders):
-    """Yields each contender's cluster, filled with all keys, and checks the keys again at the end."""
+def started(contenders):
+    """Yields each contender's cluster, empty."""
     with contextlib.ExitStack() as stack:
         clusters = {}
         for contender in contenders:
-            clusters[contender] = cluster = contender.start()
-            stack.callback(cluster.stop)
+            clusters[contender] = contender.start()
+            stack.callback(clusters[contender].stop)
+        yield clusters
+
+
+@contextlib.contextmanager
+def running(options, contenders):
+    """Yields each contender's cluster, filled with all keys, and checks the keys again at the end."""
+    with started(contenders) as clusters:
+        for contender, cluster in clusters.items():
             run_load(load_command(options, contender, "fill", cluster.leader().port, 16, 0), 0)
             await_idle(cluster)
         yield clusters

@@ -7,7 +7,8 @@ PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/performance
 CHART = PAGE.with_name("throughput.svg")
 # Parts that format their blocks themselves, with Report.block().
 OWN_BLOCKS = {"peers": ["peers", "peers-ratios", "peers-cpu"], "io-threads": ["io-threads"], "etcd": ["etcd"],
-              "latency": ["latency"]}
+              "latency": ["latency"], "workloads": ["workloads", "workloads-cpu"],
+              "witness": ["witness", "witness-cluster"]}
 COLUMNS = {
     "failover": ["Failovers", "Median", "Fastest", "Slowest"],
     "transfer": ["Cause", "Median ms", "Longest ms"],

@@ -20,6 +20,15 @@ GOAL_SNAPSHOT = 3.0  # p99 during it, by p99 without
 GOAL_RESTART = 1.0   # Hamok's time by Redis's
 
 
+def increment_when_served(connection):
+    while True:
+        try:
+            return connection.call("INCR", "acknowledged")
+        except servers.ReplyError as error:
+            if not str(error).startswith("CLUSTERDOWN"):
+                raise
+
+
 def failover_s(cluster):
     """From kill -9 of the leader to the first write acknowledged by a surviving node."""
     leader = cluster.leader()
@@ -29,13 +38,7 @@ def failover_s(cluster):
         count = int(connection.call("GET", "acknowledged"))
         leader.kill()
         start_s = time.monotonic()
-        while True:
-            try:
-                count_after = connection.call("INCR", "acknowledged")
-                break
-            except servers.ReplyError as error:
-                if not str(error).startswith("CLUSTERDOWN"):
-                    raise
+        count_after = increment_when_served(connection)
         elapsed_s = time.monotonic() - start_s
     expect("the counter after a failover", count_after, count + 1)
     leader.start()

@@ -131,12 +131,13 @@ class Node:
         in hundredths): the clock of a process has the number (~PID << 3) | 2."""
         return time.clock_gettime((~self.process.pid << 3) | 2)
 
-    def rss_bytes(self):
+    def rss_bytes(self, field="VmRSS"):
+        """The resident memory now, or with "VmHWM" its peak."""
         with open(f"/proc/{self.process.pid}/status", encoding="ascii", errors="replace") as file:
             for line in file:
-                if line.startswith("VmRSS:"):
+                if line.startswith(f"{field}:"):
                     return int(line.split()[1]) * 1024
-        raise RuntimeError("no VmRSS")
+        raise RuntimeError(f"no {field}")
 
     def kill(self):
         self.process.kill()
@@ -152,16 +153,22 @@ class Node:
 
 
 class Cluster:
-    """One or more nodes that hold the same data. A Redis is a cluster of one."""
+    """One or more nodes that hold the same data. A Redis is a cluster of one.
 
-    def __init__(self, name, members, directory):
+    Witnesses hold no data, so they are not among `nodes`."""
+
+    def __init__(self, name, members, directory, witnesses=()):
         self.name, self.nodes, self.directory = name, members, directory
+        self.witnesses = witnesses
         try:
             self.await_ready()
         except BaseException:
-            for node in members:
+            for node in self.processes():
                 node.stop()
             raise
+
+    def processes(self):
+        return [*self.nodes, *self.witnesses]
 
     def await_ready(self, timeout_s=30):
         """Until every node answers a read, so a leader is known everywhere."""
@@ -191,7 +198,7 @@ class Cluster:
         return [node for node in self.nodes if node is not leader]
 
     def cpu_s(self):
-        return sum(node.cpu_s() for node in self.nodes)
+        return sum(node.cpu_s() for node in self.processes())
 
     def await_equal(self, timeout_s=60):
         """Until all nodes have applied the same index; then their digests must be equal."""
@@ -209,7 +216,7 @@ class Cluster:
             raise AssertionError(f"the digests differ at an equal index: {sorted(digests)}")
 
     def stop(self):
-        for node in self.nodes:
+        for node in self.processes():
             node.stop()
         shutil.rmtree(self.directory, ignore_errors=True)
 
@@ -240,15 +247,18 @@ def start_other(options, count):
     return cluster
 
 
-def start_hamok(server, count, directives=()):
+def start_hamok(server, count, directives=(), witnesses=0):
+    """`count` data nodes, and `witnesses` more voters."""
     directory = tempfile.mkdtemp(prefix="bench-hamok-", dir=DISK)
-    ports = free_ports(count)
+    ports = free_ports(count + witnesses)
     addresses = ",".join(f"127.0.0.1:{port}" for port in ports)
     members = []
     for port in ports:
         data = os.path.join(directory, str(port))
         command = [server, "--port", str(port), "--dir", data, *directives]
-        if count > 1:
+        if len(ports) > 1:
             command += ["--cluster", addresses]
+        if port in ports[count:]:
+            command += ["--raft-role", "witness"]
         members.append(Node(command, port, data))
-    return Cluster(f"hamok-{count}", members, directory)
+    return Cluster(f"hamok-{count}", members[:count], directory, members[count:])

@@ -21,7 +21,7 @@ MORE_LIBRARIES = {"ioredis-6": ALL, "redis-6": ALL, "ruby": BASIC}
 class Client:
     """A program of clients/, and the lines that it has printed."""
 
-    def __init__(self, library, activities, cluster, directory):
+    def __init__(self, library, activities, cluster, directory, **environment):
         self.library, self.activities = library, activities
         self.acknowledged = {activity: [] for activity in activities}
         self.errors, self.stale_reads = [], []
@@ -29,7 +29,8 @@ class Client:
                    "ruby": ["ruby", os.path.join(CLIENTS, "cluster.rb")],
                    }.get(library, ["node", os.path.join(directory, "cluster.mjs")])
         self.process = subprocess.Popen([*program, library, *(str(node.address[1]) for node in cluster)],
-                                        stdout=subprocess.PIPE, text=True, preexec_fn=nodes.die_with_parent)
+                                        stdout=subprocess.PIPE, text=True, env={**os.environ, **environment},
+                                        preexec_fn=nodes.die_with_parent)
         threading.Thread(target=self.read, daemon=True).start()
 
     def read(self):

@@ -51,6 +51,7 @@ endforeach
 # With a library in front of libc, which notes the moments of system calls or lets them fail; a
 # sanitizer wants to be there itself. A row: the test's name, its library.
 if get_option('b_sanitize') == 'none'
+  other_strtod = shared_library('other_strtod', 'other_strtod.c')
   foreach name, library_name : {'trace': 'tracer', 'disk': 'faulty_disk', 'clocks': 'shifted_clock'}
     library = shared_library(library_name, library_name + '.c')
     if name == 'clocks'
@@ -61,17 +62,25 @@ if get_option('b_sanitize') == 'none'
       c_args: '-DHAMOK_@0@="@1@"'.format(library_name.to_upper(), library.full_path()), override_options: quickly)
     test('cluster_' + name, run_criterion, args: [program, '--jobs', '3'], timeout: 240,
       suite: ['cluster'] + (name in threaded ? ['threaded'] : []), depends: [hamok_server, library])
+    if name == 'disk'
+      test('witness_long', find_program('test-witness'), suite: ['cluster', 'once', 'long'], timeout: 400,
+        args: [hamok_server, '--long', library, other_strtod])
+    endif
     if name == 'disk' and microhttpd.found()
       test('status_page', find_program('test-status-page'), suite: ['cluster', 'once', 'long'], timeout: 400,
         args: [hamok_server, library])
+      test('witness_discovery', find_program('test-witness-discovery'), suite: ['cluster', 'once'], timeout: 300,
+        args: [hamok_server, library, other_strtod])
+      test('witness_discovery_long', find_program('test-witness-discovery'), timeout: 400,
+        suite: ['cluster', 'libraries', 'once', 'long'],
+        args: [hamok_server, library, other_strtod, '--long', meson.project_build_root() / 'npm'])
       test('stalled_disk_reports', find_program('test-stalled-disk'), suite: ['cluster', 'once'], timeout: 300,
         args: [hamok_server, library])
       test('stalled_disk_long', find_program('test-stalled-disk'), suite: ['cluster', 'once', 'long'], timeout: 400,
         args: [hamok_server, library, '--long'])
     endif
   endforeach
-  test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200,
-    args: [hamok_server, shared_library('other_strtod', 'other_strtod.c')])
+  test('lua_probe', find_program('test-lua-probe'), suite: 'cluster', timeout: 200, args: [hamok_server, other_strtod])
   failing_step = shared_library('failing_step', 'failing_step.c')
   test('recover_interrupted', find_program('test-recover'), suite: ['cluster', 'once'], timeout: 200,
     args: [hamok_server, '--interrupted', failing_step])
@@ -237,6 +246,7 @@ test('export', find_program('test-export'), suite: 'cluster', timeout: 200, args
 test('recover', find_program('test-recover'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('recover_shards', find_program('test-recover'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server, '--shards'])
+test('witness_processes', find_program('test-witness'), suite: 'cluster', timeout: 300, args: [hamok_server])
 test('own_address', find_program('test-own-address'), suite: 'cluster', timeout: 200, args: [hamok_server])
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('examples', find_program('test-examples'), suite: ['cluster', 'heavy'], timeout: 200, args: [hamok_server])

@@ -97,6 +97,20 @@ class Node:
         self.command = [program, "--port", str(port), "--dir", directory, *arguments]
         self.process = None
 
+    @property
+    def is_witness(self):
+        return ("--raft-role", "witness") in zip(self.command, self.command[1:])
+
+    def set_role(self, role):
+        """Sets raft-role for the next start."""
+        if "--raft-role" not in self.command:
+            self.command += ["--raft-role", role]
+        self.command[self.command.index("--raft-role") + 1] = role
+
+    def has_logged_ready(self):
+        """Since its last start."""
+        return "Ready to accept connections" in self.log().partition(f", PID: {self.process.pid},")[2]
+
     def start(self):
         os.makedirs(self.directory, exist_ok=True)
         with open(self.log_path, "ab") as log:
@@ -125,9 +139,10 @@ class Node:
 
 
 class Cluster:
-    """`with Cluster(program, 3) as nodes:` gives nodes that serve."""
+    """`with Cluster(program, 3) as nodes:` gives nodes that serve. The last `witnesses` of them are witnesses:
+    `with Cluster(program, 3, witnesses=1) as (first, second, witness):`."""
 
-    def __init__(self, program, count, arguments=()):
+    def __init__(self, program, count, arguments=(), witnesses=0):
         memory = "/dev/shm"
         self.root = tempfile.mkdtemp(prefix="hamok-test-",
                                      dir=memory if os.access(memory, os.W_OK) else None)
@@ -138,6 +153,8 @@ class Cluster:
         founding = ["--cluster", members] if count > 1 else []
         self.nodes = [Node(program, port, os.path.join(self.root, f"node-{port}"),
                            [*founding, *arguments]) for port in ports]
+        for node in self.nodes[count - witnesses:]:
+            node.set_role("witness")
 
     def __enter__(self):
         for node in self.nodes:
@@ -150,10 +167,10 @@ class Cluster:
         return self.nodes
 
     def wait_until_served(self):
-        """A write succeeds through every node."""
+        """A write succeeds through every data node, and every witness participates."""
         deadline = time.monotonic() + READY_SECONDS
         for node in self.nodes:
-            while node.ask("DEL served") != b":0\r\n":
+            while not (node.has_logged_ready() if node.is_witness else node.ask("DEL served") == b":0\r\n"):
                 if time.monotonic() > deadline or node.process.poll() is not None:
                     raise timeout_error(f"{node.command} does not serve:\n{node.log()}", self.nodes)
                 time.sleep(0.02)
@@ -176,10 +193,10 @@ def state(node):
 
 
 def equal_states(cluster):
-    """All nodes come to one index, and have one digest there."""
+    """All data nodes come to one index, and have one digest there."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while time.monotonic() < deadline:
-        states = {state(node) for node in cluster}
+        states = {state(node) for node in cluster if not getattr(node, "is_witness", False)}
         if len({index for index, _ in states}) == 1:
             return len(states) == 1
         time.sleep(0.02)

@@ -97,8 +97,8 @@ class Network:
 class Cluster(nodes.Cluster):
     """Nodes with a Sentinel port each, and with `tls` TLS ports too. With `network`, partition() works."""
 
-    def __init__(self, program, count=3, arguments=(), tls=False, network=False, sentinel_password=None):
-        super().__init__(program, count, arguments)
+    def __init__(self, program, count=3, arguments=(), tls=False, network=False, sentinel_password=None, witnesses=0):
+        super().__init__(program, count, arguments, witnesses)
         self.sentinel_password = sentinel_password
         self.tls = os.path.join(self.root, "tls") if tls else None
         self.network = Network() if network else None
@@ -234,10 +234,11 @@ class Writer:
 
 
 class Writers(list):
-    """`with Writers(...) as writers:` gives libraries that are already writing. `timeout` is theirs, in seconds."""
+    """`with Writers(...) as writers:` gives libraries that are already writing. `timeout` is theirs, in seconds.
+    They are given the Sentinel ports of the nodes `known`, by default of all."""
 
-    def __init__(self, cluster, libraries, packages, timeout):
-        ports = [node.sentinel_tls_port if cluster.tls else node.sentinel[1] for node in cluster.nodes]
+    def __init__(self, cluster, libraries, packages, timeout, known=None):
+        ports = [node.sentinel_tls_port if cluster.tls else node.sentinel[1] for node in known or cluster.nodes]
         settings = {"sentinels": ports, "tls": cluster.tls, "timeout": timeout, "interval": 0.01,
                     "sentinel_password": cluster.sentinel_password}
         super().__init__(Writer(library, settings, packages) for library in libraries)

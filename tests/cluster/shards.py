@@ -51,7 +51,11 @@ def is_error(reply, prefixes="-"):
 
 
 class Group(list):
-    """The nodes of one Raft group."""
+    """The data nodes of one Raft group."""
+
+    def __init__(self, members):
+        super().__init__(node for node in members if not getattr(node, "is_witness", False))
+        self.witnesses = [node for node in members if node not in self]
 
     def running(self):
         return [node for node in self if node.process is not None]
@@ -95,17 +99,18 @@ class Group(list):
 
 class Shards:
     """`with Shards(program, [3, 1]) as groups:` starts groups of these sizes. Unless `meet` is false, the others join
-    the first, which keeps all slots. With `spread`, the slots are divided as even_ranges() does."""
+    the first, which keeps all slots. With `spread`, the slots are divided as even_ranges() does. Each size
+    includes that many `witnesses`."""
 
-    def __init__(self, program, sizes, arguments=(), meet=True, spread=False):
+    def __init__(self, program, sizes, arguments=(), meet=True, spread=False, witnesses=0):
         arguments = ["--cluster-enabled", "yes", "--raft-secret", SECRET, *arguments]
-        self.clusters = [nodes.Cluster(program, size, arguments) for size in sizes]
+        self.clusters = [nodes.Cluster(program, size, arguments, witnesses) for size in sizes]
         self.groups = [Group(cluster.nodes) for cluster in self.clusters]
         self.should_meet, self.should_spread = meet, spread
 
     def __enter__(self):
         try:
-            for node in itertools.chain(*self.groups):
+            for node in itertools.chain(*(cluster.nodes for cluster in self.clusters)):
                 node.start()
             for cluster in self.clusters:
                 cluster.wait_until_served()

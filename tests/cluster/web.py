@@ -10,9 +10,9 @@ Response = collections.namedtuple("Response", "status headers text")
 NO_RESPONSE = Response(0, {}, "")
 
 
-def cluster(program, count, arguments=()):
+def cluster(program, count, arguments=(), witnesses=0):
     """A nodes.Cluster whose nodes have an `http_port`."""
-    result = nodes.Cluster(program, count, ["--bind", "127.0.0.1", *arguments])
+    result = nodes.Cluster(program, count, ["--bind", "127.0.0.1", *arguments], witnesses)
     for node in result.nodes:
         node.http_port = nodes.free_port([])
         node.command += ["--http-port", str(node.http_port)]

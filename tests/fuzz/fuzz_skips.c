@@ -22,7 +22,7 @@ static void check_row(const struct skips *skips, const struct skip *skip) {
     image.size = ENTRY_HEADER_SIZE;
     skip_write(skip, &image);
     struct skip decision;
-    CHECK(skip_of_entry(image.data, &decision) == (skip->kind != SKIP_PROMISE));
+    CHECK(skip_of_entry(image.data, &decision) == (skip->kind < SKIP_PROMISE));
     buffer_clear(&image);
 }
 

@@ -3,9 +3,9 @@
  *
  * One node of three, on a simulated disk; the others are the input. The first byte says how it
  * begins: bit 0 whether it has a snapshot that others may ask for, bit 1 whether it waits for one
- * before it may begin. Then come steps, a byte each and what belongs to it (enum step). The file
- * that the input gives is a true one, so that a fuzzer comes through to its end; a step may spoil
- * it, and may say anything at all. */
+ * before it may begin, bit 2 whether it is a witness. Then come steps, a byte each and what belongs
+ * to it (enum step). The file that the input gives is a true one, so that a fuzzer comes through to
+ * its end; a step may spoil it, and may say anything at all. */
 #include <stdlib.h>
 
 #include "base/memory.h"
@@ -35,7 +35,7 @@ struct world {
     struct simulated_disk *disk;
     struct command_registry *registry;
     struct members founders;
-    bool awaits;
+    bool awaits, is_witness;
     uint64_t now_us, boots;
     uint64_t asks[ASKS]; /* offsets, a ring */
     uint32_t first, count;
@@ -93,6 +93,8 @@ static void boot(struct world *world) {
     config.journal_segment_size = config.journal_segment_size_max = 4096;
     config.snapshot_part_size = PART_SIZE;
     config.awaits_snapshot = world->awaits;
+    config.is_witness = world->is_witness;
+    config.scrub_interval_us = 1000 * 1000;
     world->replica = replica_create(&config, moment(world));
     for (uint32_t peer = 2; peer <= NODES; peer++)
         replica_peer_link(world->replica, peer, true, moment(world));
@@ -313,7 +315,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct world world = {.registry = registry,
                           .disk = simulated_disk_create(&(struct simulated_disk_config){.seed = 1}),
                           .now_us = 1000 * 1000,
-                          .awaits = (mode & 2) != 0};
+                          .awaits = (mode & 2) != 0,
+                          .is_witness = (mode & 4) != 0};
     make_founders(&world.founders);
     if ((mode & 1) != 0) simulated_disk_put(world.disk, SNAPSHOT_NAME, 0, buffer_bytes(&own));
     boot(&world);

@@ -53,7 +53,7 @@ fuzz_targets = {
     'storages/stream/stream_times.c']],
   'source': [replica, ['src/replica/source/source_replies.c', 'src/replica/source/source_stream.c']],
   'snapshot_packets': [replica, ['src/replica/snapshot/snapshot_receive.c', 'src/replica/snapshot/snapshot_resume.c',
-    'src/replica/snapshot/snapshot_send.c']],
+    'src/replica/snapshot/snapshot_send.c', 'src/replica/snapshot/snapshot_skim.c']],
 }
 # What a target has besides its own file.
 fuzz_sources = {

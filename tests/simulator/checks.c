@@ -5,6 +5,7 @@
 #include "src/replica/state/availability.h"
 #include "storages/keyspace/waiters.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
 /* An entry as first seen committed anywhere; hash 0: not seen in memory yet. */
@@ -21,6 +22,7 @@ struct sighting {
 struct term_row {
     uint64_t term;
     uint32_t leader;
+    bool is_of_witness;
     uint8_t votes[NODES_MAX + 1];
 };
 
@@ -77,7 +79,7 @@ void checks_node_started(struct node *node) {
     node->members_are_known = false;
     node->checked_commit = node->checked_last = node->checked_last_term = 0;
     node->checked_applied = node->led_term = 0;
-    node->looked_for_releases = 0;
+    node->looked_for_releases = node->checked_snapshot = 0;
     node->recovered = false;
 }
 
@@ -185,7 +187,10 @@ static void check_leader(struct world *world, struct node *node) {
         return;
     }
     *leader = node->id;
-    checks->elections++;
+    row_of(checks, term)->is_of_witness = node->is_witness;
+    world->result->figures.witness_elections += node->is_witness;
+    /* A witness may win the first election, and then transfers. */
+    checks->elections += !node->is_witness || checks->elections > 0;
     if (world->coordinator != NULL)
         world->result->figures.leaders_during_steps += ownership_has_open_step(world);
     if (world->is_calm && checks->elections > 1)
@@ -381,6 +386,9 @@ static void check_committed(struct world *world, struct node *node) {
             check_electable(world, index, term);
             presence_note_committed(world, hash == 0 ? NULL : entry.image,
                                     row_of(checks, term)->leader);
+            if (world->witnesses.is_used)
+                witness_checks_committed(world, hash == 0 ? NULL : entry.image,
+                                         row_of(checks, term)->is_of_witness);
             continue;
         }
         bool same = committed->term == term &&
@@ -408,7 +416,7 @@ static void check_waiters(struct world *world, const struct node *node) {
 static void check_digest(struct world *world, struct node *node) {
     struct checks *checks = world->checks;
     uint64_t applied = replica_applied_index(node->replica);
-    if (applied == node->checked_applied) return;
+    if (node->is_witness || applied == node->checked_applied) return;
     node->checked_applied = applied;
     check_waiters(world, node);
     uint64_t now_ms = (uint64_t)storages_now_ms(replica_storages(node->replica));
@@ -487,6 +495,7 @@ void checks_node(struct world *world, struct node *node) {
     check_committed(world, node);
     check_digest(world, node);
     hanging_check(world, node);
+    if (world->witnesses.is_used) witness_checks_node(world, node);
     if (world->coordinator != NULL) ownership_check(world, node);
     note_members(world, node);
     publishing_note_releases(world, node);
@@ -495,19 +504,23 @@ void checks_node(struct world *world, struct node *node) {
 
 bool checks_converged(struct world *world) {
     if (!members_are_settled(world)) return false;
-    uint32_t first_id = world_nth_node(world, 0);
+    uint32_t first_id = (uint32_t)__builtin_ctz(roles_data_nodes(world));
     struct replica *first = world->nodes[first_id].replica;
+    if (first == NULL) return false;
     for (uint32_t id = 1; id <= world->node_count; id++) {
         struct replica *replica = world->nodes[id].replica;
         if (!world->nodes[id].exists) continue;
-        if (replica == NULL || !replica_serves(replica)) return false;
+        if (replica == NULL) return false;
+        bool takes_part = world->nodes[id].is_witness ? replica_data_leader(replica) != 0
+                                                      : replica_serves(replica);
+        if (!takes_part) return false;
         bool counts_all = replica_available_nodes(replica, UINT32_MAX) == UINT32_MAX;
         if (!counts_all || replica_outage(replica) != OUTAGE_NONE) return false;
         if (replica_applied_index(replica) != replica_applied_index(first)) return false;
     }
     uint64_t digest = storages_digest(replica_storages(first));
     for (uint32_t id = 1; id <= world->node_count; id++) {
-        if (!world->nodes[id].exists) continue;
+        if (!world->nodes[id].exists || world->nodes[id].is_witness) continue;
         struct storages *storages = replica_storages(world->nodes[id].replica);
         storages_check(storages);
         if (storages_digest(storages) == digest) continue;

@@ -446,7 +446,7 @@ static void disconnect(struct world *world, uint32_t index) {
     world_at(world, at_us, (struct event){.kind = EVENT_TO_NODE, .connection = connection});
     leave_jobs(world, client);
     lose_connection(world, index, connection->open); /* or the node was gone before */
-    client->node = world_any_node(world);
+    client->node = world_any_data_node(world);
     plan(world, index, world_between(world, 500, world->coordinator == NULL ? 50000 : 2000));
 }
 
@@ -1025,10 +1025,11 @@ void clients_act(struct world *world, uint32_t index) {
     bool is_needed = !clients->stopped || clients->asking_all || clients->only_operators ||
                      helps_out(world, client);
     if (client->connection == NULL && is_needed) {
+        if (world->nodes[client->node].is_witness) client->node = world_any_data_node(world);
         if (world->nodes[client->node].replica != NULL) {
             connect_client(world, index);
         } else if (!world->healed || !world->nodes[client->node].exists) {
-            client->node = world_any_node(world);
+            client->node = world_any_data_node(world);
         }
     }
     bool is_lull = world->now_us < world->lull_until_us && !(world->healed && client->works);
@@ -1284,7 +1285,9 @@ void clients_spread(struct world *world) {
     for (uint32_t i = 0; i < clients->count; i++) {
         if (clients->at[i].world != world) continue;
         uint32_t node = world_nth_node(world, i);
-        if (world->nodes[node].is_dead) node = world_nth_node(world, i + 1);
+        for (uint32_t k = 1;
+             k <= NODES_MAX && (world->nodes[node].is_dead || world->nodes[node].is_witness); k++)
+            node = world_nth_node(world, i + k);
         if (clients->at[i].connection != NULL && clients->at[i].node != node) {
             disconnect(world, i);
         }

@@ -11,6 +11,8 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "src/replica/halt/halt_internal.h"
+#include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
 enum { POISONS_MAX = 5, COMMAND_ID_CRASH = 699, ANSWER_US = 300 * 1000 };
@@ -26,8 +28,8 @@ struct poison {
 };
 
 struct crashing {
-    struct random random; /* its own: the other seeds keep their traces */
-    struct poison poisons[POISONS_MAX];
+    struct random random;                   /* its own: the other seeds keep their traces */
+    struct poison poisons[POISONS_MAX + 1]; /* the last one for crashing_send() */
     uint32_t count;
     uint64_t next_poison_us, next_look_us;
     bool is_impatient; /* the operator forces skips while faults go on */
@@ -60,6 +62,12 @@ static void run_crash(struct command_call *call) {
     struct poison *poison = &world->crashing->poisons[number];
     uint32_t bit = 1u << node->id;
     poison->index = node->marker.index;
+    bool is_promised = node->promise.position.index == poison->index &&
+                       node->promise.decided_index ==
+                           skips_last_decision(replica_skips(node->replica), poison->index);
+    if (is_promised)
+        world_violation(world, "n%u runs entry %llu against the promise that it gave as a witness",
+                        node->id, (unsigned long long)poison->index);
     bool is_spared = poison->only_in_replay && (poison->applied_by & bit) == 0;
     if ((poison->victims & bit) == 0 || is_spared) {
         poison->applied_by |= bit;
@@ -125,6 +133,10 @@ static void send_poison(struct world *world, struct node *node) {
     replica_client_received(node->replica, session, (size_t)size, moment);
 }
 
+void crashing_send(struct world *world, struct node *node) {
+    if (replica_serves(node->replica)) send_poison(world, node);
+}
+
 static bool has_text(const struct session *session, const char *text) {
     return session->output.size > 0 &&
            memmem(session->output.data, session->output.size, text, strlen(text)) != NULL;
@@ -182,16 +194,16 @@ static void ask(struct world *world, struct node *node, enum replica_operation_k
 
 /* A node that is well has to come to its promise without anybody's help. */
 static bool is_lost(const struct world *world, const struct node *asked, uint32_t id) {
-    return id == world->ailing || !world->nodes[id].exists || members_may_leave(world, id) ||
+    return id == world->ailing || world->nodes[id].is_dead || !world->nodes[id].exists ||
+           members_may_leave(world, id) ||
            members_find(replica_members(asked->replica), id) == NULL;
 }
 
 static bool has_correct_member(const struct world *world, const struct node *asked) {
     for (uint32_t id = 1; id <= world->node_count; id++) {
         const struct replica *replica = world->nodes[id].replica;
-        if (!is_lost(world, asked, id) &&
-            (replica == NULL || replica_halt_status(replica).kind != HALT_DIVERGED))
-            return true;
+        if (is_lost(world, asked, id) || world->nodes[id].is_witness) continue;
+        if (replica == NULL || replica_halt_status(replica).kind != HALT_DIVERGED) return true;
     }
     return false;
 }
@@ -260,6 +272,7 @@ static void trace_halt(struct world *world, struct node *node, const struct halt
     node->halt_traced = state;
     world_trace(world, state, "n%u: halt %d at entry %llu, waits for %d of n%u", node->id,
                 halt->kind, (unsigned long long)halt->position.index, halt->wait, halt->node);
+    if (halt->kind != HALT_NONE) world->witnesses.halted |= 1u << node->id;
     world->result->figures.halts_behind_a_peer += halt->wait == HALT_WAITS_FOR_SNAPSHOT;
 }
 
@@ -305,7 +318,25 @@ bool crashing_excuses_digest(const struct node *node) {
     return false;
 }
 
-void crashing_note_decisions(struct world *world, const struct node *node) {
+/* A witness's promise binds the node in either role, until its snapshot is past the entry. A
+ * restart as a data node is most likely to break it before the decision has arrived. */
+static void note_promise(struct world *world, struct node *node) {
+    if (replica_state(node->replica) != REPLICA_RUNNING) return;
+    if (replica_snapshot_status(node->replica).position.index >= node->promise.position.index)
+        node->promise = (struct skip){0};
+    if (!node->is_witness) return;
+    struct skip promise = replica_last_promise(node->replica);
+    if (promise.position.index <= node->promise.position.index) return;
+    node->promise = promise;
+    world_trace(world, promise.position.index, "the witness n%u promises entry %llu", node->id,
+                (unsigned long long)promise.position.index);
+    world->result->figures.witness_promises++;
+    if (!world->healed && world->fault_on[FAULT_role_changes] && world_chance(world, 500))
+        roles_strike(world, node);
+}
+
+void crashing_note_decisions(struct world *world, struct node *node) {
+    if (world->witnesses.is_used) note_promise(world, node);
     const struct skips *skips = replica_skips(node->replica);
     for (uint32_t i = 0; i < skips->count; i++) {
         for (uint32_t k = 0; k < world->crashing->count; k++) {

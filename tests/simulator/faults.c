@@ -1,6 +1,7 @@
 /* faults.c: misfortune. Each seed has its own subset of the kinds and its own pace, so that rare
  * combinations get a chance (Groce et al., "Swarm testing", 2012); in the end all is mended. */
 #include "src/replica/state/replica_internal.h"
+#include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
 enum { EVERYONE = 0 };
@@ -26,6 +27,7 @@ void faults_choose(struct world *world) {
     choose_apart(world, FAULT_members, 40);
     choose_apart(world, FAULT_sieges, 20);
     choose_apart(world, FAULT_hung_disks, 20);
+    choose_apart(world, FAULT_role_changes, world->witnesses.is_used ? 50 : 0);
     world->result->figures.calm_seeds += world->is_calm;
     /* The one node that has all the trouble misses much: it must be able to catch up in time. */
     struct raft_config *raft = &world->replica_config.raft;
@@ -393,6 +395,7 @@ static void jump_clock(struct world *world) {
     struct node *node = victim(world);
     int64_t jump = (int64_t)(10 << world_below(world, 18));
     node->wall_offset_ms += world_chance(world, 500) ? jump : -jump;
+    witness_checks_clock_jumps(world, node);
     world_trace(world, node->id, "n%u: the wall clock jumps", node->id);
 }
 
@@ -472,6 +475,9 @@ static void strike(struct world *world, enum fault fault) {
     case FAULT_sieges:
         besiege(world);
         break;
+    case FAULT_role_changes:
+        roles_strike(world, &world->nodes[world_any_node(world)]);
+        break;
     case FAULT_clock_drifts:
     case FAULT_COUNT:
         CHECK(false);
@@ -502,7 +508,8 @@ static bool is_followed_by_all(const struct world *world, uint32_t leader) {
 static bool choose_scapegoat(struct world *world) {
     if (world->scapegoat != 0) return true;
     uint32_t leader = world_leader(world);
-    if (leader == 0 || !is_followed_by_all(world, leader)) return false;
+    if (leader == 0 || world->nodes[leader].is_witness || !is_followed_by_all(world, leader))
+        return false;
     do {
         world->scapegoat = (uint32_t)world_between(world, 1, world->node_count);
     } while (world->scapegoat == leader);
@@ -537,16 +544,19 @@ void faults_when_power_changes(struct world *world) {
     }
 }
 
-/* Corrupts the unread end of a received snapshot after the node has freed its data for it. */
+/* Corrupts the unread end of a received snapshot after the node has freed its data for it, or
+ * while a witness checks it. */
 static void spoil_load(struct world *world, struct node *node,
                        const struct replica_snapshot_status *status) {
     uint64_t read_ahead = 2ull * world->replica_config.snapshot_part_size;
-    bool is_due = status->receive_phase == REPLICA_RECEIVE_LOADING &&
+    enum replica_receive_phase last_pass =
+        node->is_witness ? REPLICA_RECEIVE_CHECKING : REPLICA_RECEIVE_LOADING;
+    bool is_due = status->receive_phase == last_pass &&
                   status->verified + read_ahead < status->receive_total &&
                   status->receive_position.index != node->spoiled_index;
     if (!is_due || world->healed || world->is_calm) return;
     node->spoiled_index = status->receive_position.index;
-    if (!world_chance(world, 300)) return;
+    if (!world_chance(world, node->is_witness ? 100 : 300)) return;
     world_trace(world, node->id, "n%u: the received snapshot goes bad", node->id);
     simulated_disk_flip(node->disk, node->replica->receiver.name, status->receive_total - 1, 1);
 }
@@ -561,10 +571,14 @@ void faults_when_fed(struct world *world, struct node *node) {
     node->fed_index = status.receive_position.index;
     /* A save replaces the file in transfer. */
     struct replica *sender = world->nodes[status.receive_node].replica;
+    /* That ends a witness's compaction, for which no replaced file is kept, so it is a fault. */
+    if (world->healed && node->replica->receiver.is_for_compaction) return;
     if (sender != NULL && world_chance(world, 700)) replica_snapshot_ask(sender);
     bool kills = world->fault_on[FAULT_kills], fails = world->fault_on[FAULT_power_losses];
     bool may_end = (kills || fails) && !world->healed && !world->is_calm;
-    if (!may_end || node->doom != DOOM_NONE || !world_chance(world, 800)) return;
+    /* A witness fetches snapshots all the time, and has to complete some. */
+    if (!may_end || node->doom != DOOM_NONE || !world_chance(world, node->is_witness ? 200 : 800))
+        return;
     node->doom = kills ? DOOM_KILL : DOOM_POWER_LOSS;
     node->doom_place = DOOM_ANYWHERE;
     node->doom_in = (uint32_t)world_below(world, 40);
@@ -682,6 +696,9 @@ static void choose_ailment(struct world *world, bool leaves_one) {
     if (!leaves_one) return;
     world->ailment = (enum ailment)world_between(world, 1, AILMENT_COUNT - 1);
     world->ailing = victim(world)->id;
+    /* The others have to include a data node. */
+    while (world->witnesses.is_used && roles_is_last_data_node(world, world->ailing))
+        world->ailing = world_any_node(world);
     world->result->figures.ailments[world->ailment]++;
     world_trace(world, world->ailing, "but for n%u: %s", world->ailing, names[world->ailment]);
 }
@@ -702,6 +719,7 @@ void faults_heal(struct world *world, bool leaves_one) {
     world_trace(world, 0, "all is mended");
     world->healed = true;
     world->healings++;
+    world->witnesses.healed_index = world->witnesses.commit_index;
     world->lull_until_us = 0;
     network_calm(world);
     retain_logs(world);
@@ -712,7 +730,7 @@ void faults_heal(struct world *world, bool leaves_one) {
         simulated_disk_mend(node->disk, &node->disk_config, world->now_us);
         node->doom = DOOM_NONE;
         node->is_dead = node->serves_again = false;
-        node->damage_is_due = false;
+        node->damage_is_due = node->changes_role = false;
         if (node->ready_us > world->now_us + 1000) node->ready_us = world->now_us + 1000;
         if (node->busy_until_us > node->ready_us) node->busy_until_us = node->ready_us;
         node->wall_offset_ms = 0;

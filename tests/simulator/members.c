@@ -5,6 +5,7 @@
  * --join does it: once some node has the configuration with it as committed. One that was removed
  * runs on for a while. While a node has not got back what its disk has lost, the others stay: it is
  * that one which may be replaced. */
+#include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
 enum { LOOK_MAX_US = 500 * 1000 };
@@ -73,6 +74,10 @@ void members_strike(struct world *world) {
     else
         plan->change = (struct replica_change){.kind = REPLICA_REMOVE, .id = to_be_removed(world)};
     uint32_t leaves = adds ? plan->change.member.replaces : plan->change.id;
+    /* The cluster refuses to lose its last data node, provided that it knows the roles. */
+    bool takes_last = world->witnesses.is_used && !adds && roles_is_last_data_node(world, leaves);
+    if (takes_last && !(members_are_settled(world) && roles_are_known(world))) return;
+    plan->takes_last_data_node = takes_last;
     plan->newly_leaving = leaves == 0 ? 0 : 1u << leaves & ~plan->leaving;
     plan->leaving |= plan->newly_leaving;
     if (leaves != 0) publishing_node_leaves(world, leaves);
@@ -85,7 +90,7 @@ void members_strike(struct world *world) {
 
 static void ask(struct world *world) {
     struct member_plan *plan = &world->member_plan;
-    struct node *node = &world->nodes[world_any_node(world)];
+    struct node *node = &world->nodes[world_any_data_node(world)];
     if (!runs(node) || replica_is_removed(node->replica)) return;
     plan->asked = node->id;
     plan->asked_boot = node->boots;
@@ -101,6 +106,7 @@ static const struct member *find_uuid(const struct members *members, const char 
 static void take_away(struct world *world, struct node *node) {
     world_trace(world, node->id, "n%u is taken away", node->id);
     node->exists = false;
+    world->result->figures.witnesses_removed += node->is_witness;
     world->member_plan.leaving &= ~(1u << node->id);
     node_kill(world, node, false);
 }
@@ -124,6 +130,7 @@ static bool start_new_node(struct world *world, const struct node *asked) {
                         .index = raft_members_index(raft),
                         .term = raft_term_at(raft, raft_commit_index(raft)),
                     });
+    roles_choose_for_joiner(world, &world->nodes[id], change->member.replaces);
     world_at(world, world->now_us + world_paced_us(world, 2, 10),
              (struct event){.kind = EVENT_START, .to = id});
     if (world->healed) clients_spread(world);
@@ -146,10 +153,13 @@ static bool is_over(struct world *world) {
         return false;
     case REPLICA_CHANGE_DONE:
         plan->ticket = 0; /* A new node's place has to be seen as committed. */
+        if (plan->takes_last_data_node && (roles_data_nodes(world) & ~(1u << plan->change.id)) == 0)
+            world_violation(world, "the last data node, n%u, is removed", plan->change.id);
         world->result->figures.nodes_removed += !adds;
         return !adds;
     case REPLICA_CHANGE_REFUSED:
         world_trace(world, plan->change.id, "refused: %s", status.reason);
+        world->result->figures.last_data_node_kept += plan->takes_last_data_node;
         plan->leaving &= ~plan->newly_leaving; /* not who leaves by an earlier change */
         return true;
     case REPLICA_CHANGE_LATE:
@@ -208,7 +218,8 @@ void members_describe(const struct world *world, struct buffer *out) {
     for (uint32_t id = 1; id <= world->node_count; id++) {
         const struct node *node = &world->nodes[id];
         if (!node->exists) continue;
-        buffer_append_format(out, " n%u%s", id, node->serves_again ? "" : " (does not serve)");
+        buffer_append_format(out, " n%u%s%s", id, node->is_witness ? " (witness)" : "",
+                             node->serves_again ? "" : " (does not serve)");
     }
     if (world->member_plan.is_open) buffer_append_format(out, "; the operator waits");
 }

@@ -27,6 +27,7 @@ simulate = executable('simulate',
     'presence.c',
     'publishing.c',
     'replicating.c',
+    'roles.c',
     'shards/coordinator.c',
     'shards/dates.c',
     'shards/links.c',
@@ -36,6 +37,8 @@ simulate = executable('simulate',
     'shards/routing.c',
     'simulate.c',
     'streams.c',
+    'witness_checks.c',
+    'witness_stages.c',
     'world.c',
     '../torture/news.c',
     '../unit/shadow.c',
@@ -48,6 +51,8 @@ test('simulate', simulate, suite: 'simulator', timeout: 300,
   args: ['--seeds', is_sanitized ? '10' : '80', '--regressions', files('regressions.txt')])
 test('simulate-shards', simulate, suite: 'simulator', timeout: 300,
   args: ['--shards', '--seeds', is_sanitized ? '20' : '250', '--regressions', files('shards/regressions.txt')])
+test('simulate-witness', simulate, suite: 'simulator', timeout: 300,
+  args: ['--witness', '--first', '101', '--seeds', is_sanitized ? '3' : '20'])
 if is_sanitized
   test('simulate-more', simulate, suite: ['simulator', 'long'], timeout: 300, args: ['--first', '11', '--seeds', '190'])
 endif

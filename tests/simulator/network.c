@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "raft/core/message.h"
 #include "src/replica/state/replica_internal.h"
+#include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
 static void calm(struct link *link) {
@@ -162,6 +163,7 @@ void network_send(struct world *world, uint32_t from, struct replica_packet *pac
     struct raft_message message;
     if (!packet->bulk && decode(chunk, &message, NULL, 0)) {
         checks_vote(world, &message);
+        witness_checks_message(world, &message);
         if (message.type == RAFT_TIMEOUT_NOW) world->nodes[from].handing_over_term = message.term;
     }
     keep(world, from, packet, chunk);

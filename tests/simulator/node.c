@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/witnesses.h"
 #include "tests/simulator/world.h"
 
 /* Of disk requests: the replica's own are in front of it. */
@@ -23,9 +24,12 @@ static uint64_t world_time_of(const struct node *node, uint64_t us) {
            node->clock_rate;
 }
 
+uint64_t world_wall_ms(const struct world *world) {
+    return (uint64_t)(1700000000000 + (int64_t)(world->now_us / 1000) + world->wall_skew_ms);
+}
+
 struct replica_moment node_moment(const struct world *world, const struct node *node) {
-    int64_t wall_ms = 1700000000000 + (int64_t)(world->now_us / 1000) + node->wall_offset_ms +
-                      world->wall_skew_ms;
+    int64_t wall_ms = (int64_t)world_wall_ms(world) + node->wall_offset_ms;
     return (struct replica_moment){clock_of(node, world->now_us), (uint64_t)wall_ms};
 }
 
@@ -50,6 +54,7 @@ void node_start(struct world *world, struct node *node) {
     if (node->boots == 0) apply_marker_reset(&node->marker, true);
     config.apply_marker = &node->marker;
     config.shards.context = node;
+    roles_configure(world, node, &config);
     node->boots++;
     node->phase = PHASE_IDLE;
     node->ready_us = world->now_us;
@@ -73,6 +78,7 @@ static void add_statistics(struct world *world, struct node *node) {
     figures->batches_given_up += statistics->batches_given_up;
     figures->batches_revoked += statistics->batches_revoked;
     figures->batches_deferred += statistics->batches_deferred;
+    figures->commands_withdrawn += statistics->commands_withdrawn;
     figures->reads_lease += statistics->reads_lease;
     figures->reads_index += statistics->reads_index;
     figures->reads_in_batch += statistics->reads_in_batch;
@@ -87,6 +93,13 @@ static void add_statistics(struct world *world, struct node *node) {
     figures->snapshot_parts_resumed += statistics->snapshot_parts_resumed;
     figures->log_cuts += statistics->log_cuts;
     struct replica_snapshot_status snapshot = replica_snapshot_status(node->replica);
+    if (node->is_witness) {
+        struct witness_status witness = replica_witness_status(node->replica);
+        figures->witness_compactions += statistics->log_cuts;
+        figures->witness_installs += statistics->snapshots_installed;
+        figures->witness_scrubs += witness.scrubs;
+        figures->witness_scrub_errors += witness.scrub_errors;
+    }
     figures->snapshots_made += snapshot.made;
     figures->snapshots_failed += snapshot.failed;
     figures->snapshots_loaded += snapshot.loaded > 0 && snapshot.loaded == snapshot.load_total;
@@ -118,6 +131,7 @@ void node_kill(struct world *world, struct node *node, bool power_loss) {
     node->has_crashed = false;
     add_statistics(world, node);
     checks_node_stops(node);
+    roles_node_stops(node);
     if (node->damage_is_due || node->vote_goes) damage_strike(world, node);
     clients_node_stopped(world, node->id);
     replica_destroy(node->replica);
@@ -425,6 +439,7 @@ static bool verify(struct world *world, struct node *node) {
     if (!replica_verify_is_due(node->replica)) return false;
     replica_verify_begin(node->replica);
     uint64_t digest = replica_full_digest(node->replica);
+    if (node->id == world->witnesses.diverged) digest = ~digest;
     world_trace(world, digest, "n%u verifies its state", node->id);
     replica_verify_done(node->replica, ERROR_NONE, digest, node_moment(world, node));
     return true;
@@ -456,7 +471,7 @@ static void operate(struct world *world, struct node *node) {
         forget_operations(node);
         return;
     }
-    if (world->is_calm || !world_chance(world, 2)) return;
+    if (world->is_calm || node->is_witness || !world_chance(world, 2)) return;
     if (replica_state(node->replica) != REPLICA_RUNNING) return;
     static const enum replica_operation_kind kinds[] = {REPLICA_TRANSFER, REPLICA_TRANSFER,
                                                         REPLICA_KEEP, REPLICA_VERIFY};
@@ -477,7 +492,8 @@ static void operate(struct world *world, struct node *node) {
  */
 bool world_defers(const struct world *world) {
     const struct world_options *options = world->options;
-    return options->seed % 3 == 0 && (options->planted_raft | options->planted_replica) == 0;
+    return options->seed % 3 == 0 &&
+           (options->planted_raft | options->planted_replica | options->planted_witness) == 0;
 }
 
 static void report_memory(struct world *world, struct node *node) {
@@ -506,6 +522,7 @@ static void step(struct world *world, struct node *node) {
         cluster_mode_check(world, node);
         if (world->crashing != NULL) crashing_tend(world, node);
         if (world->replicating != NULL) replicating_tend(world, node);
+        if (world->witnesses.is_used) witness_checks_tend(world, node);
         node->events_left = (uint32_t)world_between(world, 1, 16);
         node->phase = PHASE_EVENTS;
         break;
@@ -540,9 +557,11 @@ static void step(struct world *world, struct node *node) {
 /* A process whose log failed ends; so does one that its log refuses, which only faults excuse. */
 static void notice_trouble(struct world *world, struct node *node) {
     if (replica_state(node->replica) != REPLICA_DAMAGED) return;
+    if (world->witnesses.diverged != 0) return; /* witness_stages.c checks which nodes stop. */
     world_trace(world, node->id, "n%u stops: %s", node->id, replica_trouble(node->replica));
     const uint64_t *faults = world->result->figures.faults;
     bool is_excused = faults[FAULT_disk_errors] + faults[FAULT_full_disks] > 0 ||
+                      roles_excuse_stop(world, node) ||
                       (world->ailing == node->id && world->ailment == AILMENT_full_disk);
     if (!is_excused && !world->is_hopeless) {
         world_violation(world, "n%u stops: %s", node->id, replica_trouble(node->replica));

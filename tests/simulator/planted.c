@@ -7,6 +7,8 @@
 #define IN_REPLICA(BIT) .replica = REPLICA_PLANTED_##BIT
 #define IN_JOURNAL(BIT) .replica = JOURNAL_PLANTED_##BIT
 #define IN_SHARDS(BIT) .shards = SHARD_PLANTED_##BIT
+#define IN_WITNESS(BIT) .witness = WITNESS_PLANTED_##BIT, .needs_witnesses = true
+#define IN_WITNESS_CORE(BIT) .raft = RAFT_PLANTED_WITNESS_##BIT, .needs_witnesses = true
 
 const struct planted_bug planted_bugs[] = {
     {"vote-not-persisted", "Raft 5.2", IN_RAFT(VOTE_NOT_PERSISTED), .seeds_max = 400},
@@ -61,6 +63,17 @@ const struct planted_bug planted_bugs[] = {
     {"report-to-leader", "stalled disks", IN_REPLICA(REPORT_TO_LEADER), .seeds_max = 300},
     {"serve-stalled", "stalled disks", IN_REPLICA(SERVE_STALLED), .seeds_max = 400},
     {"drop-news", "etcd 17529", IN_REPLICA(DROP_NEWS), .seeds_max = 90},
+    {"witness-unsynced", "rule 13", IN_WITNESS(UNSYNCED), .seeds_max = 20},
+    {"witness-older-file", "rule 13", IN_WITNESS(OLDER_FILE), .seeds_max = 20},
+    {"witness-drops-suffix", "rule 13", IN_WITNESS(DROPS_SUFFIX), .seeds_max = 20},
+    {"witness-accepts-batch", "witnesses", IN_WITNESS(ACCEPTS_BATCH), .seeds_max = 20},
+    {"witness-grants-read", "witnesses", IN_WITNESS_CORE(GRANTS_READ), .seeds_max = 30},
+    {"witness-wall-stamp", "witnesses", IN_WITNESS(WALL_STAMP), .seeds_max = 20},
+    {"witness-wants-fit", "witnesses", IN_WITNESS_CORE(WANTS_FIT), .seeds_max = 30},
+    {"witness-no-origin", "rule 28", IN_WITNESS(NO_ORIGIN), .seeds_max = 20},
+    {"witness-reports-scan", "rule 31", IN_WITNESS(REPORTS_SCAN), .seeds_max = 60},
+    {"witness-digest-voter", "rule 23", IN_WITNESS(DIGEST_VOTER), .seeds_max = 20},
+    {"witness-void-promise", "rule 31", IN_WITNESS(VOID_PROMISE), .seeds_max = 300},
     {"write-while-frozen", "handover", IN_SHARDS(WRITE_WHILE_FROZEN), .seeds_max = 40},
     {"abort-after-give", "handover", IN_SHARDS(ABORT_AFTER_GIVE), .seeds_max = 100},
     {"give-after-abort", "handover", IN_SHARDS(GIVE_AFTER_ABORT), .seeds_max = 800},

@@ -12,7 +12,9 @@ struct planted_bug {
     /* How many seeds may pass until one fails, from any start: about four times the measured
      * median. Those below PLANTED_CHEAP are looked for in every build. */
     uint32_t seeds_max;
-    uint32_t shards; /* bits of enum shard_planted; these bugs are sought with several shards */
+    uint32_t shards;  /* bits of enum shard_planted; these bugs are sought with several shards */
+    uint32_t witness; /* bits of enum witness_planted */
+    bool needs_witnesses; /* the other bugs are sought in seeds without them */
 };
 enum { PLANTED_CHEAP = 100 };
 

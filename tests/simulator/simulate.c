@@ -21,7 +21,8 @@ enum {
     REGRESSIONS_MAX = 1000,
     FAILURES_SHOWN = 50,
     PROGRESS_SECONDS = 60,
-    FEW_SEEDS = 500,       /* not each ailment comes in so few */
+    FEW_SEEDS = 500, /* not each ailment comes in so few */
+    FEW_WITNESS_SEEDS = 15,
     FEW_SHARD_SEEDS = 200, /* these runs are short, so fewer miss many events */
 };
 
@@ -41,6 +42,7 @@ static void usage(void) {
             "       simulate --find-planted [--planted NAME | --cheap] [--once] [--max-seeds M]\n"
             "options: --nodes 1|3|5   instead of what the seed says\n"
             "         --shards        two or three Raft groups that move slots between them\n"
+            "         --witness       every seed has witnesses, instead of one in eight\n"
             "         --planted NAME  switches a mistake on; NAME is one of:\n");
     for (size_t i = 0; i < planted_bug_count; i++)
         fprintf(stderr, "           %s (%s)\n", planted_bugs[i].name, planted_bugs[i].rule);
@@ -136,15 +138,36 @@ static bool is_counted(const struct options *options, const char *name) {
     static const char *const only_with_shards[] = {SHARD_FIGURES(FIGURE_NAME)};
 #undef FIGURE_NAME
     static const char *const only_without[] = {
-        "slot_refusals",    "rights_changed",     "rights_used",         "rights_missed",
-        "transactions",     "messages_published", "messages_heard",      "subscription_events",
-        "rosters_compared", "leader_events",      "member_events",       "apply_crashes",
-        "skips_automatic",  "skips_forced",       "halts_behind_a_peer", "tolerances_checked"};
+        "slot_refusals",          "rights_changed",      "rights_used",
+        "rights_missed",          "transactions",        "messages_published",
+        "messages_heard",         "subscription_events", "rosters_compared",
+        "leader_events",          "member_events",       "apply_crashes",
+        "skips_automatic",        "skips_forced",        "halts_behind_a_peer",
+        "tolerances_checked",     "witness_promises",    "successions",
+        "successions_priority_0", "successions_halted",  "successions_restarted",
+        "witness_copies_loaded",  "digests_diverged"};
     bool has_shards = options->world.has_shards;
     size_t count = has_shards ? COUNT_OF(only_without) : COUNT_OF(only_with_shards);
     for (size_t i = 0; i < count; i++)
         if (strcmp(name, (has_shards ? only_without : only_with_shards)[i]) == 0) return false;
     return true;
+}
+
+/* The figures of witnesses need enough seeds that have some. */
+static bool lacks_witness_seeds(const struct totals *totals, const char *name) {
+#define FIGURE_NAME(name) #name,
+    static const char *const names[] = {WITNESS_FIGURES(FIGURE_NAME) "faults: role_changes"};
+#undef FIGURE_NAME
+    static const char *const frequent[] = {
+        "witness_elections", "witness_compactions",   "witness_scrubs",
+        "witness_refusals",  "became_witness",        "became_data_node",
+        "successions",       "witness_copies_loaded", "digests_diverged"};
+    uint64_t needed = 0;
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (strcmp(name, names[i]) == 0) needed = FEW_SEEDS;
+    for (size_t i = 0; i < COUNT_OF(frequent); i++)
+        if (strcmp(name, frequent[i]) == 0) needed = FEW_WITNESS_SEEDS;
+    return totals->figures.witness_seeds < needed;
 }
 
 /* What has to have happened at all for a report over many seeds to mean anything. */
@@ -158,7 +181,7 @@ static uint64_t report(const struct options *options, const struct totals *total
         bool needed;
     } rows[] = {
 #define FIGURE_ROW(name) {#name, figures->name, true},
-        FIGURES(FIGURE_ROW) SHARD_FIGURES(FIGURE_ROW)
+        FIGURES(FIGURE_ROW) SHARD_FIGURES(FIGURE_ROW) WITNESS_FIGURES(FIGURE_ROW)
 #undef FIGURE_ROW
 #define FAULT_ROW(name) {"faults: " #name, figures->faults[FAULT_##name], true},
             FAULTS(FAULT_ROW)
@@ -175,7 +198,8 @@ static uint64_t report(const struct options *options, const struct totals *total
                          strcmp(rows[i].name, "member_events") == 0 ||
                          strcmp(rows[i].name, "forgets_refuted") == 0 ||
                          strcmp(rows[i].name, "votes_lost_together") == 0;
-        bool is_rare = (is_seldom && totals->seeds < FEW_SEEDS) ||
+        bool is_rare = lacks_witness_seeds(totals, rows[i].name) ||
+                       (is_seldom && totals->seeds < FEW_SEEDS) ||
                        (options->world.has_shards && totals->seeds < FEW_SHARD_SEEDS);
         bool may_be_none = is_rare || strcmp(rows[i].name, "undecided") == 0 ||
                            strcmp(rows[i].name, "shards_reconnected") == 0 ||
@@ -202,6 +226,7 @@ static void complain(const struct options *options, uint64_t seed,
            (unsigned long long)seed, result->violation, (unsigned long long)seed);
     if (options->world.nodes != 0) printf(" --nodes %u", options->world.nodes);
     if (options->world.has_shards) printf(" --shards");
+    if (options->world.witnesses == WITNESSES_ALWAYS) printf(" --witness");
     if (options->only != NULL) printf(" --planted %s", options->only);
     printf("\n");
 }
@@ -256,9 +281,14 @@ static uint64_t run_range(const struct options *options, uint64_t first, uint64_
     }
 }
 
-/* A line each: a seed, and what it once found. The file is closed before the first child is made:
- * a child that exits would set back the place in a file it shares. */
-static uint32_t read_regressions(const char *path, uint64_t seeds[REGRESSIONS_MAX]) {
+struct regression {
+    uint64_t seed;
+    bool has_witnesses;
+};
+
+/* A line each: a seed, perhaps --witness, and what it once found. The file is closed before the
+ * first child is made: a child that exits would set back the place in a file it shares. */
+static uint32_t read_regressions(const char *path, struct regression seeds[REGRESSIONS_MAX]) {
     FILE *file = fopen(path, "r");
     if (file == NULL) {
         perror(path);
@@ -271,17 +301,20 @@ static uint32_t read_regressions(const char *path, uint64_t seeds[REGRESSIONS_MA
         unsigned long long seed = strtoull(line, &end, 10);
         if (line[0] == '#' || end == line) continue;
         CHECK(count < REGRESSIONS_MAX);
-        seeds[count++] = seed;
+        seeds[count++] = (struct regression){seed, strstr(end, " --witness ") == end};
     }
     fclose(file);
     return count;
 }
 
 static void run_regressions(const struct options *options, struct totals *totals) {
-    uint64_t seeds[REGRESSIONS_MAX];
+    struct regression seeds[REGRESSIONS_MAX];
     uint32_t count = read_regressions(options->regressions, seeds);
-    for (uint32_t i = 0; i < count && !is_interrupted; i++)
-        (void)run_range(options, seeds[i], 1, totals);
+    for (uint32_t i = 0; i < count && !is_interrupted; i++) {
+        struct options own = *options;
+        own.world.witnesses = seeds[i].has_witnesses ? WITNESSES_ALWAYS : WITNESSES_BY_SEED;
+        (void)run_range(&own, seeds[i].seed, 1, totals);
+    }
 }
 
 /* Stopped by a signal it ends as if no more had been asked for, and says where to go on. */
@@ -320,6 +353,20 @@ static int run_one(const struct options *options) {
 
 /* --- planted bugs --------------------------------------------------------------------------- */
 
+/* The kind of seeds in which it is sought. */
+static void choose_seeds_for(struct world_options *world, const struct planted_bug *bug) {
+    world->has_shards |= bug->shards != 0;
+    if (bug->needs_witnesses) world->witnesses = WITNESSES_ALWAYS;
+    if (world->witnesses == WITNESSES_BY_SEED) world->witnesses = WITNESSES_NEVER;
+}
+
+static void plant(struct world_options *world, const struct planted_bug *bug) {
+    world->planted_raft = bug->raft;
+    world->planted_replica = bug->replica;
+    world->planted_shards = bug->shards;
+    world->planted_witness = bug->witness;
+}
+
 static uint64_t seeds_max_of(const struct options *options, const struct planted_bug *bug) {
     return options->max_seeds != 0 ? options->max_seeds : bug->seeds_max;
 }
@@ -328,9 +375,7 @@ static uint64_t seeds_max_of(const struct options *options, const struct planted
 static uint64_t seek_bug(const struct options *options, const struct planted_bug *bug,
                          uint64_t first, uint64_t *seed, char *violation) {
     struct world_options world = options->world;
-    world.planted_raft = bug->raft;
-    world.planted_replica = bug->replica;
-    world.planted_shards = bug->shards;
+    plant(&world, bug);
     uint64_t max = seeds_max_of(options, bug);
     for (uint64_t done = 0; done < max; done += options->jobs) {
         run_side_by_side(&world, first + done, options->jobs, true);
@@ -393,8 +438,11 @@ static int find_planted(const struct options *options) {
         if (options->only != NULL && strcmp(options->only, bug->name) != 0) continue;
         if (options->only_cheap && bug->seeds_max > PLANTED_CHEAP) continue;
         if (options->world.has_shards && bug->shards == 0) continue;
+        if (options->only == NULL && options->world.witnesses == WITNESSES_ALWAYS &&
+            !bug->needs_witnesses)
+            continue;
         struct options for_bug = *options;
-        for_bug.world.has_shards = bug->shards != 0;
+        choose_seeds_for(&for_bug.world, bug);
         if (judge_bug(&for_bug, bug)) {
             passed++;
         } else {
@@ -448,10 +496,8 @@ static struct options options_of(int count, char **arguments) {
             options.regressions = value_of(&i, count, arguments);
         } else if (strcmp(name, "--planted") == 0) {
             options.only = value_of(&i, count, arguments);
-            options.world.planted_raft = planted_of(options.only)->raft;
-            options.world.planted_replica = planted_of(options.only)->replica;
-            options.world.planted_shards = planted_of(options.only)->shards;
-            options.world.has_shards |= options.world.planted_shards != 0;
+        } else if (strcmp(name, "--witness") == 0) {
+            options.world.witnesses = WITNESSES_ALWAYS;
         } else if (strcmp(name, "--shards") == 0) {
             options.world.has_shards = true;
         } else if (strcmp(name, "--trace") == 0) {
@@ -467,9 +513,9 @@ static struct options options_of(int count, char **arguments) {
         }
     }
     if (options.jobs < 1 || options.jobs > JOBS_MAX || options.world.nodes > NODES_MAX) usage();
-    if (options.find_planted)
-        options.world.planted_raft = options.world.planted_replica = options.world.planted_shards =
-            0;
+    if (options.only == NULL) return options;
+    choose_seeds_for(&options.world, planted_of(options.only));
+    if (!options.find_planted) plant(&options.world, planted_of(options.only));
     return options;
 }
 

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "src/lua/script_commands.h"
 #include "tests/simulator/shards/coordinator.h"
+#include "tests/simulator/witnesses.h"
 
 enum {
     STEPS_MAX = 6000000,
@@ -166,6 +167,7 @@ static void choose_config(struct world *world) {
     config->registry = world->registry;
     config->planted = world->options->planted_replica;
     config->raft.planted = world->options->planted_raft;
+    config->planted_witness = world->options->planted_witness;
     config->raft.members = &world->founders;
     /* Short elections against the same disks, delays and pauses: more changes of power. */
     if (world_chance(world, 700)) {
@@ -209,6 +211,7 @@ static void choose_config(struct world *world) {
 static uint32_t choose_node_count(struct world *world) {
     uint64_t chosen = world_below(world, 10);
     if (world->options->nodes != 0) return world->options->nodes;
+    if (roles_seed_has_witnesses(world->options)) return chosen < 3 ? 5 : 3;
     if (chosen == 0) return 1;
     return chosen == 1 ? 5 : 3;
 }
@@ -232,12 +235,20 @@ uint32_t world_any_node(struct world *world) {
     return world_nth_node(world, (uint32_t)world_below(world, world_count_nodes(world)));
 }
 
+uint32_t world_any_data_node(struct world *world) {
+    uint32_t id = world_any_node(world);
+    CHECK(roles_data_nodes(world) != 0);
+    while (world->nodes[id].is_witness)
+        id = world_any_node(world);
+    return id;
+}
+
 struct replica *world_newest(const struct world *world) {
     struct replica *newest = NULL;
     for (uint32_t id = 1; id <= NODES_MAX; id++) {
         struct replica *replica = world->nodes[id].replica;
         if (replica == NULL || replica_state(replica) != REPLICA_RUNNING) continue;
-        if (replica_is_unloaded(replica)) continue;
+        if (replica_is_unloaded(replica) || replica_is_witness(replica)) continue;
         if (newest == NULL || replica_applied_index(replica) > replica_applied_index(newest))
             newest = replica;
     }
@@ -356,6 +367,9 @@ void world_set_up(struct world *world, const struct world *first) {
     world->registry = first->registry;
     /* Decided beside the world's own chance. */
     world->peer_protocol = random_mix(world->options->seed ^ 0xce11) % 4 == 0 ? 4 : LEVEL_NEWEST;
+    world->witnesses.is_used = roles_seed_has_witnesses(world->options) && world->node_count > 1;
+    if (world->witnesses.is_used) world->peer_protocol = LEVEL_NEWEST;
+    world->result->figures.witness_seeds |= world->witnesses.is_used;
     world->checks = checks_create();
     uint64_t uuid_before = world->member_plan.next_uuid;
     choose_founders(world);
@@ -372,6 +386,7 @@ void world_set_up(struct world *world, const struct world *first) {
         world_at(world, world_between(world, 0, 20000),
                  (struct event){.kind = EVENT_START, .to = id});
     }
+    roles_choose(world);
     if (world->coordinator == NULL)
         world_at(world, world_between(world, 0, 1000 * 1000), (struct event){.kind = EVENT_FAULT});
     if (world->fault_on[FAULT_members]) world_at(world, 0, (struct event){.kind = EVENT_OPERATOR});
@@ -387,6 +402,7 @@ void world_tear_down(struct world *world) {
     crashing_destroy(world);
     replicating_destroy(world);
     checks_destroy(world->checks);
+    buffer_clear(&world->witnesses.log_bytes);
     if (world->group > 0) return; /* The rest belongs to the first group. */
     clients_destroy(world->clients);
     appending_destroy(world);
@@ -434,7 +450,7 @@ static void go_on(struct world *world) {
         world_run_event(world);
 }
 
-static bool run_until(struct world *world, uint64_t end_us, bool (*done)(struct world *world)) {
+bool world_run_until(struct world *world, uint64_t end_us, bool (*done)(struct world *world)) {
     while (world->now_us < end_us && !world->result->violated) {
         go_on(world);
         if (done != NULL && done(world)) return true;
@@ -445,9 +461,11 @@ static bool run_until(struct world *world, uint64_t end_us, bool (*done)(struct 
 }
 
 static bool all_serve(struct world *world) {
-    for (uint32_t id = 1; id <= world->node_count; id++)
-        if (world->nodes[id].exists && id != world->ailing && !world->nodes[id].serves_again)
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        const struct node *node = &world->nodes[id];
+        if (node->exists && id != world->ailing && !node->is_dead && !node->serves_again)
             return false;
+    }
     return members_are_settled(world);
 }
 
@@ -499,13 +517,13 @@ static bool awaits_level(const struct world *world) {
 }
 
 /* All that are well serve before long. */
-static bool comes_back(struct world *world) {
+bool world_comes_back(struct world *world) {
     clients_spread(world);
     uint64_t began_us = world->now_us, bound_us = world_patience_us(world);
-    bool came = run_until(world, began_us + bound_us, all_serve);
+    bool came = world_run_until(world, began_us + bound_us, all_serve);
     if (!came && world->ailing != 0 && awaits_level(world)) {
         bound_us += world->replica_config.unsealed_wait_us;
-        came = run_until(world, began_us + bound_us, all_serve);
+        came = world_run_until(world, began_us + bound_us, all_serve);
     }
     if (!came) {
         if (world->is_hopeless) return false; /* Nobody may speak for what a majority has lost. */
@@ -561,7 +579,7 @@ static bool keeps_its_leader(struct world *world) {
     if (leader == 0 || !is_well || is_overtaken(world, leader)) return true;
     uint64_t term = raft_term(replica_raft(world->nodes[leader].replica));
     uint64_t end_us = world->now_us + STABLE_ELECTIONS * election_us(world);
-    bool was_unseated = run_until(world, end_us, led_and_does_not);
+    bool was_unseated = world_run_until(world, end_us, led_and_does_not);
     if (!was_unseated) return !world->result->violated;
     bool handed_over = world->nodes[leader].handing_over_term >= term;
     if (handed_over || is_unfit(&world->nodes[leader])) return true;
@@ -573,7 +591,7 @@ static bool keeps_its_leader(struct world *world) {
 static bool endures(struct world *world) {
     if (!keeps_its_leader(world)) return false;
     if (world->ailment == AILMENT_hung_disk)
-        run_until(world, world->now_us + hanging_grace_us(world) + 500 * 1000, NULL);
+        world_run_until(world, world->now_us + hanging_grace_us(world) + 500 * 1000, NULL);
     return !world->result->violated;
 }
 
@@ -581,7 +599,7 @@ static bool endures(struct world *world) {
 static bool lives_with_an_ailment(struct world *world) {
     bool stays = world_chance(world, 500);
     faults_heal(world, stays);
-    if (!comes_back(world)) return false;
+    if (!world_comes_back(world)) return false;
     if (!stays) faults_fall_ill(world);
     return endures(world);
 }
@@ -591,29 +609,32 @@ static bool lives_with_an_ailment(struct world *world) {
 static bool lives_through_a_hang(struct world *world) {
     faults_hang_one(world);
     world->lull_until_us = world->now_us + hanging_grace_us(world) + 100 * 1000;
-    run_until(world, world->lull_until_us + 500 * 1000, NULL);
+    world_run_until(world, world->lull_until_us + 500 * 1000, NULL);
     faults_heal(world, false);
-    return comes_back(world);
+    return world_comes_back(world);
 }
 
 static void live(struct world *world) {
-    run_until(world, world_between(world, 2000, 8000) * 1000, NULL);
+    world_run_until(world, world_between(world, 2000, 8000) * 1000, NULL);
     if (world->result->violated) return;
+    bool has_witnesses = world->witnesses.is_used;
+    if (has_witnesses && !witness_stages_under_faults(world)) return;
     /* With an operator at work it would not be known who is to be well. */
     bool has_ailment = !world->fault_on[FAULT_members] && world->node_count > 1 &&
-                       world_chance(world, 850) && !damage_is_open(world) &&
-                       !(world->is_calm && world->scapegoat == 0);
+                       !world->witnesses.had_succession && world_chance(world, 850) &&
+                       !damage_is_open(world) && !(world->is_calm && world->scapegoat == 0);
     if (has_ailment && !lives_with_an_ailment(world)) return;
     faults_heal(world, false);
-    if (!comes_back(world)) return;
+    if (!world_comes_back(world)) return;
     if (world->fault_on[FAULT_hung_disks] && !lives_through_a_hang(world)) return;
+    if (has_witnesses && !witness_stages_when_healthy(world)) return;
     clients_stop(world);
-    if (!run_until(world, world->now_us + patience_us(world), all_agree)) {
+    if (!world_run_until(world, world->now_us + patience_us(world), all_agree)) {
         world_violation(world, "the nodes do not agree in the end, or owe their clients answers");
         return;
     }
     clients_ask_all(world);
-    if (!run_until(world, world->now_us + patience_us(world), all_answered)) {
+    if (!world_run_until(world, world->now_us + patience_us(world), all_answered)) {
         world_violation(world, "the last reads are not answered");
         return;
     }
@@ -626,6 +647,7 @@ static void live(struct world *world) {
     if (!world->result->violated) jobs_judge(world);
     if (!world->result->violated) streams_judge(world);
     if (!world->result->violated) publishing_judge(world);
+    if (!world->result->violated && has_witnesses) witness_stages_after_verdict(world);
 }
 
 void world_run(const struct world_options *options, struct world_result *result) {

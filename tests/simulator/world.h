@@ -17,6 +17,7 @@
  *   cluster_mode.c  turns cluster-enabled on and off
  *   pausing.c  sends CLIENT PAUSE and CLIENT UNPAUSE
  *   hanging.c  what must hold while a disk hangs
+ *   witnesses.h  seeds with witnesses: roles.c, witness_checks.c, witness_stages.c
  *   checks.c   what must hold after each step
  *   shards/    runs several worlds as the shards of one cluster (coordinator.h)
  *
@@ -63,7 +64,8 @@ enum { GROUPS_MAX = 3 };
     X(disconnections)                                                                              \
     X(members)                                                                                     \
     X(sieges)                                                                                      \
-    X(hung_disks)
+    X(hung_disks)                                                                                  \
+    X(role_changes)
 #define FAULT_ENUMERATOR(name) FAULT_##name,
 enum fault { FAULTS(FAULT_ENUMERATOR) FAULT_COUNT };
 #undef FAULT_ENUMERATOR
@@ -90,6 +92,7 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(batches_resent)                                                                              \
     X(batches_duplicate)                                                                           \
     X(batches_given_up)                                                                            \
+    X(commands_withdrawn)                                                                          \
     X(batches_deferred)                                                                            \
     X(batches_revoked)                                                                             \
     X(reads_lease)                                                                                 \
@@ -189,22 +192,37 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(shard_messages_astray)                                                                       \
     X(shard_link_cuts)                                                                             \
     X(followers_stalled)
+/* The same for seeds with witnesses. */
+#define WITNESS_FIGURES(X)                                                                         \
+    X(witness_seeds)                                                                               \
+    X(witness_elections)                                                                           \
+    X(witness_compactions)                                                                         \
+    X(witness_installs) X(witness_scrubs) X(witness_scrub_errors) X(witness_refusals)              \
+        X(witness_reads_refused) X(witness_promises) X(witnesses_joined) X(witnesses_removed)      \
+            X(last_data_node_kept) X(became_witness) X(became_witness_blocked) X(became_data_node) \
+                X(successions) X(successions_priority_0) X(successions_halted)                     \
+                    X(successions_restarted) X(witness_copies_loaded) X(digests_diverged)
 struct figures {
 #define FIGURE(name) uint64_t name;
     FIGURES(FIGURE)
     SHARD_FIGURES(FIGURE)
+    WITNESS_FIGURES(FIGURE)
 #undef FIGURE
     uint64_t faults[FAULT_COUNT];
     uint64_t ailments[AILMENT_COUNT];
 };
+
+enum witness_choice { WITNESSES_BY_SEED, WITNESSES_ALWAYS, WITNESSES_NEVER };
 
 struct world_options {
     uint64_t seed;
     uint32_t nodes;                         /* 0: the seed decides */
     uint32_t planted_raft, planted_replica; /* for the replicas only */
     uint32_t planted_shards;                /* enum shard_planted */
-    bool has_shards;                        /* several Raft groups */
-    bool trace;                             /* a line an event on standard output */
+    uint32_t planted_witness;               /* enum witness_planted */
+    enum witness_choice witnesses;
+    bool has_shards; /* several Raft groups */
+    bool trace;      /* a line an event on standard output */
 };
 
 /* One run's outcome; plain memory, so that it can be shared between processes. */
@@ -354,6 +372,14 @@ struct node {
 
     struct hang_view hang_views[NODES_MAX + 1];
 
+    /* Seeds with witnesses. */
+    bool is_witness;           /* its process, or the last one */
+    bool changes_role;         /* at its next start */
+    bool has_run;              /* some process of it has finished its start-up */
+    bool had_blocked_clients;  /* when its process ended */
+    struct skip promise;       /* crashing.c: the one that it gave as a witness; index 0: none */
+    uint64_t checked_snapshot; /* the index of this process's snapshot */
+
     /* checks.c */
     bool recovered; /* has been compared with what was durable when the process ended */
     uint64_t durable_index, durable_term;
@@ -382,13 +408,34 @@ struct link {
 /* What the operator is at who changes the members: one change at a time, asked for until its
  * outcome is known. */
 struct member_plan {
-    bool is_open, is_busy; /* busy: never rests */
+    bool is_open, is_busy;     /* busy: never rests */
+    bool takes_last_data_node; /* so it has to be refused */
     struct replica_change change;
     uint32_t asked; /* node */
     uint64_t asked_boot, ticket;
     uint64_t next_uuid;
     uint32_t leaving;       /* nodes that it wants gone, as bits 1 << id */
     uint32_t newly_leaving; /* of those: by the change that is open */
+};
+
+/* witnesses.h. Sets of nodes are bits 1 << id. */
+struct witnesses {
+    bool is_used;              /* in this seed */
+    uint32_t without_priority; /* the node with raft-priority 0, or 0 */
+
+    uint64_t promoted_us;                /* when a witness last became a data node; 0: never */
+    uint64_t commit_index, healed_index; /* now, and at the last healing */
+    struct buffer log_bytes; /* a uint64_t for each committed entry: the log's size up to there */
+    uint64_t largest_entry;
+    uint64_t stamp_ms; /* of the last committed entry */
+    bool knows_stamp;
+    uint32_t wrong_clocks; /* the nodes whose wall clocks have jumped */
+    bool time_is_excused;  /* such clocks may have set log time */
+
+    bool had_succession;
+    uint32_t survivor; /* the only data node that stays up to date before it */
+    uint32_t halted;   /* the nodes that have halted since that one was lost */
+    uint32_t diverged; /* the node that reports a wrong digest, or 0 */
 };
 
 struct world {
@@ -441,6 +488,7 @@ struct world {
     struct publishing *publishing;
     struct presence *presence;
     struct replicating *replicating; /* NULL: not in this seed */
+    struct witnesses witnesses;
     struct checks *checks;
     uint64_t log_ms; /* the latest stamp of an entry that any node has ever applied */
 };
@@ -466,11 +514,17 @@ struct node *world_next_node(struct world *world, uint64_t *due_us);
 void world_run_event(struct world *world);             /* the first one */
 uint64_t world_patience_us(const struct world *world); /* for a stage after the healing */
 
+/* For stages. Returns whether `done` came true in time; true if it is NULL. */
+bool world_run_until(struct world *world, uint64_t end_us, bool (*done)(struct world *world));
+/* The liveness check after a healing. Returns false if the run ends here. */
+bool world_comes_back(struct world *world);
+
 /* A node with an empty disk. */
 void world_make_node(struct world *world, uint32_t id, uint64_t uuid, struct raft_position joined);
 /* One that exists, by chance; or the i-th, counted round and round. */
 uint32_t world_count_nodes(const struct world *world);
 uint32_t world_any_node(struct world *world);
+uint32_t world_any_data_node(struct world *world);
 uint32_t world_nth_node(const struct world *world, uint32_t i);
 /* When all nodes agree: the one that is furthest, and what it answers to a command that reads (its
  * words parted by single spaces). *text holds the bytes that the answer points to. */
@@ -496,6 +550,7 @@ void node_start(struct world *world, struct node *node);
 void node_kill(struct world *world, struct node *node, bool power_loss);
 void world_black_out(struct world *world); /* The power is gone everywhere at once. */
 uint64_t node_clock_us(const struct world *world, const struct node *node); /* its monotonic one */
+uint64_t world_wall_ms(const struct world *world); /* what a correct wall clock shows */
 /* The present, by both its clocks. */
 struct replica_moment node_moment(const struct world *world, const struct node *node);
 /* When the node has something to do; UINT64_MAX: it waits for others. */
@@ -661,9 +716,11 @@ void streams_judge(struct world *world);
 /* crashing.c: tend, hear, kill and note_decisions only in seeds that have it */
 void crashing_create(struct world *world);
 void crashing_tend(struct world *world, struct node *node); /* at a turn's beginning */
+/* One more, beyond those of the seed's own schedule. */
+void crashing_send(struct world *world, struct node *node);
 void crashing_hear(struct world *world, struct node *node, struct session *session);
 void crashing_kill(struct world *world, struct node *node);
-void crashing_note_decisions(struct world *world, const struct node *node);
+void crashing_note_decisions(struct world *world, struct node *node);
 /* Between a command and a forced skip of it, some other node may have had another state. */
 bool crashing_excuses_digest(const struct node *node);
 /* A forced skip has removed a command that some node had applied. The guard of a watched

@@ -292,9 +292,10 @@ static void end_power_loss(struct faults *faults, struct fault *fault) {
     nodes_regain_power(faults->nodes, fault->nodes);
 }
 
-/* Large values through one of the befallen: segments that stand ready are used up so. */
+/* Large values through one of the befallen: segments that stand ready are used up so. A witness
+ * accepts no writes, so the first data node takes its place. */
 static void write_bulk(struct faults *faults, int node) {
-    redisContext *client = node_connect(faults->nodes, node);
+    redisContext *client = node_connect(faults->nodes, node < faults->nodes->data_count ? node : 0);
     char *bulk = memory_allocate_zeroed(BULK_BYTES);
     uint64_t until_us = clock_us() + (uint64_t)BULK_MS * 1000;
     while (client != NULL && clock_us() < until_us) {

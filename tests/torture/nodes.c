@@ -41,6 +41,7 @@ struct nodes *nodes_create(struct lab *lab, const struct nodes_settings *setting
     struct nodes *nodes = memory_allocate_zeroed(sizeof(*nodes));
     nodes->lab = lab;
     nodes->count = settings->count;
+    nodes->data_count = settings->count - settings->witnesses;
     for (int i = 0; settings->options != NULL && settings->options[i] != NULL; i++) {
         CHECK(i + 1 < NODES_OPTIONS_MAX);
         nodes->options[i] = settings->options[i];
@@ -123,6 +124,10 @@ void node_start(struct nodes *nodes, int number) {
         count++;
     for (int i = 0; nodes->options[i] != NULL; i++)
         all[count++] = nodes->options[i];
+    if (number >= nodes->data_count) {
+        all[count++] = "--raft-role";
+        all[count++] = "witness";
+    }
     CHECK(count < ARGUMENTS_MAX);
     pid_t parent = getpid();
     node->log_from = node_log_end(nodes, number);
@@ -278,8 +283,9 @@ bool node_info(const struct nodes *nodes, int node, const char *field, char *tex
 }
 
 bool node_serves(const struct nodes *nodes, int node) {
+    const char *field = node < nodes->data_count ? "raft_serves" : "raft_participates";
     char text[16];
-    return node_info(nodes, node, "raft_serves", text, sizeof(text)) && strcmp(text, "1") == 0;
+    return node_info(nodes, node, field, text, sizeof(text)) && strcmp(text, "1") == 0;
 }
 
 static bool all_serve(const struct nodes *nodes) {
@@ -315,9 +321,10 @@ static bool read_states(const struct nodes *nodes, struct state *states) {
         redisReply *reply = ask_info(nodes, i);
         if (reply == NULL) return false;
         struct state *state = &states[i];
+        const char *index_field =
+            i < nodes->data_count ? "raft_last_applied_index" : "raft_witness_scanned_index";
         bool found =
-            find_field(reply->str, "raft_last_applied_index", state->applied,
-                       sizeof(state->applied)) &&
+            find_field(reply->str, index_field, state->applied, sizeof(state->applied)) &&
             find_field(reply->str, "raft_state_digest", state->digest, sizeof(state->digest));
         freeReplyObject(reply);
         if (!found || strcmp(state->applied, states[0].applied) != 0) return false;
@@ -331,7 +338,7 @@ bool nodes_are_equal(const struct nodes *nodes, uint32_t milliseconds, char *pro
         snprintf(problem, size, "the nodes do not come to one applied index");
         return false;
     }
-    for (int i = 1; i < nodes->count; i++) {
+    for (int i = 1; i < nodes->data_count; i++) {
         if (strcmp(states[i].digest, states[0].digest) == 0) continue;
         snprintf(problem, size, "at index %s node %d has digest %s, node 1 %s", states[0].applied,
                  i + 1, states[i].digest, states[0].digest);

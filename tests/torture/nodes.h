@@ -25,6 +25,7 @@ struct node {
 struct nodes {
     struct lab *lab;
     int count;
+    int data_count; /* The data nodes come first, and the others are witnesses. */
     struct node at[TORTURE_NODES_MAX];
     char list[TORTURE_PATH_MAX];            /* as --cluster takes it */
     const char *options[NODES_OPTIONS_MAX]; /* for every node, NULL at the end */
@@ -32,6 +33,7 @@ struct nodes {
 
 struct nodes_settings {
     int count;
+    int witnesses; /* how many of them */
     uint32_t disk_mebibytes;
     const char *const *options;                  /* NULL at the end */
     bool caches_are_volatile[TORTURE_NODES_MAX]; /* shim.h */
@@ -63,12 +65,14 @@ redisContext *node_connect_for_data(const struct nodes *nodes, int node);
 bool node_hold_up(const struct nodes *nodes, int node, uint32_t milliseconds);
 /* A field of INFO raft; false: no answer, no such field. */
 bool node_info(const struct nodes *nodes, int node, const char *field, char *text, size_t size);
+/* A witness serves no data: it counts if it follows a data node. */
 bool node_serves(const struct nodes *nodes, int node);
 /* All run and serve within the time. */
 bool nodes_await_serving(const struct nodes *nodes, uint32_t milliseconds);
 /* The running node that says it leads and serves; -1: none does now. */
 int nodes_leader(const struct nodes *nodes);
-/* All have come to one applied index, with one digest there. False: `problem` says what differs. */
+/* All have come to one applied index, and the data nodes have one digest there. False: `problem`
+ * says what differs. */
 bool nodes_are_equal(const struct nodes *nodes, uint32_t milliseconds, char *problem, size_t size);
 
 /* Where the log ends now, and whether a text stands in it behind such a place. */

@@ -31,7 +31,8 @@ enum {
 struct options {
     double minutes;
     uint64_t seed;
-    int nodes; /* 0: the seed chooses */
+    int nodes;    /* 0: the seed chooses */
+    bool witness; /* in the rounds: 2 + 1 or 3 + 2 */
     bool verbose, rounds_only, scenarios_only, mix_only;
 };
 
@@ -39,7 +40,7 @@ struct round {
     struct lab *lab;
     const struct options *options;
     uint64_t seed;
-    int node_count;
+    int node_count, witnesses;
     uint32_t length_ms;
     const char *read_mode, *log_memory;
     struct nodes *nodes;
@@ -62,6 +63,7 @@ static void set_up(struct round *round) {
     uint64_t sizes = random_below(&random, 2), modes = random_below(&random, 2);
     uint64_t memories = random_below(&random, 2);
     round->node_count = round->options->nodes != 0 ? round->options->nodes : sizes == 0 ? 3 : 5;
+    round->witnesses = round->options->witness ? round->node_count / 2 : 0;
     round->read_mode = modes == 0 ? "lease" : "index";
     /* With little of the log in memory, who missed something is fed from the segments; with little
      * of it on the disk, too, from a snapshot, and files go round. */
@@ -71,8 +73,10 @@ static void set_up(struct round *round) {
         "--raft-read-mode",  round->read_mode,          "--raft-log-memory",
         round->log_memory,   "--raft-snapshot-log-min", is_small ? "1mb" : "512mb",
         "--raft-log-retain", is_small ? "0" : "256mb",  NULL};
-    struct nodes_settings settings = {
-        .count = round->node_count, .disk_mebibytes = DISK_MEBIBYTES, .options = options};
+    struct nodes_settings settings = {.count = round->node_count,
+                                      .witnesses = round->witnesses,
+                                      .disk_mebibytes = DISK_MEBIBYTES,
+                                      .options = options};
     /* All forget in one round of two, so that a power cut finds what nobody has synced. */
     bool all_forget = random_below(&random, 2) == 0;
     for (int i = 0; i < round->node_count; i++)
@@ -85,7 +89,7 @@ static void set_up(struct round *round) {
         hosts[i] = (struct wire_host){.device = place->device, .address = place->address};
     }
     round->wire = wire_create(hosts, round->node_count + 1, random_next(&random));
-    round->workload = workload_create(round->lab, round->node_count, random_next(&random));
+    round->workload = workload_create(round->lab, round->nodes->data_count, random_next(&random));
     round->faults =
         faults_create(round->nodes, round->wire, random_next(&random), round->length_ms);
     for (int i = 0; i < round->node_count; i++)
@@ -194,9 +198,10 @@ static bool run_round(struct lab *lab, const struct options *options, uint64_t s
                       uint32_t length_ms) {
     struct round round = {.lab = lab, .options = options, .seed = seed, .length_ms = length_ms};
     set_up(&round);
-    printf("seed %llu: %d nodes, reads by %s, %s of log in memory, %u s of faults\n",
-           (unsigned long long)seed, round.node_count, round.read_mode, round.log_memory,
-           length_ms / 1000);
+    printf(
+        "seed %llu: %d nodes (witnesses: %d), reads by %s, %s of log in memory, %u s of faults\n",
+        (unsigned long long)seed, round.node_count, round.witnesses, round.read_mode,
+        round.log_memory, length_ms / 1000);
     fflush(stdout);
     bool fine = nodes_await_serving(round.nodes, SERVING_MS);
     if (!fine)
@@ -218,8 +223,9 @@ static bool run_round(struct lab *lab, const struct options *options, uint64_t s
     printf("  %s%s%s\n", verdict, fine ? "" : ": ", round.problem);
     if (!fine) {
         lab->keep = true;
-        printf("  again: --rounds --seed %llu --nodes %d --minutes 1; files: %s\n",
-               (unsigned long long)seed, round.node_count, lab->root);
+        printf("  again: --rounds --seed %llu --nodes %d%s --minutes 1; files: %s\n",
+               (unsigned long long)seed, round.node_count, options->witness ? " --witness" : "",
+               lab->root);
     }
     fflush(stdout);
     faults_destroy(round.faults);
@@ -270,23 +276,29 @@ static void run_rounds(struct lab *lab, const struct options *options, uint64_t 
 }
 
 _Noreturn static void usage(void) {
-    fprintf(stderr, "usage: torture [--minutes N] [--seed S] [--nodes 3|5] [--verbose]\n"
-                    "               [--scenarios | --mix | --rounds]\n");
+    fprintf(stderr,
+            "usage: torture [--minutes N] [--seed S] [--nodes 3|5] [--witness] [--verbose]\n"
+            "               [--scenarios | --mix | --rounds]\n");
     exit(2);
 }
 
 static struct options read_options(int argc, char **argv) {
-    static const struct option known[] = {
-        {"minutes", required_argument, NULL, 'm'}, {"seed", required_argument, NULL, 's'},
-        {"nodes", required_argument, NULL, 'n'},   {"verbose", no_argument, NULL, 'v'},
-        {"rounds", no_argument, NULL, 'r'},        {"scenarios", no_argument, NULL, 'o'},
-        {"mix", no_argument, NULL, 'x'},           {0}};
+    static const struct option known[] = {{"minutes", required_argument, NULL, 'm'},
+                                          {"seed", required_argument, NULL, 's'},
+                                          {"nodes", required_argument, NULL, 'n'},
+                                          {"verbose", no_argument, NULL, 'v'},
+                                          {"rounds", no_argument, NULL, 'r'},
+                                          {"scenarios", no_argument, NULL, 'o'},
+                                          {"mix", no_argument, NULL, 'x'},
+                                          {"witness", no_argument, NULL, 'w'},
+                                          {0}};
     struct options options = {.minutes = 1, .seed = random_mix(clock_us()) % 1000000000};
     int letter;
     while ((letter = getopt_long(argc, argv, "", known, NULL)) != -1) {
         if (letter == 'm') options.minutes = strtod(optarg, NULL);
         if (letter == 's') options.seed = strtoull(optarg, NULL, 10);
         if (letter == 'n') options.nodes = atoi(optarg);
+        options.witness |= letter == 'w';
         options.verbose |= letter == 'v';
         options.rounds_only |= letter == 'r';
         options.scenarios_only |= letter == 'o';

@@ -517,6 +517,11 @@ void box_start(struct box *box, uint32_t id) {
     raft_restore_losses(node->raft, node->damaged, node->vote_lost);
     raft_start(node->raft, box_now_us(box, id));
     raft_check(node->raft);
+    uint32_t witnesses = 0;
+    for (uint32_t other = 1; other <= box->count; other++)
+        if (box->nodes[other].config.unfit & RAFT_UNFIT_WITNESS) witnesses |= 1u << other;
+    if (witnesses != 0)
+        step(box, id, (struct raft_event){.type = RAFT_EVENT_WITNESSES, .nodes = witnesses});
 }
 
 /* --- the disk ------------------------------------------------------------------------------- */
@@ -726,6 +731,7 @@ void box_timing(struct box *box, uint32_t id, struct box_timing timing) {
 }
 
 void box_unfit(struct box *box, uint32_t id, uint32_t unfit) {
+    unfit |= box->nodes[id].config.unfit & RAFT_UNFIT_WITNESS;
     step(box, id, (struct raft_event){.type = RAFT_EVENT_UNFIT, .unfit = unfit});
 }
 

@@ -252,7 +252,8 @@ bool replica_box_settle(struct replica_box *box) {
         bool settled = replica_box_leader(box) != 0;
         for (uint32_t node = 1; node <= box->count; node++) {
             struct replica *replica = box->replicas[node];
-            if (replica != NULL && !box->cut[node]) settled &= replica_serves(replica);
+            if (replica == NULL || box->cut[node]) continue;
+            settled &= replica_serves(replica) || replica_witness_status(replica).participates;
         }
         if (settled) return true;
         replica_box_run(box, 10 * 1000);

@@ -339,11 +339,17 @@ static void do_timing(struct scenario *scenario) {
 }
 
 static void do_unfit(struct scenario *scenario) {
-    uint32_t unfit = is(scenario, 2, "priority") ? RAFT_UNFIT_PRIORITY
-                     : is(scenario, 2, "full")   ? RAFT_UNFIT_FULL
-                     : is(scenario, 2, "stops")  ? RAFT_UNFIT_STOPS
-                                                 : 0;
+    uint32_t unfit = is(scenario, 2, "priority")   ? RAFT_UNFIT_PRIORITY
+                     : is(scenario, 2, "full")     ? RAFT_UNFIT_FULL
+                     : is(scenario, 2, "stops")    ? RAFT_UNFIT_STOPS
+                     : is(scenario, 2, "halted")   ? RAFT_UNFIT_HALTED
+                     : is(scenario, 2, "unloaded") ? RAFT_UNFIT_UNLOADED
+                                                   : 0;
     box_unfit(scenario->box, node(scenario, 1), unfit);
+}
+
+static void do_witness(struct scenario *scenario) {
+    scenario->box->nodes[node(scenario, 1)].config.unfit |= RAFT_UNFIT_WITNESS;
 }
 
 /* "n4", "n4l", "n4p", "n4p/n2". */
@@ -697,6 +703,7 @@ static const struct {
     {"trace", do_trace, 2},
     {"transfer", do_transfer, 3},
     {"unfit", do_unfit, 3},
+    {"witness", do_witness, 2},
     {"unstall", do_unstall, 2},
 };
 

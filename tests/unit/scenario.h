@@ -12,6 +12,7 @@
  *   log NODE TERM…              before start: the node's disk has entries of these terms
  *   forge NODE TERM BODY        the same with this body (equal places may differ then)
  *   term NODE TERM              before start: its hard state
+ *   witness NODE                before any node starts: it is a witness, and all know that
  *   start [NODE]                (all of them); "restart" is another word for it
  *   crash NODE                  loses what is not durable
  *   forget NODE COUNT           after that: the disk keeps so many entries, durable or not
@@ -40,7 +41,7 @@
  *   read NODE CONTEXT [confirm]
  *   notify NODE NODE, connected NODE NODE
  *   transfer NODE NODE|any [DURATION], keep NODE
- *   unfit NODE priority|full|stops|no
+ *   unfit NODE priority|full|stops|halted|unloaded|no
  *   resign NODE
  *   timing NODE HEARTBEAT ELECTION    durations
  *   change NODE MEMBER…         to these members: n1 votes, n4l learns, n4p learns and is to be

@@ -15,10 +15,6 @@ static void detach(struct source_box *box) {
     source_link_destroy(box->link);
 }
 
-void source_box_begin(struct source_box *box) {
-    source_box_begin_cluster(box, 1);
-}
-
 static void make_first_node_lead(struct replica_box *replicas) {
     CHECK(replica_box_settle(replicas));
     if (replica_box_leader(replicas) == 1) return;
@@ -29,14 +25,27 @@ static void make_first_node_lead(struct replica_box *replicas) {
     CHECK(replica_box_leader(replicas) == 1);
 }
 
-void source_box_begin_cluster(struct source_box *box, uint32_t count) {
+static void begin(struct source_box *box, uint32_t count, uint32_t level) {
     *box =
         (struct source_box){.settings = {.announced_port = 7001, .timeout_us = 60 * 1000 * 1000}};
     replica_box_init(&box->replicas, count);
     box->replicas.segment_size = 64 << 10;
+    box->replicas.protocol = level;
     replica_box_boot_all(&box->replicas);
     make_first_node_lead(&box->replicas);
     attach(box);
+}
+
+void source_box_begin(struct source_box *box) {
+    begin(box, 1, LEVEL_NEWEST);
+}
+
+void source_box_begin_cluster(struct source_box *box, uint32_t count) {
+    begin(box, count, LEVEL_NEWEST);
+}
+
+void source_box_begin_at_level(struct source_box *box, uint32_t level) {
+    begin(box, 1, level);
 }
 
 void source_box_clear(struct source_box *box) {

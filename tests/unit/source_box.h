@@ -19,6 +19,8 @@ struct source_box {
 void source_box_begin(struct source_box *box);
 /* The same with several nodes. Node 1 leads, and has the link and the client. */
 void source_box_begin_cluster(struct source_box *box, uint32_t count);
+/* A single node that supports no higher feature level. */
+void source_box_begin_at_level(struct source_box *box, uint32_t level);
 void source_box_clear(struct source_box *box);
 /* Kills the node and starts it again. */
 void source_box_restart(struct source_box *box);

@@ -209,6 +209,28 @@ Test(aof, commands_run_as_on_the_server_that_wrote_the_base, .init = begin, .fin
     }
 }
 
+#define BASE_AND_GROUP(aux)                                                                        \
+    BYTES("REDIS0010\xfa" aux "\xff\0\0\0\0\0\0\0\0"                                               \
+          "*8\r\n$6\r\nXGROUP\r\n$6\r\nCREATE\r\n$1\r\ns\r\n$1\r\ng\r\n$1\r\n0\r\n"                \
+          "$8\r\nMKSTREAM\r\n$11\r\nENTRIESREAD\r\n$2\r\n77\r\n")
+
+Test(aof, only_redis_8_limits_entries_read, .init = begin, .fini = end) {
+    const struct {
+        struct bytes file;
+        int64_t entries_read;
+    } cases[] = {
+        {BASE_AND_GROUP("\011redis-ver\0067.0.15"), 77},
+        {BASE_AND_GROUP("\011redis-ver\0058.8.0"), 0},
+        {BASE_AND_GROUP("\012valkey-ver\0059.1.0"), 77},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        cr_assert_str_eq(read_file(cases[i].file, 64), "s");
+        const struct stream *stream = item_value(keyspace_physical(storages, 0, BYTES("s")));
+        const struct stream_group *group = stream_group_find(stream->groups, BYTES("g"));
+        cr_expect_eq(group->entries_read, cases[i].entries_read, "case %zu", i);
+    }
+}
+
 #define XADD_IDMP(size, id)                                                                        \
     "*8\r\n$4\r\nxadd\r\n$1\r\ns\r\n$4\r\nIDMP\r\n$1\r\np\r\n$1\r\ni\r\n$" size "\r\n" id          \
     "\r\n$1\r\nf\r\n$1\r\nv\r\n"

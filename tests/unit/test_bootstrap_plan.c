@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 
 #define NO_USERS "users 0 0 0 0 0 0\n"
+#define WITNESS NO_USERS "witness 2 1 0\n"
 
 static const struct {
     const char *name, *plans[3];
@@ -14,6 +15,11 @@ static const struct {
      {"users 2 7 0 1 0 0\nlfu-decay-time 2 4 0\n", "users 2 7 0 1 0 0\nlfu-decay-time 2 4 0\n",
       "users 2 7 0 1 0 0\nlfu-decay-time 2 4 0\n"},
      NULL},
+    {"equal files beside a witness",
+     {WITNESS, "users 2 7 0 1 0 0\nlfu-decay-time 2 4 0\n",
+      "users 2 7 0 1 0 0\nlfu-decay-time 2 4 0\n"},
+     NULL},
+    {"a witness keeps its id", {WITNESS, NO_USERS, "users 2 7 0 1 0 0\n"}, "users 2 7 3 1 1 0\n"},
     {"users on one node", {NO_USERS, NO_USERS, "users 2 -7 0 1 0 0\n"}, "users 2 -7 3 1 1 0\n"},
     {"users before a password, then the lowest id",
      {"users 1 5 0 1 0 0\n", "users 2 6 0 0 0 0\n", "users 2 7 0 1 0 0\n"},

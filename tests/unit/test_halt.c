@@ -332,6 +332,30 @@ Test(halt, a_retry_ends_the_promises, .fini = end) {
     cr_expect_eq(decide(1, REPLICA_SKIP_FORCE), RAFT_REFUSED_NOT_HALTED);
 }
 
+Test(halt, a_refused_subscriber_is_disconnected, .fini = end) {
+    static const struct {
+        const char *request;
+        bool ends;
+    } cases[] = {{"SUBSCRIBE c\r\n", true},
+                 {"PSUBSCRIBE c*\r\n", true},
+                 {"SSUBSCRIBE c\r\n", true},
+                 {"UNSUBSCRIBE\r\n", false},
+                 {"GET k\r\n", false}};
+    poison_all(3);
+    replica_box_boot(&box, 1);
+    replica_box_boot(&box, 2);
+    replica_box_run(&box, 3 * SECOND_US);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct box_client *client = replica_box_client(&box, 1);
+        box_client_send(&box, client, cases[i].request);
+        cr_expect(box_client_expect(&box, client,
+                                    "-CLUSTERDOWN this node is halted at a command that crashed "
+                                    "it (see RAFT STATUS): not executed\r\n"));
+        cr_expect_eq(session_may_end(client->session), cases[i].ends, "%s", cases[i].request);
+        box_client_close(&box, client);
+    }
+}
+
 Test(halt, foreign_packets_are_refused, .fini = end) {
     begin_with(3);
     static const char zeros[102];

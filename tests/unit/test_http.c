@@ -9,6 +9,11 @@
 
 #define SERVING .state = "up", .has_leader = true, .is_ready = true
 #define THREE_UP SERVING, .voters = 3, .voters_available = 3
+#define TWO_AND_ONE .voters = 3, .witnesses = 1 << 3
+#define THREE_AND_TWO .voters = 5, .witnesses = 1 << 4 | 1 << 5
+#define WITNESS_UP                                                                                 \
+    SERVING, TWO_AND_ONE, .voters_available = 3, .data_available = 1 << 1 | 1 << 2,                \
+                          .is_witness = true
 
 static const struct {
     struct health_facts facts;
@@ -70,6 +75,67 @@ static const struct {
     {{THREE_UP, .has_unconfirmed_slots = true, .unreachable_shards = 1}, "critical", "confirmed"},
     {{THREE_UP, .has_failed_migration = true}, "warning", "migration"},
     {{THREE_UP, .is_forgotten = true, .unreachable_shards = 1}, "warning", "has been removed"},
+    {{WITNESS_UP}, "ok", "can tolerate 1 node failure"},
+    {{SERVING, TWO_AND_ONE, .voters_available = 2, .data_available = 1 << 1, .unreachable = 1 << 2},
+     "warning",
+     "Node 2 is unreachable; the cluster is serving, but only node 1 has the data loaded. Another "
+     "failure would stop the service, although no write would be lost."},
+    {{SERVING, TWO_AND_ONE, .voters_available = 2, .data_available = 1 << 2, .not_serving = 1 << 1},
+     "warning",
+     "Node 1 is not ready; the cluster is serving, but only node 2 has"},
+    {{SERVING, TWO_AND_ONE, .voters_available = 2, .data_available = 1 << 1, .unreachable = 1 << 2,
+      .lagging = 1 << 3},
+     "warning",
+     "would stop the service."},
+    {{SERVING, TWO_AND_ONE, .voters_available = 2, .data_available = 1 << 1 | 1 << 2,
+      .unreachable = 1 << 3},
+     "warning",
+     "Witness 3 is unreachable; the cluster is serving, but another failure would stop the "
+     "service, although no write would be lost."},
+    {{SERVING, THREE_AND_TWO, .voters_available = 5, .data_available = 1 << 1 | 1 << 2 | 1 << 3},
+     "ok",
+     "tolerate 2 node failures"},
+    {{SERVING, THREE_AND_TWO, .voters_available = 4, .data_available = 1 << 1 | 1 << 2,
+      .unreachable = 1 << 3},
+     "warning",
+     "tolerate 1 more failure"},
+    {{SERVING, THREE_AND_TWO, .voters_available = 3, .data_available = 1 << 1,
+      .unreachable = 1 << 2 | 1 << 3},
+     "warning",
+     "Nodes 2 and 3 are unreachable; the cluster is serving, but only node 1 has"},
+    /* A quorum would remain, but no data node. */
+    {{THREE_UP, .witnesses = 1 << 2 | 1 << 3, .data_available = 1 << 1},
+     "ok",
+     "only node 1 has the data loaded. Its failure would"},
+    {{.state = "up", .voters = 3, .voters_available = 2, .witnesses = 1 << 2 | 1 << 3},
+     "critical",
+     "Only witnesses are reachable"},
+    {{.state = "up",
+      TWO_AND_ONE,
+      .voters_available = 2,
+      .data_available = 1 << 1,
+      .interim_leader = 3},
+     "critical",
+     "Witness 3 leads until"},
+    {{.state = "up", TWO_AND_ONE, .voters_available = 2, .data_available = 1 << 1},
+     "warning",
+     "electing"},
+    {{.state = "up", TWO_AND_ONE, .voters_available = 1, .interim_leader = 3},
+     "critical",
+     "No quorum"},
+    {{SERVING, TWO_AND_ONE, .voters_available = 3, .data_available = 1 << 1 | 1 << 2,
+      .paced_successor = 2},
+     "warning",
+     "Node 2 is falling behind, so writes are slowed down"},
+    {{.state = "loading", .is_witness = true}, "starting", "verifying its snapshot"},
+    {{.state = "up", .is_witness = true, .sees_divergence = true}, "critical", "states differ"},
+    {{.state = "up", .is_witness = true, .replaces_files = true, .interim_leader = 3},
+     "critical",
+     "No data node has the newest writes"},
+    {{WITNESS_UP, .replaces_files = true}, "warning", "not a complete copy"},
+    {{WITNESS_UP, .lacks_snapshot_source = true}, "warning", "cannot fetch a snapshot"},
+    {{WITNESS_UP, .has_failed_save = true}, "warning", "cannot fetch a snapshot"},
+    {{WITNESS_UP, .source = HEALTH_SOURCE_UNKNOWN_LINK}, "ok", "only the data nodes know"},
 };
 
 Test(http, health_advises_on_a_catch_up) {
@@ -130,7 +196,8 @@ static const struct {
     {"/metrics", 0, false, 503}, {"/status.json", 0, false, 503}, {"/", 0, false, 200},
     {"/livez", 59, true, 200},   {"/livez", 60, true, 503},       {"/readyz", 4, true, 200},
     {"/readyz", 5, true, 503},   {"/health", 5, true, 503},       {"/leader", 5, true, 503},
-    {"/metrics", 99, true, 200}, {"/livez/", 0, true, 404},
+    {"/metrics", 99, true, 200}, {"/livez/", 0, true, 404},       {"/member", 0, false, 503},
+    {"/member", 4, true, 200},   {"/member", 5, true, 503},
 };
 
 Test(http, probes_before_the_first_report_and_during_a_stall) {
@@ -145,6 +212,25 @@ Test(http, probes_before_the_first_report_and_during_a_stall) {
         cr_expect_eq(response.status, probe_cases[i].status, "case %zu", i);
         buffer_clear(&response.body);
     }
+}
+
+static unsigned probe(const struct http_report *report, const char *path) {
+    struct http_response response = {.status = 200};
+    routes_respond(&(struct route_inputs){.report = report}, &(struct http_request){.path = path},
+                   &response);
+    buffer_clear(&response.body);
+    return response.status;
+}
+
+Test(http, a_witness_is_a_member_but_never_ready) {
+    static struct http_report report = {.readiness.is_witness = true};
+    for (size_t i = 0; i < READINESS_CHECK_COUNT; i++)
+        report.readiness.checks[i] = (struct readiness_check){"check", true};
+    cr_expect_eq(probe(&report, "/member"), 200);
+    cr_expect_eq(probe(&report, "/readyz"), 503);
+    cr_expect_eq(probe(&report, "/health"), 503);
+    report.readiness.checks[READINESS_CHECK_COUNT - 1].passed = false;
+    cr_expect_eq(probe(&report, "/member"), 503);
 }
 
 Test(http, parses_info) {

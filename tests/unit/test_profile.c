@@ -51,6 +51,16 @@ Test(profile, appends_the_announcement_for_cluster_mode) {
     buffer_clear(&out);
 }
 
+Test(profile, tells_a_working_witness_from_a_node_that_serves) {
+    struct profile profile = {.is_working_witness = true}, again;
+    struct buffer out = {0};
+    profile_encode(&profile, &out);
+    cr_expect_eq(out.data[0], 8);
+    cr_assert_eq(profile_decode(buffer_bytes(&out), &again), ERROR_NONE);
+    cr_expect(again.is_working_witness && !again.serves);
+    buffer_clear(&out);
+}
+
 Test(profile, rejects_a_host_that_is_not_plain_text) {
     static const char bad[] = {' ', '\r', '\n', ',', '<', '"', '\0', '\xc3'};
     for (size_t i = 0; i < sizeof(bad); i++) {

@@ -410,6 +410,47 @@ Test(sentinel, announces_a_restarted_member_once_it_serves) {
                          "'slave 10.0.0.3:6379 10.0.0.3 6379 @ m 10.0.0.2 6379']");
 }
 
+Test(sentinel, lists_a_witness_only_as_a_sentinel) {
+    topology.nodes[2].is_witness = true;
+    pass(10);
+    cr_expect_null(strstr(ask("SENTINEL REPLICAS m"), "10.0.0.3"));
+    expect_has(ask("SENTINEL SENTINELS m"), "'ip', '10.0.0.3', 'port', '26379'");
+    expect_has(ask("SENTINEL MASTER m"),
+               "'num-slaves', '1', 'num-other-sentinels', '2', 'quorum', '2'");
+    expect_has(ask("SENTINEL CKQUORUM m"), "OK 3 usable");
+    listen_to_all();
+    silent_nodes = 1 << 3;
+    pass(5000);
+    expect_has(ask("SENTINEL SENTINELS m"), "s_down,sentinel");
+    silent_nodes = 1 << 1;
+    topology.nodes[0].serves = false;
+    pass(5000);
+    expect_is(replies(), "");
+    expect_has(ask("SENTINEL FAILOVER m"), "NOGOODSLAVE");
+}
+
+Test(sentinel, holds_queries_while_a_witness_leads) {
+    topology.nodes[2].is_witness = true;
+    topology.leader = 3;
+    pass(10);
+    expect_is(ask(where), "");
+    topology.leader = 1;
+    pass(10);
+    expect_is(replies(), "['10.0.0.1', '6379']");
+}
+
+Test(sentinel, announces_a_change_of_role) {
+    listen_to_all();
+    topology.nodes[2].is_witness = true;
+    pass(5000);
+    expect_is(replies(),
+              ">['message', '+sdown', 'slave 10.0.0.3:6379 10.0.0.3 6379 @ m 10.0.0.2 6379']");
+    topology.nodes[2].is_witness = false;
+    pass(5000);
+    expect_is(replies(),
+              ">['message', '+slave', 'slave 10.0.0.3:6379 10.0.0.3 6379 @ m 10.0.0.2 6379']");
+}
+
 Test(sentinel, announces_a_removed_member_and_a_new_one) {
     listen_to_all();
     topology.count = 2;

@@ -327,6 +327,30 @@ Test(relay, delivers_during_a_pause_and_leaves_the_replication_offset) {
     end();
 }
 
+Test(relay, a_forgotten_shard_keeps_no_subscribers_until_it_joins_again) {
+    begin(2, 3);
+    struct client *readers[] = {subscribe(B, shard_box_leader(&box, B)),
+                                subscribe(B, follower_of(B)), subscribe(A, 1)};
+    struct client *other = connect_to(B, 1), *late = connect_to(B, follower_of(B));
+    EXPECT(SHARD_BOX_CALL(&box, A, BYTES("RAFT"), BYTES("SHARDS"), BYTES("FORGET"),
+                          shard_box_node(&box, B)),
+           "+OK");
+    AWAIT(session_may_end(readers[0]->box->session) && session_may_end(readers[1]->box->session));
+    cr_expect_not(session_may_end(readers[2]->box->session));
+    EXPECT(ask(other, "UNSUBSCRIBE\r\n"), "*3 $11 unsubscribe $-1 :0");
+    cr_expect_not(session_may_end(other->box->session));
+    EXPECT(ask(late, "PSUBSCRIBE c*\r\n"),
+           "-CLUSTERDOWN this shard was removed from its cluster: not executed");
+    cr_expect(session_may_end(late->box->session));
+
+    EXPECT(shard_box_meet(&box, B, A), "+OK");
+    shard_box_run(&box, SECOND);
+    struct client *reader = subscribe(B, follower_of(B));
+    EXPECT(ask(connect_to(A, 1), "PUBLISH c m\r\n"), ":1");
+    EXPECT(received(reader), MESSAGE("m"));
+    end();
+}
+
 /* --- sharded channels ------------------------------------------------------------------------- */
 
 /* The slots of "a" and "b" are 15495 and 3300. */

@@ -565,6 +565,84 @@ Test(source, stops_at_an_entry_that_crashes_the_node) {
     }
 }
 
+/* --- the lag ---------------------------------------------------------------------------------- */
+
+static int64_t lag(uint32_t node) {
+    return source_current_lag_bytes(box.replicas.replicas[node]);
+}
+
+Test(source, the_lag_is_unknown_without_a_link) {
+    cr_expect_eq(lag(1), 0);
+    follow();
+    cr_expect_eq(lag(1), -1);
+    RECEIVE(FULL_RESYNC "$23\r\nREDIS0009");
+    expect_state(SOURCE_LOADING, "");
+    cr_expect_eq(lag(1), -1);
+    RECEIVE("\0\1k\1v\xff\0\0\0\0\0\0\0\0");
+    cr_expect_eq(lag(1), 0);
+    reconnect();
+    cr_expect_eq(lag(1), -1);
+    RECEIVE(SOURCE_BOX_GREETING "+CONTINUE\r\n");
+    cr_expect_eq(lag(1), 0);
+    box.settings.is_out_of_memory = true;
+    source_box_run(&box, 3 * second_us);
+    expect_state(SOURCE_STOPPED, "maxmemory");
+    cr_expect_eq(lag(1), -1);
+}
+
+Test(source, the_lag_grows_while_the_stream_stalls) {
+    synchronize();
+    int64_t heard_ms = state()->heard_ms;
+    answer_probe(SOURCE_BOX_ID, 108);
+    cr_expect_eq(lag(1), 8);
+    source_box_run(&box, second_us);
+    answer_probe(SOURCE_BOX_ID, 116);
+    cr_expect_eq(lag(1), 16);
+    cr_expect_eq(state()->heard_ms, heard_ms);
+    RECEIVE("INCR a\r\nINCR a\r\n");
+    cr_expect_eq(lag(1), 0);
+
+    uint64_t index = replica_applied_index(box.replicas.replicas[1]);
+    source_box_run(&box, second_us);
+    answer_probe(SOURCE_BOX_ID, 116);
+    cr_expect_eq(replica_applied_index(box.replicas.replicas[1]), index, "an idle source is free");
+}
+
+Test(source, the_lag_is_unknown_while_the_source_is_silent) {
+    synchronize();
+    source_box_run(&box, 6 * second_us);
+    cr_expect(source_link_is_up(state()));
+    cr_expect_eq(lag(1), -1);
+    answer_probe(SOURCE_BOX_ID, 100);
+    cr_expect_eq(lag(1), 0);
+    source_box_run(&box, 7 * second_us);
+    cr_expect_eq(lag(1), -1);
+    RECEIVE("INCR a\r\n");
+    cr_expect_eq(lag(1), 0);
+}
+
+Test(source, the_lag_is_unknown_on_a_partitioned_node) {
+    source_box_clear(&box);
+    source_box_begin_cluster(&box, 3);
+    synchronize();
+    answer_probe(SOURCE_BOX_ID, 108);
+    source_box_run(&box, second_us);
+    cr_expect_eq(lag(3), 8);
+    box.replicas.cut[3] = true;
+    source_box_run(&box, 2 * second_us);
+    cr_expect_eq(lag(2), 8);
+    cr_expect_eq(lag(3), -1);
+}
+
+Test(source, the_offset_is_not_reported_below_its_level) {
+    source_box_clear(&box);
+    source_box_begin_at_level(&box, LEVEL_OF_SOURCE_LAG - 1);
+    synchronize();
+    uint64_t index = replica_applied_index(box.replicas.replicas[1]);
+    answer_probe(SOURCE_BOX_ID, 108);
+    cr_expect_eq(replica_applied_index(box.replicas.replicas[1]), index);
+}
+
 /* --- cut-over --------------------------------------------------------------------------------- */
 
 static const struct effects_state *effects(void) {
@@ -656,7 +734,33 @@ Test(source, runs_commands_as_redis_8_after_a_handover_to_it) {
 
 #define VALKEY_RDB "REDIS0011\xfa\x0avalkey-ver\0059.1.0\xff\0\0\0\0\0\0\0\0"
 
-Test(source, runs_the_commands_of_valkey_as_redis_8) {
+static void expect_entries_read(int count) {
+    char text[40];
+    (void)snprintf(text, sizeof(text), "entries-read\r\n:%d\r\n", count);
+    cr_expect(strstr(source_box_ask(&box, "XINFO GROUPS s"), text) != NULL, "not %d", count);
+}
+
+Test(source, keeps_the_entries_read_of_valkey) {
+    follow();
+    RECEIVE(FULL_RESYNC "$36\r\n" VALKEY_RDB "XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 77\r\n");
+    cr_expect(state()->is_redis_8);
+    expect_entries_read(77);
+    cr_assert(replica_box_snapshot(&box.replicas, 1));
+    source_box_restart(&box);
+    RECEIVE(SOURCE_BOX_GREETING "+CONTINUE\r\nXGROUP SETID s g 0 ENTRIESREAD 78\r\n");
+    expect_entries_read(78);
+}
+
+Test(source, keeps_the_entries_read_after_a_handover_to_valkey) {
+    hand_over_with("REDIS8 VALKEY");
+    RECEIVE(SOURCE_BOX_GREETING "+CONTINUE\r\nXGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 77\r\n");
+    expect_entries_read(77);
+}
+
+Test(source, runs_the_commands_of_valkey_as_redis_8_at_level_15) {
+    source_box_clear(&box);
+    source_box_begin_at_level(&box, LEVEL_OF_VALKEY_GROUPS - 1);
+    EXPECT("RAFT HANDOVER redis 6379 " OTHER_ID " 0 VALKEY", "-ERR syntax error\r\n");
     follow();
     RECEIVE(FULL_RESYNC "$36\r\n" VALKEY_RDB "XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 77\r\n");
     cr_expect(strstr(source_box_ask(&box, "XINFO GROUPS s"), "entries-read\r\n:0\r\n") != NULL);

@@ -124,6 +124,15 @@ Test(stalled_disk, clients_are_released_to_a_majority_that_works, .init = begin,
     EXPECT_REPLY(send_to(first, "LLEN k\r\nEXISTS b\r\n"), ":1\r\n:0\r\n");
 }
 
+/* A client library that renews its subscriptions may ignore the error, and would wait forever. */
+Test(stalled_disk, a_refused_subscriber_is_disconnected, .init = begin, .fini = end) {
+    hang(1u << first, leader);
+    replica_box_run(&box, 11 * SECOND);
+    struct box_client *subscriber = send_to(first, "SUBSCRIBE c\r\n");
+    EXPECT_REPLY(subscriber, STALLED);
+    cr_expect(session_may_end(subscriber->session));
+}
+
 /* Probes and exporters open a connection and log in each time, with a timeout. */
 Test(stalled_disk, a_login_does_not_wait_for_entries_that_the_node_cannot_get, .init = begin,
      .fini = end) {

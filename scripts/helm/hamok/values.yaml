@@ -7,6 +7,26 @@ replicas: 3
 # Run "/etc/hamok/shards N" in a pod after you raise it, and before you lower it. That command moves the slots.
 shards: 1
 
+witness:
+  # Makes one of 3 replicas a witness, or two of 5, in each shard. A witness votes and stores the Raft log and a
+  # snapshot, but loads no data and serves no clients. This value cannot change after the installation.
+  # Upgrades do not restart the witnesses: delete their pods afterwards, one at a time.
+  enabled: false
+  # The memory limit must be at least 100 MB plus the largest command or transaction.
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+    limits:
+      memory: 256Mi
+  # Default: the values of "persistence". A witness needs little memory, but nearly as much disk as a data node.
+  persistence:
+    size: ""
+    storageClass: ""
+  # Default: the values of the same name for the other pods.
+  nodeSelector: {}
+  tolerations: []
+
 image:
   # Required. No Hamok image is published: build one and push it to your registry.
   repository: ""

@@ -52,6 +52,20 @@ void *__wrap_luaS_newlstr(lua_State *lua, const char *text, size_t size) {
     return string;
 }
 
+/* Most such texts are times and counts. A double holds 15 digits exactly, so strtod() gives the
+ * same. */
+static bool read_digits(const char *text, size_t size, lua_Number *number) {
+    enum { EXACT_DIGITS = 15 };
+    if (size == 0 || size > EXACT_DIGITS) return false;
+    int64_t value = 0;
+    for (size_t i = 0; i < size; i++) {
+        if (text[i] < '0' || text[i] > '9') return false;
+        value = value * 10 + (text[i] - '0');
+    }
+    *number = (lua_Number)value;
+    return true;
+}
+
 /* Reads a number where a program has a string: one instruction, however long it is. It is told no
  * lua_State, but the text lies in the region, whose heap is found by that. */
 int __real_luaO_str2d(const char *text, lua_Number *number);
@@ -62,7 +76,7 @@ int __wrap_luaO_str2d(const char *text, lua_Number *number) {
     struct heap *heap = heap_of(text);
     size_t size = strlen(text);
     heap->toll += heap->counts_steps ? COUNTED_NUMBER_UNITS + size / 2 : NUMBER_UNITS + size;
-    return __real_luaO_str2d(text, number);
+    return read_digits(text, size, number) ? 1 : __real_luaO_str2d(text, number);
 }
 
 /* Compares two strings, as far as their first zeros: one instruction, too. Only the interpreter

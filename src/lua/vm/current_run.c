@@ -6,12 +6,6 @@
 #include "src/lua/vm/engine_internal.h"
 #include "src/lua/vm/library.h"
 
-struct engine *engine_of(lua_State *lua) {
-    void *engine;
-    lua_getallocf(lua, &engine);
-    return engine;
-}
-
 void engine_stop(struct engine *engine, enum engine_outcome outcome) {
     CHECK(engine->exit != NULL);
     longjmp(*engine->exit, outcome);

@@ -10,6 +10,7 @@
 #include "src/lua/vm/engine.h"
 #include "src/lua/vm/heap.h"
 #include "src/lua/vm/images.h"
+#include "src/lua/vm/layout.h"
 
 /* What the C code finds again in an image: numbers in Lua's registry. */
 enum engine_slot {
@@ -48,8 +49,11 @@ struct engine {
     struct buffer numbers;     /* texts of arguments that were numbers */
 };
 
+static inline struct engine *engine_of(lua_State *lua) {
+    return thread_of(lua)->global->allocate_context;
+}
+
 /* --- current_run.c --- */
-struct engine *engine_of(lua_State *lua);
 /* Ends the run there and then. */
 __attribute__((noreturn)) void engine_stop(struct engine *engine, enum engine_outcome outcome);
 

@@ -1,7 +1,7 @@
 /* layout.h: the internal structures of Lua 5.1, whose headers Debian does not install.
  *
- * Only the files that replace functions of the interpreter use them (costs.c, lookups.c,
- * interning.c). The probe (probe.h) notices a Lua whose layout differs. */
+ * Only engine_of() and the files that replace functions of the interpreter use them (costs.c,
+ * lookups.c, interning.c). The probe (probe.h) notices a Lua whose layout differs. */
 #pragma once
 
 #include <lua.h>

@@ -30,6 +30,10 @@ struct apply {
     struct batch *own; /* the in-flight batch, if this node proposed the entry */
     bool has_skips;    /* the log has a decision to skip a command of this entry */
 
+    /* blocking.c */
+    uint64_t blocked_client; /* the last one that a command of this batch has blocked, or 0 */
+    struct buffer undos;     /* of the elements that no client got */
+
     /* The current record. */
     struct bytes rest; /* the entry's body, from this record on */
     uint32_t ordinal;
@@ -94,9 +98,14 @@ bool apply_refuses(struct apply *apply, const struct command_record *record,
  * Returns false if the command must not run. */
 bool apply_prepare_blocking(struct apply *apply, struct session *session, struct command_call *call,
                             struct buffer *undo);
-/* Proposes to put the popped elements back unless the client got them, and frees `undo`. */
-void apply_finish_blocking(struct apply *apply, const struct command_call *call, uint8_t db,
-                           struct buffer *undo);
+/* Notes whether the client is blocked, and the popped elements unless it got them. Frees `undo`. */
+void apply_finish_blocking(struct apply *apply, const struct command_call *call,
+                           const struct command_record *record, struct buffer *undo);
+/* Returns true if the record is a speculative command (session/speculation.h) of a blocked client,
+ * and does not run. */
+bool apply_skips_speculative(struct apply *apply, const struct command_record *record);
+/* At the end of a batch: proposes to put back the elements that no client got. */
+void apply_give_back(struct apply *apply);
 
 /* --- transaction.c ---------------------------------------------------------------------------- */
 /* Returns true, with an error reply, if this shard does not serve the slots of the transaction. */

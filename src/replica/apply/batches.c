@@ -18,6 +18,7 @@ void apply_origin(struct replica *replica, const struct entry_header *header, st
     origin.id = header->index;
     if (!origins_open(&replica->origins, origin, replica_release_origin, replica)) return;
     notify_proposer(replica, origin.node);
+    replica->roles.is_outdated = true;
     bool is_own = origin.uuid[0] == replica->config.node_uuid[0] &&
                   origin.uuid[1] == replica->config.node_uuid[1];
     if (is_own && origin.nonce == replica->nonce) {
@@ -117,6 +118,7 @@ void apply_end_batch(struct apply *apply, uint32_t node) {
     replica->statistics.batches_applied++;
     notify_proposer(replica, node);
     if (apply->own == NULL) return;
+    apply_give_back(apply);
     if (apply->header.count == 0) replica_revoked(replica, apply->own);
     retire_own_batch(replica);
 }

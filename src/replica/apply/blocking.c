@@ -1,4 +1,5 @@
-/* blocking.c: keeps a blocking pop from losing an element.
+/* blocking.c: keeps a blocking pop from losing an element, and from being overtaken by the later
+ * commands of its client.
  *
  * The pop runs on every node, although its client may have left or may reach its output limit. The
  * client's node therefore records the popped elements, and proposes to put them back. */
@@ -25,9 +26,46 @@ bool apply_prepare_blocking(struct apply *apply, struct session *session, struct
     return true;
 }
 
-void apply_finish_blocking(struct apply *apply, const struct command_call *call, uint8_t db,
-                           struct buffer *undo) {
-    if (call->is_deaf || call->reply->overflowed)
-        replica_give_back(apply->replica, db, buffer_bytes(undo));
+/* Follows the bytes of each undo in apply->undos, so that they can be read from the end. */
+struct undo_trailer {
+    size_t size;
+    uint8_t db;
+};
+
+void apply_finish_blocking(struct apply *apply, const struct command_call *call,
+                           const struct command_record *record, struct buffer *undo) {
+    if (call->is_parked && storages_level(apply->replica->storages) >= LEVEL_OF_SPECULATION)
+        apply->blocked_client = record->client;
+    if (undo->size > 0 && (call->is_deaf || call->reply->overflowed)) {
+        struct undo_trailer trailer = {.size = undo->size, .db = record->db};
+        buffer_append_bytes(&apply->undos, buffer_bytes(undo));
+        buffer_append(&apply->undos, &trailer, sizeof(trailer));
+    }
     buffer_clear(undo);
+}
+
+/* Speculative records directly follow the command that has blocked. The other records that name
+ * its client, such as RECORD_CLIENT_GONE, are not commands. */
+bool apply_skips_speculative(struct apply *apply, const struct command_record *record) {
+    if (record->client != apply->blocked_client || !command_record_begins_unit(record) ||
+        record->id == RECORD_EXEC)
+        return false;
+    if (apply->own == NULL) return true;
+    struct batch_slot *slot = &apply->own->slots[apply->ordinal];
+    if (slot->session != NULL) session_let_go(slot->session);
+    slot->session = NULL;
+    return true;
+}
+
+/* The last element first, so that several pops from one list leave it in its former order. */
+void apply_give_back(struct apply *apply) {
+    struct buffer *undos = &apply->undos;
+    while (undos->size > 0) {
+        struct undo_trailer trailer;
+        memcpy(&trailer, undos->data + undos->size - sizeof(trailer), sizeof(trailer));
+        undos->size -= sizeof(trailer) + trailer.size;
+        replica_give_back(apply->replica, trailer.db,
+                          bytes_of(undos->data + undos->size, trailer.size));
+    }
+    buffer_clear(undos);
 }

@@ -1,6 +1,7 @@
 /* lookahead.h: prefetches the keys of a batch's next records while earlier records run.
  *
- * A key takes three stages of prefetches, and an element that the command names takes three more. A
+ * A key takes three stages of prefetches. An element that the command names takes three more, and
+ * so does the value of a list command or of a script's first key. A
  * prefetch stalls the CPU until its page is found, which takes as long as a cache miss. Each stage
  * is therefore done for a group of records in a row, so that these stalls overlap.
  *
@@ -17,6 +18,8 @@ struct ahead_key {
     uint64_t hash, element_hash;
     uint8_t db;
     bool present, has_element;
+    bool has_value; /* the last three stages are for its element, or else for its value */
+    bool is_first_argument;
 };
 
 struct ahead {
@@ -24,7 +27,7 @@ struct ahead {
     struct bytes rest;                 /* the records not yet read */
     uint32_t next;                     /* the ordinal of the first of them */
     uint32_t group;                    /* AHEAD_GROUP, or all records of a smaller batch */
-    unsigned first_stage;              /* 3 until a record names an element, then 0 */
+    unsigned first_stage;              /* 3 until a key has_value, then 0 */
 };
 
 /* The ring is not cleared, because each of its entries is written before it is read. */
@@ -39,7 +42,7 @@ static inline void ahead_begin(struct ahead *ahead, struct bytes body, uint32_t 
 void ahead_advance(struct replica *replica, struct ahead *ahead);
 
 /* Call before record `ordinal` runs. Its group and the next one then have all their stages done.
- * Returns the hash of the record's first argument, or 0 if it has none. */
+ * Returns the hash of the record's first argument, or 0 if that is unknown. */
 static inline uint64_t ahead_step(struct replica *replica, struct ahead *ahead, uint32_t ordinal) {
     if (ordinal % ahead->group == 0) {
         while (ahead->next < ordinal + ahead->group * (AHEAD_STAGES + 1))
@@ -47,5 +50,5 @@ static inline uint64_t ahead_step(struct replica *replica, struct ahead *ahead, 
     }
     const struct ahead_key *key = &ahead->keys[ordinal % AHEAD_SIZE];
     /* NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Branch): `next` is beyond `ordinal`. */
-    return key->present ? key->hash : 0;
+    return key->is_first_argument ? key->hash : 0;
 }

@@ -83,13 +83,14 @@ static void forget_what_was_told(struct replica *replica, const struct members *
         /* A node that catches up is connected to members that its log has yet to add. */
         bool has_left = (replica->membership.known & 1u << id) != 0;
         if (has_left || !replica->link_up[id]) replica->speaks[id] = 0;
+        if (has_left) roles_forget(replica, id);
     }
     replica->membership.known = members_all(members);
 }
 
 void replica_note_members(struct replica *replica) {
     const struct members *members = raft_members(replica->raft);
-    replica->membership.members_changed = true;
+    replica->membership.members_changed = replica->roles.is_outdated = true;
     forget_what_was_told(replica, members);
     if (members->count > 1) journal_set_sync(replica->journal, replica->config.sync_shared);
     if (replica->state == REPLICA_RUNNING && raft_is_removed(replica->raft)) note_removal(replica);
@@ -180,6 +181,7 @@ void replica_apply_members(struct replica *replica, const struct members *member
         replica->origin == 0 ? NULL : origins_find(&replica->origins, replica->origin);
     uint64_t last = own == NULL ? 0 : own->last;
     origins_close_former(&replica->origins, members, replica_release_origin, replica);
+    replica->roles.is_outdated = true;
     bool is_closed =
         replica->origin != 0 && origins_find(&replica->origins, replica->origin) == NULL;
     if (is_closed) replica_origin_closed(replica, last);
@@ -449,6 +451,8 @@ static struct change_verdict judge_remove(struct replica *replica,
     members_drop(&target, id);
     uint32_t voters = members_voters(&target);
     if (voters == 0) return refuse("%s", raft_refusal_text(RAFT_REFUSED_NO_VOTERS));
+    if ((voters & ~replica_witnesses(replica)) == 0)
+        return refuse("%s", raft_refusal_text(RAFT_REFUSED_NO_DATA_VOTER));
     if (!can_decide(replica, voters))
         return refuse("of the voters that would be left no majority can be reached: bring them "
                       "back first, or remove one that is lost");

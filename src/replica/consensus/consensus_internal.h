@@ -6,6 +6,8 @@
 /* --- step.c ----------------------------------------------------------------------------------- */
 /* Carries its output on; returns why the event was refused, if it was. */
 enum raft_refusal replica_raft_step(struct replica *replica, struct raft_event *event);
+/* Updates `leading` and `known_leader` from the core and from the roles. */
+void replica_note_leadership(struct replica *replica);
 /* Heartbeat interval and election time-out as the settings say; the core is told of a change. */
 void replica_note_timing(struct replica *replica);
 /* Before these entries are sent to a peer: the decisions about them go first. */
@@ -66,7 +68,25 @@ void replica_ask_for_origin(struct replica *replica);
  * its election for want of it. */
 bool replica_is_handing_over(const struct replica *replica);
 
+/* --- roles.c ---------------------------------------------------------------------------------- */
+/* The voters of both sets that are not known to be witnesses. */
+uint32_t replica_data_voters(const struct replica *replica);
+/* A peer has told its role. */
+void roles_note(struct replica *replica, uint32_t node, bool is_witness);
+/* Its link is down, so it may come back in another role. */
+void roles_forget(struct replica *replica, uint32_t node);
+/* Passes a change on to the core. Not inside the apply. */
+void roles_tend(struct replica *replica);
+void roles_announce_witness(struct replica *replica, uint32_t to);
+enum error roles_receive_witness(struct replica *replica, uint32_t from,
+                                 struct bytes body) MUST_USE;
+/* Sends nothing unless this node is a data node and `to` is a witness. */
+void roles_send_report(struct replica *replica, uint32_t to);
+enum error roles_receive_report(struct replica *replica, uint32_t from, struct bytes body) MUST_USE;
+
 /* --- time.c ----------------------------------------------------------------------------------- */
+/* Times are taken from others up to this one, and offsets up to it either way: 35,000 years. */
+static const uint64_t TIME_MAX_MS = (uint64_t)1 << 50;
 /* Log time now: the leader's stamps; another node's estimate of them. */
 uint64_t replica_present_ms(struct replica *replica);
 uint64_t replica_peek_present_ms(const struct replica *replica);

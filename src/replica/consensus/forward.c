@@ -304,6 +304,12 @@ void replica_expect(struct replica *replica, uint64_t number) {
 void replica_ask_for_origin(struct replica *replica) {
     bool is_wanted = replica->origin == 0 && !replica->is_removed && !replica->stopping;
     if (!is_wanted || replica->known_leader == 0) return;
+    /* A witness seals nothing, but the entry ends the waits of the clients that it had as a data
+     * node, and records its role. */
+    if (replica->config.is_witness && storages_level(replica->storages) < LEVEL_OF_WITNESSES)
+        return;
+    if (replica->config.is_witness && witness_is_planted(replica, WITNESS_PLANTED_NO_ORIGIN))
+        return;
     if (replica->origin_asked_us != 0 &&
         replica->now.now_us - replica->origin_asked_us < ORIGIN_RETRY_US) {
         return;
@@ -313,6 +319,7 @@ void replica_ask_for_origin(struct replica *replica) {
         .uuid = {replica->config.node_uuid[0], replica->config.node_uuid[1]},
         .nonce = replica->nonce,
         .node = replica->config.raft.id,
+        .is_witness = replica->config.is_witness,
     };
     char body[ORIGIN_BODY_SIZE];
     origin_body_write(body, &origin);

@@ -39,6 +39,7 @@ bool replica_read_profile_packet(struct bytes packet, struct bytes *body) {
 uint32_t replica_packet_protocol(const struct replica_packet *packet) {
     const char *head = packet->head.data;
     if (head[0] == PACKET_RAFT) return load_u32(head + 1) > RAFT_SNAPSHOT ? 3 : 2;
+    if (head[0] >= PACKET_WITNESS) return LEVEL_OF_WITNESSES;
     if (head[0] >= PACKET_DISK) return LEVEL_OF_DISK_STATE;
     if (head[0] == PACKET_CATCH_UP) return LEVEL_OF_CATCH_UP;
     if (head[0] >= PACKET_CAPACITY) return LEVEL_OF_MEMORY;
@@ -56,6 +57,14 @@ void replica_peer_speaks(struct replica *replica, uint32_t peer, uint32_t protoc
     CHECK(peer >= 1 && peer <= RAFT_NODES_MAX);
     replica->speaks[peer] = protocol;
     if (protocol < LEVEL_OF_DISK_STATE) disk_watch_forget_report(replica, peer);
+    /* An older node would take this one for a data node. */
+    if (!replica->config.is_witness || protocol >= LEVEL_OF_WITNESSES) return;
+    replica->witness.is_rejected = true;
+    replica_fail(replica,
+                 "a witness needs peer protocol version %u on every member, but node %u "
+                 "supports only %u: upgrade that node first, or start this one with "
+                 "raft-role data",
+                 LEVEL_OF_WITNESSES, peer, protocol);
 }
 
 uint32_t replica_older_members(const struct replica *replica, uint32_t protocol) {

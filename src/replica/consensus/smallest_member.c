@@ -63,7 +63,8 @@ void replica_report_process(struct replica *replica, const struct replica_proces
                             struct replica_moment moment) {
     CHECK(process->capacity <= (uint64_t)ALLOWANCE_BYTES_MAX);
     CHECK(process->data_bytes <= (uint64_t)ALLOWANCE_BYTES_MAX);
-    if (replica->state != REPLICA_RUNNING || replica->is_unloaded) return;
+    if (replica->state != REPLICA_RUNNING || replica->is_unloaded || replica->config.is_witness)
+        return;
     replica_begin_event(replica, moment);
     struct cluster_memory *memory = &replica->memory;
     struct member_memory own = {process->process_bytes, process->capacity, process->local_bytes,
@@ -82,6 +83,7 @@ void replica_report_process(struct replica *replica, const struct replica_proces
  */
 static struct member_memory memory_of(const struct replica *replica, uint32_t node) {
     const struct memory_limit *logged = &storages_meter(replica->storages)->limit;
+    if (UNLIKELY(replica->roles.in_effect & 1u << node)) return (struct member_memory){0};
     struct member_memory reported = replica->memory.members[node];
     if (node != replica->config.raft.id && !replica->link_up[node])
         reported.local_bytes = reported.arriving_bytes = 0;

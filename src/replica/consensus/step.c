@@ -54,10 +54,14 @@ static void send_message(struct replica *replica, const struct raft_message *mes
     replica_send(replica, packet, message->wait_for);
 }
 
-static void note_leadership(struct replica *replica) {
+/* A witness that leads takes no batch and grants no read, so it counts as no leader. */
+void replica_note_leadership(struct replica *replica) {
     uint32_t leader = raft_leader(replica->raft);
+    if (UNLIKELY(replica_knows_as_witness(replica, leader)) &&
+        !witness_is_planted(replica, WITNESS_PLANTED_ACCEPTS_BATCH))
+        leader = 0;
     uint64_t term = raft_term(replica->raft);
-    bool leading = raft_role(replica->raft) == RAFT_LEADER;
+    bool leading = raft_role(replica->raft) == RAFT_LEADER && leader != 0;
     if (leading && (!replica->leading || replica->leading_term != term)) {
         replica->leading_term = term;
         replica->statistics.elections++;
@@ -126,7 +130,7 @@ enum raft_refusal replica_raft_step(struct replica *replica, struct raft_event *
     if (output.change != NULL) note_change(replica, output.change);
     if (output.want_snapshot.node != 0)
         replica->callbacks->snapshot_wanted(replica, &output.want_snapshot);
-    if (output.state_changed) note_leadership(replica);
+    if (output.state_changed) replica_note_leadership(replica);
     if (output.members_changed) replica->callbacks->members_changed(replica);
     if (raft_diverged(replica->raft)) {
         replica_fail(replica, "this node's log conflicts with the leader's at a committed index: "
@@ -141,6 +145,10 @@ void replica_note_timing(struct replica *replica) {
     struct raft_config *raft = &replica->config.raft;
     uint64_t election_us = (uint64_t)settings->raft_election_timeout * 1000;
     uint64_t heartbeat_us = (uint64_t)settings->raft_heartbeat_interval * 1000;
+    if (replica->config.is_witness) {
+        election_us = (uint64_t)replica->witness.election_ms * 1000;
+        heartbeat_us = (uint64_t)replica->witness.heartbeat_ms * 1000;
+    }
     if (election_us == 0) election_us = replica->own_timing.election_us;
     if (heartbeat_us == 0) heartbeat_us = replica->own_timing.heartbeat_us;
     if (heartbeat_us > election_us / 2) heartbeat_us = election_us / 2;

@@ -14,8 +14,6 @@ enum {
     PAUSE_MS = 20,      /* less than the lease's margin */
     WALL_LEAD_MS = 500, /* below LEVEL_OF_DATES: what a wall clock may jump ahead at once */
 };
-/* Times are taken from others up to this one, and offsets up to it either way: 35,000 years. */
-static const uint64_t TIME_MAX_MS = (uint64_t)1 << 50;
 
 static bool keeps_dates(const struct replica *replica) {
     return storages_level(replica->storages) >= LEVEL_OF_DATES;
@@ -40,6 +38,10 @@ static uint64_t followed_wall_ms(const struct replica *replica) {
 uint64_t replica_peek_present_ms(const struct replica *replica) {
     /* The core knows the last stamp of its log; what a snapshot has only the state knows. */
     uint64_t logged = (uint64_t)storages_now_ms(replica->storages), present = logged;
+    /* A witness does not know log time, so its entry repeats the previous stamp. */
+    if (UNLIKELY(replica->config.is_witness))
+        return witness_is_planted(replica, WITNESS_PLANTED_WALL_STAMP) ? replica->now.wall_ms
+                                                                       : logged;
     if (!keeps_dates(replica))
         present = followed_wall_ms(replica);
     else if (replica->clock.is_known)
@@ -49,7 +51,7 @@ uint64_t replica_peek_present_ms(const struct replica *replica) {
 
 uint64_t replica_present_ms(struct replica *replica) {
     uint64_t present = replica_peek_present_ms(replica);
-    if (keeps_dates(replica)) return present;
+    if (keeps_dates(replica) || replica->config.is_witness) return present;
     uint64_t expected = expected_ms(replica), wall = replica->now.wall_ms;
     replica->time.clock_ahead_ms = wall > expected + WALL_LEAD_MS ? wall - expected : 0;
     if (replica->now.now_us - replica->time.wall_us >= 100 * 1000) {
@@ -126,7 +128,13 @@ void replica_notice_pause(struct replica *replica) {
  */
 
 void replica_tell_clock(struct replica *replica, uint32_t to) {
-    if (!keeps_dates(replica) || to == replica->config.raft.id) return;
+    if (to == replica->config.raft.id) return;
+    if (replica->config.is_witness) {
+        roles_announce_witness(replica, to);
+        return;
+    }
+    roles_send_report(replica, to);
+    if (!keeps_dates(replica)) return;
     struct replica_packet *packet = packet_create(to, false, PACKET_CLOCK);
     buffer_append_u64(&packet->head, replica->clock.is_known ? replica_present_ms(replica) : 0);
     buffer_append_u64(&packet->head, replica->now.wall_ms);
@@ -139,6 +147,8 @@ enum error replica_receive_clock(struct replica *replica, uint32_t from, struct 
     uint64_t log_ms = load_u64(body.data), wall_ms = load_u64(body.data + 8);
     bool is_keen = body.data[16] != 0;
     if (log_ms > TIME_MAX_MS || wall_ms > TIME_MAX_MS) return ERROR_MALFORMED;
+    roles_note(replica, from, false);
+    if (replica->config.is_witness) return ERROR_NONE;
     log_clock_hear(&replica->clock, from, wall_ms, replica->now.now_us);
     replica->keen_nodes =
         is_keen ? replica->keen_nodes | 1u << from : replica->keen_nodes & ~(1u << from);
@@ -188,11 +198,12 @@ void replica_tend_clock(struct replica *replica) {
         smallest_member_send_capacity(replica, members->at[i].id);
         disk_watch_send_report(replica, members->at[i].id);
     }
-    if (replica->leading) move_wall_time(replica);
+    if (replica->leading && keeps_dates(replica)) move_wall_time(replica);
 }
 
 uint64_t replica_clock_deadline_us(const struct replica *replica) {
-    return keeps_dates(replica) ? replica->time.clock_told_us + TELL_US : UINT64_MAX;
+    bool tells = keeps_dates(replica) || replica->roles.in_effect != 0;
+    return tells ? replica->time.clock_told_us + TELL_US : UINT64_MAX;
 }
 
 bool replica_read_clock(struct bytes body, int64_t *offset_ms) {
@@ -221,7 +232,7 @@ uint64_t replica_clock_ahead_ms(const struct replica *replica) {
 }
 
 int64_t replica_clock_error_ms(const struct replica *replica) {
-    if (!keeps_dates(replica) || !replica->clock.is_known) return 0;
+    if (!keeps_dates(replica) || !replica->clock.is_known || replica->config.is_witness) return 0;
     int64_t wall_ms =
         (int64_t)replica_peek_present_ms(replica) + storages_offset_ms(replica->storages);
     return (int64_t)replica->now.wall_ms - wall_ms;

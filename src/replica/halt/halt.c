@@ -31,6 +31,23 @@ void replica_halt_find_file(struct replica *replica, const struct disk_completio
     }
 }
 
+static void write_file(struct replica *replica);
+
+/* A former witness stays in this phase until its file no longer says that it applies nothing. */
+static void revoke_unapplied(struct replica *replica) {
+    struct halt *halt = &replica->halt;
+    halt->unapplied_from = 0;
+    halt->is_loading = true;
+    write_file(replica);
+}
+
+static void finish_revoking(struct replica *replica, enum error error) {
+    replica->halt.is_loading = replica->halt.is_writing = false;
+    if (error == ERROR_NONE) return;
+    replica->snapshots.could_not_read = true;
+    replica_fail(replica, SKIPS_NAME " can't be written: %s", error_text(error));
+}
+
 static void finish_loading(struct replica *replica, const struct disk_completion *completion) {
     struct halt *halt = &replica->halt;
     halt->is_loading = false;
@@ -42,9 +59,14 @@ static void finish_loading(struct replica *replica, const struct disk_completion
     struct skips stored = {0};
     enum error error =
         skips_read(bytes_of(halt->file.data, completion->size), replica_halt_key(replica), &stored);
-    for (uint32_t i = 0; i < stored.count; i++)
-        (void)skips_add(&halt->skips, &stored.at[i]);
+    for (uint32_t i = 0; i < stored.count; i++) {
+        if (stored.at[i].kind == SKIP_UNAPPLIED)
+            halt->unapplied_from = stored.at[i].position.index;
+        else
+            (void)skips_add(&halt->skips, &stored.at[i]);
+    }
     skips_clear(&stored);
+    if (halt->unapplied_from != 0 && !replica->config.is_witness) revoke_unapplied(replica);
     if (error == ERROR_NONE) return;
     /* The decisions are found in the log again. A lost promise must not be given twice. */
     halt->was_corrupt = halt->is_dirty = true;
@@ -68,9 +90,13 @@ static void prune(struct replica *replica) {
 static void write_file(struct replica *replica) {
     struct halt *halt = &replica->halt;
     if (halt->is_writing || replica->now.now_us < halt->write_after_us) return;
-    prune(replica);
+    if (!halt->is_loading) prune(replica);
     halt->file.size = 0;
-    skips_write(&halt->skips, replica_halt_key(replica), &halt->file);
+    struct skip unapplied = {.position.index = halt->unapplied_from, .kind = SKIP_UNAPPLIED};
+    if (halt->unapplied_from != 0) skip_write(&unapplied, &halt->file);
+    for (uint32_t i = 0; i < halt->skips.count; i++)
+        skip_write(&halt->skips.at[i], &halt->file);
+    skips_seal(&halt->file, 0, replica_halt_key(replica));
     halt->span = buffer_bytes(&halt->file);
     halt->is_dirty = false;
     halt->is_writing = true;
@@ -84,6 +110,10 @@ static void write_file(struct replica *replica) {
 
 void replica_halt_completed(struct replica *replica, const struct disk_completion *completion) {
     struct halt *halt = &replica->halt;
+    if (halt->is_loading && halt->is_writing) {
+        finish_revoking(replica, completion->error);
+        return;
+    }
     if (halt->is_loading) {
         finish_loading(replica, completion);
         return;
@@ -105,6 +135,8 @@ void replica_halt_open(struct replica *replica, struct apply_marker *marker) {
     struct halt *halt = &replica->halt;
     if (marker != NULL) halt->marker = marker;
     apply_marker_recover(halt->marker);
+    if (replica->config.is_witness && !replica->config.has_log)
+        halt_witness_note_unapplied(replica, 1); /* a new directory */
     halt->has_crashes = apply_marker_find(halt->marker, 0, HALT_AFTER_CRASHES) != NULL;
 }
 
@@ -156,6 +188,7 @@ bool replica_state_is_settled(const struct replica *replica) {
 static void halt_if_diverged(struct replica *replica) {
     struct halt *halt = &replica->halt;
     if (replica->config.planted & REPLICA_PLANTED_KEEP_DIVERGED) return;
+    if (replica->config.is_witness) return; /* It has no state. */
     for (uint32_t i = 0; i < halt->skips.count; i++) {
         const struct skip *skip = &halt->skips.at[i];
         if (!is_between(replica, skip) || skip->is_done) continue;
@@ -204,9 +237,35 @@ static void note_done(struct halt *halt, const char *image) {
     }
 }
 
+/* Whether this entry is promised. A promise from the node's time as a data node becomes a
+ * witness's, because the commit mark that follows the scan would void it. */
+static bool keep_promise(struct replica *replica, uint64_t index) {
+    struct halt *halt = &replica->halt;
+    if (witness_is_planted(replica, WITNESS_PLANTED_VOID_PROMISE)) return false;
+    for (uint32_t i = 0; i < halt->skips.count; i++) {
+        struct skip *skip = &halt->skips.at[i];
+        if (skip->kind != SKIP_PROMISE || skip->position.index != index) continue;
+        halt->is_dirty |= !skip->is_of_witness;
+        skip->is_of_witness = true;
+        return true;
+    }
+    return false;
+}
+
+/* A later replay as a data node must find a promise or a decision in the file before it meets the
+ * command. */
+static bool may_scan(struct replica *replica, const char *image) {
+    struct halt *halt = &replica->halt;
+    bool needs_file =
+        keep_promise(replica, entry_index(image)) || entry_is_of_kind(image, REPLICA_ENTRY_SKIP);
+    halt->is_blocked = needs_file && !file_is_current(halt);
+    return !halt->is_blocked;
+}
+
 bool replica_may_apply(struct replica *replica, const char *image) {
     struct halt *halt = &replica->halt;
     if (LIKELY(halt->skips.count == 0 && !halt->has_crashes)) return true;
+    if (replica->config.is_witness) return may_scan(replica, image);
     halt_if_diverged(replica);
     if (halt->kind == HALT_NONE) halt_if_crashed(replica, image);
     bool is_decided = skips_last_decision(&halt->skips, entry_index(image)) != 0;
@@ -215,10 +274,18 @@ bool replica_may_apply(struct replica *replica, const char *image) {
     return !halt->is_blocked;
 }
 
-static void drop_promises(struct halt *halt, uint64_t up_to_index) {
+uint64_t replica_state_index(const struct replica *replica) {
+    return replica->config.is_witness ? replica->snapshots.position.index : replica->applied_index;
+}
+
+/* Drops those that the state is past, and a data node's up to `marked_index`. */
+static void drop_promises(struct replica *replica, uint64_t marked_index) {
+    struct halt *halt = &replica->halt;
     for (uint32_t i = halt->skips.count; i-- > 0;) {
         const struct skip *skip = &halt->skips.at[i];
-        if (skip->kind != SKIP_PROMISE || skip->position.index > up_to_index) continue;
+        bool is_void = skip->position.index <= replica_state_index(replica) ||
+                       (skip->position.index <= marked_index && !skip->is_of_witness);
+        if (skip->kind != SKIP_PROMISE || !is_void) continue;
         apply_marker_forget(halt->marker, skip->position.index);
         skips_remove(&halt->skips, i);
         halt->is_dirty = true;
@@ -227,12 +294,13 @@ static void drop_promises(struct halt *halt, uint64_t up_to_index) {
 
 bool replica_may_replay(struct replica *replica, const char *image) {
     struct halt *halt = &replica->halt;
-    /* The log records an index as committed only after this node has applied it. If marker or
-     * promise say otherwise, an older version has run, which knows neither. */
-    if (entry_index(image) > halt->marker->completed_index) halt->marker->is_exact = false;
-    drop_promises(halt, entry_index(image));
     struct skip decision;
     if (skip_of_entry(image, &decision)) replica_learn_decision(replica, &decision);
+    drop_promises(replica, entry_index(image));
+    if (replica->config.is_witness) return true;
+    /* A data node records an index as committed only after it has applied it. If marker or promise
+     * say otherwise, an older version has run, which knows neither, or this node was a witness. */
+    if (entry_index(image) > halt->marker->completed_index) halt->marker->is_exact = false;
     halt->replay_stopped = halt->replay_stopped || !replica_may_apply(replica, image);
     return !halt->replay_stopped;
 }
@@ -349,11 +417,14 @@ struct skip replica_last_promise(const struct replica *replica) {
 void replica_tend_halt(struct replica *replica) {
     struct halt *halt = &replica->halt;
     /* A directory that lost entries may be an old copy, marker included. */
-    if (UNLIKELY(replica->origin == 0) && raft_damaged(replica->raft))
+    if (UNLIKELY(replica->origin == 0) && raft_damaged(replica->raft)) {
         halt->marker->is_exact = false;
+        halt->is_dirty |= halt->unapplied_from != 0;
+        halt->unapplied_from = 0;
+    }
     if (LIKELY(halt->kind == HALT_NONE && halt->skips.count == 0 && !halt->is_dirty)) return;
     if (replica->stopping) return;
-    drop_promises(halt, replica->applied_index); /* A snapshot has taken the node past them. */
+    drop_promises(replica, 0); /* A snapshot has taken the node past them. */
     if (halt->kind == HALT_PENDING)
         halt->kind = replica_give_promise(replica, halt->position) ? HALT_PROMISED : HALT_UNSURE;
     if (halt->is_dirty) write_file(replica);

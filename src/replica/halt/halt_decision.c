@@ -32,6 +32,14 @@ static struct halt_report own_report(const struct replica *replica) {
                                  .cannot_save = replica->snapshots.last_error != ERROR_NONE,
                                  .received_us = replica->now.now_us};
     memcpy(report.uuid, replica->config.node_uuid, sizeof(report.uuid));
+    if (!replica->config.is_witness) return report;
+    /* Halted nodes would wait for a snapshot at the scanned index, which a witness cannot write. */
+    if (!witness_is_planted(replica, WITNESS_PLANTED_REPORTS_SCAN))
+        report.applied_index = replica_state_index(replica);
+    if (report.completed_index < report.applied_index)
+        report.completed_index = report.applied_index;
+    report.is_exact =
+        halt_witness_is_sure(replica, halt->reports[replica->known_leader].needed_index);
     return report;
 }
 
@@ -97,7 +105,7 @@ static struct halt_report report_of(const struct replica *replica, const struct 
 static bool needs_snapshot_from_here(const struct replica *replica,
                                      const struct halt_report *report) {
     return report->kind != HALT_NONE && report->source == replica->config.raft.id &&
-           is_fresh(replica, report) && replica->applied_index >= report->needed_index;
+           is_fresh(replica, report) && replica_state_index(replica) >= report->needed_index;
 }
 
 bool replica_peer_needs_snapshot(const struct replica *replica) {
@@ -111,6 +119,8 @@ enum error replica_receive_halt(struct replica *replica, uint32_t from, struct b
     enum error error = read_report(replica, from, body, &report);
     if (error != ERROR_NONE) return error;
     replica->halt.reports[from] = report;
+    if (replica->config.is_witness && from == replica->known_leader)
+        halt_witness_promise(replica, &report);
     if (report.kind != HALT_NONE && replica->halt.kind == HALT_NONE) send_report(replica, from);
     if (needs_snapshot_from_here(replica, &report) &&
         replica->snapshots.position.index < report.needed_index)
@@ -178,8 +188,8 @@ static enum halt_wait judge_member(const struct replica *replica, const struct m
     if (promise->position.index == index && promise->position.hash == halt->position.hash &&
         promise->decided_index == skips_last_decision(&halt->skips, index))
         return HALT_WAITS_FOR_DECISION;
-    return report.kind != HALT_NONE && !report.is_exact ? HALT_MEMBER_IS_UNSURE
-                                                        : HALT_WAITS_FOR_PROMISE;
+    bool has_stopped = report.kind != HALT_NONE || replica_knows_as_witness(replica, member->id);
+    return has_stopped && !report.is_exact ? HALT_MEMBER_IS_UNSURE : HALT_WAITS_FOR_PROMISE;
 }
 
 /* Keeps the obstacle that is hardest to remove. */

@@ -13,6 +13,8 @@ void replica_halt_completed(struct replica *replica, const struct disk_completio
 bool replica_may_apply(struct replica *replica, const char *image);
 /* The same during recovery, where a false answer holds for the rest of the log. */
 bool replica_may_replay(struct replica *replica, const char *image);
+/* The index of this node's state. A witness has a state only in its snapshot. */
+uint64_t replica_state_index(const struct replica *replica);
 /* Searches the committed entries that are not applied yet for decisions. */
 void replica_look_ahead(struct replica *replica);
 void replica_learn_decision(struct replica *replica, const struct skip *decision);
@@ -34,6 +36,14 @@ bool replica_give_promise(struct replica *replica, struct apply_position positio
 struct skip replica_last_promise(const struct replica *replica);
 /* As peers and drivers see it. */
 enum halt_kind replica_halt_kind(const struct replica *replica);
+
+/* --- halt_witness.c --------------------------------------------------------------------------- */
+/* This node has applied no entry from this index on. The first such index is stored. */
+void halt_witness_note_unapplied(struct replica *replica, uint64_t first_index);
+/* Whether this node is certain that it has never applied this entry. */
+bool halt_witness_is_sure(const struct replica *replica, uint64_t index);
+/* Gives the promise that this halted leader waits for, if it can. */
+void halt_witness_promise(struct replica *replica, const struct halt_report *leader);
 
 /* --- halt_decision.c -------------------------------------------------------------------------- */
 /* Reports to the peers, fetches a snapshot, or, on the leader, skips the command. */

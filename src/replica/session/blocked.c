@@ -10,11 +10,13 @@
 #include "src/replica/session/output.h"
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
+#include "src/replica/session/speculation.h"
 #include "src/replica/state/task.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/slots/key_slot.h"
 
 void session_park(struct replica *replica, struct session *session, bool silent) {
+    session_withdraw_speculative(replica, session);
     CHECK(session->pending_count == 0); /* Nothing was parsed behind it. */
     (void)session_push(replica, session, PENDING_PARKED, silent);
     session_wait_for_last(session);

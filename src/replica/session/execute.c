@@ -114,9 +114,9 @@ bool session_run(struct replica *replica, struct session *session, const struct 
     complete_call(replica, session, request, &call);
     call.waited_us = waited_us;
     uint64_t began_ns = observe_begin(replica);
-    struct replica_witness witness;
+    struct script_observer observer;
     if (UNLIKELY((command->flags & COMMAND_SCRIPTED) != 0))
-        replica_lend_witness(replica, session, &call, request->name_case, began_ns, &witness);
+        replica_observe_script(replica, session, &call, request->name_case, began_ns, &observer);
 
     /* Run it, or poll the task that it has left. */
     if (UNLIKELY(command->waits) && session->task != NULL)

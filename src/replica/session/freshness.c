@@ -7,7 +7,8 @@
 bool session_is_outdated(struct replica *replica, struct session *session) {
     if (session->pending_count > 0) return true;
     bool can_catch_up = replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
-                        !replica_is_halted(replica) && replica_outage(replica) != OUTAGE_OWN_DISK;
+                        !replica->config.is_witness && !replica_is_halted(replica) &&
+                        replica_outage(replica) != OUTAGE_OWN_DISK;
     if (!can_catch_up || replica_may_read_at_once(replica)) return false;
     /* One barrier serves all commands that arrived before it began. */
     if (session->freshness_barrier == 0 || session->freshness_us < session->last_active_us) {

@@ -16,6 +16,7 @@
 #include "src/replica/session/rejections.h"
 #include "src/replica/session/reply_mode.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/session/speculation.h"
 #include "storages/acl/users.h"
 #include "storages/structures/settings.h"
 
@@ -100,6 +101,7 @@ void session_take_in(struct replica *replica, struct session *session) {
             break;
         }
         limits.unauthenticated = !session->authenticated;
+        if (UNLIKELY(session->waiting_locals > 0)) session_speculate(replica, session, &limits);
     }
     session_trim_input(session);
     client_memory_end_parsing(session);
@@ -107,10 +109,9 @@ void session_take_in(struct replica *replica, struct session *session) {
 
 /* --- admit ------------------------------------------------------------------------------------ */
 
-/* The command is NULL if its name is unknown or its number of arguments is wrong. */
-static struct request parsed_request(const struct session *session) {
+struct request session_parsed_request(const struct session *session,
+                                      const struct request_parser *parser) {
     struct reply nowhere = {.protocol = session->protocol};
-    const struct request_parser *parser = &session->parser;
     return (struct request){
         .command = command_resolve(session->names, parser->args, parser->count, &nowhere),
         .args = parser->args,
@@ -123,7 +124,7 @@ static struct request parsed_request(const struct session *session) {
 
 /* Returns false if the command has to wait. It has then had no effect, and is parsed again. */
 static bool take_command(struct replica *replica, struct session *session) {
-    struct request request = parsed_request(session);
+    struct request request = session_parsed_request(session, &session->parser);
     session->last_command = request.command;
     struct verdict verdict =
         request.command == NULL ? verdict_run() : session_admit(replica, session, &request);

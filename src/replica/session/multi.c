@@ -205,10 +205,6 @@ static void append_guard(struct replica *replica, const struct session *session,
     buffer_clear(&text);
 }
 
-static bool begins_subscription(const struct command *command) {
-    return (command->flags & COMMAND_SUBSCRIBES) != 0 && !emitter_subscribing(command).ends;
-}
-
 /* If the guard fails nothing of the group may have been done, on this node either, and
  * what the client sent behind it must find that: so it waits where it matters. */
 static void append_guarded(struct replica *replica, struct session *session,
@@ -229,7 +225,7 @@ static void append_guarded(struct replica *replica, struct session *session,
             multi_append_record(replica, session, request);
         }
         /* It is planned only in the apply, but the client may disconnect before that. */
-        session->subscribed_ever |= begins_subscription(request->command);
+        session->subscribed_ever |= command_begins_subscription(request->command);
         matters |= queued.is_local || (request->command->flags & COMMAND_PUBSUB) != 0;
         request_args_clear(&queued.args);
     }
@@ -286,7 +282,7 @@ static void append_group(struct replica *replica, struct session *session,
 }
 
 /* While the log is read, what may be queued can be done at once, as in Redis: all of it touches
- * only this node. */
+ * only this node. The same holds on a witness. */
 static void run_early(struct replica *replica, struct session *session, bool silent) {
     struct immediate immediate = immediate_begin(replica, session, silent);
     struct buffer own = {0};
@@ -318,7 +314,7 @@ static bool take_exec(struct replica *replica, struct session *session,
     bool is_watched = session_watches(session);
     bool is_empty = session->multi_count == 0 && exec->count == 1;
     if (is_watched ? session_watch_is_lost(replica, session) : is_empty) return false;
-    if (UNLIKELY(subscriptions_are_early(replica)))
+    if (UNLIKELY(subscriptions_are_early(replica) || replica->config.is_witness))
         run_early(replica, session, exec->silent);
     else
         append_group(replica, session, exec);

@@ -1,6 +1,8 @@
 /* node_checks.c: see node_checks.h. */
 #include "src/replica/session/node_checks.h"
 
+#include "src/replica/session/witness_checks.h"
+
 /* Follows Redis, except for PUBLISH: a loading member of a larger cluster does not know the
  * subscribers. A subscription is accepted there, and waits for the log. */
 static bool runs_while_loading(const struct replica *replica, const struct command *command) {
@@ -30,10 +32,18 @@ static const char *loading_error(const struct replica *replica) {
     return texts[replica->state];
 }
 
+static struct verdict check_witness(const struct replica *replica, const struct command *command) {
+    struct verdict verdict = check_witness_command(command);
+    bool runs = replica->state == REPLICA_RUNNING && !replica->is_removed;
+    if (verdict.kind != VERDICT_RUN || runs || runs_while_loading(replica, command)) return verdict;
+    return verdict_refuse(REASON_UNAVAILABLE, loading_error(replica));
+}
+
 struct verdict check_unavailable_node(const struct replica *replica,
                                       const struct command *command) {
     static const char halted[] = "CLUSTERDOWN this node is halted at a command that crashed it "
                                  "(see RAFT STATUS): not executed";
+    if (replica->config.is_witness) return check_witness(replica, command);
     bool has_data = !replica->is_removed && !replica->is_unloaded;
     if (has_data && (replica_is_halted(replica) || replica->availability.is_sidelined)) {
         if (needs_no_data(command)) return verdict_run();

@@ -4,13 +4,14 @@
 
 #include "src/replica/session/session_internal.h"
 
-/* For a node that is loading, halted, removed or sidelined. Never waits. */
+/* For a node that is loading, halted, removed, sidelined or a witness. Never waits. */
 struct verdict check_unavailable_node(const struct replica *replica, const struct command *command);
 
 static inline struct verdict check_node_state(const struct replica *replica,
                                               const struct command *command) {
     if (LIKELY(replica->state == REPLICA_RUNNING && !replica->is_removed && !replica->is_unloaded &&
-               replica->halt.kind == HALT_NONE && !replica->availability.is_sidelined))
+               replica->halt.kind == HALT_NONE && !replica->availability.is_sidelined &&
+               !replica->config.is_witness))
         return verdict_run();
     return check_unavailable_node(replica, command);
 }

@@ -14,7 +14,7 @@ void replica_observe(const struct replica *replica, struct session *session,
 
 static void saw(struct command_witness *witness, const struct command_call *call, uint32_t errors,
                 bool was_refused) {
-    struct replica_witness *own = (struct replica_witness *)(void *)witness;
+    struct script_observer *own = (struct script_observer *)(void *)witness;
     struct replica_observed observed = {.command = call->command,
                                         .args = call->args,
                                         .count = call->count,
@@ -29,12 +29,12 @@ static void saw(struct command_witness *witness, const struct command_call *call
     replica_observe(own->replica, own->session, &observed, &own->began_ns);
 }
 
-void replica_lend_witness(const struct replica *replica, struct session *session,
-                          struct command_call *call, uint64_t name_case, uint64_t began_ns,
-                          struct replica_witness *witness) {
+void replica_observe_script(const struct replica *replica, struct session *session,
+                            struct command_call *call, uint64_t name_case, uint64_t began_ns,
+                            struct script_observer *observer) {
     if (session == NULL || replica->config.observer == NULL) return;
-    *witness = (struct replica_witness){{saw}, replica, session, began_ns};
-    call->witness = &witness->witness;
+    *observer = (struct script_observer){{saw}, replica, session, began_ns};
+    call->witness = &observer->witness;
     struct replica_observed observed = {.command = call->command,
                                         .args = call->args,
                                         .name_case = name_case,

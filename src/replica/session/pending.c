@@ -9,6 +9,7 @@
 #include "src/replica/session/output.h"
 #include "src/replica/session/prefetch.h"
 #include "src/replica/session/session_internal.h"
+#include "src/replica/session/speculation.h"
 #include "src/replica/state/request_record.h"
 #include "src/replica/state/task.h"
 
@@ -273,6 +274,7 @@ static void pop(struct replica *replica, struct session *session, size_t reply_b
     if (first->is_in_window) read_window_leave(replica, session, reply_bytes);
     if (first->kind == PENDING_READ && !first->attached) session->indexed_reads--;
     if (first->waits) {
+        if (first->speculative_bytes > 0) session_confirm_speculative(replica, session, first);
         session->waiting_locals--;
         /* Parsing resumes at the end of this event-loop iteration. */
         if (session->holds) session_pause(replica, session);

@@ -5,6 +5,7 @@
 enum { LOCAL_WAIT_US = 500 * 1000 };
 
 void replica_session_confirm_login(struct replica *replica, struct session *session) {
+    if (replica->config.is_witness) return; /* Its users do not come from the log. */
     bool has_lease =
         replica->config.read_mode != REPLICA_READ_LOCAL && replica_may_read_at_once(replica);
     session->login_barrier = has_lease ? 0 : replica_barrier_begin(replica);

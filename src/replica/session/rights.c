@@ -97,10 +97,11 @@ static bool goes_by_users(const struct request *request) {
     return false;
 }
 
-/* False: the node has to catch up first. */
+/* False: the node has to catch up first. A witness has its own users from the start. */
 static bool find_user(struct replica *replica, struct session *session) {
     bool users_are_known =
-        replica->state >= REPLICA_RUNNING && storages_level(replica->storages) >= LEVEL_OF_USERS;
+        replica->config.is_witness ||
+        (replica->state >= REPLICA_RUNNING && storages_level(replica->storages) >= LEVEL_OF_USERS);
     if (users_are_known && session_is_outdated(replica, session)) return false;
     replica->config.log_in(session, users_are_known);
     if (!users_are_known) session_await_user(session);
@@ -116,7 +117,8 @@ struct verdict check_against_users(struct replica *replica, struct session *sess
                                    const struct request *request) {
     if (UNLIKELY(session->awaits_user) && !find_user(replica, session))
         return verdict_wait(REASON_STALE_STATE);
-    if (storages_level(replica->storages) < LEVEL_OF_USERS) return verdict_run();
+    if (storages_level(replica->storages) < LEVEL_OF_USERS && !replica->config.is_witness)
+        return verdict_run();
     if (goes_by_users(request)) {
         if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
         if ((request->command->flags & COMMAND_NO_AUTH) != 0)

@@ -22,7 +22,7 @@ void replica_observe(const struct replica *replica, struct session *session,
 
 /* For commands of COMMAND_SCRIPTED: tells the observer of those that they call. Lent to the call.
  */
-struct replica_witness {
+struct script_observer {
     struct command_witness witness;
     const struct replica *replica;
     struct session *session;
@@ -30,9 +30,9 @@ struct replica_witness {
 };
 
 /* `began_ns`: as the program begins, by observe_begin(). */
-void replica_lend_witness(const struct replica *replica, struct session *session,
-                          struct command_call *call, uint64_t name_case, uint64_t began_ns,
-                          struct replica_witness *witness);
+void replica_observe_script(const struct replica *replica, struct session *session,
+                            struct command_call *call, uint64_t name_case, uint64_t began_ns,
+                            struct script_observer *observer);
 
 /* The errors and bytes that a reply has so far, or that a command has added to it. */
 struct reply_extent {
@@ -275,6 +275,9 @@ static inline bool command_runs_alone(const struct command *command) {
 
 /* Parses and routes the commands in the session's query buffer. */
 void session_take_in(struct replica *replica, struct session *session);
+/* The command in `parser`. Its row is NULL if its name or its number of arguments is wrong. */
+struct request session_parsed_request(const struct session *session,
+                                      const struct request_parser *parser);
 /* Where a command outside of a transaction would run now. */
 enum command_place session_place_of(const struct replica *replica, const struct session *session,
                                     const struct request *request);
@@ -339,6 +342,8 @@ static inline uint8_t request_touch_flag(const struct request *request) {
 }
 
 /* --- subscriptions.c -------------------------------------------------------------------------- */
+/* SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE. */
+bool command_begins_subscription(const struct command *command);
 /* Notes what the client will be subscribed to when this command is done. */
 void session_plan_topics(struct replica *replica, struct session *session,
                          const struct request *request);

@@ -180,6 +180,15 @@ static bool uses_own_slot(const struct replica *replica, const struct session *s
            check_queued(replica, session, request, scope) == SLOT_ALLOWED && scope->has_slot;
 }
 
+/* A forgotten shard gets no messages from the others. SSUBSCRIBE is redirected like a key. */
+static bool subscribes_in_vain(const struct replica *replica, const struct command *command) {
+    if (LIKELY((command->flags & COMMAND_SUBSCRIBES) == 0)) return false;
+    const struct shard_state *shards = storages_shards(replica->storages);
+    return shards != NULL && shard_is_forgotten(&shards->records[SHARD_SELF]) &&
+           command_begins_subscription(command) &&
+           emitter_subscribing(command).kind != TOPIC_SHARDED;
+}
+
 struct verdict check_slots_in_cluster_mode(struct replica *replica, struct session *session,
                                            const struct request *request) {
     const struct command *command = request->command;
@@ -188,6 +197,11 @@ struct verdict check_slots_in_cluster_mode(struct replica *replica, struct sessi
         if (uses_own_slot(replica, session, request, &own))
             return verdict_refuse(REASON_ROUTING,
                                   redirection_to(replica, session, replica->successor, own.slot));
+    }
+    if (subscribes_in_vain(replica, command)) {
+        if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
+        return verdict_refuse(REASON_UNAVAILABLE,
+                              "CLUSTERDOWN this shard was removed from its cluster: not executed");
     }
     if (is_checked_later(replica, session, command)) return verdict_run();
     struct slot_scope scope = {0};

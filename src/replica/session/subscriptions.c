@@ -66,6 +66,10 @@ static void plan_remove(struct session *session, struct table *plans, struct byt
     memory_release(table_remove(plans, position));
 }
 
+bool command_begins_subscription(const struct command *command) {
+    return (command->flags & COMMAND_SUBSCRIBES) != 0 && !emitter_subscribing(command).ends;
+}
+
 uint32_t session_subscriptions(const struct session *session, enum topic_kind kind) {
     const struct table *plans = session->topics_planned[kind];
     return plans == NULL ? 0 : table_size(plans);

@@ -18,6 +18,7 @@ static struct verdict check_login(struct replica *replica, struct session *sessi
 struct verdict session_log_substitute(struct replica *replica, struct session *session,
                                       const struct request *request,
                                       const struct command_call *call) {
+    CHECK(!replica->config.is_witness); /* witness_checks.h */
     struct verdict verdict = check_login(replica, session, request);
     if (verdict.kind == VERDICT_REFUSE) reply_error(call->reply, verdict.text);
     if (verdict.kind != VERDICT_RUN) return verdict;

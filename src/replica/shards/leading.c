@@ -1,6 +1,8 @@
 /* leading.c: connects the parts of the protocol between shards to the replica: when they run, and
  * how their entries enter the log and are applied. */
 #include "base/memory.h"
+#include "base/table.h"
+#include "src/replica/session/session_internal.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/shards/shards_internal.h"
 
@@ -128,6 +130,16 @@ static const struct shard_state *state_to_tend(const struct replica *replica) {
     return state;
 }
 
+/* The other shards stop relaying their messages. New subscribers are refused (slot_checks.c). */
+static void end_subscribers_if_forgotten(struct replica *replica, const struct shard_state *state) {
+    struct shard_links *links = shards_links(replica);
+    bool was_forgotten = links->was_forgotten;
+    links->was_forgotten = shard_is_forgotten(&state->records[SHARD_SELF]);
+    if (LIKELY(!links->was_forgotten) || was_forgotten) return;
+    for (uint32_t i = 0; i < table_size(replica->sessions); i++)
+        session_end_subscriber(replica, table_at(replica->sessions, i));
+}
+
 void shards_tend(struct replica *replica) {
     const struct shard_state *state = state_to_tend(replica);
     if (UNLIKELY(replica->shard_relay != NULL)) relay_tend(replica);
@@ -135,6 +147,7 @@ void shards_tend(struct replica *replica) {
     struct shard_links *links = shards_links(replica);
     shards_note_term(replica);
     settling_tend(replica);
+    end_subscribers_if_forgotten(replica, state);
     if (state->revision == links->revision && replica->now.now_us < links->due_us) return;
     links->revision = state->revision;
     links->due_us = replica->now.now_us + replica->config.shards.retry_us / 2;

@@ -226,7 +226,7 @@ enum error replica_shard_message(struct replica *replica, struct bytes body,
     envelope.body = wire.rest;
     if (wire.is_malformed) return ERROR_MALFORMED;
     if (replica->state != REPLICA_RUNNING || replica->stopping || replica->is_removed ||
-        replica->config.shards.list_members == NULL)
+        replica->config.is_witness || replica->config.shards.list_members == NULL)
         return ERROR_NONE;
     shards_note_term(replica);
     return receive(replica, &envelope) ? ERROR_NONE : ERROR_MALFORMED;

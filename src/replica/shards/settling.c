@@ -89,7 +89,7 @@ enum error settling_receive(struct replica *replica, uint32_t from, struct bytes
 
 uint32_t settling_awaited_node(struct replica *replica, uint64_t index) {
     const struct shard_step *step = &storages_shards(replica->storages)->step;
-    uint32_t heard = replica_nodes_in_touch(replica);
+    uint32_t heard = replica_nodes_in_touch(replica) & ~replica_witnesses(replica);
     for (uint32_t i = 0; i < replica->origins.count; i++) {
         uint32_t node = replica->origins.at[i].node;
         const struct shard_settled *settled = &replica->shard_links->settling.nodes[node];

@@ -93,7 +93,10 @@ enum error catch_up_receive_report(struct replica *replica, uint32_t from, struc
 }
 
 void catch_up_note_request(struct replica *replica, const struct asked_part *ask) {
-    if (replica->catch_ups.nodes[ask->from].reports_itself) return;
+    /* A witness that does not report is only compacting its log. */
+    if (replica->catch_ups.nodes[ask->from].reports_itself ||
+        replica_knows_as_witness(replica, ask->from))
+        return;
     uint64_t end = ask->offset + ask->size;
     note(replica, ask->from,
          (struct catch_up_report){.phase = CATCH_UP_TRANSFER,
@@ -108,7 +111,7 @@ static void report_own_progress(struct replica *replica) {
                                      .index = receiver->file.position.index,
                                      .done = receiver->written,
                                      .total = receiver->file.size};
-    if (receiver->phase == REPLICA_RECEIVE_NOTHING) return;
+    if (receiver->phase == REPLICA_RECEIVE_NOTHING || receiver->is_for_compaction) return;
     if (receiver->file.size == 0) report.index = receiver->wanted.index;
     if (receiver->phase == REPLICA_RECEIVE_RESUMING) report.phase = CATCH_UP_VERIFY;
     if (receiver->phase >= REPLICA_RECEIVE_CHECKING) {
@@ -194,7 +197,7 @@ void catch_up_tend(struct replica *replica) {
                        replica->sender.files[node].file.size == 0;
         if (LIKELY(is_idle) || node == replica->config.raft.id) continue;
         bool is_over =
-            (members & 1u << node) == 0 ||
+            (members & 1u << node) == 0 || node == replica->known_leader ||
             replica->now.now_us - catch_up->latest.at_us >= patience_us(&catch_up->report);
         if (is_over && catch_up->report.phase != CATCH_UP_NONE) *catch_up = (struct catch_up){0};
         catch_up->is_retained = catch_up_retains(replica, node, &replica->disk_space.budget);

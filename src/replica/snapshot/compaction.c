@@ -12,6 +12,8 @@ static uint64_t index_to_cut(const struct replica *replica) {
                  snapshots->phase >= REPLICA_SNAPSHOT_WRITING;
     bool is_there = snapshots->is_known && !snapshots->is_unsure;
     uint64_t covered = early ? snapshots->next.index : is_there ? snapshots->position.index : 0;
+    if (replica->config.is_witness && witness_is_planted(replica, WITNESS_PLANTED_DROPS_SUFFIX))
+        covered = covered == 0 ? 0 : replica->applied_index;
     bool cuts_out = replica->unreadable_index > 0 && covered >= replica->unreadable_index;
     if (cuts_out) return covered; /* What can't be read is of no use to anybody. */
     uint64_t spare = disk_space_compaction_limit(replica);

@@ -285,6 +285,7 @@ void disk_space_tend(struct replica *replica) {
     update_compaction(replica, log_bytes);
     update_admission(replica, log_bytes);
     uint64_t rate = lower(own_rate(replica, log_bytes), catch_up_write_rate(replica));
+    rate = lower(rate, successor_write_rate(replica));
     note_rate(replica, replica->config.raft.id, rate);
     send_rate(replica, rate);
     list_if_due(replica);

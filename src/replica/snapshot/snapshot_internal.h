@@ -74,6 +74,10 @@ void snapshots_add_leftover(struct snapshots *snapshots, const char *name);
 uint64_t replica_snapshots_deadline_us(const struct replica *replica);
 /* At a turn's end: the commands that ask for one may run amid an entry. */
 void replica_snapshots_turn_end(struct replica *replica);
+/* Whether replica_snapshot_ask() has waited long enough for the entries before it. */
+bool snapshots_request_is_due(const struct replica *replica);
+/* Whether the log after the snapshot exceeds the configured size. */
+bool snapshots_log_is_long(const struct replica *replica);
 /* An entry was recovered or applied. */
 void replica_snapshots_note_entry(struct replica *replica, const char *image, uint64_t apply_us);
 
@@ -126,9 +130,15 @@ double catch_up_seconds_left(const struct catch_up *catch_up);
 /* The rate at which each node may write, in bytes per second, or DISK_UNLIMITED. */
 uint64_t catch_up_write_rate(struct replica *replica);
 
+/* --- successor_rate.c ------------------------------------------------------------------------- */
+/* As catch_up_write_rate(). */
+uint64_t successor_write_rate(struct replica *replica);
+
 /* --- snapshot_receive.c ----------------------------------------------------------------------- */
 /* The core needs a snapshot that another node has. */
 void replica_receiver_want(struct replica *replica, const struct raft_wanted *wanted);
+/* A witness asks an idle receiver for a snapshot that reaches this index. False: not now. */
+bool replica_receiver_fetch(struct replica *replica, uint32_t node, uint64_t index);
 /* There is a new connection to this node: what it has not answered is asked for again. */
 void replica_receiver_linked(struct replica *replica, uint32_t node);
 enum error replica_receive_part(struct replica *replica, uint32_t from, struct bytes body,

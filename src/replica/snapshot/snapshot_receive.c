@@ -8,6 +8,9 @@
  * data (reload.c), and the second pass loads the file and verifies its digests. Only then does the
  * file replace snapshot.rdb (snapshots.c), and the core is informed.
  *
+ * A witness makes only the first pass, and takes the file's head instead of its data. If it has
+ * scanned the snapshot's entries, it keeps its log and installs nothing.
+ *
  * A crash leaves a temporary file, with which a later attempt goes on (snapshot_resume.c), or a
  * snapshot.rdb that is ahead of the log: the log is restarted behind it at the next start. */
 #include <stdarg.h>
@@ -15,12 +18,12 @@
 
 #include "base/memory.h"
 #include "src/replica/snapshot/snapshot_internal.h"
+#include "src/replica/snapshot/snapshot_skim.h"
 #include "src/replica/state/snapshot_packets.h"
 
 enum {
     PATIENCE_ELECTIONS = 4,     /* before a part is asked for again, or after a failure all of it */
     PATIENCE_DOUBLINGS_MAX = 4, /* each time later */
-    CHECK_SIZE = 8,             /* of the checksum at the end of an RDB file */
     FILE_SIZE_MIN = 64,         /* smaller ones are no snapshots */
 };
 static const uint64_t GIVE_UP_AFTER_US = 60ull * 1000 * 1000; /* without any part */
@@ -55,6 +58,8 @@ static bool is_quiet(const struct replica *replica) {
  */
 
 static void drop_load(struct replica *replica) {
+    snapshot_skim_destroy(replica->receiver.skim);
+    replica->receiver.skim = NULL;
     struct storages *loaded = snapshot_load_end(&replica->receiver.load);
     if (loaded == NULL) return;
     if (replica->state == REPLICA_RUNNING)
@@ -92,6 +97,7 @@ void replica_receiver_fail(struct replica *replica, const char *what) {
 void replica_receiver_clear(struct replica *replica) {
     struct snapshot_receiver *receiver = &replica->receiver;
     storages_destroy(snapshot_load_end(&receiver->load));
+    snapshot_skim_destroy(receiver->skim);
     for (uint32_t i = 0; i < RECEIVE_WINDOW; i++)
         chunk_release(receiver->parts[i].chunk);
     for (uint32_t i = 0; i < SNAPSHOT_READS; i++)
@@ -137,6 +143,7 @@ static void begin(struct replica *replica, const struct raft_wanted *wanted) {
     struct snapshot_receiver *receiver = &replica->receiver;
     if (replica->now.now_us < receiver->retry_us || !is_quiet(replica)) return;
     receiver->phase = REPLICA_RECEIVE_FETCHING;
+    receiver->is_for_compaction = false;
     receiver->node = wanted->node;
     receiver->term = replica->raft == NULL ? 0 : raft_term(replica->raft);
     receiver->wanted = wanted->position;
@@ -169,6 +176,10 @@ void replica_receiver_linked(struct replica *replica, uint32_t node) {
 void replica_receiver_want(struct replica *replica, const struct raft_wanted *wanted) {
     struct snapshot_receiver *receiver = &replica->receiver;
     if (replica->stopping) return;
+    receiver->offered_until_us = replica->now.now_us + replica->config.raft.election_us;
+    /* The leader retains its log only for a node that reports that it is catching up. */
+    if (receiver->phase == REPLICA_RECEIVE_FETCHING && receiver->is_for_compaction)
+        replica_receiver_end(replica, false);
     if (receiver->phase == REPLICA_RECEIVE_NOTHING) {
         begin(replica, wanted);
         return;
@@ -177,6 +188,16 @@ void replica_receiver_want(struct replica *replica, const struct raft_wanted *wa
     /* Who was asked may still answer. If not: the new leader may have the same file. */
     uint64_t silent_us = replica->now.now_us - receiver->progress_us;
     if (silent_us >= patience_us(replica, 0)) turn_to(replica, wanted->node);
+}
+
+bool replica_receiver_fetch(struct replica *replica, uint32_t node, uint64_t index) {
+    struct snapshot_receiver *receiver = &replica->receiver;
+    CHECK(replica->config.is_witness && receiver->phase == REPLICA_RECEIVE_NOTHING);
+    if (witness_is_planted(replica, WITNESS_PLANTED_OLDER_FILE)) index = 1;
+    bool is_offered = replica->now.now_us < receiver->offered_until_us;
+    if (!is_offered) begin(replica, &(struct raft_wanted){.node = node, .position.index = index});
+    receiver->is_for_compaction = receiver->phase != REPLICA_RECEIVE_NOTHING;
+    return receiver->is_for_compaction;
 }
 
 /* --- what comes ---------------------------------------------------------------------------------
@@ -341,30 +362,42 @@ void replica_receiver_synced(struct replica *replica, enum error error) {
         replica_receiver_fail(replica, error_text(error));
         return;
     }
-    crc64_init(&receiver->crc);
-    receiver->stored_check = 0;
+    receiver->skim = snapshot_skim_create(receiver->file.size);
     begin_pass(replica, REPLICA_RECEIVE_CHECKING);
 }
 
-/* The first pass. NULL, or what is wrong. The stored checksum may be split between pieces. */
-static const char *check_piece(struct snapshot_receiver *receiver, struct bytes piece) {
-    uint64_t at = receiver->read_fed, check_at = receiver->file.size - CHECK_SIZE;
-    struct bytes summed = bytes_slice(piece, 0, at < check_at ? check_at - at : 0);
-    crc64_add(&receiver->crc, summed);
-    for (size_t i = summed.size; i < piece.size; i++)
-        receiver->stored_check |= (uint64_t)(uint8_t)piece.data[i] << 8 * (at + i - check_at);
-    if (at + piece.size < receiver->file.size) return NULL;
-    return receiver->crc.sum == receiver->stored_check ? NULL : "its checksum does not match";
+static const char *check_position(const struct snapshot_receiver *receiver) {
+    const struct raft_position *is = &receiver->load.head.position,
+                               *told = &receiver->file.position;
+    bool same = is->index == told->index && is->term == told->term && is->hash == told->hash;
+    return same ? NULL : "it is not the snapshot that the sender announced";
+}
+
+/* What a witness does instead of the second pass. NULL, or what is wrong. */
+static const char *take_head(struct replica *replica) {
+    struct snapshot_receiver *receiver = &replica->receiver;
+    struct snapshot_head head;
+    enum error error = snapshot_skim_head(receiver->skim, &head);
+    if (error != ERROR_NONE) return error_text(error);
+    snapshot_load_from_head(&receiver->load, &head, replica->config.hash_seed);
+    if (memcmp(head.cluster, replica->config.cluster, sizeof(head.cluster)) != 0)
+        return "it belongs to another cluster";
+    return check_position(receiver);
+}
+
+/* The first pass. NULL, or what is wrong. */
+static const char *check_piece(struct replica *replica, struct bytes piece) {
+    struct snapshot_receiver *receiver = &replica->receiver;
+    snapshot_skim_feed(receiver->skim, piece);
+    if (receiver->read_fed + piece.size < receiver->file.size) return NULL;
+    if (!snapshot_skim_is_intact(receiver->skim)) return "its checksum does not match";
+    return replica->config.is_witness ? take_head(replica) : NULL;
 }
 
 /* The second pass. NULL, or what is wrong. */
 static const char *load_piece(struct snapshot_receiver *receiver, struct bytes piece) {
     const char *wrong = snapshot_load_feed(&receiver->load, piece);
-    if (wrong != NULL || !receiver->load.has_head) return wrong;
-    const struct raft_position *is = &receiver->load.head.position,
-                               *told = &receiver->file.position;
-    bool same = is->index == told->index && is->term == told->term && is->hash == told->hash;
-    return same ? NULL : "it is not the snapshot that the sender announced";
+    return wrong != NULL || !receiver->load.has_head ? wrong : check_position(receiver);
 }
 
 void replica_receiver_read(struct replica *replica, uint32_t slot,
@@ -380,7 +413,7 @@ void replica_receiver_read(struct replica *replica, uint32_t slot,
     uint32_t at = slot - SLOT_LOAD;
     struct bytes piece = bytes_of(receiver->rooms[at], completion->size);
     uint64_t began_us = replica_work_clock_us(replica);
-    if (wrong == NULL) wrong = checks ? check_piece(receiver, piece) : load_piece(receiver, piece);
+    if (wrong == NULL) wrong = checks ? check_piece(replica, piece) : load_piece(receiver, piece);
     receiver->load_us += replica_work_clock_us(replica) - began_us;
     if (wrong != NULL) {
         replica_receiver_fail(replica, wrong);
@@ -389,7 +422,7 @@ void replica_receiver_read(struct replica *replica, uint32_t slot,
     receiver->read_fed += piece.size;
     if (receiver->read_fed < receiver->file.size) {
         ask_next_piece(replica, at);
-    } else if (checks) {
+    } else if (checks && !replica->config.is_witness) {
         receiver->phase = REPLICA_RECEIVE_UNLOADING;
     } else {
         receiver->phase = REPLICA_RECEIVE_READY;
@@ -405,7 +438,8 @@ static void sync_file(struct replica *replica) {
     struct disk_request request = {.call = DISK_WRITE, .sync = true, .offset = receiver->file.size};
     memcpy(request.name, receiver->name, sizeof(request.name));
     receiver->phase = REPLICA_RECEIVE_SYNCING;
-    if (replica->config.planted & REPLICA_PLANTED_INSTALL_UNSYNCED)
+    if ((replica->config.planted & REPLICA_PLANTED_INSTALL_UNSYNCED) ||
+        (receiver->is_for_compaction && witness_is_planted(replica, WITNESS_PLANTED_UNSYNCED)))
         replica_receiver_synced(replica, ERROR_NONE);
     else
         replica_own_request(replica, SLOT_FILE, &request);
@@ -430,7 +464,7 @@ static void tend_fetch(struct replica *replica) {
     struct snapshot_receiver *receiver = &replica->receiver;
     bool is_silent = replica->now.now_us - receiver->progress_us >= GIVE_UP_AFTER_US;
     /* The log has come all the same. */
-    bool has_come = has_applied(replica, receiver->wanted.index);
+    bool has_come = !receiver->is_for_compaction && has_applied(replica, receiver->wanted.index);
     if (is_silent && !has_come) replica_resume_set_aside(replica);
     if (has_come || is_silent || replica->is_removed) {
         replica_receiver_end(replica, false);
@@ -458,6 +492,25 @@ static void tend_unloading(struct replica *replica) {
     begin_pass(replica, REPLICA_RECEIVE_LOADING);
 }
 
+/* A witness keeps its log if that leads up to the file, so the log must be durable that far
+ * (SAFETY 8). Otherwise it installs the file, which a leader cannot do. */
+static bool witness_may_adopt(struct replica *replica) {
+    struct snapshot_receiver *receiver = &replica->receiver;
+    const struct raft_position *end = &receiver->file.position;
+    if (replica->snapshots.is_awaited) return true;
+    if (replica->applied_index < end->index) {
+        bool expects_log = receiver->is_for_compaction &&
+                           replica->now.now_us - receiver->progress_us < patience_us(replica, 0);
+        return !expects_log && raft_role(replica->raft) != RAFT_LEADER;
+    }
+    if (end->index >= raft_base_index(replica->raft) &&
+        raft_term_at(replica->raft, end->index) != end->term) {
+        replica_receiver_fail(replica, "it does not match this node's Raft log");
+        return false;
+    }
+    return raft_persisted_index(replica->raft) >= end->index;
+}
+
 void replica_receiver_tend(struct replica *replica) {
     struct snapshot_receiver *receiver = &replica->receiver;
     if (replica->stopping) return;
@@ -467,8 +520,8 @@ void replica_receiver_tend(struct replica *replica) {
     if (receiver->phase == REPLICA_RECEIVE_FETCHING) tend_fetch(replica);
     if (receiver->phase == REPLICA_RECEIVE_UNLOADING) tend_unloading(replica);
     replica_resume_tend(replica);
-    if (receiver->phase == REPLICA_RECEIVE_READY && replica_snapshots_may_adopt(replica))
-        replica_snapshots_adopt(replica);
+    if (receiver->phase != REPLICA_RECEIVE_READY || !replica_snapshots_may_adopt(replica)) return;
+    if (!replica->config.is_witness || witness_may_adopt(replica)) replica_snapshots_adopt(replica);
 }
 
 /* Another founder than this node and the one that was asked last, and one that can be asked. */

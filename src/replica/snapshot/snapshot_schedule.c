@@ -84,6 +84,10 @@ static bool log_has_grown(const struct replica *replica) {
            !waits_for_migration(replica);
 }
 
+bool snapshots_log_is_long(const struct replica *replica) {
+    return log_exceeds(replica, 1);
+}
+
 bool replica_snapshot_is_late(const struct replica *replica) {
     return log_exceeds(replica, 1.5) || replay_exceeds(replica, 1.5) ||
            replica->disk_space.needs_compaction;
@@ -95,6 +99,7 @@ void replica_set_snapshot_limits(struct replica *replica, struct replica_snapsho
 }
 
 bool replica_snapshot_may_begin(const struct replica *replica) {
+    if (replica->config.is_witness) return false; /* witness/fetch.c */
     if (replica_loads_source(replica) &&
         !(replica->config.planted_source & SOURCE_PLANTED_SNAPSHOT))
         return false;
@@ -112,13 +117,17 @@ static bool may_become_due(const struct replica *replica) {
     return replica_snapshot_may_begin(replica) && !disk_space_is_reserved_for_transfer(replica);
 }
 
+bool snapshots_request_is_due(const struct replica *replica) {
+    const struct snapshots *snapshots = &replica->snapshots;
+    return snapshots->asked_for && snapshots->asked_barrier > 0 &&
+           (replica_barrier_is_passed(replica, snapshots->asked_barrier) ||
+            replica->now.now_us >= snapshots->asked_until_us);
+}
+
 bool replica_snapshot_is_due(const struct replica *replica) {
     const struct snapshots *snapshots = &replica->snapshots;
     if (!may_become_due(replica)) return false;
-    if (snapshots->asked_for)
-        return snapshots->asked_barrier > 0 &&
-               (replica_barrier_is_passed(replica, snapshots->asked_barrier) ||
-                replica->now.now_us >= snapshots->asked_until_us);
+    if (snapshots->asked_for) return snapshots_request_is_due(replica);
     bool is_wanted = log_has_grown(replica) || snapshots->is_unsure || snapshots->is_wanted;
     return is_wanted && replica->now.now_us >= snapshots->retry_us;
 }

@@ -178,6 +178,24 @@ static uint32_t free_read(const struct snapshot_sender *sender) {
     return at;
 }
 
+/* When a part was last sent to a witness that still lacks others; 0: there is none. */
+static uint64_t last_witness_part_us(const struct snapshot_sender *sender) {
+    uint64_t sent_us = 0;
+    for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++)
+        if (sender->witness_sent_us[node] > sent_us) sent_us = sender->witness_sent_us[node];
+    return sent_us;
+}
+
+/* A new file would end the fetch of another witness, for which no replaced file is kept. A witness
+ * that has to wait asks again. */
+static bool may_ask_for_file(const struct replica *replica, uint32_t node) {
+    if (!replica_knows_as_witness(replica, node)) return replica->leading;
+    uint64_t sent_us = last_witness_part_us(&replica->sender);
+    bool feeds_witness =
+        sent_us != 0 && replica->now.now_us - sent_us < replica->config.raft.election_us;
+    return !replica->config.is_witness && !feeds_witness;
+}
+
 void replica_sender_tend(struct replica *replica) {
     struct snapshot_sender *sender = &replica->sender;
     while (sender->count > 0) {
@@ -194,8 +212,9 @@ void replica_sender_tend(struct replica *replica) {
         if (source.file.size > 0) {
             begin_read(replica, at, &ask, &source);
         } else {
-            /* A follower that cannot reload its own files needs a newer one (reload.c). */
-            bool is_needed = replica->leading && ask.file.size == 0 &&
+            /* A follower that cannot reload its own files needs a newer one (reload.c), and so
+             * does a witness that compacts its log. */
+            bool is_needed = may_ask_for_file(replica, ask.from) && ask.file.size == 0 &&
                              ask.file.position.index <= replica->applied_index;
             if (is_needed) replica_snapshots_want(replica);
             tell_gone(replica, &ask);
@@ -216,8 +235,14 @@ static void send_part(struct replica *replica, const struct asked_part *ask,
     if (sender->fed_generation != replica->snapshots.generation)
         sender->fed_since_us = replica->now.now_us;
     sender->fed_generation = replica->snapshots.generation;
-    sender->sent_us = replica->now.now_us;
-    if (ask->offset + part.size == file.size) sender->whole[ask->from] = source->generation + 1;
+    bool is_last = ask->offset + part.size == file.size;
+    bool is_for_compaction = replica_knows_as_witness(replica, ask->from) &&
+                             replica->catch_ups.nodes[ask->from].report.phase == CATCH_UP_NONE;
+    if (is_for_compaction)
+        sender->witness_sent_us[ask->from] = is_last ? 0 : replica->now.now_us;
+    else
+        sender->sent_us = replica->now.now_us;
+    if (is_last) sender->whole[ask->from] = source->generation + 1;
     replica->statistics.snapshot_parts_sent++;
 }
 
@@ -247,8 +272,9 @@ bool replica_sender_is_busy(const struct replica *replica) {
     const struct snapshot_sender *sender = &replica->sender;
     uint64_t now_us = replica->now.now_us;
     uint64_t bound_us = FED_MAX_US + replica->snapshots.size * FED_MAX_US_PER_BYTE;
-    return sender->sent_us != 0 && now_us - sender->sent_us < FED_US &&
-           now_us - sender->fed_since_us < bound_us;
+    uint64_t sent_us = last_witness_part_us(sender);
+    if (sender->sent_us > sent_us) sent_us = sender->sent_us;
+    return sent_us != 0 && now_us - sent_us < FED_US && now_us - sender->fed_since_us < bound_us;
 }
 
 void replica_sender_clear(struct replica *replica) {

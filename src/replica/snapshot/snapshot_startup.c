@@ -1,12 +1,13 @@
 /* snapshot_startup.c: loads snapshot.rdb at start-up, and sets a corrupt file aside.
  *
  * The file is read before the log, one piece per event-loop iteration, so that clients get -LOADING
- * meanwhile. */
+ * meanwhile. A witness only verifies its checksum and reads its head. */
 #include <stdio.h>
 
 #include "base/memory.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/snapshot/snapshot_internal.h"
+#include "src/replica/snapshot/snapshot_skim.h"
 #include "storages/keyspace/storages.h"
 #include "storages/scripts/scripts.h"
 
@@ -44,10 +45,16 @@ static bool has_head(const struct snapshots *snapshots) {
     return snapshots->head_is_read && snapshots->head_error == ERROR_NONE;
 }
 
+static void end_reading(struct snapshots *snapshots) {
+    rdb_reader_destroy(snapshots->reader);
+    snapshot_skim_destroy(snapshots->skim);
+    snapshots->reader = NULL;
+    snapshots->skim = NULL;
+}
+
 static void begin_without(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
-    rdb_reader_destroy(snapshots->reader);
-    snapshots->reader = NULL;
+    end_reading(snapshots);
     if (has_head(snapshots)) snapshot_head_clear(&snapshots->head);
     snapshots->head_is_read = false;
     snapshots_release_buffers(snapshots);
@@ -161,8 +168,11 @@ void snapshots_on_listed(struct replica *replica, const struct disk_completion *
         drop_damaged(replica, "it is empty");
         return;
     }
-    snapshots->reader = rdb_reader_create(&(struct rdb_read_options){
-        .storages = replica->storages, .mode = RDB_LITERAL, .bytes_total = snapshots->size});
+    if (replica->config.is_witness)
+        snapshots->skim = snapshot_skim_create(snapshots->size);
+    else
+        snapshots->reader = rdb_reader_create(&(struct rdb_read_options){
+            .storages = replica->storages, .mode = RDB_LITERAL, .bytes_total = snapshots->size});
     for (uint32_t slot = 0; slot < SNAPSHOT_READS; slot++)
         ask_next_piece(replica, slot);
 }
@@ -203,7 +213,9 @@ static void finish_load(struct replica *replica) {
     replica->applied_term = head->position.term;
     replica->applied_hash = head->position.hash;
     origins_copy(&replica->origins, &head->origins);
-    if (replica_digest(replica) != head->digest) {
+    if (replica->config.is_witness) {
+        snapshot_head_set_facts(head, replica->storages);
+    } else if (replica_digest(replica) != head->digest) {
         drop_damaged(replica, "its state digest does not match its contents");
         return;
     }
@@ -213,8 +225,7 @@ static void finish_load(struct replica *replica) {
     snapshots->members = head->members;
     snapshots->is_foreign = is_foreign(replica, head);
     snapshots->is_known = true;
-    rdb_reader_destroy(snapshots->reader);
-    snapshots->reader = NULL;
+    end_reading(snapshots);
     snapshots_release_buffers(snapshots);
     snapshots->phase = REPLICA_SNAPSHOT_IDLE;
     replica_note_users(replica);
@@ -252,6 +263,21 @@ static void take_piece(struct replica *replica, struct bytes piece) {
     if (snapshots->fed == snapshots->size && judge_head(replica)) finish_load(replica);
 }
 
+static void skim_piece(struct replica *replica, struct bytes piece) {
+    struct snapshots *snapshots = &replica->snapshots;
+    snapshot_skim_feed(snapshots->skim, piece);
+    note_check(snapshots, piece);
+    snapshots->fed += piece.size;
+    if (snapshots->fed < snapshots->size) return;
+    if (!snapshot_skim_is_intact(snapshots->skim)) {
+        drop_damaged(replica, "its checksum does not match");
+        return;
+    }
+    snapshots->head_error = snapshot_skim_head(snapshots->skim, &snapshots->head);
+    snapshots->head_is_read = true;
+    if (judge_head(replica)) finish_load(replica);
+}
+
 void snapshots_on_loaded(struct replica *replica, uint32_t slot,
                          const struct disk_completion *completion) {
     struct snapshots *snapshots = &replica->snapshots;
@@ -267,14 +293,18 @@ void snapshots_on_loaded(struct replica *replica, uint32_t slot,
         drop_damaged(replica, "it is shorter than its listed size");
         return;
     }
-    take_piece(replica, bytes_of(snapshots->rooms[slot], completion->size));
+    struct bytes piece = bytes_of(snapshots->rooms[slot], completion->size);
+    if (replica->config.is_witness)
+        skim_piece(replica, piece);
+    else
+        take_piece(replica, piece);
     bool goes_on = replica->state != REPLICA_DAMAGED && !snapshots->is_damaged;
     if (goes_on && snapshots->phase == REPLICA_SNAPSHOT_LOADING) ask_next_piece(replica, slot);
 }
 
 void replica_snapshots_clear(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
-    rdb_reader_destroy(snapshots->reader);
+    end_reading(snapshots);
     if (has_head(snapshots)) snapshot_head_clear(&snapshots->head);
     for (uint32_t i = 0; i < SNAPSHOT_READS; i++)
         memory_release(snapshots->rooms[i]);

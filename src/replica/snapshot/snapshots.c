@@ -11,9 +11,9 @@
 #include "base/memory.h"
 #include "src/replica/snapshot/snapshot_internal.h"
 
-enum { HEAD_PIECE = 64 << 10, END_SIZE = 1 + SNAPSHOT_CHECK_SIZE, END_MARK = 0xff };
+enum { END_SIZE = 1 + SNAPSHOT_CHECK_SIZE, END_MARK = 0xff };
 
-_Static_assert((int)HEAD_PIECE <= (int)SNAPSHOT_LOAD_PIECE, "one room serves both");
+_Static_assert((int)SNAPSHOT_HEAD_SIZE <= (int)SNAPSHOT_LOAD_PIECE, "one room serves both");
 
 static const uint64_t RETRY_AFTER_US = 5 * 1000 * 1000; /* after a failure */
 
@@ -166,7 +166,7 @@ void replica_snapshot_abandon(struct replica *replica) {
 
 /* Head and end: one byte more than there should be shows that nothing follows. */
 static void check_file(struct snapshots *snapshots, const char *name) {
-    snapshots_read(snapshots, 0, name, 0, HEAD_PIECE);
+    snapshots_read(snapshots, 0, name, 0, SNAPSHOT_HEAD_SIZE);
     snapshots_read(snapshots, 1, name, snapshots->next_size - END_SIZE, END_SIZE + 1);
 }
 
@@ -225,6 +225,10 @@ static void tell_core(struct replica *replica) {
 static void tell_installed(struct replica *replica) {
     struct snapshot_receiver *receiver = &replica->receiver;
     if (receiver->phase != REPLICA_RECEIVE_READY || replica->stopping) return;
+    if (replica->config.is_witness && replica->applied_index >= receiver->file.position.index) {
+        replica_receiver_end(replica, true); /* tell_core() follows. */
+        return;
+    }
     struct members members = receiver->load.head.members;
     struct raft_event event = {.type = RAFT_EVENT_INSTALLED,
                                .position = receiver->file.position,
@@ -262,7 +266,9 @@ static void take_over(struct replica *replica) {
     snapshots->snapshot_us = snapshots->next_us;
     snapshots->cost_us = snapshots->next_cost_us;
     snapshots->phase = REPLICA_SNAPSHOT_IDLE;
-    snapshots->is_known = snapshots->is_wanted = false;
+    snapshots->is_known = false;
+    /* A witness's file may be older than the reason for which one is wanted. */
+    if (!replica->config.is_witness) snapshots->is_wanted = false;
     if (snapshots->next_is_received) {
         tell_installed(replica);
     } else {
@@ -328,18 +334,31 @@ bool replica_snapshots_may_adopt(const struct replica *replica) {
            !snapshots_must_keep_corrupt(replica);
 }
 
+/* An estimate. Only a witness can have applied more than a file that it receives. */
+static uint64_t applied_bytes_after(const struct replica *replica, uint64_t index) {
+    if (replica->applied_index <= index) return 0;
+    uint64_t grown = replica->snapshots.log_bytes - replica->snapshots.snapshot_bytes;
+    uint64_t bytes = journal_bytes_after(replica->journal, index);
+    return bytes < grown ? bytes : grown;
+}
+
 void replica_snapshots_adopt(struct replica *replica) {
     struct snapshots *snapshots = &replica->snapshots;
     struct snapshot_receiver *receiver = &replica->receiver;
     CHECK(replica_snapshots_may_adopt(replica) && receiver->phase == REPLICA_RECEIVE_READY);
-    if (receiver->file.position.index <= snapshots->position.index) { /* SAFETY 13 */
+    /* A witness may be replacing a corrupt file, in a cluster that is idle. */
+    uint64_t index_min = snapshots->position.index + !receiver->is_for_compaction;
+    if (receiver->is_for_compaction && witness_is_planted(replica, WITNESS_PLANTED_OLDER_FILE))
+        index_min = 0;
+    if (receiver->file.position.index < index_min) { /* SAFETY 13 */
         replica_receiver_end(replica, false);
         return;
     }
     snapshots->next = receiver->file.position;
     snapshots->next_is_received = snapshots->is_out_of_step = true;
     snapshots->next_size = receiver->file.size;
-    snapshots->next_bytes = snapshots->log_bytes;
+    snapshots->next_bytes =
+        snapshots->log_bytes - applied_bytes_after(replica, snapshots->next.index);
     snapshots->next_us = snapshots->log_us;
     snapshots->load_us = receiver->load_us;
     snapshots->load_bytes = receiver->file.size;
@@ -434,7 +453,9 @@ struct replica_snapshot_status replica_snapshot_status(const struct replica *rep
         .size = snapshots->size,
         .log_bytes = snapshots->log_bytes - snapshots->snapshot_bytes,
         .loaded = snapshots->fed,
-        .load_total = snapshots->reader != NULL || snapshots->fed > 0 ? snapshots->size : 0,
+        .load_total = snapshots->phase == REPLICA_SNAPSHOT_LOADING || snapshots->fed > 0
+                          ? snapshots->size
+                          : 0,
         .made = snapshots->made,
         .failed = snapshots->failed,
         .last_error = snapshots->last_error,

@@ -26,7 +26,7 @@ void replica_unload(struct replica *replica) {
 }
 
 void replica_replace_state(struct replica *replica, struct applied_state state) {
-    CHECK(replica->is_unloaded);
+    CHECK(replica->is_unloaded || replica->config.is_witness);
     struct storages *old = replica->storages;
     replica->is_unloaded = false;
     replica->reload.retry_us = 0;
@@ -44,6 +44,7 @@ void replica_replace_state(struct replica *replica, struct applied_state state) 
     replica->applied_hash = state.position.hash;
     origins_clear(&replica->origins);
     replica->origins = state.origins;
+    replica->roles.is_outdated = true;
     replica_follow_stamp(replica, (uint64_t)storages_now_ms(replica->storages), false);
     (void)replica_check_level(replica);
     replica_renew_origin(replica);

@@ -136,7 +136,9 @@ void source_link_propose(struct source_link *link, struct source_entry entry) {
     };
     entry_header_write(chunk->data, &header);
     link->proposed_index = raft_last_index(replica->raft) + 1;
-    if (entry.step == SOURCE_PIECE || entry.step == SOURCE_RUN) note_in_flight(link, chunk->used);
+    bool has_data =
+        entry.step == SOURCE_PIECE || (entry.step == SOURCE_RUN && entry.from != entry.to);
+    if (has_data) note_in_flight(link, chunk->used);
     replica_propose_image(replica, chunk, chunk->data);
 }
 

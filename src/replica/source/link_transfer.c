@@ -5,6 +5,7 @@
 enum {
     ENTRY_SIZE_GOAL = 256 << 10,
     ACK_PERIOD_US = 1000 * 1000,
+    QUIET_US = 1000 * 1000,
     UNSENT_MAX = 64 << 10, /* a source that does not read gets no more acknowledgements */
 };
 
@@ -40,10 +41,13 @@ void source_link_begin_stream(struct source_link *link) {
     session->failures = session->failed_syncs = 0;
 }
 
+static uint64_t received_offset(const struct source_link *link) {
+    return source_stream_offset(&link->stream) + source_link_input(link, SOURCE_REPLICATION).size;
+}
+
 static void propose_run(struct source_link *link) {
     struct source_stream *stream = &link->stream;
-    uint64_t received =
-        source_stream_offset(stream) + source_link_input(link, SOURCE_REPLICATION).size;
+    uint64_t received = received_offset(link);
     source_link_propose(link, (struct source_entry){
                                   .step = SOURCE_RUN,
                                   .detail = stream->complete.db,
@@ -76,12 +80,43 @@ static void transfer_stream(struct source_link *link) {
         link->session.is_starved = true;
 }
 
+/* By the probe's latest outcome. A source that refuses INFO is judged by its stream alone. */
+static uint64_t probed_offset(const struct source_link *link) {
+    const struct link_session *session = &link->session;
+    bool has_failed = !session->probe.is_refused && strcmp(session->probe.id, session->id) != 0;
+    bool is_quiet = link_now_us(link) - link->connections[SOURCE_REPLICATION].heard_us >= QUIET_US;
+    return has_failed && is_quiet ? SOURCE_OFFSET_UNKNOWN
+                                  : source_link_source_offset(link, received_offset(link));
+}
+
+/* Each RUN carries the source's offset. While none is proposed, because the stream stalls, a
+ * command is large or memory is short, an empty one keeps the lag current. */
+static void report_offset(struct source_link *link) {
+    struct link_session *session = &link->session;
+    const struct source_state *source = link_source(link);
+    if (session->reported_outcomes == session->probe.outcomes || !link_is_settled(link) ||
+        source->phase != SOURCE_STREAMING || journal_is_full(link->replica->journal) ||
+        storages_level(link->replica->storages) < LEVEL_OF_SOURCE_LAG)
+        return;
+    session->reported_outcomes = session->probe.outcomes;
+    uint64_t offset = probed_offset(link);
+    bool is_news = source->source_offset == SOURCE_OFFSET_UNKNOWN ? offset != SOURCE_OFFSET_UNKNOWN
+                                                                  : offset > source->source_offset;
+    if (!is_news) return;
+    source_link_propose(link, (struct source_entry){.step = SOURCE_RUN,
+                                                    .detail = source->db,
+                                                    .from = source->offset,
+                                                    .to = source->offset,
+                                                    .source_offset = offset});
+}
+
 void source_link_transfer(struct source_link *link) {
     struct link_session *session = &link->session;
     if (session->step == LINK_FILE) transfer_file(link);
     if (session->step == LINK_FILE_APPLYING && link_is_settled(link))
         source_link_begin_stream(link);
     if (session->step == LINK_STREAM) transfer_stream(link);
+    if (session->step == LINK_STREAM) report_offset(link);
 }
 
 /* Only the applied offset is acknowledged, so that WAIT on the source means durable here. The

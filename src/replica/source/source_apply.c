@@ -100,6 +100,11 @@ static bool run_records(struct replica *replica, const struct entry_header *head
 
 static void apply_run(struct replica *replica, const struct entry_header *header,
                       const struct source_entry *entry) {
+    bool is_report = entry->from == entry->to && entry->data.size == 0;
+    if (is_report && storages_level(replica->storages) >= LEVEL_OF_SOURCE_LAG) {
+        source_note_offset(replica->storages, entry->source_offset);
+        return;
+    }
     struct buffer scratch = {0};
     if (replica->config.planted_source & SOURCE_PLANTED_OWN_EXPIRY)
         source_expire_wrongly(replica->storages);

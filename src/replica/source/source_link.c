@@ -277,6 +277,15 @@ void source_link_confirm_takeover(struct source_link *link) {
     link->session.is_confirmed = link->has_work = true;
 }
 
+/* --- the lag ---------------------------------------------------------------------------------- */
+
+int64_t source_current_lag_bytes(const struct replica *replica) {
+    const struct source_state *source = storages_source(replica->storages);
+    if (!source_is_followed(source)) return 0;
+    bool is_current = replica_serves(replica) && replica_obstacle(replica) == OBSTACLE_NONE;
+    return is_current ? source_lag_bytes(source) : -1;
+}
+
 /* --- each iteration --------------------------------------------------------------------------- */
 
 static void note_input(struct source_link *link) {

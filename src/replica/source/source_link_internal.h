@@ -63,6 +63,8 @@ struct link_session {
     uint64_t progress_offset, progress_us; /* ENDING: the applied offset, and since when */
 
     struct source_probe probe;
+    uint64_t
+        reported_outcomes; /* of the probe, when its offset was last compared with the state's */
 };
 
 struct source_link {

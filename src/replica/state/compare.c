@@ -23,6 +23,27 @@ bool compare_told(const struct compare *compare, uint32_t node, uint64_t index, 
     return true;
 }
 
+/* The number of voters that have told this digest for its index. */
+static uint32_t count_equal(const struct compare *compare, const struct compared_digest *one,
+                            uint32_t voters) {
+    uint32_t equal = 0;
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
+        const struct compared_digest *other = &compare->told[id][slot_of(one->index)];
+        equal +=
+            (voters >> id & 1) == 1 && other->index == one->index && other->digest == one->digest;
+    }
+    return equal;
+}
+
+bool compare_has_majority(const struct compare *compare, uint64_t index, uint32_t voters) {
+    uint32_t half = (uint32_t)__builtin_popcount(voters) / 2;
+    for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++) {
+        const struct compared_digest *one = &compare->told[id][slot_of(index)];
+        if (one->index == index && count_equal(compare, one, voters) > half) return true;
+    }
+    return false;
+}
+
 enum compare_verdict compare_judge(const struct compare *compare, uint32_t self, uint64_t index,
                                    uint32_t voters) {
     uint64_t slot = slot_of(index);
@@ -34,12 +55,7 @@ enum compare_verdict compare_judge(const struct compare *compare, uint32_t self,
         const struct compared_digest *one = &compare->told[id][slot];
         if ((voters >> id & 1) == 0 || one->index != index) continue;
         known++;
-        uint32_t equal = 0;
-        for (uint32_t k = 1; k <= RAFT_NODES_MAX; k++) {
-            const struct compared_digest *other = &compare->told[k][slot];
-            equal +=
-                (voters >> k & 1) == 1 && other->index == index && other->digest == one->digest;
-        }
+        uint32_t equal = count_equal(compare, one, voters);
         if (equal > largest) largest = equal;
         if (one->digest == own->digest) agreeing = equal;
     }

@@ -41,6 +41,8 @@ void compare_note(struct compare *compare, uint32_t node, uint64_t index, uint64
 void compare_forget(struct compare *compare, uint32_t node);
 /* What it has said of this index; false: nothing, or it is forgotten. */
 bool compare_told(const struct compare *compare, uint32_t node, uint64_t index, uint64_t *digest);
+/* Whether more than half of these voters have told one digest for this index. */
+bool compare_has_majority(const struct compare *compare, uint64_t index, uint32_t voters);
 /* What follows for `self`, a voter or a learner, from what is known of this index, in a cluster of
  * these voters: bits 1 << id. */
 enum compare_verdict compare_judge(const struct compare *compare, uint32_t self, uint64_t index,

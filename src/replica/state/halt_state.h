@@ -24,7 +24,8 @@ struct halt {
     bool has_crashes; /* the marker had a position to halt at when this process started */
 
     struct skips skips;
-    uint64_t scanned_index; /* committed entries up to here were searched for decisions */
+    uint64_t unapplied_from; /* SKIP_UNAPPLIED, which is not in the list; 0: unknown */
+    uint64_t scanned_index;  /* committed entries up to here were searched for decisions */
     /* The file. An entry that the list names is applied only while the file equals the list. */
     struct buffer file; /* lent to the disk */
     struct bytes span;

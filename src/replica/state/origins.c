@@ -5,6 +5,18 @@
 #include "base/memory.h"
 #include "raft/core/message.h"
 
+enum { NODE_FIELD_WITNESS = 1 << 16 };
+
+uint32_t origin_node_field(const struct origin *origin) {
+    return origin->node | (origin->is_witness ? NODE_FIELD_WITNESS : 0);
+}
+
+bool origin_read_node_field(struct origin *origin, uint32_t field) {
+    origin->node = field & ~(uint32_t)NODE_FIELD_WITNESS;
+    origin->is_witness = (field & NODE_FIELD_WITNESS) != 0;
+    return origin->node >= 1 && origin->node <= RAFT_NODES_MAX;
+}
+
 void origins_clear(struct origins *origins) {
     memory_release(origins->at);
     *origins = (struct origins){0};
@@ -100,7 +112,7 @@ uint64_t origins_digest(const struct origins *origins, uint64_t chain) {
         chain = hash_chain(chain, origin->uuid[1]);
         chain = hash_chain(chain, origin->nonce);
         chain = hash_chain(chain, origin->last);
-        chain = hash_chain(chain, origin->node);
+        chain = hash_chain(chain, origin_node_field(origin));
     }
     return chain;
 }
@@ -109,7 +121,7 @@ void origin_body_write(char *at, const struct origin *origin) {
     store_u64(at, origin->uuid[0]);
     store_u64(at + 8, origin->uuid[1]);
     store_u64(at + 16, origin->nonce);
-    store_u32(at + 24, origin->node);
+    store_u32(at + 24, origin_node_field(origin));
 }
 
 bool origin_body_read(struct bytes body, struct origin *origin) {
@@ -117,7 +129,6 @@ bool origin_body_read(struct bytes body, struct origin *origin) {
     *origin = (struct origin){
         .uuid = {load_u64(body.data), load_u64(body.data + 8)},
         .nonce = load_u64(body.data + 16),
-        .node = load_u32(body.data + 24),
     };
-    return origin->node >= 1 && origin->node <= RAFT_NODES_MAX;
+    return origin_read_node_field(origin, load_u32(body.data + 24));
 }

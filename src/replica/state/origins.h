@@ -17,7 +17,13 @@ struct origin {
     uint64_t nonce;   /* of the boot */
     uint64_t last;    /* number of the last batch */
     uint32_t node;
+    bool is_witness; /* from LEVEL_OF_WITNESSES: it seals no batch */
 };
+
+/* `node` and `is_witness` as entries, snapshots and digests have them. */
+uint32_t origin_node_field(const struct origin *origin);
+/* False if the field names no node. */
+bool origin_read_node_field(struct origin *origin, uint32_t field) MUST_USE;
 
 struct origins {
     struct origin *at; /* in the order of their opening: ids ascend */

@@ -24,6 +24,7 @@
 #include "src/replica/state/session.h"
 #include "src/replica/state/shard_config.h"
 #include "src/replica/state/snapshot.h"
+#include "src/replica/state/witness.h"
 #include "storages/acl/acl_check.h"
 #include "storages/keyspace/storages.h"
 #include "storages/structures/source_state.h"
@@ -154,6 +155,9 @@ struct replica_config {
     void (*marker_completed)(void *driver);
     void (*marker_running)(void *driver);
     const struct command_registry *registry; /* outlives the replica */
+    bool is_witness;                         /* witness.h */
+    uint64_t scrub_interval_us;              /* between two reads of a witness's files */
+    struct bytes witness_users; /* a witness's own, as users_save() writes them; lent */
     enum replica_read_mode read_mode;
     uint32_t protocol; /* the newest version of the peer protocol that this node speaks */
     char cluster[JOURNAL_ID_SIZE]; /* the cluster's id, in the journal's headers */
@@ -183,7 +187,8 @@ struct replica_config {
     size_t query_buffer_limit;
     uint64_t tracked_keys_max; /* tracking.h; 0: no limit */
     uint32_t planted;
-    uint32_t planted_source; /* enum source_planted */
+    uint32_t planted_source;  /* enum source_planted */
+    uint32_t planted_witness; /* enum witness_planted */
     struct shard_config shards;
 
     /* The driver's admission check (session/admission.c). NULL: it admits every command. */
@@ -668,6 +673,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(batches_throttled)                                                                           \
     X(batches_revoked)                                                                             \
     X(batches_deferred)                                                                            \
+    X(commands_withdrawn)                                                                          \
     X(given_back)                                                                                  \
     X(publish_relayed)                                                                             \
     X(publish_relay_dropped)                                                                       \
@@ -695,6 +701,7 @@ void replica_get_repair(const struct replica *replica, struct replica_repair *re
     X(snapshots_kept)                                                                              \
     X(snapshots_received)                                                                          \
     X(snapshots_installed)                                                                         \
+    X(successor_slowdowns)                                                                         \
     X(reloads)                                                                                     \
     X(log_cuts)                                                                                    \
     X(input_bytes)                                                                                 \

@@ -3,7 +3,6 @@
  */
 #pragma once
 
-#include "base/crc64.h"
 #include "raft/journal/journal.h"
 #include "src/replica/state/availability.h"
 #include "src/replica/state/batch.h"
@@ -29,6 +28,7 @@ struct rdb_reader;
 struct replay;
 struct shard_links;
 struct shard_relay;
+struct snapshot_skim;
 
 enum { ARGS_ON_ROW = 64 };
 
@@ -66,7 +66,7 @@ enum own_slot {
     SLOT_FILE = SLOT_CHECK + SNAPSHOT_READS, /* LIST, RENAME, REMOVE; the SYNC of what came */
     SLOT_SKIPS,    /* the READ and the REPLACEs of the file of that name */
     SLOT_RECEIPTS, /* WRITEs of their receipts */
-    SLOT_RELOAD,   /* READs of snapshot.rdb after a failed install */
+    SLOT_RELOAD,   /* READs of snapshot.rdb after a failed install, or by a witness's scrub */
     SLOT_SPACE,    /* LISTs that measure the free space */
     SLOT_PARTS,    /* WRITEs of received parts */
     SLOT_LOAD = SLOT_PARTS + RECEIVE_WINDOW, /* READs of what was received */
@@ -113,7 +113,8 @@ struct snapshots {
 
     /* Loading. */
     struct rdb_reader *reader;
-    uint64_t asked, fed; /* offsets */
+    struct snapshot_skim *skim; /* instead, on a witness */
+    uint64_t asked, fed;        /* offsets */
     struct snapshot_head head;
     bool head_is_read;
     enum error head_error; /* then: NONE, or why there is none */
@@ -206,6 +207,8 @@ struct snapshot_sender {
         struct sent_file source;
     } reads[SEND_READS];
     uint64_t sent_us; /* when a part was last sent; 0: never */
+    /* By node: the same for a witness's compaction; 0 after its last part. */
+    uint64_t witness_sent_us[RAFT_NODES_MAX + 1];
     /* By node: the generation of the file whose end it was sent last, plus one. */
     uint64_t whole[RAFT_NODES_MAX + 1];
     /* When a file was last replaced because a receiver began anew with it, and how long the next
@@ -252,6 +255,8 @@ struct snapshot_receipts {
 /* snapshot_receive.c */
 struct snapshot_receiver {
     enum replica_receive_phase phase;
+    bool is_for_compaction;      /* a witness's, which has the entries of the snapshot already */
+    uint64_t offered_until_us;   /* no such fetch begins while the core needs a snapshot */
     uint32_t node;               /* who is asked */
     uint64_t term;               /* of the leader that named it */
     struct raft_position wanted; /* as named */
@@ -265,8 +270,7 @@ struct snapshot_receiver {
     struct snapshot_kept kept;
 
     /* The file is read twice: for its checksum, then into a new state. */
-    struct crc64 crc;
-    uint64_t stored_check; /* from the file's last bytes */
+    struct snapshot_skim *skim;
     struct snapshot_load load;
     uint64_t read_asked, read_fed;
     uint64_t load_us; /* spent in the second pass */
@@ -311,6 +315,64 @@ struct catch_ups {
     struct slowdown slowdown;
     uint64_t throttled_us;    /* when writes were last throttled, for any reason */
     uint64_t paused_until_us; /* no slowdown for a snapshot begins before this time */
+};
+
+/* successor_rate.c */
+struct successor_pace {
+    uint32_t node; /* 0: writes are not slowed down */
+    uint32_t halvings, windows;
+    uint64_t full_rate; /* before the slowdown, in bytes per second */
+    uint64_t paused_until_us;
+    /* At the beginning of the present window. */
+    uint64_t window_began_us, last_index, log_bytes, missing_bytes;
+};
+
+/* roles.c. Sets of nodes are bits 1 << id. */
+struct roles {
+    uint32_t reported;           /* the peers that have told their role over the present link */
+    uint32_t reported_witnesses; /* those of them that are witnesses */
+    uint32_t in_effect;          /* replica_witnesses() as the core knows it */
+    bool is_outdated;
+};
+
+/* What a data node last told this witness. */
+struct data_report {
+    uint64_t applied_index, snapshot_index;
+    uint32_t newer_snapshots; /* that it has written since this node's */
+    bool can_save, has_diverged;
+    enum cluster_access access; /* kept while its link is down */
+    uint64_t received_us;       /* 0: there is no report */
+};
+/* witness/fetch.c */
+struct witness_fetch {
+    uint64_t wanted_index;      /* 0: no snapshot is due */
+    uint64_t wanted_generation; /* of struct snapshots */
+    bool is_requested;          /* by replica_snapshot_ask(), which awaits an outcome */
+    uint32_t source, failed_source;
+    uint64_t sourced_us; /* when there was last a source that could write a file */
+    uint64_t wanted_us, asked_us;
+    uint64_t seen_generation, seen_failures;
+};
+/* witness/scrub.c */
+struct witness_scrub {
+    enum { SCRUB_IDLE, SCRUB_SNAPSHOT, SCRUB_LOG } phase;
+    bool is_reading;
+    uint64_t due_us;
+    uint64_t next, end;  /* offsets in the snapshot, or indexes */
+    uint64_t generation; /* of the snapshot */
+    struct snapshot_skim *skim;
+    char *room;
+    uint64_t completed, errors;
+};
+struct witness {
+    struct data_report reports[RAFT_NODES_MAX + 1]; /* by node */
+    uint64_t settings_index; /* the applied index of the report with the next three fields */
+    uint32_t heartbeat_ms, election_ms;
+    struct source_state source;
+    uint64_t disagreement_index;
+    bool is_rejected; /* replica_role_is_rejected() */
+    struct witness_fetch fetch;
+    struct witness_scrub scrub;
 };
 
 /* reload.c */
@@ -587,11 +649,11 @@ struct replica {
 
     /* Leadership. */
     struct origins tail_origins; /* leader: including the uncommitted tail */
-    bool leading;
+    bool leading;                /* as a data node: a witness proposes nothing */
     uint64_t leading_term;
-    uint32_t known_leader;
-    uint64_t led_us;    /* when there was one last; UINT64_MAX: its clients are given up */
-    bool was_sidelined; /* liveness.c: its clients were released for that reason */
+    uint32_t known_leader; /* 0 also while a witness leads */
+    uint64_t led_us;       /* when there was one last; UINT64_MAX: its clients are given up */
+    bool was_sidelined;    /* liveness.c: its clients were released for that reason */
     uint64_t known_term;
     uint64_t tick_index;                   /* the last tick proposed */
     uint64_t level_index, clock_index;     /* the last LEVEL and CLOCK, likewise */
@@ -651,7 +713,15 @@ struct replica {
     struct replica_statistics statistics;
     struct reply_error_counts error_counts;
     struct duration_buckets write_durations;
+
+    struct roles roles;
+    struct successor_pace successor_pace;
+    struct witness witness;
 };
+
+static inline bool witness_is_planted(const struct replica *replica, enum witness_planted bug) {
+    return UNLIKELY((replica->config.planted_witness & bug) != 0);
+}
 
 /* --- requests --------------------------------------------------------------------------------- */
 
@@ -735,6 +805,8 @@ enum packet_kind {
     PACKET_CAPACITY = 100, /* the sender's struct member_memory (smallest_member.h) */
     PACKET_CATCH_UP = 105, /* the progress of a node that is catching up (catch_up.c) */
     PACKET_DISK = 110,     /* the sender's struct disk_report (disk_watch.c) */
+    PACKET_WITNESS = 120,  /* the sender is a witness, and has this wall time (roles.c) */
+    PACKET_DATA_REPORT,    /* to a witness: the sender's indexes and settings (roles.c) */
 };
 
 enum { PACKET_FORWARD_HEAD = 8 };

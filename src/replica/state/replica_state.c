@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "src/replica/state/replica_internal.h"
+#include "storages/acl/users.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/scripts/scripts.h"
 
@@ -74,8 +75,13 @@ uint32_t replica_origin_count(const struct replica *replica) {
 
 bool replica_serves(const struct replica *replica) {
     return replica->state == REPLICA_RUNNING && replica->known_leader != 0 &&
-           replica->origin != 0 && !replica->is_removed && !replica->is_unloaded &&
-           !replica_is_halted(replica) && !replica->availability.is_sidelined;
+           !replica->config.is_witness && replica->origin != 0 && !replica->is_removed &&
+           !replica->is_unloaded && !replica_is_halted(replica) &&
+           !replica->availability.is_sidelined;
+}
+
+bool replica_is_witness(const struct replica *replica) {
+    return replica->config.is_witness;
 }
 
 bool replica_disk_is_full(const struct replica *replica) {
@@ -132,6 +138,8 @@ static uint32_t node_of_origin(const void *origins, uint64_t id) {
 
 void replica_set_storages(struct replica *replica, struct storages *storages) {
     replica->storages = storages;
+    if (replica->config.witness_users.size > 0)
+        CHECK(storages_restore_users(storages, replica->config.witness_users));
     storages_lend_region(storages, replica->config.script_region);
     storages_plant_shard_bugs(storages, replica->config.shards.planted);
     emitter_lend_origins(storages_emitter(storages),

@@ -37,6 +37,9 @@ enum { SESSION_ID_NODE_SHIFT = 48 };
 /* Queued reads (output.h). A new client's window is large enough for the usual pipelines. */
 enum { READ_WINDOW_MIN = 4, READ_WINDOW_FIRST = 16, READ_WINDOW_MAX = 1 << 16 };
 
+/* How many speculative commands may follow a blocking one (speculation.h). */
+enum { SPECULATION_LIMIT_FIRST = 16, SPECULATION_LIMIT_MAX = 1024 };
+
 enum session_reply_mode { SESSION_REPLY_ON, SESSION_REPLY_OFF, SESSION_REPLY_SKIP };
 
 /* What waits for its turn among a client's replies. */
@@ -61,8 +64,11 @@ struct pending {
     bool is_in_window;  /* was queued as a read: counts in `queued_reads` */
     bool is_prefetched; /* READ: prefetch.h has seen it */
     uint8_t db;         /* EXEC: becomes the session's group_db */
-    uint32_t size;      /* bytes in `waiting` */
-    uint64_t context;   /* READ: the read-index request it may run at, or a later one */
+    /* WRITE: not 0 if it is speculative. It still has these bytes in the query buffer, and
+     * `context` is the id of its command. */
+    uint16_t speculative_bytes;
+    uint32_t size;    /* bytes in `waiting` */
+    uint64_t context; /* READ: the read-index request it may run at, or a later one */
     uint64_t since_us;
     uint64_t name_case; /* name_case.h */
 };
@@ -146,6 +152,7 @@ struct session {
     uint32_t unsealed_writes;           /* writes in the batch that is still open */
     uint32_t queued_reads, read_window; /* output.h */
     bool was_held_by_window;            /* since it last had no queued reads */
+    uint32_t speculation_limit;         /* speculation.h */
 
     /* Facts for CLIENT LIST and INFO. */
     const struct command *last_command;

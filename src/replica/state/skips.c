@@ -5,33 +5,36 @@
 #include "base/memory.h"
 #include "src/replica/state/batch.h"
 
-enum { CHECKSUM_SIZE = 8 };
+enum { CHECKSUM_SIZE = 8, KIND_OF_WITNESS = 1 << 16 };
 
 void skip_write(const struct skip *skip, struct buffer *out) {
     buffer_append_u64(out, skip->position.index);
     buffer_append_u64(out, skip->position.hash);
     buffer_append_u32(out, skip->position.record);
-    buffer_append_u32(out, skip->kind);
+    buffer_append_u32(out, skip->kind | (skip->is_of_witness ? KIND_OF_WITNESS : 0));
     buffer_append_u64(out, skip->decided_index);
 }
 
 enum error skip_read(struct bytes row, struct skip *skip) {
     if (row.size != SKIP_SIZE) return ERROR_MALFORMED;
     uint32_t kind = load_u32(row.data + 20);
-    if (kind < SKIP_AUTOMATIC || kind > SKIP_PROMISE) return ERROR_MALFORMED;
+    bool is_of_witness = kind == (SKIP_PROMISE | KIND_OF_WITNESS);
+    if (is_of_witness) kind = SKIP_PROMISE;
+    if (kind < SKIP_AUTOMATIC || kind > SKIP_UNAPPLIED) return ERROR_MALFORMED;
     *skip = (struct skip){
         .position = {load_u64(row.data), load_u64(row.data + 8), load_u32(row.data + 16)},
         .kind = (enum skip_kind)kind,
         .decided_index = load_u64(row.data + 24),
+        .is_of_witness = is_of_witness,
     };
-    bool is_first_promise = kind == SKIP_PROMISE && skip->decided_index == 0;
-    bool is_ordered = is_first_promise || skip->decided_index > skip->position.index;
+    bool is_undecided = kind >= SKIP_PROMISE && skip->decided_index == 0;
+    bool is_ordered = is_undecided || skip->decided_index > skip->position.index;
     return skip->position.index > 0 && is_ordered ? ERROR_NONE : ERROR_RANGE;
 }
 
 bool skip_of_entry(const char *image, struct skip *skip) {
     return entry_is_of_kind(image, REPLICA_ENTRY_SKIP) &&
-           skip_read(entry_body(image), skip) == ERROR_NONE && skip->kind != SKIP_PROMISE &&
+           skip_read(entry_body(image), skip) == ERROR_NONE && skip->kind < SKIP_PROMISE &&
            skip->decided_index == entry_index(image);
 }
 
@@ -46,7 +49,7 @@ static bool is_same(const struct skip *a, const struct skip *b) {
 }
 
 static bool is_ended_by(const struct skip *promise, const struct skip *decision) {
-    return promise->kind == SKIP_PROMISE && decision->kind != SKIP_PROMISE &&
+    return promise->kind == SKIP_PROMISE && decision->kind < SKIP_PROMISE &&
            promise->position.index == decision->position.index &&
            promise->decided_index < decision->decided_index;
 }

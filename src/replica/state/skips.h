@@ -10,7 +10,7 @@
  *        0     8  index of the entry with the command
  *        8     8  hash of that entry
  *       16     4  record in it
- *       20     4  enum skip_kind
+ *       20     4  enum skip_kind; bit 16 marks a witness's promise
  *       24     8  index of the decision's own entry
  *
  * Pure. A zeroed struct skips is empty. */
@@ -31,12 +31,16 @@ enum skip_kind {
     /* In the file only: this node does not apply the entry until there is a decision after
      * `decided_index`, which is the last decision about that entry, or 0. */
     SKIP_PROMISE,
+    /* In the file only: this witness has applied no entry from position.index on. */
+    SKIP_UNAPPLIED,
 };
 
 struct skip {
     struct apply_position position;
     enum skip_kind kind;
     uint64_t decided_index;
+    /* A promise that holds although the log records its entry as applied: it was only scanned. */
+    bool is_of_witness;
 
     /* Not stored. */
     bool is_done;     /* the state in memory was computed without the command */

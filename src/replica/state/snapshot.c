@@ -63,7 +63,7 @@ static void put_origins(struct buffer *out, const struct origins *origins) {
         buffer_append_u64(out, origin->uuid[1]);
         buffer_append_u64(out, origin->nonce);
         buffer_append_u64(out, origin->last);
-        buffer_append_u32(out, origin->node);
+        buffer_append_u32(out, origin_node_field(origin));
     }
 }
 
@@ -186,10 +186,9 @@ static bool take_origins(struct bytes body, uint64_t index, struct origins *orig
         struct origin origin = {.id = load_u64(from),
                                 .uuid = {load_u64(from + 8), load_u64(from + 16)},
                                 .nonce = load_u64(from + 24),
-                                .last = load_u64(from + 32),
-                                .node = load_u32(from + 40)};
-        bool fits = origin.id >= 1 && origin.id <= index && origin.node >= 1 &&
-                    origin.node <= RAFT_NODES_MAX;
+                                .last = load_u64(from + 32)};
+        bool fits = origin.id >= 1 && origin.id <= index &&
+                    origin_read_node_field(&origin, load_u32(from + 40));
         if (!fits || !origins_restore(origins, &origin)) return false;
     }
     return true;
@@ -230,9 +229,18 @@ enum error snapshot_head_peek(struct bytes bytes, struct snapshot_head *head) {
         error = snapshot_head_read(reader, head);
         if (error == ERROR_FOREIGN && !rdb_reader_head_is_read(reader)) error = ERROR_TRUNCATED;
     }
+    if (error == ERROR_NONE) {
+        head->level = storages_level(scratch);
+        head->now_ms = storages_now_ms(scratch);
+    }
     rdb_reader_destroy(reader);
     storages_destroy(scratch);
     return error;
+}
+
+void snapshot_head_set_facts(const struct snapshot_head *head, struct storages *storages) {
+    if (head->level > storages_level(storages)) storages_raise_level(storages, head->level);
+    storages_set_now(storages, head->now_ms);
 }
 
 /* --- names --------------------------------------------------------------------------------------

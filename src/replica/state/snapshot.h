@@ -34,6 +34,9 @@ struct snapshot_head {
     struct members members;
     struct origins origins; /* owned */
     struct skips skips;     /* owned */
+    /* Only snapshot_head_peek() sets these: the state's feature level and log time. */
+    uint32_t level;
+    int64_t now_ms;
 };
 void snapshot_head_clear(struct snapshot_head *head);
 
@@ -41,7 +44,10 @@ void snapshot_head_clear(struct snapshot_head *head);
  * dump.rdb); MALFORMED, RANGE, VERSION. On an error there is nothing to clear. */
 enum error snapshot_head_read(const struct rdb_reader *reader, struct snapshot_head *head) MUST_USE;
 /* The same from the first bytes of a file. ERROR_TRUNCATED: more of them are needed. */
+enum { SNAPSHOT_HEAD_SIZE = 64 << 10 }; /* enough */
 enum error snapshot_head_peek(struct bytes bytes, struct snapshot_head *head) MUST_USE;
+/* Gives a witness's empty keyspace the level and the time of a head that was peeked at. */
+void snapshot_head_set_facts(const struct snapshot_head *head, struct storages *storages);
 
 /* What the pure half does not know. */
 struct snapshot_options {

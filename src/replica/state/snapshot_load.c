@@ -43,6 +43,14 @@ const char *snapshot_load_feed(struct snapshot_load *load, struct bytes piece) {
     return problem == NULL && was_last ? finish(load) : problem;
 }
 
+void snapshot_load_from_head(struct snapshot_load *load, const struct snapshot_head *head,
+                             uint64_t hash_seed) {
+    CHECK(load->storages == NULL);
+    *load = (struct snapshot_load){
+        .storages = storages_create(hash_seed), .head = *head, .has_head = true};
+    snapshot_head_set_facts(head, load->storages);
+}
+
 bool snapshot_load_is_complete(const struct snapshot_load *load) {
     return load->storages != NULL && load->reader == NULL;
 }

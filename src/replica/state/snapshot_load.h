@@ -20,6 +20,9 @@ void snapshot_load_begin(struct snapshot_load *load, uint64_t size, uint64_t has
 /* Takes the next bytes. Returns NULL, or why the file is unusable (lent until the next call). The
  * last piece verifies the checksum and both digests. */
 const char *snapshot_load_feed(struct snapshot_load *load, struct bytes piece) MUST_USE;
+/* For a witness: a complete load with an empty keyspace. Takes ownership of the head. */
+void snapshot_load_from_head(struct snapshot_load *load, const struct snapshot_head *head,
+                             uint64_t hash_seed);
 bool snapshot_load_is_complete(const struct snapshot_load *load);
 /* Makes the load idle. The caller owns the returned storages, complete or not; NULL if idle. */
 struct storages *snapshot_load_end(struct snapshot_load *load) MUST_USE;

@@ -24,7 +24,8 @@ enum source_step {
     SOURCE_LINK,      /* after a partial resync. from: its offset; data: the new ID */
     SOURCE_UNLINK,    /* data: the reason */
     /* The stream between the offsets `from` and `to`. detail: the database selected at its end;
-     * data: command records (batch.h). RECORD_IN_GROUP marks the commands of a transaction. */
+     * data: command records (batch.h). RECORD_IN_GROUP marks the commands of a transaction.
+     * From LEVEL_OF_SOURCE_LAG on, a RUN with `from` equal to `to` only reports `source_offset`. */
     SOURCE_RUN,
     SOURCE_STOP,      /* detail: enum source_stop; data: the reason */
     SOURCE_TAKE_OVER, /* from: the offset at which the source hands over */

@@ -1,11 +1,12 @@
 /* auth_cache.c: see auth_cache.h. The file's lines: the cluster's id, the two digests ("-": none),
  * and what users_save() writes, if anything was ever said of users. Else "founding", as long as a
  * founder's files have some that the cluster may not know: a start that ends early must not open it
- * to all.
+ * to all. Or "witness", if the node has never been a data node.
  */
 #include "src/server/acl/auth_cache.h"
 
 #include <errno.h>
+#include <unistd.h>
 
 #include "base/memory.h"
 #include "src/server/acl/log_arguments.h"
@@ -15,8 +16,10 @@
 static const uint64_t ACCESS_REQUEST = (1ull << 62) + 1;
 
 struct auth_cache {
-    struct users users;               /* as the file had them; they judge until the log is as far */
-    bool is_over;                     /* they do no more */
+    struct users users; /* as the file had them; they judge until the log is as far */
+    bool is_over;       /* they do no more */
+    bool admits_nobody; /* until the log has users: a former witness, whose files restrict "default"
+                         */
     struct buffer of_file, of_client; /* digests of passwords; empty: none */
     struct buffer proposed;           /* what redis.conf has, and the cluster is to take over */
     struct buffer expected;           /* a password, as CONFIG SET has it */
@@ -29,6 +32,7 @@ struct auth_cache {
 };
 
 static const struct bytes founding_line = BYTES("founding\n");
+static const struct bytes witness_lines = BYTES("\n-\n-\nwitness\n"); /* after the cluster's id */
 
 static void set(struct buffer *to, struct bytes from) {
     to->size = 0;
@@ -147,12 +151,29 @@ bool auth_cache_completed(struct server *server, const struct disk_completion *c
 /* --- life ---------------------------------------------------------------------------------------
  */
 
+void auth_cache_mark_witness(const struct server *server) {
+    if (access("access", F_OK) == 0) return;
+    struct buffer text = {0};
+    print_cluster(server, &text);
+    buffer_append_bytes(&text, witness_lines);
+    if (!text_file_replace("access", buffer_bytes(&text), 0600))
+        log_line(&server->log, LOG_LEVEL_WARNING, "Can't write %s/access: %s", server->directory,
+                 strerror(errno));
+    buffer_clear(&text);
+}
+
+static bool is_of_witness(struct bytes text) {
+    return bytes_equal(bytes_slice(text, 2 * IDENTITY_ID_SIZE, SIZE_MAX), witness_lines);
+}
+
 void auth_cache_open(struct server *server) {
     struct auth_cache *cache = server->access = memory_allocate_zeroed(sizeof(*cache));
     struct buffer text = {0}, digest = {0};
     bool is_there = text_file_read("access", &text);
-    bool is_known = is_there && read_text(server, cache, buffer_bytes(&text));
-    if (is_there && !is_known) {
+    bool was_witness = is_there && is_of_witness(buffer_bytes(&text));
+    bool is_known = is_there && !was_witness && read_text(server, cache, buffer_bytes(&text));
+    cache->admits_nobody = was_witness && server->first_users_bind;
+    if (is_there && !is_known && !was_witness) {
         log_line(&server->log, LOG_LEVEL_WARNING,
                  "%s/access is corrupt or belongs to another cluster: rewriting it",
                  server->directory);
@@ -193,8 +214,9 @@ void auth_cache_destroy(struct auth_cache *cache) {
 
 bool auth_cache_judges(const struct server *server) {
     const struct auth_cache *cache = server->access;
-    return cache != NULL && !cache->is_over &&
-           cache->users.changes > storages_users(replica_storages(server->replica))->changes;
+    if (cache == NULL || cache->is_over) return false;
+    uint64_t changes = storages_users(replica_storages(server->replica))->changes;
+    return cache->users.changes > changes || (cache->admits_nobody && changes == 0);
 }
 
 void auth_cache_settle(const struct server *server, struct user *user) {
@@ -222,6 +244,7 @@ static bool load(const struct server *server, struct bytes name, const struct ri
 /* Whether the user may log in and do everything; without a digest: without a password. */
 static bool is_free(const struct server *server, struct bytes name, const char *digest,
                     uint32_t *number) {
+    if (server->access->admits_nobody) return false;
     struct rights *rights = rights_create(server->registry, LEVEL_NEWEST);
     struct user user;
     bool is_in = load(server, name, rights, &user, number);

@@ -15,6 +15,9 @@
 
 /* Once this node's identity is settled. */
 void auth_cache_open(struct server *server);
+/* Instead, on a witness. It ignores the file, and leaves one from its time as a data node as it is.
+ * Otherwise it records that a later start as a data node knows nothing about the users. */
+void auth_cache_mark_witness(const struct server *server);
 void auth_cache_destroy(struct auth_cache *cache); /* NULL is allowed; behind disk_close() */
 
 /* What the log, or the file, tells of "default" becomes what that user is on this node, whose

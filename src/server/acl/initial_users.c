@@ -18,6 +18,8 @@ enum { HEAD = 4 }; /* "raft users first resetchannels" */
 struct initial_users {
     struct log_arguments arguments; /* the users of this node's files, for the log */
     uint32_t named;                 /* count of arguments, without a line implied for "default" */
+    bool implies_default;           /* the last argument is such a line, from an ACL file */
+    struct buffer of_witness;       /* users_save() */
     uint64_t since_us;
     bool delay_logged;
 };
@@ -77,6 +79,7 @@ static bool read_users(struct server *server, struct log_arguments *users, struc
     bool is_good = name[0] == '\0' || user_files_read(name, &by, users, &implies_default, &wrong);
     if (!is_good) user_lines_add_remedy(&wrong);
     server->initial_users->named = users->count - implies_default;
+    server->initial_users->implies_default = implies_default;
     log_arguments_end(users);
     const struct bytes *line = line_of_default(users);
     if (!is_good)
@@ -90,6 +93,25 @@ static bool read_users(struct server *server, struct log_arguments *users, struc
     buffer_clear(&wrong);
     rights_destroy(rights);
     return is_good;
+}
+
+/* The line for requirepass is left out, so that CONFIG SET can change that password. */
+static bool keep_for_witness(struct server *server, struct buffer *error) {
+    struct initial_users *initial = server->initial_users;
+    uint32_t count = initial->named + initial->implies_default - HEAD;
+    if (count == 0) return true;
+    struct storages *scratch = storages_create(0);
+    storages_raise_level(scratch, LEVEL_NEWEST);
+    struct user_rules by = rules_by(server, storages_rights(scratch, server->registry));
+    bool is_set = storages_set_users(scratch, &by, initial->arguments.args + HEAD, count, error);
+    if (is_set && storages_users(scratch)->changes > 0)
+        users_save(storages_users(scratch), &initial->of_witness);
+    storages_destroy(scratch);
+    return is_set;
+}
+
+struct bytes initial_users_of_witness(const struct server *server) {
+    return buffer_bytes(&server->initial_users->of_witness);
 }
 
 bool initial_users_open(struct server *server, struct buffer *error) {
@@ -111,6 +133,7 @@ bool initial_users_open(struct server *server, struct buffer *error) {
     log_arguments_add(users, BYTES("first"));
     log_arguments_add(users, is_open ? BYTES("allchannels") : BYTES("resetchannels"));
     if (!read_users(server, users, error)) return false;
+    if (config_is_witness(config)) return keep_for_witness(server, error);
     server->first_users_wait = users->count > HEAD;
     server->awaits_users = is_given(server);
     return true;
@@ -119,6 +142,7 @@ bool initial_users_open(struct server *server, struct buffer *error) {
 void initial_users_close(struct server *server) {
     if (server->initial_users == NULL) return;
     log_arguments_clear(&server->initial_users->arguments);
+    buffer_clear(&server->initial_users->of_witness);
     memory_release(server->initial_users);
     server->initial_users = NULL;
 }

@@ -9,6 +9,10 @@
 bool initial_users_open(struct server *server, struct buffer *error) MUST_USE;
 void initial_users_close(struct server *server);
 
+/* For replica_config.witness_users: a witness uses its files' users itself, and writes none to the
+ * log. Empty on a data node. Lent until initial_users_close(). */
+struct bytes initial_users_of_witness(const struct server *server);
+
 /* Fills in the users of this node's own plan. */
 void initial_users_describe(const struct server *server, struct bootstrap_plan *plan);
 /* Call this when server->plan has been set. Returns true if clients were admitted without a

@@ -9,7 +9,7 @@
 
 bool server_knows_users(const struct server *server) {
     return replica_state(server->replica) == REPLICA_RUNNING && !server->awaits_users &&
-           !auth_cache_judges(server);
+           !auth_cache_judges(server) && logins_witness_access(server) != CLUSTER_ACCESS_UNKNOWN;
 }
 
 /* --- the default user ---------------------------------------------------------------------------
@@ -34,6 +34,22 @@ static uint32_t flags_of_default(const struct server *server) {
     return flags;
 }
 
+enum cluster_access logins_witness_access(const struct server *server) {
+    if (LIKELY(!replica_is_witness(server->replica))) return CLUSTER_ACCESS_OPEN;
+    enum cluster_access access = replica_cluster_access(server->replica);
+    if (access == CLUSTER_ACCESS_OPEN) return access;
+    const uint32_t open = USER_ON | USER_NEEDS_NO_PASSWORD;
+    struct user user;
+    logins_take_default(server, &user);
+    bool is_unguarded = (user.flags & open) == open && user_is_free(&user);
+    user_clear(&user);
+    return is_unguarded ? access : CLUSTER_ACCESS_OPEN;
+}
+
+static bool is_default_locked(const struct server *server) {
+    return logins_witness_access(server) == CLUSTER_ACCESS_RESTRICTED;
+}
+
 bool server_has_password(const struct server *server) {
     if (auth_cache_judges(server)) return !auth_cache_lets_in(server);
     return (server->first_users_bind && server->awaits_users) ||
@@ -41,7 +57,8 @@ bool server_has_password(const struct server *server) {
 }
 
 bool server_lets_in(const struct server *server) {
-    return !server_has_password(server) && (flags_of_default(server) & USER_ON) != 0;
+    return !server_has_password(server) && (flags_of_default(server) & USER_ON) != 0 &&
+           !is_default_locked(server);
 }
 
 /* --- logging in ---------------------------------------------------------------------------------
@@ -62,6 +79,7 @@ bool server_accepts(const struct server *server, struct bytes name, struct bytes
         user_copy(&user, storages_user(storages, server->registry, *number));
     bool accepts = user_accepts(&user, bytes_of(digest, sizeof(digest)));
     user_clear(&user);
+    if (*number == USER_DEFAULT && is_default_locked(server)) return false;
     return accepts && (account != NULL || bytes_equal(name, BYTES("default")));
 }
 

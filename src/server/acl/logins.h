@@ -2,7 +2,7 @@
  * of "default" yet: then this node's own requirepass counts. */
 #pragma once
 
-#include "base/bytes.h"
+#include "src/replica/state/witness.h"
 
 struct server;
 struct user;
@@ -11,6 +11,10 @@ struct user;
 bool server_knows_users(const struct server *server);
 /* What "default" is on this node; the caller clears it. */
 void logins_take_default(const struct server *server, struct user *user);
+/* A witness whose own default user lets any client do everything must not be a way around the
+ * cluster's users. For such a witness this is replica_cluster_access(), and nobody can log in as
+ * "default" while that is RESTRICTED. For every other node it is OPEN. */
+enum cluster_access logins_witness_access(const struct server *server);
 /* The default user has a password. */
 bool server_has_password(const struct server *server);
 /* Whoever connects is logged in, as "default". */

@@ -209,6 +209,19 @@ static void look_at_ticket(struct server *server, struct join *join,
              status.reason);
 }
 
+/* Once admitted below that level, a witness would stop and stay behind as a learner. */
+static void hold_witness(const struct server *server, struct joining_answer *answer) {
+    uint32_t older = replica_older_members(server->replica, LEVEL_OF_WITNESSES);
+    if (older == 0)
+        answer_with(answer, JOINING_WAITS, "it is enabling peer protocol version %d",
+                    LEVEL_OF_WITNESSES);
+    else
+        answer_with(answer, JOINING_WAITS,
+                    "a witness needs peer protocol version %d on every member, but node %d is "
+                    "older or unreachable: upgrade or start that node",
+                    LEVEL_OF_WITNESSES, __builtin_ctz(older));
+}
+
 void admission_answer(struct server *server, const struct joining_question *question,
                       struct joining_answer *answer) {
     bool runs = server->replica != NULL && replica_state(server->replica) == REPLICA_RUNNING;
@@ -231,6 +244,10 @@ void admission_answer(struct server *server, const struct joining_question *ques
                     "the cluster uses peer protocol version %u, but this node supports only up to "
                     "%u: upgrade this node, and remove raft-peer-protocol from its configuration",
                     level, question->protocol);
+        return;
+    }
+    if (question->is_witness && level < LEVEL_OF_WITNESSES) {
+        hold_witness(server, answer);
         return;
     }
     if (give_place(server, question, answer)) return;

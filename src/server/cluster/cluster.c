@@ -9,6 +9,7 @@
 #include "src/server/cluster/placement.h"
 #include "src/server/cluster/profiles.h"
 #include "src/server/cluster/shard_contact.h"
+#include "src/server/config/bootstrap_plan.h"
 #include "src/server/net/sockets.h"
 #include "src/server/peer/peers.h"
 #include "src/server/peer/watchdog.h"
@@ -134,7 +135,11 @@ static bool on_planned(void *context, const struct identity *identity,
                        const struct bootstrap_plan *plans) {
     struct server *server = context;
     struct founding_wait *wait = server->founding_wait;
-    if (bootstrap_store(server, identity, plans, wait->error)) return true;
+    if (plans != NULL && !bootstrap_plans_have_data_node(plans, identity->member_count))
+        buffer_append_format(wait->error, "all nodes in --cluster are witnesses: start at least "
+                                          "one with raft-role data");
+    else if (bootstrap_store(server, identity, plans, wait->error))
+        return true;
     wait->failed = true;
     ev_break(server->loop, EVBREAK_ALL);
     return false;

@@ -114,7 +114,7 @@ static int64_t room_with_eviction(struct evictor *evictor, int64_t max, int64_t 
 
 void evictor_report(struct evictor *evictor) {
     struct server *server = evictor->server;
-    int64_t max = CONFIG_NUMBER(&server->config, MAXMEMORY);
+    int64_t max = config_maxmemory(&server->config);
     if (max == 0) {
         replica_report_memory(server->replica, NULL);
         return;
@@ -133,7 +133,7 @@ void evictor_report(struct evictor *evictor) {
 
 static void make_room(struct evictor *evictor) {
     struct server *server = evictor->server;
-    uint64_t max = (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY), now_us = clock_us();
+    uint64_t max = (uint64_t)config_maxmemory(&server->config), now_us = clock_us();
     uint64_t used = server_counted_memory(server);
     bool is_full = max != 0 && used > max;
     note_excess(evictor, is_full, now_us);

@@ -4,6 +4,7 @@
 #include "src/sentinel/tracker.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/profiles.h"
+#include "src/server/cluster/status.h"
 #include "src/server/peer/peers.h"
 #include "storages/command/levels.h"
 
@@ -79,6 +80,7 @@ uint32_t node_figures_list(const struct server *server,
     struct raft_peer_status peers[RAFT_NODES_MAX];
     bool leads = raft != NULL && raft_role(raft) == RAFT_LEADER;
     uint32_t peer_count = leads ? raft_peers(raft, peers, RAFT_NODES_MAX) : 0;
+    uint32_t witnesses = replica_witnesses(server->replica), leader = status_leader(server);
     struct members members;
     if (raft != NULL)
         members = *raft_members(raft);
@@ -91,7 +93,8 @@ uint32_t node_figures_list(const struct server *server,
             .member = *member,
             .standing = standing_of(member),
             .is_self = is_self,
-            .is_leader = raft != NULL && raft_leader(raft) == member->id,
+            .is_witness = (witnesses & 1u << member->id) != 0,
+            .is_leader = member->id == leader,
             .is_connected = is_self,
         };
         add_links(server, &figures[i]);
@@ -100,4 +103,12 @@ uint32_t node_figures_list(const struct server *server,
             if (peers[k].id == member->id) add_progress(server, &peers[k], &figures[i]);
     }
     return members.count;
+}
+
+uint32_t node_figures_list_data(const struct server *server,
+                                struct node_figures figures[RAFT_NODES_MAX]) {
+    uint32_t count = node_figures_list(server, figures), kept = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (!figures[i].is_witness) figures[kept++] = figures[i];
+    return kept;
 }

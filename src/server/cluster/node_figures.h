@@ -7,7 +7,8 @@
 struct node_figures {
     struct member member;
     enum raft_standing standing;
-    bool is_self, is_leader;
+    bool is_self, is_witness;
+    bool is_leader;    /* never a witness */
     bool is_connected; /* what this node sends to it arrives */
     bool is_encrypted; /* and by TLS */
     bool is_reachable; /* connected, and not silent for seconds */
@@ -19,7 +20,7 @@ struct node_figures {
     uint32_t protocol; /* that is spoken with it; 0: none yet */
     /* While this node leads; of another member. */
     bool is_followed;
-    bool is_online; /* it answers, so INFO and ROLE list it as a replica and WAIT can count on it */
+    bool is_online; /* it answers, so WAIT can count on it, and INFO and ROLE list a data node */
     enum raft_peer_state state;
     uint64_t match_index; /* durable there up to this entry */
     uint64_t lag_entries, lag_bytes, lag_ms;
@@ -31,3 +32,6 @@ struct node_figures {
  * returns how many. */
 uint32_t node_figures_list(const struct server *server,
                            struct node_figures figures[RAFT_NODES_MAX]);
+/* The same without the witnesses: the nodes that clients and other shards may be told about. */
+uint32_t node_figures_list_data(const struct server *server,
+                                struct node_figures figures[RAFT_NODES_MAX]);

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "src/replica/state/availability.h"
+#include "src/replica/state/catch_up_status.h"
 #include "src/server/cluster/own_address.h"
 #include "src/server/peer/peers.h"
 #include "storages/structures/settings.h"
@@ -53,9 +54,22 @@ static bool find_member(const struct server *server, uint32_t id, struct member 
 
 static bool serves(const struct server *server) {
     const struct replica *replica = server->replica;
-    return server->has_served && replica_state(replica) == REPLICA_RUNNING &&
-           !replica_is_unloaded(replica) && !replica_is_halted(replica) &&
-           replica_outage(replica) != OUTAGE_OWN_DISK;
+    return server->has_served && !replica_is_witness(replica) &&
+           replica_state(replica) == REPLICA_RUNNING && !replica_is_unloaded(replica) &&
+           !replica_is_halted(replica) && replica_outage(replica) != OUTAGE_OWN_DISK;
+}
+
+/* A witness opens its origin when it has scanned the log up to the present. */
+static bool is_working_witness(const struct server *server) {
+    const struct replica *replica = server->replica;
+    if (LIKELY(!replica_is_witness(replica)) || replica_state(replica) != REPLICA_RUNNING)
+        return false;
+    struct replica_repair repair;
+    replica_get_repair(replica, &repair);
+    return replica_origin(replica) != 0 && !repair.is_damaged && !repair.vote_is_lost &&
+           !replica_witness_status(replica).replaces_files &&
+           replica_outage(replica) != OUTAGE_OWN_DISK &&
+           replica_catch_up_status(replica, server->identity.id).phase == CATCH_UP_NONE;
 }
 
 /* An announced port replaces the plain port, or the TLS port if that is the only one. */
@@ -113,6 +127,7 @@ static void describe_self(const struct server *server, const struct member *self
     const struct config *config = &server->config;
     *profile = (struct profile){
         .serves = serves(server),
+        .is_working_witness = is_working_witness(server),
         .is_stopping = server->stop_phase != STOP_NONE,
         .port = (uint16_t)CONFIG_NUMBER(config, PORT),
         .tls_port = (uint16_t)CONFIG_NUMBER(config, TLS_PORT),
@@ -205,7 +220,8 @@ void profiles_tend(struct server *server) {
     struct profiles *profiles = server->profiles;
     if (server->peers == NULL || !identity_is_founded(&server->identity)) return;
     uint64_t now_us = server->turn_began_us;
-    bool is_serving = serves(server), is_stopping = server->stop_phase != STOP_NONE;
+    bool is_serving = serves(server) || is_working_witness(server);
+    bool is_stopping = server->stop_phase != STOP_NONE;
     bool has_changed =
         is_serving != profiles->sent_serves || is_stopping != profiles->sent_stopping;
     if (LIKELY(!has_changed && now_us < profiles->next_round_us)) return;

@@ -1,5 +1,7 @@
 /* readiness.c: see readiness.h. Knowing a leader's id is not enough: a node may be far behind it,
- * or the leader may have lost its quorum. A read index that has been applied rules out both. */
+ * or the leader may have lost its quorum. A read index that has been applied rules out both. A
+ * witness reaches a read index by scanning its log, so the same checks show that it participates.
+ */
 #include "src/server/cluster/readiness.h"
 
 #include "base/memory.h"
@@ -40,10 +42,14 @@ static void await_read_index(const struct server *server, struct readiness *read
     readiness->barrier = readiness->waited_us = 0;
 }
 
+static bool has_started(const struct server *server) {
+    return replica_is_witness(server->replica) ? server->ready_announced : server->has_served;
+}
+
 void readiness_tend(struct server *server) {
     struct readiness *readiness = server->readiness;
     if (readiness->barrier != 0) await_read_index(server, readiness);
-    if (readiness->barrier != 0 || !server->has_served) return;
+    if (readiness->barrier != 0 || !has_started(server)) return;
     if (readiness->has_applied) {
         bool is_wanted =
             readiness->is_watched || !CONFIG_IS_ON(&server->config, REPLICA_SERVE_STALE_DATA);
@@ -79,7 +85,8 @@ static bool has_fresh_read_index(const struct server *server) {
 }
 
 static bool has_leader(const struct server *server) {
-    return replica_serves(server->replica) || has_fresh_read_index(server);
+    return replica_serves(server->replica) ||
+           replica_witness_status(server->replica).participates || has_fresh_read_index(server);
 }
 
 static bool has_working_disk(const struct server *server) {
@@ -110,11 +117,13 @@ static const struct {
 _Static_assert(COUNT_OF(checks) == READINESS_CHECK_COUNT, "the report has a place for each check");
 
 struct readiness_report readiness_evaluate(struct server *server) {
-    struct readiness_report report = {.is_ready = true};
+    struct readiness_report report = {.participates = true,
+                                      .is_witness = replica_is_witness(server->replica)};
     server->readiness->is_watched = true;
     for (size_t i = 0; i < COUNT_OF(checks); i++) {
         report.checks[i] = (struct readiness_check){checks[i].name, checks[i].passes(server)};
-        report.is_ready &= report.checks[i].passed;
+        report.participates &= report.checks[i].passed;
     }
+    report.is_ready = report.participates && !report.is_witness;
     return report;
 }

@@ -15,7 +15,9 @@ struct readiness_check {
 
 /* Holds no pointer into the server, so a copy may be handed to another thread. */
 struct readiness_report {
-    bool is_ready; /* every check has passed */
+    bool participates; /* every check has passed */
+    bool is_witness;
+    bool is_ready; /* for clients: it participates, and is no witness */
     struct readiness_check checks[READINESS_CHECK_COUNT];
 };
 

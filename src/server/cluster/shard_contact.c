@@ -85,6 +85,10 @@ enum shard_verdict shard_contact_check(void *context, const struct shard_contact
             reason, "is limited to a feature level without shards: remove raft-peer-protocol");
         return SHARD_REFUSED;
     }
+    if (config_is_witness(&server->config)) {
+        buffer_append_format(reason, "is a witness: use the address of a data node of its group");
+        return SHARD_REFUSED;
+    }
     if (server->replica != NULL && replica_is_removed(server->replica)) {
         buffer_append_format(reason, "was removed from its Raft group");
         return SHARD_REFUSED;

@@ -4,17 +4,50 @@
 #include "src/server/cluster/cluster.h"
 #include "storages/structures/settings.h"
 
+static uint32_t core_leader(const struct server *server) {
+    const struct raft *raft = replica_raft(server->replica);
+    return raft == NULL ? 0 : raft_leader(raft);
+}
+
+uint32_t status_leader(const struct server *server) {
+    return status_interim_leader(server) != 0 ? 0 : core_leader(server);
+}
+
+uint32_t status_interim_leader(const struct server *server) {
+    uint32_t leader = core_leader(server);
+    return leader != 0 && replica_knows_as_witness(server->replica, leader) ? leader : 0;
+}
+
 bool status_is_leader(const struct server *server) {
     const struct raft *raft = replica_raft(server->replica);
-    return raft != NULL && raft_role(raft) == RAFT_LEADER;
+    return raft != NULL && raft_role(raft) == RAFT_LEADER && !replica_is_witness(server->replica);
 }
 
 bool status_is_master(const struct server *server) {
+    if (replica_is_witness(server->replica)) return false;
     return status_is_leader(server) || CONFIG_IS_ON(&server->config, ANNOUNCE_AS_MASTER);
 }
 
 bool status_is_serving(const struct server *server) {
     return server_serves(server) && replica_outage(server->replica) == OUTAGE_NONE;
+}
+
+bool status_participates(const struct server *server) {
+    if (!replica_is_witness(server->replica)) return status_is_serving(server);
+    return replica_witness_status(server->replica).participates &&
+           replica_outage(server->replica) == OUTAGE_NONE;
+}
+
+uint64_t status_applied_index(const struct server *server) {
+    return replica_is_witness(server->replica) ? 0 : replica_applied_index(server->replica);
+}
+
+const char *status_node_role_name(bool is_witness) {
+    return is_witness ? "witness" : "data";
+}
+
+const char *status_replica_name(const struct server *server, const char *replica_name) {
+    return replica_is_witness(server->replica) ? "witness" : replica_name;
 }
 
 const char *status_disk_name(struct disk_report disk) {
@@ -43,7 +76,10 @@ const char *status_state_name(const struct server *server) {
 const char *status_role_name(const struct server *server) {
     static const char *const names[] = {"follower", "pre-candidate", "candidate", "leader"};
     const struct raft *raft = replica_raft(server->replica);
-    return raft == NULL ? "starting" : names[raft_role(raft)];
+    if (raft == NULL) return "starting";
+    /* Tools look for "leader" to find the node that takes their commands. */
+    bool is_interim = raft_role(raft) == RAFT_LEADER && replica_is_witness(server->replica);
+    return is_interim ? "interim-leader" : names[raft_role(raft)];
 }
 
 const char *status_snapshot_phase(enum replica_snapshot_phase phase) {

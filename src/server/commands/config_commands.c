@@ -55,6 +55,15 @@ static void refresh(struct server *server) {
     auth_cache_refresh_password(server);
 }
 
+static bool is_on_witness(const struct command_call *call) {
+    return replica_is_witness(call_server(call)->replica);
+}
+
+/* A witness has only its file's value of a cluster setting, which may not be the one in force. */
+static bool is_beyond_witness(const struct command_call *call, enum config_id id) {
+    return (config_rows[id].flags & CONFIG_CLUSTER) != 0 && is_on_witness(call);
+}
+
 static void run_get(struct command_call *call) {
     refresh(call_server(call));
     uint32_t hidden = CONFIG_HIDDEN;
@@ -65,7 +74,8 @@ static void run_get(struct command_call *call) {
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const char *const names[] = {config_rows[id].name, config_rows[id].alias};
         const uint32_t hiding[] = {hidden & ~(uint32_t)CONFIG_NEWER_ALIAS, hidden};
-        if ((config_rows[id].flags & CONFIG_FILE_ONLY) != 0) continue;
+        if ((config_rows[id].flags & CONFIG_FILE_ONLY) != 0 || is_beyond_witness(call, id))
+            continue;
         for (size_t i = 0; i < COUNT_OF(names); i++) {
             struct bytes shown;
             bool is_hidden = (config_rows[id].flags & hiding[i]) != 0;
@@ -84,6 +94,12 @@ static bool is_known(struct bytes name) {
     return id != CONFIG_ROW_COUNT && (config_rows[id].flags & CONFIG_FILE_ONLY) == 0;
 }
 
+/* Whether requirepass has no effect on a witness, because its files have rules for that user. */
+static bool has_configured_default(const struct command_call *call) {
+    const struct user *user = storages_user(call->storages, call->registry, USER_DEFAULT);
+    return user != NULL && (user->flags & USER_KEEPS_OWN) == 0;
+}
+
 /* Why a client may not change this row at all; NULL if it may. */
 static const char *why_locked(const struct command_call *call, enum config_id id) {
     const struct config_row *row = &config_rows[id];
@@ -91,6 +107,10 @@ static const char *why_locked(const struct command_call *call, enum config_id id
     int64_t protection = CONFIG_NUMBER(&client->server->config, ENABLE_PROTECTED_CONFIGS);
     bool is_open = protection == 1 || (protection == 2 && client->is_local);
     if ((row->flags & CONFIG_PROTECTED) != 0 && !is_open) return "can't set protected config";
+    if (is_beyond_witness(call, id))
+        return "this node is a witness: change cluster settings on a data node";
+    if (id == CONFIG_REQUIREPASS_ROW && is_on_witness(call) && has_configured_default(call))
+        return "this witness has its default user from user or aclfile: edit that, and restart it";
     bool may_try = (row->flags & (CONFIG_MUTABLE | CONFIG_FIXED | CONFIG_PROTECTED)) != 0;
     return may_try ? NULL : "can't set immutable config";
 }
@@ -169,9 +189,10 @@ static const struct bytes *find_password(const struct command_call *call) {
     return NULL;
 }
 
-/* Once all members know users it is the default user's, on every node. */
+/* Once all members know users it is the default user's, on every data node. */
 static bool sets_password(const struct command_call *call) {
-    return storages_level(call->storages) >= LEVEL_OF_USERS && find_password(call) != NULL;
+    return storages_level(call->storages) >= LEVEL_OF_USERS && !is_on_witness(call) &&
+           find_password(call) != NULL;
 }
 
 /* Until a node knows the users it can't say whose password that becomes, nor tell the log. */
@@ -352,6 +373,7 @@ static void refresh_users(const struct command_call *call) {
     struct config *config = &server->config;
     bool are_told = storages_users(call->storages)->changes > 0;
     if (CONFIG_STRING(config, ACLFILE)[0] != '\0' || !server_knows_users(server)) return;
+    if (is_on_witness(call)) return; /* Its users are those of the lines. */
     if (!are_told && CONFIG_STRING(config, USER)[0] == '\0') return;
     struct buffer text = {0};
     acl_print_users(call, &text);

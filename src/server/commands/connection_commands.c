@@ -239,7 +239,9 @@ static void reply_hello(struct command_call *call) {
     reply_bulk_text(reply, "mode");
     reply_bulk_text(reply, server_is_cluster_mode(call_server(call)) ? "cluster" : "standalone");
     reply_bulk_text(reply, "role");
-    reply_bulk_text(reply, status_is_master(call_server(call)) ? "master" : "replica");
+    reply_bulk_text(reply, status_is_master(call_server(call))
+                               ? "master"
+                               : status_replica_name(call_server(call), "replica"));
     reply_bulk_text(reply, "modules");
     reply_array(reply, 0);
 }

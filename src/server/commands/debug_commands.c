@@ -263,22 +263,23 @@ static const struct {
     const char *word;
     uint32_t count; /* of arguments, DEBUG and the word included */
     command_function *run;
-    bool takes_more;
+    bool takes_more, needs_data;
 } subcommands[] = {
     {"HELP", 2, run_help},
-    {"DIGEST", 2, run_digest},
-    {"DIGEST-VALUE", 2, run_digest_value, .takes_more = true},
+    {"DIGEST", 2, run_digest, .needs_data = true},
+    {"DIGEST-VALUE", 2, run_digest_value, .takes_more = true, .needs_data = true},
     {"ERROR", 3, run_error},
     {"LOG", 3, run_log},
-    {"OBJECT", 3, run_object},
+    {"OBJECT", 3, run_object, .needs_data = true},
     {"PROTOCOL", 3, run_protocol},
     {"SEGFAULT", 2, run_crash},
     {"SLEEP", 3, run_sleep},
     {"SET-ACTIVE-EXPIRE", 3, run_set_active_expire},
     {"PAUSE-CRON", 3, run_without_effect},
     {"QUICKLIST-PACKED-THRESHOLD", 3, run_packed_threshold},
-    {"RELOAD", 2, run_reload},
-    {"LOADAOF", 2, run_reload}, /* no client may take the log away from the state */
+    {"RELOAD", 2, run_reload, .needs_data = true},
+    {"LOADAOF", 2, run_reload,
+     .needs_data = true}, /* no client may take the log away from the state */
     {"SET-DISABLE-DENY-SCRIPTS", 3, run_without_effect},
 };
 
@@ -287,7 +288,11 @@ static void run_debug(struct command_call *call) {
         bool fits = subcommands[i].takes_more ? call->count >= subcommands[i].count
                                               : call->count == subcommands[i].count;
         if (!fits || !command_option(call, 1, subcommands[i].word)) continue;
-        subcommands[i].run(call);
+        if (subcommands[i].needs_data && replica_is_witness(call_server(call)->replica))
+            reply_error(call->reply,
+                        "ERR this node is a witness: send this command to a data node");
+        else
+            subcommands[i].run(call);
         return;
     }
     reply_error_format(call->reply,

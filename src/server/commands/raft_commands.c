@@ -56,14 +56,15 @@ typedef void status_text(const struct page *page, struct buffer *out);
     }
 DEFINE_STATUS(node_id, page->server->identity.id)
 DEFINE_STATUS(term, page->raft.term)
-DEFINE_STATUS(leader_id, page->raft.leader)
+DEFINE_STATUS(leader_id, status_leader(page->server))
 DEFINE_STATUS(voted_for, page->raft.voted_for)
 DEFINE_STATUS(serves, status_is_serving(page->server))
+DEFINE_STATUS(participates, status_participates(page->server))
 DEFINE_STATUS(first_index, page->is_up ? page->raft.base_index + 1 : 0)
 DEFINE_STATUS(last_index, page->raft.last_index)
 DEFINE_STATUS(durable_index, page->raft.persisted_index)
 DEFINE_STATUS(commit_index, page->raft.commit_index)
-DEFINE_STATUS(applied_index, replica_applied_index(page->server->replica))
+DEFINE_STATUS(applied_index, status_applied_index(page->server))
 DEFINE_STATUS(snapshot_index, page->snapshot.position.index)
 DEFINE_STATUS(snapshot_term, page->snapshot.position.term)
 DEFINE_STATUS(snapshot_bytes, page->snapshot.size)
@@ -90,6 +91,10 @@ static void print_state(const struct page *page, struct buffer *out) {
 static void print_role(const struct page *page, struct buffer *out) {
     buffer_append_format(out, "%s", status_role_name(page->server));
 }
+static void print_node_role(const struct page *page, struct buffer *out) {
+    buffer_append_format(out, "%s",
+                         status_node_role_name(replica_is_witness(page->server->replica)));
+}
 static const char *standing_name(enum raft_standing standing) {
     static const char *const names[] = {
         [RAFT_OUTSIDE] = "outside", [RAFT_LEARNER] = "learner", [RAFT_VOTER] = "voter"};
@@ -102,12 +107,14 @@ static void print_snapshot_state(const struct page *page, struct buffer *out) {
     buffer_append_format(out, "%s", status_snapshot_phase(page->snapshot.phase));
 }
 static void print_digest(const struct page *page, struct buffer *out) {
+    if (replica_is_witness(page->server->replica)) return;
     buffer_append_format(out, "%016llx", (unsigned long long)replica_digest(page->server->replica));
 }
 static void print_trouble(const struct page *page, struct buffer *out) {
     const char *trouble = replica_trouble(page->server->replica);
     buffer_append_format(out, "%s", trouble == NULL ? "" : trouble);
     halt_describe(page->server, out);
+    if (out->size == 0) outage_describe_witness(page->server, out);
     if (out->size == 0) outage_describe(page->server, out);
 }
 static void print_catch_ups(const struct page *page, struct buffer *out) {
@@ -118,6 +125,19 @@ static void print_catch_ups(const struct page *page, struct buffer *out) {
                              catch_up_describe(&status).text,
                              status.slows_writes ? ", writes are slowed down" : "");
     }
+    uint32_t paced = replica_paced_successor(page->server->replica);
+    if (paced != 0)
+        buffer_append_format(out, "%snode %u: falling behind, writes are slowed down",
+                             out->size == 0 ? "" : "; ", paced);
+}
+static void print_fetch(const struct page *page, struct buffer *out) {
+    struct witness_status witness = replica_witness_status(page->server->replica);
+    if (witness.wanted_index == 0) return;
+    buffer_append_format(out, "up to index %llu, ", (unsigned long long)witness.wanted_index);
+    if (witness.source == 0)
+        buffer_append_format(out, "no source yet");
+    else
+        buffer_append_format(out, "from node %u", witness.source);
 }
 
 static const struct status_row {
@@ -152,6 +172,9 @@ static const struct status_row {
     {"snapshot-state", NULL, print_snapshot_state},
     {"inflight-bytes", inflight_bytes, NULL},
     {"catch-up", NULL, print_catch_ups},
+    {"node-role", NULL, print_node_role},
+    {"participates", participates, NULL},
+    {"snapshot-fetch", NULL, print_fetch},
 };
 /* The map has this many rows before the members. Newer rows follow them, so that no released field
  * moves. */
@@ -182,14 +205,17 @@ static const char *node_role(const struct node_figures *node) {
 
 static void print_headline(const struct page *page, struct buffer *out) {
     const struct identity *identity = &page->server->identity;
-    buffer_append_format(out, "Node %u of %u: %s", identity->id, page->node_count,
+    buffer_append_format(out, "Node %u of %u%s: %s", identity->id, page->node_count,
+                         replica_is_witness(page->server->replica) ? " (witness)" : "",
                          status_state_name(page->server));
     if (page->is_up && replica_state(page->server->replica) == REPLICA_RUNNING) {
         buffer_append_format(out, ", %s", status_role_name(page->server));
         if (page->raft.leader == 0)
             buffer_append_format(out, ", knows no leader");
         else if (page->raft.leader != identity->id)
-            buffer_append_format(out, " of node %u", page->raft.leader);
+            buffer_append_format(out, " of %s %u",
+                                 status_leader(page->server) == 0 ? "witness" : "node",
+                                 page->raft.leader);
         buffer_append_format(out, " in term %llu", (unsigned long long)page->raft.term);
     }
     buffer_append_format(out, "\r\n\r\n");
@@ -205,7 +231,9 @@ static const char *link_name(const struct node_figures *node) {
 static void print_node_line(const struct node_figures *node, struct buffer *out) {
     char address[IDENTITY_HOST_SIZE + 8];
     snprintf(address, sizeof(address), "%s:%u", node->member.host, node->member.port);
-    buffer_append_format(out, "%-5u %-24s %-8s %-13s", node->member.id, address, node_role(node),
+    const char *role =
+        node->is_witness && node->standing == RAFT_VOTER ? "witness" : node_role(node);
+    buffer_append_format(out, "%-5u %-24s %-8s %-13s", node->member.id, address, role,
                          link_name(node));
     for (size_t i = 0; i < COUNT_OF(node_rows) && node->is_followed; i++)
         buffer_append_format(out, " %12llu", (unsigned long long)node_value(node, &node_rows[i]));
@@ -234,7 +262,7 @@ static void print_page(const struct page *page, struct buffer *out) {
 }
 
 static void reply_node(struct reply *reply, const struct node_figures *node) {
-    reply_map(reply, 6 + (node->is_followed ? COUNT_OF(node_rows) : 0));
+    reply_map(reply, 7 + (node->is_followed ? COUNT_OF(node_rows) : 0));
     reply_bulk_text(reply, "node");
     reply_integer(reply, node->member.id);
     reply_bulk_text(reply, "host");
@@ -251,6 +279,8 @@ static void reply_node(struct reply *reply, const struct node_figures *node) {
     }
     reply_bulk_text(reply, "disk");
     reply_bulk_text(reply, status_disk_name(node->disk));
+    reply_bulk_text(reply, "node-role");
+    reply_bulk_text(reply, status_node_role_name(node->is_witness));
 }
 
 static void reply_row(struct reply *reply, const struct page *page, const struct status_row *row) {
@@ -349,6 +379,10 @@ static bool poll_transfer(struct task *task, struct command_call *call) {
 }
 
 void commands_transfer_leadership(struct command_call *call, uint32_t node) {
+    if (replica_knows_as_witness(call_server(call)->replica, node)) {
+        reply_error_format(call->reply, "ERR %s", raft_refusal_text(RAFT_REFUSED_WITNESS));
+        return;
+    }
     if (node != 0 && node == present_leader(call_server(call))) {
         reply_ok(call->reply);
         return;
@@ -449,10 +483,49 @@ static bool poll_snapshot(struct task *task, struct command_call *call) {
     return true;
 }
 
+struct fetch_task {
+    struct task task;
+    uint64_t made, failed; /* replica_snapshot_status(), before the replica took up the request */
+};
+
+/* A fetch that ends before the replica has taken up the request does not answer it. */
+static bool poll_fetch(struct task *task, struct command_call *call) {
+    struct fetch_task *fetch = (struct fetch_task *)task;
+    const struct replica *replica = call_server(call)->replica;
+    struct replica_snapshot_status status = replica_snapshot_status(replica);
+    const char *trouble = replica_trouble(replica);
+    if (status.asked_for) {
+        fetch->made = status.made;
+        fetch->failed = status.failed;
+    }
+    if (status.made > fetch->made) {
+        reply_integer(call->reply, (int64_t)status.position.index);
+        return true;
+    }
+    if (trouble == NULL && status.failed > fetch->failed)
+        trouble = status.last_error == ERROR_NOT_FOUND
+                      ? "no data node can supply one to this witness"
+                      : status.receive_problem;
+    if (trouble == NULL && replica_is_removed(replica)) trouble = "this node was removed";
+    if (trouble != NULL) reply_error_format(call->reply, "ERR no snapshot was made: %s", trouble);
+    return trouble != NULL;
+}
+
+static void fetch_snapshot(struct command_call *call) {
+    struct fetch_task *fetch = memory_allocate(sizeof(*fetch));
+    *fetch = (struct fetch_task){.task = {.poll = poll_fetch, .release = task_free}};
+    replica_snapshot_ask(call_server(call)->replica);
+    task_start(call, &fetch->task);
+}
+
 static void run_snapshot(struct command_call *call) {
     struct server *server = call_server(call);
     if (replica_applied_index(server->replica) == 0) {
         reply_error(call->reply, "ERR there is nothing yet that a snapshot could hold");
+        return;
+    }
+    if (replica_is_witness(server->replica)) {
+        fetch_snapshot(call);
         return;
     }
     /* A running snapshot may have begun before this client's last write, so it does not count. */
@@ -469,7 +542,7 @@ static void run_snapshot(struct command_call *call) {
 /* --- VERIFY ------------------------------------------------------------------------------------
  */
 
-/* The voters by what they have told of one entry; bits 1 << id. */
+/* The data voters by what they have told of one entry; bits 1 << id. */
 struct digest_verdict {
     uint32_t voters, agree, differ, silent;
     uint64_t digest; /* that of the most */
@@ -486,7 +559,7 @@ static void judge(const struct page *page, uint64_t index, struct digest_verdict
         for (uint32_t k = 0; k < page->node_count; k++) {
             uint64_t other;
             uint32_t bit = 1u << page->nodes[k].member.id;
-            if (page->nodes[k].standing != RAFT_VOTER) continue;
+            if (page->nodes[k].standing != RAFT_VOTER || page->nodes[k].is_witness) continue;
             one.voters |= bit;
             if (!replica_verified(replica, page->nodes[k].member.id, index, &other)) {
                 one.silent |= bit;
@@ -640,9 +713,10 @@ static const char *failover_problem(const struct server *server, const struct fa
     for (uint32_t i = 0; i < count; i++) {
         const struct node_figures *one = &nodes[i];
         if (one->is_self || one->standing != RAFT_VOTER) continue;
-        connected += one->is_available;
+        connected += one->is_available && !one->is_witness;
         bool is_named = failover->has_target && one->member.port == failover->port &&
                         bytes_equal(failover->host, bytes_of_text(one->member.host));
+        if (is_named && one->is_witness) return "ERR FAILOVER target HOST and PORT is a witness.";
         if (is_named) target = one;
     }
     if (connected == 0) return "ERR FAILOVER requires connected replicas.";

@@ -11,6 +11,7 @@
 #include "src/server/cluster/cluster.h"
 #include "src/server/cluster/membership.h"
 #include "src/server/cluster/own_address.h"
+#include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
 #include "src/server/peer/address.h"
 #include "src/server/peer/peers.h"
@@ -359,7 +360,6 @@ static void run_add(struct command_call *call) {
 
 static void reply_node(struct command_call *call, const struct member *member) {
     struct server *server = call_server(call);
-    const struct raft *raft = replica_raft(server->replica);
     bool is_self = member->id == server->identity.id;
     bool votes = (member->flags & (MEMBER_VOTER | MEMBER_NEXT_VOTER)) != 0;
     bool leaves = (member->flags & MEMBER_LEAVES) != 0;
@@ -368,7 +368,7 @@ static void reply_node(struct command_call *call, const struct member *member) {
         link.connected = false;
     char uuid[2 * IDENTITY_ID_SIZE + 1];
     identity_print_id(member->uuid, IDENTITY_ID_SIZE, uuid);
-    reply_map(call->reply, 7);
+    reply_map(call->reply, 8);
     reply_bulk_text(call->reply, "id");
     reply_integer(call->reply, member->id);
     reply_bulk_text(call->reply, "address");
@@ -380,11 +380,14 @@ static void reply_node(struct command_call *call, const struct member *member) {
     reply_bulk_text(call->reply, "standing");
     reply_bulk_text(call->reply, leaves ? "leaving" : votes ? "voter" : "learner");
     reply_bulk_text(call->reply, "role");
-    reply_bulk_text(call->reply, raft_leader(raft) == member->id ? "leader" : "follower");
+    reply_bulk_text(call->reply, status_leader(server) == member->id ? "leader" : "follower");
     reply_bulk_text(call->reply, "link");
     reply_bulk_text(call->reply, is_self ? "self" : link.connected ? "up" : "down");
     reply_bulk_text(call->reply, "replaces"); /* goes when this one begins to vote; 0: nobody */
     reply_integer(call->reply, member->replaces);
+    reply_bulk_text(call->reply, "node-role");
+    reply_bulk_text(call->reply,
+                    status_node_role_name(replica_knows_as_witness(server->replica, member->id)));
 }
 
 static void run_nodes(struct command_call *call) {

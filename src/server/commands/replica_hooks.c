@@ -7,6 +7,7 @@
 #include "src/server/control/cluster_settings.h"
 #include "src/server/control/startup_gate.h"
 #include "src/server/control/startup_proposals.h"
+#include "src/server/control/witness.h"
 #include "src/server/peer/watchdog.h"
 #include "src/server/state/process_memory.h"
 #include "storages/generic/settings_commands.h"
@@ -77,12 +78,17 @@ struct verdict commands_admit(struct session *session, const struct command *com
         struct verdict verdict = admit_at_bootstrap(session, command);
         if (verdict.kind != VERDICT_RUN) return verdict;
     }
+    bool is_witness = UNLIKELY(CONFIG_NUMBER(&server->config, RAFT_ROLE) == CONFIG_ROLE_WITNESS);
+    const char *unguarded = is_witness ? witness_refuse_unguarded(session, command) : NULL;
+    if (unguarded != NULL) return not_allowed(unguarded);
     if (UNLIKELY(!session->authenticated) && (command->flags & COMMAND_NO_AUTH) == 0 &&
         !client_is_in(session->owner))
         return server->awaits_users
                    ? verdict_refuse(REASON_STARTUP, commands_still_loading)
                    : verdict_refuse(REASON_NO_LOGIN, "NOAUTH Authentication required.");
     bool is_debug = command->id == COMMANDS_ID_DEBUG || command->id == COMMANDS_ID_RAFT_CRASH;
+    /* The replica refuses whatever else the checks below concern (witness_checks.h). */
+    if (is_witness && command->id != COMMANDS_ID_DEBUG) return verdict_run();
     if (UNLIKELY(is_debug) && !is_debug_allowed(session))
         return not_allowed(
             "ERR DEBUG command not allowed. If the enable-debug-command option is set to "

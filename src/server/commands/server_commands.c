@@ -26,12 +26,12 @@ static void run_info(struct command_call *call) {
 /* --- ROLE ------------------------------------------------------------------------------------ */
 
 static int64_t own_offset(const struct server *server) {
-    return (int64_t)psync_offset_at(server, replica_applied_index(server->replica));
+    return (int64_t)psync_offset_at(server, status_applied_index(server));
 }
 
 static void reply_master_role(struct command_call *call, const struct server *server) {
     struct node_figures nodes[RAFT_NODES_MAX];
-    uint32_t count = node_figures_list(server, nodes);
+    uint32_t count = node_figures_list_data(server, nodes);
     reply_array(call->reply, 3);
     reply_bulk_text(call->reply, "master");
     reply_integer(call->reply, own_offset(server));
@@ -61,9 +61,9 @@ static void run_role(struct command_call *call) {
     }
     const struct raft *raft = replica_raft(server->replica);
     const struct member *leader =
-        raft == NULL ? NULL : members_find(raft_members(raft), raft_leader(raft));
+        raft == NULL ? NULL : members_find(raft_members(raft), status_leader(server));
     reply_array(call->reply, 5);
-    reply_bulk_text(call->reply, "slave");
+    reply_bulk_text(call->reply, status_replica_name(server, "slave"));
     reply_bulk_text(call->reply, leader == NULL ? "" : leader->host);
     reply_integer(call->reply, leader == NULL ? 0 : leader->port);
     reply_bulk_text(call->reply, leader == NULL ? "connect" : "connected");
@@ -98,7 +98,8 @@ static enum final_save save_first(struct shutdown_task *shutdown, struct command
     struct server *server = call_server(call);
     const struct saver_figures *figures = saver_figures(server->saver);
     bool has_state = replica_state(server->replica) == REPLICA_RUNNING &&
-                     replica_applied_index(server->replica) > 0;
+                     replica_applied_index(server->replica) > 0 &&
+                     !replica_is_witness(server->replica);
     if (!shutdown->saves || server->stop_phase != STOP_NONE || !has_state) return FINAL_SAVE_OVER;
     const char *error = "ERR a halted node cannot save: add FORCE or use NOSAVE";
     if (!replica_is_halted(server->replica)) {

@@ -2,7 +2,9 @@
  * setting that is not at its default:
  *
  *   users SOURCE HASH NODE RESTRICTS_DEFAULT DIFFER RESTORES
- *   NAME SOURCE VALUE NODE */
+ *   NAME SOURCE VALUE NODE
+ *
+ * A witness's plan has the line of a setting named "witness", which older versions skip. */
 #include "src/server/config/bootstrap_plan.h"
 
 #include "base/number.h"
@@ -25,6 +27,18 @@ bool bootstrap_plan_set(struct bootstrap_plan *plan, struct bytes name,
 
 /* --- merging ---------------------------------------------------------------------------------- */
 
+/* NULL if all are witnesses. */
+static const struct bootstrap_plan *first_data_plan(const struct bootstrap_plan *plans,
+                                                    uint32_t count) {
+    for (uint32_t i = 0; i < count; i++)
+        if (!plans[i].is_of_witness) return &plans[i];
+    return NULL;
+}
+
+bool bootstrap_plans_have_data_node(const struct bootstrap_plan *plans, uint32_t count) {
+    return first_data_plan(plans, count) != NULL;
+}
+
 /* A tie goes to the earlier node, except that the largest `databases` above the default applies, as
  * it does after any start (more_databases.h). */
 static bool takes_precedence(enum config_id id, const struct planned_setting *setting,
@@ -36,11 +50,13 @@ static bool takes_precedence(enum config_id id, const struct planned_setting *se
 
 static bool merge_setting(const struct bootstrap_plan *plans, uint32_t count, enum config_id id,
                           struct planned_setting *merged) {
+    const struct bootstrap_plan *first = first_data_plan(plans, count);
     bool differs = false;
     for (uint32_t i = 0; i < count; i++) {
+        if (plans[i].is_of_witness) continue;
         const struct planned_setting *setting = &plans[i].settings[id];
-        differs |= setting->source != plans[0].settings[id].source ||
-                   setting->value != plans[0].settings[id].value;
+        differs |= setting->source != first->settings[id].source ||
+                   setting->value != first->settings[id].value;
         if (!takes_precedence(id, setting, merged)) continue;
         *merged = *setting;
         merged->node = i + 1;
@@ -50,10 +66,12 @@ static bool merge_setting(const struct bootstrap_plan *plans, uint32_t count, en
 
 static void merge_users(const struct bootstrap_plan *plans, uint32_t count,
                         struct bootstrap_plan *merged) {
+    const struct bootstrap_plan *first = first_data_plan(plans, count);
     for (uint32_t i = 0; i < count; i++) {
         const struct bootstrap_plan *plan = &plans[i];
+        if (plan->is_of_witness) continue;
         merged->users_differ |=
-            plan->users != plans[0].users || plan->users_hash != plans[0].users_hash;
+            plan->users != first->users || plan->users_hash != first->users_hash;
         merged->restores_users |= plan->restores_users;
         if (plan->users <= merged->users) continue;
         merged->users = plan->users;
@@ -79,6 +97,7 @@ void bootstrap_plan_encode(const struct bootstrap_plan *plan, struct buffer *out
     buffer_append_format(out, "users %d %lld %u %d %d %d\n", (int)plan->users,
                          (long long)plan->users_hash, plan->users_node, plan->restricts_default,
                          plan->users_differ, plan->restores_users);
+    if (plan->is_of_witness) buffer_append_format(out, "witness %d 1 0\n", SETTING_FROM_FILE);
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const struct planned_setting *setting = &plan->settings[id];
         if (setting->source == SETTING_DEFAULT) continue;
@@ -102,6 +121,7 @@ static bool decode_line(const struct config_words *words, bool is_first,
         if (source <= SETTING_DEFAULT || source > SETTING_FROM_FILE) return false;
         struct planned_setting setting = {(enum setting_source)source, numbers[WORD_NUMBER],
                                           (uint32_t)node};
+        plan->is_of_witness |= bytes_equal(words->at[0], BYTES("witness"));
         (void)bootstrap_plan_set(plan, words->at[0], setting);
         return true;
     }

@@ -28,6 +28,7 @@ struct bootstrap_plan {
     bool restricts_default; /* those users do not let every client do everything */
     bool users_differ;      /* after a merge: not all nodes have the same */
     bool restores_users;    /* the initial data contains users */
+    bool is_of_witness;     /* it is otherwise empty, and a merge ignores it */
 };
 
 /* Sets a cluster setting. Returns false and changes nothing if the name or value is invalid. */
@@ -35,9 +36,11 @@ bool bootstrap_plan_set(struct bootstrap_plan *plan, struct bytes name,
                         struct planned_setting setting);
 
 /* `plans[i]` belongs to node i + 1. Returns false if the merged plan is not needed, because every
- * node would bootstrap the same way from its own files. */
+ * data node would bootstrap the same way from its own files. */
 bool bootstrap_plan_merge(const struct bootstrap_plan *plans, uint32_t count,
                           struct bootstrap_plan *merged);
+
+bool bootstrap_plans_have_data_node(const struct bootstrap_plan *plans, uint32_t count);
 
 /* Text, for peers and for the file `bootstrap`. Decoding skips settings that this version does not
  * accept, and returns false if the text is malformed. */

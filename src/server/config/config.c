@@ -56,6 +56,7 @@ CONFIG_CHOICES(log_format) = {{"legacy", 0}, {"logfmt", 1}, {"json", 2}, {NULL, 
 CONFIG_CHOICES(timestamp_format) = {{"legacy", 0}, {"iso8601", 1}, {"milliseconds", 2}, {NULL, 0}};
 CONFIG_CHOICES(version_check) = {{"strict", 0}, {"relaxed", 1}, {NULL, 0}};
 CONFIG_CHOICES(cluster_save) = {{"sync", 0}, {"best-effort", 1}, {NULL, 0}};
+CONFIG_CHOICES(role) = {{"data", CONFIG_ROLE_DATA}, {"witness", CONFIG_ROLE_WITNESS}, {NULL, 0}};
 CONFIG_CHOICES(read_mode) = {{"lease", CONFIG_READ_LEASE},
                              {"index", CONFIG_READ_INDEX},
                              {"local", CONFIG_READ_LOCAL},
@@ -867,7 +868,19 @@ bool config_is_equal(const struct config *a, const struct config *b, enum config
            bytes_equal(text_of(a, id), text_of(b, id));
 }
 
+/* A witness fetches each snapshot over the network, and serves nothing from its log's tail. */
+static const struct {
+    enum config_id id;
+    int64_t number;
+} witness_defaults[] = {
+    {CONFIG_RAFT_SNAPSHOT_LOG_RATIO_ROW, 400},
+    {CONFIG_RAFT_LOG_MEMORY_ROW, 8 << 20},
+};
+
 bool config_is_standard(const struct config *config, enum config_id id) {
+    for (size_t i = 0; i < COUNT_OF(witness_defaults) && config_is_witness(config); i++)
+        if (witness_defaults[i].id == id)
+            return config->values[id].number == witness_defaults[i].number;
     struct config fresh = {0};
     fresh.values[id].text = memory_allocate_zeroed(1);
     assign_standard(&fresh, id);
@@ -887,6 +900,21 @@ bool config_guards_peers(const struct config *config) {
 int64_t config_own_port(const struct config *config) {
     int64_t port = CONFIG_NUMBER(config, PORT);
     return port != 0 ? port : CONFIG_NUMBER(config, TLS_PORT);
+}
+
+bool config_is_witness(const struct config *config) {
+    return CONFIG_NUMBER(config, RAFT_ROLE) == CONFIG_ROLE_WITNESS;
+}
+
+void config_apply_role(struct config *config) {
+    for (size_t i = 0; i < COUNT_OF(witness_defaults) && config_is_witness(config); i++) {
+        struct config_value *value = &config->values[witness_defaults[i].id];
+        if (!value->given) value->number = witness_defaults[i].number;
+    }
+}
+
+int64_t config_maxmemory(const struct config *config) {
+    return config_is_witness(config) ? 0 : CONFIG_NUMBER(config, MAXMEMORY);
 }
 
 void config_settle(struct config *config, bool alone) {

@@ -44,6 +44,7 @@ enum config_flag {
 enum { IO_THREADS_MAX = 128 }; /* with the main thread */
 
 enum config_sync { CONFIG_SYNC_EACH_SECOND, CONFIG_SYNC_ALWAYS, CONFIG_SYNC_NEVER };
+enum config_role { CONFIG_ROLE_DATA, CONFIG_ROLE_WITNESS };
 enum config_read_mode { CONFIG_READ_LEASE, CONFIG_READ_INDEX, CONFIG_READ_LOCAL };
 
 struct config_choice {
@@ -147,6 +148,11 @@ bool config_is_equal(const struct config *a, const struct config *b, enum config
 bool config_encrypts_links(const struct config *config);
 /* Other nodes have to prove who they are: by a secret, or by a certificate for their address. */
 bool config_guards_peers(const struct config *config);
+bool config_is_witness(const struct config *config);
+/* After all files and arguments: gives a witness its own defaults. */
+void config_apply_role(struct config *config);
+/* `maxmemory`, or 0 on a witness, which has no data to limit. */
+int64_t config_maxmemory(const struct config *config);
 /* By which other nodes know this one: `port`, or `tls-port` where that is the only one. */
 int64_t config_own_port(const struct config *config);
 

@@ -434,8 +434,9 @@
     X(RAFT_SECRET_FILE, "raft-secret-file", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     SETTING(RAFT_HEARTBEAT_INTERVAL, NULL, "50", CONFIG_MUTABLE, CONFIG_AS_INTEGER)                \
     SETTING(RAFT_ELECTION_TIMEOUT, NULL, "400", CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
+    X(RAFT_ROLE, "raft-role", NULL, "data", 0, NULL, CONFIG_CHOICE_OF(role))                       \
     X(RAFT_PRIORITY, "raft-priority", NULL, "1", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1))    \
-    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "15", 0, NULL, CONFIG_INTEGER_OF(2, 15))     \
+    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "16", 0, NULL, CONFIG_INTEGER_OF(2, 16))     \
     X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     X(RAFT_READ_MODE, "raft-read-mode", NULL, "lease", 0, NULL, CONFIG_CHOICE_OF(read_mode))       \
     X(RAFT_FSYNC, "raft-fsync", NULL, "yes", 0, NULL, CONFIG_YES_NO)                               \

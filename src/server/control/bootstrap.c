@@ -32,6 +32,7 @@ static void adopt_setting(struct server *server, enum config_id id) {
 
 bool bootstrap_resume(struct server *server, struct buffer *error) {
     if (server->plan != NULL || !identity_is_founded(&server->identity)) return true;
+    if (config_is_witness(&server->config)) return true; /* It proposes nothing. */
     if (!bootstrap_load(server, error)) return false;
     if (server->plan == NULL) return true;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)

@@ -35,8 +35,10 @@ void cluster_settings_destroy(struct cluster_settings *settings) {
     memory_release(settings);
 }
 
+/* NULL also on a witness, which does not know the cluster's settings. */
 static int64_t *field_of(struct server *server, enum config_id id) {
-    if ((config_rows[id].flags & CONFIG_CLUSTER) == 0) return NULL;
+    if ((config_rows[id].flags & CONFIG_CLUSTER) == 0 || config_is_witness(&server->config))
+        return NULL;
     int64_t *field = settings_field(storages_settings(replica_storages(server->replica)),
                                     bytes_of_text(config_rows[id].name));
     CHECK(field != NULL);

@@ -49,7 +49,7 @@ bool startup_gate_holds(const struct server *server, const struct command *comma
     if (strcmp(command->name, "auth") == 0 && !server->awaits_users) return false;
     bool is_starting = clock_us() - server->startup_gate.began_us < starting_max_us;
     if (replica_state(server->replica) != REPLICA_RUNNING) return is_starting && is_alone(server);
-    if (is_starting || raft_leader(replica_raft(server->replica)) != 0) return true;
+    if (is_starting || replica_data_leader(server->replica) != 0) return true;
     /* There may be no quorum. Only commands wait that could enter the log before the settings. */
     return command->place == COMMAND_LOG || command->place == COMMAND_READ ||
            strcmp(command->name, "config|set") == 0;

@@ -5,6 +5,7 @@
 #include "src/server/client/client.h"
 #include "src/server/client/listener.h"
 #include "src/server/cluster/node_figures.h"
+#include "src/server/cluster/profiles.h"
 #include "src/server/cluster/status.h"
 #include "src/server/config/daemon.h"
 #include "src/server/control/control.h"
@@ -55,7 +56,8 @@ static bool has_handed_over(const struct server *server, uint64_t now_us) {
     struct raft *raft = replica_raft(server->replica);
     if (!runs(server) || raft_members(raft)->count < 2) return true;
     if (now_us - server->stop->since_us >= hand_over_us(server)) return true;
-    if (raft_role(raft) != RAFT_LEADER) return raft_leader(raft) != 0;
+    if (raft_role(raft) != RAFT_LEADER)
+        return raft_leader(raft) != 0 || replica_is_witness(server->replica);
     struct raft_status status;
     raft_get_status(raft, &status);
     bool was_told = (status.unfit & RAFT_UNFIT_STOPS) != 0 && own_term_is_committed(raft);
@@ -74,8 +76,9 @@ static bool lingers(struct server *server, uint64_t now_us) {
     const uint64_t half_us = 500 * 1000;
     struct stop *stop = server->stop;
     if (server->sentinel == NULL || stop->skips_draining || !runs(server)) return false;
+    if (replica_is_witness(server->replica)) return false; /* No client has it as its master. */
     if (stop->linger_since_us == 0) {
-        uint32_t leader = raft_leader(replica_raft(server->replica));
+        uint32_t leader = replica_data_leader(server->replica);
         bool has_clients = server->client_count + server->sentinel_client_count > 0;
         if (leader == 0 || leader == server->identity.id || !has_clients) return false;
         stop->linger_since_us = now_us;
@@ -129,8 +132,16 @@ static bool may_stop_serving(struct server *server, uint64_t now_us) {
 
 struct voter_count {
     uint32_t all, reachable_others;
-    bool includes_self, self_leads;
+    uint32_t
+        serving_others; /* the data nodes among them that have their data and are not stopping */
+    bool includes_self, self_leads, self_serves, has_witness;
 };
+
+static bool serves_data(const struct server *server, const struct node_figures *node) {
+    struct profile profile;
+    return !node->is_witness && profiles_find(server, &node->member, &profile) && profile.serves &&
+           !profile.is_stopping;
+}
 
 /* A follower exchanges no heartbeats with other followers, so it accepts more silence. */
 static struct voter_count count_voters(const struct server *server) {
@@ -142,7 +153,11 @@ static struct voter_count count_voters(const struct server *server) {
         if (node->standing != RAFT_VOTER) continue;
         bool is_silent = node->is_followed && node->silent_us >= election_us;
         voters.all++;
-        voters.reachable_others += !node->is_self && node->is_available && !is_silent;
+        bool is_reachable_other = !node->is_self && node->is_available && !is_silent;
+        voters.reachable_others += is_reachable_other;
+        voters.serving_others += is_reachable_other && serves_data(server, node);
+        voters.has_witness |= node->is_witness;
+        voters.self_serves |= node->is_self && serves_data(server, node);
         voters.includes_self |= node->is_self;
         voters.self_leads |= node->is_self && node->is_leader;
     }
@@ -155,6 +170,11 @@ const char *server_why_not_stop(const struct server *server, struct stop_options
     if (!voters.includes_self) return NULL;
     if (voters.all == 1)
         return options.failover ? "SHUTDOWN FAILOVER is only supported in cluster mode." : NULL;
+    /* Witnesses can make up a majority, but cannot serve. */
+    bool is_last_data_node = voters.has_witness && voters.serving_others == 0 && voters.self_serves;
+    if (is_last_data_node && (options.safe || voters.self_leads))
+        return "no other data node serves, and a witness cannot take over: start one and wait "
+               "until it is ready, or add FORCE";
     if (options.safe && voters.reachable_others <= voters.all / 2)
         return "the other reachable voters are not a majority: start them, or add FORCE";
     if (options.failover && voters.self_leads && voters.reachable_others == 0)

@@ -18,7 +18,7 @@
 #include "src/server/disk/own_files.h"
 #include "storages/keyspace/storages.h"
 
-enum { SEGMENT_HEAD_SIZE = 4096, SNAPSHOT_HEAD_SIZE = 64 << 10 };
+enum { SEGMENT_HEAD_SIZE = 4096 };
 #define SNAPSHOT_PREFIX "snapshot-"
 
 struct scan {

@@ -168,7 +168,8 @@ static enum history_mode wanted_mode(struct history *history, int64_t duration_m
 static uint64_t expected_snapshot_size(const struct server *server,
                                        const struct replica_snapshot_status *status) {
     uint64_t size = status->size + status->log_bytes;
-    if (size > server->used_memory) size = server->used_memory;
+    if (size > server->used_memory && !replica_is_witness(server->replica))
+        size = server->used_memory;
     if (size < status->size) size = status->size;
     return size > status->receive_total ? size : status->receive_total;
 }

@@ -47,7 +47,7 @@ void charts_add_point(struct charts *charts, const struct observation *now) {
     point[CHART_RSS_BYTES] = info_values_number(info, "used_memory_rss");
     point[CHART_LOG_BYTES] = info_values_number(info, "raft_log_bytes");
     point[CHART_SNAPSHOT_BYTES] = info_values_number(info, "snapshot_bytes");
-    point[CHART_APPLIED_INDEX] = info_values_number(info, "raft_last_applied_index");
+    point[CHART_APPLIED_INDEX] = replica_applied_index(now->server->replica); /* or scanned */
 }
 
 static uint32_t point_count(const struct charts *charts) {

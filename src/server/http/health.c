@@ -54,12 +54,20 @@ static const struct health source_cases[] = {
         {"critical", "A cut-over with Redis cannot finish, and the cluster accepts no writes.",
          "Read source_error in INFO replication, and restore the connection to that Redis.",
          "start/go-back-to-redis.md"},
+    [HEALTH_SOURCE_UNKNOWN_LINK] =
+        {"ok",
+         "This witness participates. The cluster replicates from a Redis source, and only the data "
+         "nodes know the state of that link.",
+         "", ""},
 };
 
-/* "Node 2 is", "Nodes 2 and 3 are", "Nodes 2, 3 and 5 are" */
-static void append_subject(struct buffer *out, uint32_t nodes) {
+/* "Node 2 is", "Nodes 2 and 3 are", "Nodes 2, 3 and 5 are", "Witness 3 is" */
+static void append_subject(struct buffer *out, uint32_t nodes, uint32_t witnesses) {
     bool is_one = __builtin_popcount(nodes) == 1;
-    buffer_append_format(out, "%s", is_one ? "Node " : "Nodes ");
+    if ((nodes & ~witnesses) == 0)
+        buffer_append_format(out, "%s", is_one ? "Witness " : "Witnesses ");
+    else
+        buffer_append_format(out, "%s", is_one ? "Node " : "Nodes ");
     while (nodes != 0) {
         int id = __builtin_ctz(nodes);
         nodes &= nodes - 1;
@@ -69,29 +77,77 @@ static void append_subject(struct buffer *out, uint32_t nodes) {
     buffer_append_format(out, "%s", is_one ? " is" : " are");
 }
 
-static uint32_t tolerated_failures(const struct health_facts *facts) {
+static uint32_t spare_voters(const struct health_facts *facts) {
     uint32_t quorum = facts->voters / 2 + 1;
     return facts->voters_available > quorum ? facts->voters_available - quorum : 0;
+}
+
+/* After which service continues, whichever nodes fail: that takes a quorum and a data node. */
+static uint32_t tolerated_failures(const struct health_facts *facts) {
+    uint32_t spare = spare_voters(facts);
+    if (facts->witnesses == 0) return spare;
+    uint32_t data = (uint32_t)__builtin_popcount(facts->data_available);
+    uint32_t spare_data = data > 0 ? data - 1 : 0;
+    return spare < spare_data ? spare : spare_data;
+}
+
+/* A witness keeps writes safe without keeping the cluster available, so the two are told apart. */
+static void append_risk(struct buffer *text, const struct health_facts *facts) {
+    if (__builtin_popcount(facts->data_available) == 1)
+        buffer_append_format(text, ", but only node %d has the data loaded. %s failure",
+                             __builtin_ctz(facts->data_available),
+                             spare_voters(facts) > 0 ? "Its" : "Another");
+    else
+        buffer_append_format(text, ", but another failure");
+    bool has_second_copy =
+        facts->voters_available >= 2 + (uint32_t)__builtin_popcount(facts->lagging);
+    buffer_append_format(text, " would stop the service%s.",
+                         has_second_copy ? ", although no write would be lost" : "");
+}
+
+static void take_summary(struct health *health, struct buffer *text) {
+    snprintf(health->summary, sizeof(health->summary), "%.*s", (int)text->size, text->data);
+    buffer_clear(text);
 }
 
 static struct health describe_nodes(const struct health_facts *facts, uint32_t nodes,
                                     const char *problem, struct health health) {
     struct buffer text = {0};
     uint32_t spare = tolerated_failures(facts);
-    append_subject(&text, nodes);
+    append_subject(&text, nodes, facts->witnesses);
     buffer_append_format(&text, " %s; the cluster is serving", problem);
-    if (spare == 0)
+    if (spare == 0 && facts->witnesses != 0)
+        append_risk(&text, facts);
+    else if (spare == 0)
         buffer_append_format(&text, ", but cannot tolerate another failure.");
     else
         buffer_append_format(&text, " and can tolerate %u more failure%s.", spare,
                              spare == 1 ? "" : "s");
-    snprintf(health.summary, sizeof(health.summary), "%.*s", (int)text.size, text.data);
-    buffer_clear(&text);
+    take_summary(&health, &text);
+    return health;
+}
+
+/* A quorum works, but none of its nodes can serve yet. */
+static struct health describe_wait_for_data_node(const struct health_facts *facts) {
+    if (facts->data_available == 0)
+        return (struct health){
+            "critical", "Only witnesses are reachable, so the cluster cannot serve.",
+            "Start a data node. Service resumes when it has caught up.", "operate/monitoring.md"};
+    struct health health = {"critical", "",
+                            "Keep the witness running. Service resumes automatically.",
+                            "operate/monitoring.md"};
+    snprintf(health.summary, sizeof(health.summary),
+             "Witness %u leads until a data node has caught up, so the cluster cannot serve yet.",
+             facts->interim_leader);
     return health;
 }
 
 static struct health describe_leaderless(const struct health_facts *facts) {
-    if (facts->voters_available > facts->voters / 2)
+    bool has_quorum = facts->voters_available > facts->voters / 2;
+    bool lacks_data = facts->witnesses != 0 && facts->data_available == 0;
+    if (has_quorum && (facts->interim_leader != 0 || lacks_data))
+        return describe_wait_for_data_node(facts);
+    if (has_quorum)
         return (struct health){"warning", "The cluster is electing a leader.",
                                "If this lasts, check the server logs for nodes that are loading, "
                                "slow disks and a slow network.",
@@ -141,7 +197,12 @@ static struct health describe_outage(const struct health_facts *facts) {
 static struct health describe_healthy(const struct health_facts *facts) {
     struct health health = {"ok", "", "", ""};
     uint32_t spare = tolerated_failures(facts);
-    if (facts->voters == 1)
+    if (spare == 0 && facts->witnesses != 0) {
+        struct buffer text = {0};
+        buffer_append_format(&text, "Healthy: the cluster is serving");
+        append_risk(&text, facts);
+        take_summary(&health, &text);
+    } else if (facts->voters == 1)
         snprintf(health.summary, sizeof(health.summary), "Healthy: a single node is serving.");
     else if (spare == 0)
         snprintf(health.summary, sizeof(health.summary),
@@ -171,6 +232,11 @@ static struct health assess_resources(const struct health_facts *facts) {
     if (facts->is_disk_low)
         return (struct health){"warning", "This node's disk is almost full.",
                                "Free disk space or enlarge the volume.", "operate/disks.md"};
+    if (facts->is_witness && (facts->has_failed_save || facts->lacks_snapshot_source))
+        return (struct health){
+            "warning", "This witness cannot fetch a snapshot, so its Raft log keeps growing.",
+            "Read its server log, and check that the data nodes can write snapshots.",
+            "operate/monitoring.md"};
     if (facts->has_failed_save)
         return (struct health){"warning", "The last snapshot or backup on this node failed.",
                                "Read the server log for the cause, fix it, and run BGSAVE.",
@@ -265,6 +331,12 @@ static struct health assess_members(const struct health_facts *facts) {
             (struct health){"warning", "",
                             "Wait until all nodes are ready before you restart another one.",
                             "operate/restart-and-failover.md"});
+    if (facts->paced_successor != 0)
+        return describe_nodes(
+            facts, 1u << facts->paced_successor, "falling behind, so writes are slowed down",
+            (struct health){"warning", "",
+                            "If this lasts, check that node's disk, CPU and network.",
+                            "operate/monitoring.md"});
     if (facts->lagging != 0)
         return describe_nodes(facts, facts->lagging, "lagging",
                               (struct health){"warning", "",
@@ -273,12 +345,38 @@ static struct health assess_members(const struct health_facts *facts) {
     return assess_resources(facts);
 }
 
+static bool has_state(const struct health_facts *facts, const char *state) {
+    return strcmp(facts->state, state) == 0;
+}
+
+static const struct health witness_loading = {
+    "starting", "This witness is verifying its snapshot and its Raft log.", "No action is needed.",
+    ""};
+static const struct health witness_divergence = {
+    "critical", "The data nodes' states differ, and no majority of them agrees.",
+    "Keep this witness's directory: an export of it can show which state is right.",
+    "operate/disaster-recovery.md"};
+static const struct health witness_corruption = {
+    "warning",
+    "This witness's snapshot or log is unusable, so it is not a complete copy until it has fetched "
+    "a new snapshot.",
+    "Keep the data nodes running until it has finished, then check its disk.", "operate/disks.md"};
+
+static const struct health witness_cannot_hand_over = {
+    "critical",
+    "No data node has the newest writes, and this witness's snapshot or log is unusable.",
+    "Repair this witness's disk, or start the data node that was the leader last.",
+    "operate/disaster-recovery.md"};
+
 struct health health_assess(const struct health_facts *facts) {
     if (facts->is_stopping)
         return (struct health){"warning", "This node is shutting down.", "", ""};
     if (describes_own_catch_up(facts)) return describe_own_catch_up(facts);
+    if (facts->is_witness && has_state(facts, "loading")) return witness_loading;
     for (size_t i = 0; i < COUNT_OF(state_cases); i++)
-        if (strcmp(facts->state, state_cases[i].state) == 0) return state_cases[i].health;
+        if (has_state(facts, state_cases[i].state)) return state_cases[i].health;
+    if (facts->sees_divergence) return witness_divergence;
+    if (facts->replaces_files && facts->interim_leader != 0) return witness_cannot_hand_over;
     bool is_outage_the_cause =
         facts->outage == OUTAGE_NO_COMMIT ? facts->has_leader : facts->outage != OUTAGE_NONE;
     if (is_outage_the_cause && !facts->refuses_writes) return describe_outage(facts);
@@ -295,6 +393,7 @@ struct health health_assess(const struct health_facts *facts) {
     if (facts->source == HEALTH_SOURCE_STOPPED || facts->source == HEALTH_SOURCE_LOADING ||
         facts->source == HEALTH_SOURCE_CUT_OVER_STUCK)
         return source_cases[facts->source];
+    if (facts->replaces_files) return witness_corruption;
     if (facts->is_learner)
         return (struct health){"starting", "This node is a learner and is catching up.",
                                "No action is needed. It becomes a voter automatically.",

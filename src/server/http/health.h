@@ -14,6 +14,7 @@ enum health_source {
     HEALTH_SOURCE_STOPPED,
     HEALTH_SOURCE_CUT_OVER,
     HEALTH_SOURCE_CUT_OVER_STUCK, /* the link has failed meanwhile */
+    HEALTH_SOURCE_UNKNOWN_LINK,   /* a witness knows only that there is a source */
 };
 
 /* Sets of nodes are bits 1 << id. */
@@ -36,11 +37,18 @@ struct health_facts {
     /* With several shards. */
     uint32_t unreachable_shards, unavailable_slots;
     bool is_forgotten, has_unconfirmed_slots, has_failed_migration;
+    /* With witnesses. */
+    uint32_t witnesses;       /* the members in that role */
+    uint32_t data_available;  /* the data nodes among the available voters */
+    uint32_t interim_leader;  /* the id of the witness that leads; 0: none */
+    uint32_t paced_successor; /* the id of the node for which this leader slows writes; 0: none */
+    bool is_witness;          /* this node; is_ready then means that it participates */
+    bool sees_divergence, replaces_files, lacks_snapshot_source; /* only on a witness */
 };
 
 struct health {
     const char *level; /* "ok", "starting", "warning" or "critical" */
-    char summary[192];
+    char summary[256];
     const char *advice; /* empty if there is nothing to do */
     const char *manual; /* the page that explains it, below docs/; or empty */
 };

@@ -43,7 +43,7 @@ void member_statuses_gather(const struct server *server, struct member_statuses 
     struct node_figures figures[RAFT_NODES_MAX];
     const struct member_status *leader = NULL;
     members->count = node_figures_list(server, figures);
-    members->voters = members->voters_available = 0;
+    members->voters = members->voters_available = members->data_voters_serving = 0;
     for (uint32_t i = 0; i < members->count; i++) {
         struct member_status *status = &members->at[i];
         struct profile profile;
@@ -52,14 +52,17 @@ void member_statuses_gather(const struct server *server, struct member_statuses 
                                          .http_port = profile.http_port,
                                          .applied_index = profile.applied_index};
         snprintf(status->version, sizeof(status->version), "%s", profile.version);
-        bool is_leaderless = figures[i].is_self && !replica_serves(server->replica);
-        if (is_leaderless || (has_profile && (!profile.serves || profile.is_stopping)))
-            status->condition = MEMBER_NOT_SERVING;
+        bool is_leaderless = figures[i].is_self && !replica_serves(server->replica) &&
+                             !replica_witness_status(server->replica).participates;
+        bool works = !has_profile ||
+                     ((profile.serves || profile.is_working_witness) && !profile.is_stopping);
+        if (is_leaderless || !works) status->condition = MEMBER_NOT_SERVING;
         add_availability(server, status);
         if (figures[i].is_leader) leader = status;
         if (figures[i].standing != RAFT_VOTER) continue;
         members->voters++;
         members->voters_available += figures[i].is_available;
+        members->data_voters_serving += figures[i].is_available && works && !figures[i].is_witness;
     }
     for (uint32_t i = 0; i < members->count && leader != NULL; i++)
         add_lag(server, leader, &members->at[i]);

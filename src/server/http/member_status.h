@@ -19,7 +19,7 @@ struct member_status {
     bool has_lag;
     bool has_exact_lag; /* this node leads and has found the member's position in the log */
     uint64_t lag_entries;
-    uint64_t applied_index; /* as it last reported; 0: unknown */
+    uint64_t applied_index; /* or scanned, as it last reported; 0: unknown */
     uint64_t silent_ms;     /* since its last packet; 0: this node, or there has been none */
 };
 
@@ -27,6 +27,7 @@ struct member_statuses {
     struct member_status at[RAFT_NODES_MAX]; /* in the order of their ids */
     uint32_t count;
     uint32_t voters, voters_available;
+    uint32_t data_voters_serving; /* available, no witness, and with their data loaded */
 };
 
 void member_statuses_gather(const struct server *server, struct member_statuses *members);

@@ -21,6 +21,8 @@ struct metric {
     const char *equals; /* the sample is 1 if the field has this text, otherwise 0 */
     double divisor;     /* converts to the base unit; 0: none */
     bool omits_zero;    /* INFO's 0 stands for "none" */
+    bool needs_data;    /* a witness has no sample, because a 0 would set off alerts */
+    bool omits_unknown; /* INFO's -1 stands for "unknown" */
 };
 
 /* --- samples --------------------------------------------------------------------------------- */
@@ -95,6 +97,7 @@ static void write_field(const struct metric *metric, const struct observation *n
         value = bytes_equal(value, bytes_of_text(metric->equals)) ? BYTES("1") : BYTES("0");
     if (!info_value_is_number(value)) return;
     if (metric->omits_zero && bytes_equal(value, BYTES("0"))) return;
+    if (metric->omits_unknown && bytes_equal(value, BYTES("-1"))) return;
     struct sample sample = begin_sample(metric, "", out);
     end_with_info(&sample, metric, value);
 }
@@ -251,6 +254,8 @@ static void write_failed_proposals(const struct metric *metric, const struct obs
 DEFINE_INTEGER(write_one, 1)
 DEFINE_INTEGER(write_start_time, now->server->started_wall_ms / 1000)
 DEFINE_INTEGER(write_ready, now->readiness.is_ready)
+DEFINE_INTEGER(write_participates, now->readiness.participates)
+DEFINE_INTEGER(write_data_voters_serving, now->members.data_voters_serving)
 DEFINE_INTEGER(write_has_leader, info_values_number(&now->info, "raft_leader_id") != 0)
 DEFINE_INTEGER(write_voters_up, now->members.voters_available)
 DEFINE_INTEGER(write_disk_full,
@@ -427,8 +432,9 @@ static const struct metric metrics[] = {
     COUNTER("redis_errors_total", "Error replies by code (err). Nonstandard codes count as other.",
             FAMILY(write_errors, "errorstat_", "count")),
 
-    GAUGE("redis_db_keys", "Keys by database (db).", FAMILY(write_databases, "db", "keys")),
-    GAUGE("redis_db_keys_expiring", "Keys with an expiry, by database (db).", FAMILY(write_databases, "db", "expires")),
+    GAUGE("redis_db_keys", "Keys by database (db).", FAMILY(write_databases, "db", "keys"), .needs_data = true),
+    GAUGE("redis_db_keys_expiring", "Keys with an expiry, by database (db).", FAMILY(write_databases, "db", "expires"),
+          .needs_data = true),
     COUNTER("redis_keyspace_hits_total", "Lookups that found a key.", FIELD("keyspace_hits")),
     COUNTER("redis_keyspace_misses_total", "Lookups that found no key.", FIELD("keyspace_misses")),
     COUNTER("redis_expired_keys_total", "Expired keys.", FIELD("expired_keys")),
@@ -442,8 +448,8 @@ static const struct metric metrics[] = {
     GAUGE("redis_memory_used_peak_bytes", "The highest allocated memory.", FIELD("used_memory_peak")),
     GAUGE("redis_memory_used_dataset_bytes", "Memory allocated since start-up.", FIELD("used_memory_dataset")),
     GAUGE("redis_memory_used_lua_bytes", "Memory of the Lua engine.", FIELD("used_memory_lua")),
-    GAUGE("redis_memory_max_bytes", "The maxmemory limit, or 0.", FIELD("maxmemory")),
-    GAUGE("redis_config_maxmemory", "The same as redis_memory_max_bytes.", FIELD("maxmemory")),
+    GAUGE("redis_memory_max_bytes", "The maxmemory limit, or 0.", FIELD("maxmemory"), .needs_data = true),
+    GAUGE("redis_config_maxmemory", "The same as redis_memory_max_bytes.", FIELD("maxmemory"), .needs_data = true),
     GAUGE("redis_total_system_memory_bytes", "Memory of the machine or container.", FIELD("total_system_memory")),
     GAUGE("redis_mem_fragmentation_ratio", "Resident set size divided by allocated memory.",
           FIELD("mem_fragmentation_ratio")),
@@ -452,9 +458,10 @@ static const struct metric metrics[] = {
 
     GAUGE("redis_loading_dump_file", "1 while the node loads its data.", FIELD("loading")),
     GAUGE("redis_rdb_bgsave_in_progress", "1 while a snapshot is written.", FIELD("rdb_bgsave_in_progress")),
-    GAUGE("redis_rdb_changes_since_last_save", "Writes since the last save.", FIELD("rdb_changes_since_last_save")),
+    GAUGE("redis_rdb_changes_since_last_save", "Writes since the last save.", FIELD("rdb_changes_since_last_save"),
+          .needs_data = true),
     GAUGE("redis_rdb_last_save_timestamp_seconds", "Unix time of the last save, as in LASTSAVE.",
-          FIELD("rdb_last_save_time")),
+          FIELD("rdb_last_save_time"), .needs_data = true),
     GAUGE("redis_rdb_last_bgsave_status", "0 if the last snapshot or backup failed, otherwise 1.",
           FIELD("rdb_last_bgsave_status"), .equals = "ok"),
     COUNTER("redis_rdb_saves_total", "Snapshots written.", FIELD("rdb_saves")),
@@ -466,7 +473,7 @@ static const struct metric metrics[] = {
           FAMILY(write_replicas, "slave", "offset")),
     GAUGE("redis_master_link_up", "On a node with the role slave, 1 if its master is reachable.",
           FIELD("master_link_status"), .equals = "up"),
-    GAUGE("redis_master_repl_offset", "The replication offset.", FIELD("master_repl_offset")),
+    GAUGE("redis_master_repl_offset", "The replication offset.", FIELD("master_repl_offset"), .needs_data = true),
     GAUGE("redis_master_sync_in_progress", "On a node with the role slave, 1 during a full sync.",
           FIELD("master_sync_in_progress")),
     GAUGE("redis_master_last_io_seconds_ago", "Time since the last data from a Redis source.",
@@ -494,7 +501,9 @@ static const struct metric metrics[] = {
     GAUGE("hamok_build_info", "Always 1, with the labels version and commit.", write_build),
     GAUGE("hamok_node_id", "This node's ID, which other nodes use in the label peer.", FIELD("raft_node_id")),
     GAUGE("hamok_state", "Always 1, with INFO's raft_state in the label state.", write_state, .field = "raft_state"),
-    GAUGE("hamok_ready", "1 if the checks of /readyz pass.", write_ready),
+    GAUGE("hamok_ready", "1 if the checks of /readyz pass.", write_ready, .needs_data = true),
+    GAUGE("hamok_participates", "1 if the checks of /member pass.", write_participates),
+    GAUGE("hamok_is_witness", "1 if this node is a witness.", FIELD("raft_node_role"), .equals = "witness"),
     GAUGE("hamok_has_leader", "1 if this node knows a leader.", write_has_leader),
     GAUGE("hamok_is_leader", "1 if this node is the leader.", FIELD("raft_role"), .equals = "leader"),
     GAUGE("hamok_term", "The current Raft term.", FIELD("raft_current_term")),
@@ -502,6 +511,9 @@ static const struct metric metrics[] = {
     GAUGE("hamok_members", "Members of the cluster.", FIELD("raft_num_nodes")),
     GAUGE("hamok_voters", "Members that vote.", FIELD("raft_num_voting_nodes")),
     GAUGE("hamok_voters_up", "Reachable voters whose disk is not stalled, including this node.", write_voters_up),
+    GAUGE("hamok_witnesses", "Members that are witnesses.", FIELD("raft_num_witnesses")),
+    GAUGE("hamok_data_voters_serving", "Those of hamok_voters_up that have the data loaded.",
+          write_data_voters_serving),
     GAUGE("hamok_peer_up", "1 for each other member (peer, address) that is reachable and not stalled.",
           write_peers_up),
     GAUGE("hamok_peer_lag_seconds", "On the leader, the age of the oldest entry that a follower (peer) lacks.",
@@ -520,9 +532,10 @@ static const struct metric metrics[] = {
     GAUGE("hamok_commit_index", "The last log entry known to be committed.", FIELD("raft_commit_index")),
     GAUGE("hamok_oldest_uncommitted_entry_seconds", "How long the oldest uncommitted entry has waited, or 0.",
           FIELD("raft_oldest_uncommitted_ms"), .divisor = 1e3),
-    GAUGE("hamok_applied_index", "The last log entry applied on this node.", FIELD("raft_last_applied_index")),
+    GAUGE("hamok_applied_index", "The last log entry applied on this node.", FIELD("raft_last_applied_index"),
+          .needs_data = true),
     COUNTER("hamok_commands_applied_total", "Writes applied from the log, from the clients of all nodes.",
-            FIELD("raft_commands_applied")),
+            FIELD("raft_commands_applied"), .needs_data = true),
     HISTOGRAM("hamok_write_duration_seconds", "Time until a write of this node's clients is committed.", write_writes),
     GAUGE("hamok_proposals_pending", "Batches that this node has proposed and not yet applied.",
           FIELD("raft_inflight_batches")),
@@ -530,6 +543,8 @@ static const struct metric metrics[] = {
             write_failed_proposals),
     COUNTER("hamok_proposals_throttled_total", "Batches slowed down for lack of disk space.",
             FIELD("raft_batches_throttled")),
+    COUNTER("hamok_successor_slowdowns_total", "Times that this leader slowed writes down for a data follower.",
+            FIELD("raft_successor_slowdowns")),
     COUNTER("hamok_commands_skipped_total", "Commands skipped because they crash the server.",
             FIELD("raft_commands_skipped")),
 
@@ -556,9 +571,23 @@ static const struct metric metrics[] = {
     GAUGE("hamok_history_gaps", "Periods within the history that cannot be restored.", FIELD("raft_history_gaps")),
     GAUGE("hamok_source_state", "Always 1, with INFO's source_state in the label state.", write_state,
           .field = "source_state"),
-    GAUGE("hamok_source_lag_bytes", "How far the cluster is behind its Redis source.", FIELD("source_lag_bytes")),
+    GAUGE("hamok_source_lag_bytes", "How far the cluster is behind its Redis source. Absent if that is unknown.",
+          FIELD("source_lag_bytes"), .omits_unknown = true, .needs_data = true),
     GAUGE("hamok_certificate_expiry_timestamp_seconds", "Unix time at which tls-cert-file expires, if it is set.",
           FIELD("tls_certificate_expires"), .omits_zero = true),
+
+    GAUGE("hamok_witness_scanned_index", "On a witness, the last committed entry that it has read.",
+          FIELD("raft_witness_scanned_index")),
+    GAUGE("hamok_witness_wanted_index", "The index that its next snapshot must reach, or 0 if none is due.",
+          FIELD("raft_witness_wanted_index")),
+    GAUGE("hamok_witness_replaces_files", "1 while it needs that snapshot because its files are unusable.",
+          FIELD("raft_witness_replaces_files")),
+    GAUGE("hamok_witness_disagreement_index", "The index at which the data nodes' digests differ, or 0.",
+          FIELD("raft_witness_disagreement_index")),
+    COUNTER("hamok_witness_scrubs_total", "Completed verifications of a witness's files.",
+            FIELD("raft_witness_scrubs")),
+    COUNTER("hamok_witness_scrub_errors_total", "Corrupt or unreadable files that they found.",
+            FIELD("raft_witness_scrub_errors")),
 
     GAUGE("hamok_shard_info", "Always 1, with the labels shard_id and state (member or forgotten).", write_own_shard),
     GAUGE("hamok_shards", "Shards of the cluster, including this one.", FIELD("cluster_shards")),
@@ -600,7 +629,8 @@ static void write_header(const struct metric *metric, struct buffer *out) {
 void metrics_write(const struct observation *now, struct buffer *out) {
     for (size_t i = 0; i < COUNT_OF(metrics); i++) {
         write_header(&metrics[i], out);
-        metrics[i].write(&metrics[i], now, out);
+        if (!metrics[i].needs_data || !now->readiness.is_witness)
+            metrics[i].write(&metrics[i], now, out);
     }
 }
 

@@ -13,7 +13,7 @@ enum { READY_STALL_MAX_US = 5 * 1000 * 1000, LIVE_STALL_MAX_US = 60 * 1000 * 100
 /* --- probes ---------------------------------------------------------------------------------- */
 
 struct checks {
-    struct readiness_check at[READINESS_CHECK_COUNT + 1];
+    struct readiness_check at[READINESS_CHECK_COUNT + 2];
     uint32_t count;
     const char *first_failure; /* NULL: all have passed */
 };
@@ -28,13 +28,20 @@ static bool is_responsive(const struct route_inputs *inputs) {
     return inputs->report != NULL && inputs->stalled_us < READY_STALL_MAX_US;
 }
 
-static struct checks readiness_checks(const struct route_inputs *inputs) {
+static struct checks member_checks(const struct route_inputs *inputs) {
     struct checks checks = {0};
     add_check(&checks, "event_loop", is_responsive(inputs));
     for (uint32_t i = 0; i < READINESS_CHECK_COUNT && inputs->report != NULL; i++) {
         const struct readiness_check *check = &inputs->report->readiness.checks[i];
         add_check(&checks, check->name, check->passed);
     }
+    return checks;
+}
+
+static struct checks readiness_checks(const struct route_inputs *inputs) {
+    struct checks checks = member_checks(inputs);
+    if (inputs->report != NULL && inputs->report->readiness.is_witness)
+        add_check(&checks, "data_node", false);
     return checks;
 }
 
@@ -61,6 +68,12 @@ static void serve_livez(const struct route_inputs *inputs, const struct http_req
 static void serve_readyz(const struct route_inputs *inputs, const struct http_request *request,
                          struct http_response *response) {
     struct checks checks = readiness_checks(inputs);
+    write_checks(&checks, request, response);
+}
+
+static void serve_member(const struct route_inputs *inputs, const struct http_request *request,
+                         struct http_response *response) {
+    struct checks checks = member_checks(inputs);
     write_checks(&checks, request, response);
 }
 
@@ -132,9 +145,9 @@ static const struct {
     void (*serve)(const struct route_inputs *inputs, const struct http_request *request,
                   struct http_response *response);
 } routes[] = {
-    {"/livez", serve_livez},   {"/readyz", serve_readyz},   {"/health", serve_health},
-    {"/leader", serve_leader}, {"/metrics", serve_metrics}, {"/status.json", serve_status},
-    {"/", serve_page},
+    {"/livez", serve_livez},        {"/readyz", serve_readyz}, {"/health", serve_health},
+    {"/member", serve_member},      {"/leader", serve_leader}, {"/metrics", serve_metrics},
+    {"/status.json", serve_status}, {"/", serve_page},
 };
 
 void routes_respond(const struct route_inputs *inputs, const struct http_request *request,

@@ -4,11 +4,13 @@
 
 #include <stdlib.h>
 
+#include "src/replica/source/source_link.h"
 #include "src/server/cluster/status.h"
 #include "src/server/http/health.h"
 #include "src/server/http/quoted.h"
 #include "src/server/monitor/elections.h"
 #include "src/server/monitor/observer.h"
+#include "src/server/monitor/outage.h"
 #include "src/server/psync/psync.h"
 #include "src/server/shards/migration_replies.h"
 #include "src/server/shards/shard_summary.h"
@@ -71,6 +73,7 @@ static void add_member_facts(const struct observation *now, const struct charts 
         uint32_t bit = 1u << member->figures.member.id;
         bool votes = member->figures.standing == RAFT_VOTER;
         if (member->figures.is_self) facts->is_learner = !votes;
+        if (member->figures.is_witness) facts->witnesses |= bit;
         if (member->condition == MEMBER_UNREACHABLE) {
             facts->unreachable |= bit;
         } else if (member->condition == MEMBER_STALLED) {
@@ -80,6 +83,7 @@ static void add_member_facts(const struct observation *now, const struct charts 
             facts->not_serving |= bit;
         } else {
             facts->voters_available += votes;
+            if (votes && !member->figures.is_witness) facts->data_available |= bit;
             if (is_lagging(member, charts)) facts->lagging |= bit;
         }
     }
@@ -97,7 +101,8 @@ static void add_catch_up_facts(const struct observation *now, struct health_fact
         facts->catch_up.slows_writes |= status.slows_writes;
         facts->catch_up.lacks_space |= status.lacks_space;
         if (id == server->identity.id)
-            facts->is_catching_up = info_values_number(&now->info, "raft_leader_id") != 0;
+            facts->is_catching_up =
+                status_leader(server) != 0 || status_interim_leader(server) != 0;
     }
     for (uint32_t i = 0; i < now->members.count; i++) {
         const struct member *member = &now->members.at[i].figures.member;
@@ -113,6 +118,26 @@ static enum health_source source_health(const struct source_state *source) {
     if (source->phase == SOURCE_STOPPED) return HEALTH_SOURCE_STOPPED;
     if (source->phase == SOURCE_LOADING && source->is_linked) return HEALTH_SOURCE_LOADING;
     return source_link_is_up(source) ? HEALTH_SOURCE_UP : HEALTH_SOURCE_DOWN;
+}
+
+/* A witness is told the source's phase, but not the state of the link. */
+static enum health_source reported_source_health(const struct source_state *source) {
+    if (source->phase == SOURCE_LOADING) return HEALTH_SOURCE_LOADING;
+    enum health_source health = source_health(source);
+    return health == HEALTH_SOURCE_DOWN ? HEALTH_SOURCE_UNKNOWN_LINK : health;
+}
+
+static void add_witness_facts(const struct server *server, struct health_facts *facts) {
+    facts->interim_leader = status_interim_leader(server);
+    facts->paced_successor = replica_paced_successor(server->replica);
+    facts->is_witness = replica_is_witness(server->replica);
+    if (!facts->is_witness) return;
+    struct witness_status witness = replica_witness_status(server->replica);
+    facts->sees_divergence = witness.disagreement_index != 0;
+    facts->replaces_files = witness.replaces_files;
+    facts->lacks_snapshot_source = outage_lacks_snapshot_source(&witness);
+    facts->source = reported_source_health(replica_followed_source(server->replica));
+    facts->is_out_of_memory = false; /* maxmemory limits data */
 }
 
 static void add_shard_facts(const struct server *server, struct health_facts *facts) {
@@ -137,7 +162,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .state = status_state_name(server),
         .is_stopping = server->stop_phase != STOP_NONE,
         .has_leader = has_reachable_leader(&now->members),
-        .is_ready = now->readiness.is_ready,
+        .is_ready = now->readiness.participates,
         .voters = now->members.voters,
         .outage = replica_outage(server->replica),
         .source = source_health(storages_source(replica_storages(server->replica))),
@@ -153,6 +178,7 @@ static void put_health(const struct observation *now, const struct charts *chart
     add_member_facts(now, charts, &facts);
     add_shard_facts(server, &facts);
     add_catch_up_facts(now, &facts);
+    add_witness_facts(server, &facts);
     struct health health = health_assess(&facts);
     put_raw(out, "health", "{");
     put_text(out, "level", health.level);
@@ -194,6 +220,7 @@ static void put_node(const struct observation *now, struct buffer *out) {
     put_text(out, "version", HAMOK_VERSION);
     put_text(out, "state", status_state_name(server));
     put_text(out, "role", status_role_name(server));
+    put_text(out, "node_role", status_node_role_name(now->readiness.is_witness));
     put_flag(out, "ready", now->readiness.is_ready);
     put_number(out, "time_ms", wall_clock_ms());
     put_number(out, "uptime_ms", (clock_us() - server->started_us) / 1000);
@@ -206,14 +233,28 @@ static void put_node(const struct observation *now, struct buffer *out) {
     buffer_append_byte(out, '}');
 }
 
-static void put_source(const struct source_state *source, struct buffer *out) {
+static void put_witness(const struct server *server, struct buffer *out) {
+    if (!replica_is_witness(server->replica)) return;
+    struct witness_status witness = replica_witness_status(server->replica);
+    put_raw(out, "witness", "{");
+    put_number(out, "snapshot_index", replica_snapshot_status(server->replica).position.index);
+    put_number(out, "wanted_index", witness.wanted_index);
+    put_number(out, "snapshot_source", witness.source);
+    put_number(out, "scrubs", witness.scrubs);
+    put_number(out, "scrub_errors", witness.scrub_errors);
+    buffer_append_byte(out, '}');
+}
+
+static void put_source(struct replica *replica, struct buffer *out) {
+    const struct source_state *source = storages_source(replica_storages(replica));
     if (!source_is_followed(source)) return;
     put_raw(out, "source", "{");
     put_text(out, "host", source->host);
     put_number(out, "port", source->port);
     put_text(out, "state", source_phase_name(source->phase));
     put_flag(out, "link_up", source_link_is_up(source));
-    put_number(out, "lag_bytes", source_lag_bytes(source));
+    int64_t lag_bytes = source_current_lag_bytes(replica);
+    if (lag_bytes >= 0) put_number(out, "lag_bytes", (uint64_t)lag_bytes);
     buffer_append_byte(out, '}');
 }
 
@@ -242,6 +283,7 @@ static void put_member(const struct member_status *member, const struct charts *
     put_text(out, "host", figures->member.host);
     put_number(out, "port", figures->member.port);
     put_text(out, "role", role_name(figures));
+    put_text(out, "node_role", status_node_role_name(figures->is_witness));
     put_text(out, "condition", lags ? "lagging" : conditions[member->condition]);
     put_disk(figures->disk, out);
     if (member->version[0] != '\0') put_text(out, "version", member->version);
@@ -334,6 +376,13 @@ static void put_slow_commands(struct observer *observer, struct buffer *out) {
 
 /* --- shards and migrations ------------------------------------------------------------------- */
 
+static uint32_t count_data_nodes(const struct member_statuses *members) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < members->count; i++)
+        count += !members->at[i].figures.is_witness;
+    return count;
+}
+
 static void put_shard(const struct observation *now, const struct shard_state *state, uint8_t index,
                       struct buffer *out) {
     const struct shard_record *record = &state->records[index];
@@ -344,7 +393,7 @@ static void put_shard(const struct observation *now, const struct shard_state *s
     buffer_append_byte(out, '{');
     put_text(out, "id", shard.id);
     put_text(out, "condition", shard_is_forgotten(record) ? "forgotten" : condition);
-    put_number(out, "nodes", index == SHARD_SELF ? now->members.count : shard.nodes);
+    put_number(out, "nodes", index == SHARD_SELF ? count_data_nodes(&now->members) : shard.nodes);
     put_number(out, "slots", shard_state_count_slots(state, index));
     if (shard.port != 0) {
         put_text(out, "host", shard.host);
@@ -398,7 +447,8 @@ void status_json_write(const struct observation *now, const struct charts *chart
                        struct buffer *out) {
     put_health(now, charts, out);
     put_node(now, out);
-    put_source(storages_source(replica_storages(now->server->replica)), out);
+    put_witness(now->server, out);
+    put_source(now->server->replica, out);
     put_shards(now, out);
     put_catch_ups(now->server, out);
     put_raw(out, "members", "[");

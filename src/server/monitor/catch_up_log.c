@@ -51,7 +51,7 @@ void catch_up_log_update(struct catch_up_log *logged, const struct server *serve
     uint64_t now_us = server->turn_began_us;
     if (now_us - logged->looked_us < LOOK_EVERY_US) return;
     logged->looked_us = now_us;
-    bool leads = status_is_leader(server);
+    bool leads = status_is_leader(server) || status_interim_leader(server) == server->identity.id;
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
         struct catch_up_logged *last = &logged->nodes[node];
         struct catch_up_status status = replica_catch_up_status(server->replica, node);

@@ -416,6 +416,8 @@ static uint64_t last_save_time(const struct info_facts *facts) {
 static void print_save_status(const struct info_facts *facts, struct buffer *out) {
     const struct saver_figures *figures = save_figures(facts);
     bool good = figures->last_error == ERROR_NONE && figures->last_save_error == ERROR_NONE;
+    if (facts->is_witness)
+        good = replica_snapshot_status(facts->server->replica).last_error == ERROR_NONE;
     buffer_append_format(out, "%s", good ? "ok" : "err");
 }
 
@@ -628,8 +630,8 @@ static void print_previous_offset(const struct info_facts *facts, struct buffer 
     const struct effects_state *stream = stream_of(facts);
     buffer_append_format(out, "%lld", stream->id2[0] == '\0' ? -1 : (long long)stream->offset2 + 1);
 }
-DEFINE_NUMBER(own_offset,
-              psync_offset_at(facts->server, replica_applied_index(facts->server->replica)))
+DEFINE_NUMBER(applied_index, status_applied_index(facts->server))
+DEFINE_NUMBER(own_offset, psync_offset_at(facts->server, applied_index(facts)))
 
 static const struct backlog *backlog_of(const struct info_facts *facts) {
     return effects_backlog(storages_effects(replica_storages(facts->server->replica)));
@@ -662,7 +664,6 @@ static void print_link_status(const struct info_facts *facts, struct buffer *out
     buffer_append_format(out, "%s", facts->leader == NULL ? "down" : "up");
 }
 DEFINE_NUMBER(master_port, facts->leader == NULL ? 0 : facts->leader->port)
-DEFINE_NUMBER(applied_index, replica_applied_index(facts->server->replica))
 
 /* Redis's word for it: 0 is never promoted. */
 DEFINE_NUMBER(slave_priority, CONFIG_NUMBER(facts->config, RAFT_PRIORITY) == 0 ? 0 : 100)
@@ -681,9 +682,17 @@ static const struct info_field follower_fields[] = {
     LINES(print_redis_replicas),
 };
 
+static const struct info_field witness_role_fields[] = {
+    CONSTANT("role", "witness", "it can neither become a master nor serve reads"),
+    TEXT("master_host", print_master_host),
+    NUMBER("master_port", master_port),
+    TEXT("master_link_status", print_link_status),
+    CONSTANT("connected_slaves", "0", "it has no data to replicate"),
+};
+
 static void print_master(const struct info_facts *facts, struct buffer *out) {
     struct node_figures nodes[RAFT_NODES_MAX];
-    uint32_t count = node_figures_list(facts->server, nodes), shown = 0;
+    uint32_t count = node_figures_list_data(facts->server, nodes), shown = 0;
     struct buffer lines = {0};
     for (uint32_t i = 0; i < count; i++) {
         const struct node_figures *node = &nodes[i];
@@ -709,14 +718,18 @@ static void print_source(const struct info_facts *facts, struct buffer *out) {
 static const struct info_field source_fields[] = {LINES(print_source)};
 
 static void print_source_state(const struct info_facts *facts, struct buffer *out) {
-    buffer_append_format(out, "%s", source_phase_name(server_source(facts->server)->phase));
+    buffer_append_format(out, "%s",
+                         source_phase_name(replica_followed_source(facts->server->replica)->phase));
 }
 static void print_source_error(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s", server_source(facts->server)->error);
 }
-DEFINE_NUMBER(source_lag, source_lag_bytes(server_source(facts->server)))
+static void print_source_lag(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%lld", (long long)source_current_lag_bytes(facts->server->replica));
+}
 
 static struct info_fields role_fields(const struct info_facts *facts) {
+    if (facts->is_witness) return (struct info_fields)FIELDS(witness_role_fields);
     if (source_is_followed(server_source(facts->server)))
         return (struct info_fields)FIELDS(source_fields);
     if (status_is_master(facts->server)) return (struct info_fields)FIELDS(master_fields);
@@ -741,7 +754,7 @@ static const struct info_field replication_fields[] = {
     CHOICE(role_fields),
     TEXT("source_state", print_source_state),
     TEXT("source_error", print_source_error),
-    NUMBER("source_lag_bytes", source_lag),
+    TEXT("source_lag_bytes", print_source_lag),
     TEXT("master_failover_state", print_failover_state),
     TEXT("master_replid", print_replication_id),
     TEXT("master_replid2", print_previous_id),
@@ -795,15 +808,22 @@ static void print_raft_role(const struct info_facts *facts, struct buffer *out) 
 static void print_raft_state(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s", status_state_name(facts->server));
 }
+static void print_node_role(const struct info_facts *facts, struct buffer *out) {
+    buffer_append_format(out, "%s", status_node_role_name(facts->is_witness));
+}
 DEFINE_NUMBER(raft_node_id, facts->server->identity.id)
-DEFINE_NUMBER(raft_leader_id, facts->raft == NULL ? 0 : raft_leader(facts->raft))
+DEFINE_NUMBER(raft_leader_id, status_leader(facts->server))
 DEFINE_NUMBER(raft_current_term, facts->raft == NULL ? 0 : raft_term(facts->raft))
 DEFINE_NUMBER(raft_node_count, facts->members->count)
 DEFINE_NUMBER(raft_voter_count, __builtin_popcount(members_voters(facts->members) |
                                                    members_next_voters(facts->members)))
+DEFINE_NUMBER(raft_witness_count, __builtin_popcount(members_all(facts->members) &
+                                                     replica_witnesses(facts->server->replica)))
 DEFINE_NUMBER(raft_current_index, facts->raft == NULL ? 0 : raft_last_index(facts->raft))
 DEFINE_NUMBER(raft_commit, facts->raft == NULL ? 0 : raft_commit_index(facts->raft))
 DEFINE_NUMBER(raft_serves, status_is_serving(facts->server))
+DEFINE_NUMBER(raft_participates, status_participates(facts->server))
+DEFINE_NUMBER(paced_successor, replica_paced_successor(facts->server->replica))
 
 static struct disk_report own_disk(const struct info_facts *facts) {
     return replica_disk_report(facts->server->replica, facts->server->identity.id);
@@ -847,8 +867,9 @@ static void print_members(const struct info_facts *facts, struct buffer *out) {
                              (unsigned long long)node->connect_errors,
                              (unsigned long long)node->connects, node->protocol);
         if (node->is_followed) print_progress(node, out);
-        buffer_append_format(out, ",tls=%s,disk=%s\r\n", node->is_encrypted ? "yes" : "no",
-                             status_disk_name(node->disk));
+        buffer_append_format(out, ",tls=%s,disk=%s,node_role=%s\r\n",
+                             node->is_encrypted ? "yes" : "no", status_disk_name(node->disk),
+                             status_node_role_name(node->is_witness));
     }
 }
 
@@ -904,6 +925,7 @@ DEFINE_NUMBER(sync_us_p50, disk_sync_us(facts->server->disk, 50))
 DEFINE_NUMBER(sync_us_p99, disk_sync_us(facts->server->disk, 99))
 
 static void print_digest(const struct info_facts *facts, struct buffer *out) {
+    if (facts->is_witness) return;
     buffer_append_format(out, "%016llx",
                          (unsigned long long)replica_digest(facts->server->replica));
 }
@@ -974,10 +996,34 @@ static void print_replica_statistics(const struct info_facts *facts, struct buff
 #undef PRINT_STATISTIC
 }
 
+DEFINE_NUMBER(scanned_index, replica_applied_index(facts->server->replica))
+DEFINE_NUMBER(wanted_index, facts->witness.wanted_index)
+DEFINE_NUMBER(snapshot_source, facts->witness.source)
+DEFINE_NUMBER(replaces_files, facts->witness.replaces_files)
+DEFINE_NUMBER(disagreement_index, facts->witness.disagreement_index)
+DEFINE_NUMBER(scrubs, facts->witness.scrubs)
+DEFINE_NUMBER(scrub_errors, facts->witness.scrub_errors)
+
+static const struct info_field witness_fields[] = {
+    NUMBER("raft_witness_scanned_index", scanned_index),
+    NUMBER("raft_witness_wanted_index", wanted_index),
+    NUMBER("raft_witness_snapshot_source", snapshot_source),
+    NUMBER("raft_witness_replaces_files", replaces_files),
+    NUMBER("raft_witness_disagreement_index", disagreement_index),
+    SLOW_NUMBER("raft_witness_scrubs", scrubs, "the first scrub is a day after the start"),
+    SLOW_NUMBER("raft_witness_scrub_errors", scrub_errors,
+                "the first scrub is a day after the start"),
+};
+
+static struct info_fields choose_witness_fields(const struct info_facts *facts) {
+    return facts->is_witness ? (struct info_fields)FIELDS(witness_fields) : (struct info_fields){0};
+}
+
 static const struct info_field raft_fields[] = {
     NUMBER("raft_node_id", raft_node_id),
     TEXT("raft_state", print_raft_state),
     TEXT("raft_role", print_raft_role),
+    TEXT("raft_node_role", print_node_role),
     TEXT("raft_is_voting", print_is_voting),
     NUMBER("raft_priority", raft_priority),
     NUMBER("raft_leader_id", raft_leader_id),
@@ -989,6 +1035,7 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_election_timeout_ms", election_ms),
     NUMBER("raft_num_nodes", raft_node_count),
     NUMBER("raft_num_voting_nodes", raft_voter_count),
+    NUMBER("raft_num_witnesses", raft_witness_count),
     LINES(print_members),
     NUMBER("raft_log_entries", raft_log_entries),
     NUMBER("raft_first_index", raft_first_index),
@@ -999,10 +1046,12 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_history_gaps", raft_history_gaps),
     LINES(print_transfer),
     LINES(print_catch_ups),
+    NUMBER("raft_paced_successor", paced_successor),
     NUMBER("raft_current_index", raft_current_index),
     NUMBER("raft_durable_index", raft_persisted),
     NUMBER("raft_commit_index", raft_commit),
     NUMBER("raft_last_applied_index", applied_index),
+    CHOICE(choose_witness_fields),
     LINES(print_halt),
     TEXT("raft_state_digest", print_digest),
     TEXT("raft_snapshot_state", print_snapshot_state),
@@ -1012,6 +1061,7 @@ static const struct info_field raft_fields[] = {
     NUMBER("raft_snapshots_created", saves),
     NUMBER("raft_snapshots_failed", snapshots_failed),
     NUMBER("raft_serves", raft_serves),
+    NUMBER("raft_participates", raft_participates),
     TEXT("raft_disk_state", print_disk_state),
     NUMBER("raft_oldest_write_ms", oldest_write_ms),
     NUMBER("raft_oldest_uncommitted_ms", oldest_uncommitted_ms),
@@ -1222,13 +1272,15 @@ void info_gather(struct server *server, struct info_facts *facts) {
     facts->replica = replica_statistics(server->replica);
     facts->storages = storages_statistics(replica_storages(server->replica));
     facts->leads = status_is_leader(server);
+    facts->is_witness = replica_is_witness(server->replica);
+    facts->witness = replica_witness_status(server->replica);
     facts->members = replica_members(server->replica);
     if (facts->members == NULL) {
         membership_last_seen(server, &facts->seen);
         facts->members = &facts->seen;
     }
     if (!facts->leads && facts->raft != NULL)
-        facts->leader = members_find(facts->members, raft_leader(facts->raft));
+        facts->leader = members_find(facts->members, status_leader(server));
     facts->shard_state = storages_shards(replica_storages(server->replica));
     if (facts->shard_state != NULL)
         shard_summary_read(facts->shard_state, server->wall_ms, &facts->shards);

@@ -26,9 +26,10 @@ struct info_facts {
     struct utsname system;
     const struct shard_state *shard_state; /* NULL: the group has met no other */
     struct shard_summary shards;           /* only with shard_state */
+    struct witness_status witness;
     uint64_t now_us;
     uint64_t pubsub_clients, blocked_clients, blocked_writers;
-    bool leads;
+    bool leads, is_witness;
 };
 
 typedef uint64_t info_number_function(const struct info_facts *facts);

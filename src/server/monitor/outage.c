@@ -3,6 +3,10 @@
 
 #include "src/replica/state/availability.h"
 #include "src/server/cluster/node_figures.h"
+#include "src/server/cluster/status.h"
+
+/* A witness finds a source by the data nodes' reports, which may lag behind its own log. */
+enum { SOURCELESS_LIMIT_US = 3 * 1000 * 1000 };
 
 static const char *fault_of(const struct server *server, uint32_t id) {
     return disk_report_fault(replica_disk_report(server->replica, id));
@@ -45,12 +49,33 @@ void outage_describe(const struct server *server, struct buffer *out) {
     if (count > 0 && !raft_is_quorum(raft, available)) {
         buffer_append_format(out, "No quorum: ");
         describe_missing_voters(nodes, count, out);
+    } else if (status_interim_leader(server) != 0) {
+        buffer_append_format(out, "Node %u is a witness, and leads until a data node has its log",
+                             status_interim_leader(server));
     } else if (raft_leader(raft) == 0) {
         buffer_append_format(out, "No leader has been elected yet");
     } else if (outage != OUTAGE_NONE) {
         buffer_append_format(out, "No entry has been committed for %llu ms",
                              (unsigned long long)replica_uncommitted_us(replica) / 1000);
     }
+}
+
+bool outage_lacks_snapshot_source(const struct witness_status *witness) {
+    return witness->sourceless_us >= SOURCELESS_LIMIT_US;
+}
+
+void outage_describe_witness(const struct server *server, struct buffer *out) {
+    struct witness_status witness = replica_witness_status(server->replica);
+    if (witness.disagreement_index != 0)
+        buffer_append_format(out,
+                             "The data nodes' digests differ at index %llu, so this witness keeps "
+                             "its snapshot and its log",
+                             (unsigned long long)witness.disagreement_index);
+    else if (witness.replaces_files)
+        buffer_append_format(out, "This witness's snapshot or log is unusable, and it is waiting "
+                                  "for a new snapshot from a data node");
+    else if (outage_lacks_snapshot_source(&witness))
+        buffer_append_format(out, "No data node can supply the snapshot that this witness needs");
 }
 
 static void log_disk(const struct server *server, uint32_t id, bool is_stalled) {

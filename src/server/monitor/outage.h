@@ -6,6 +6,11 @@
 /* Appends one line without a line feed, or nothing if the node has a leader and no outage. */
 void outage_describe(const struct server *server, struct buffer *out);
 
+/* The same for a fault that only a witness has. Appends nothing on a data node. */
+void outage_describe_witness(const struct server *server, struct buffer *out);
+/* Whether this witness has needed a snapshot for some time, and no data node can supply it. */
+bool outage_lacks_snapshot_source(const struct witness_status *witness);
+
 /* What was logged last. Starts zeroed. */
 struct outage_log {
     uint32_t stalled; /* bits 1 << id */

@@ -45,6 +45,10 @@ bool status_log_trouble(const struct server *server, const char *trouble) {
                  trouble);
         return true;
     }
+    if (replica_role_is_rejected(server->replica)) {
+        log_line(&server->log, LOG_LEVEL_WARNING, "This node can't be a witness: %s", trouble);
+        return true;
+    }
     if (mend == NULL) {
         log_line(&server->log, LOG_LEVEL_WARNING, "Stopped participating: %s", trouble);
         return false;
@@ -67,7 +71,8 @@ void status_log_progress(struct status_log *logged, const struct server *server)
     logged->progress_us = now_us;
     struct replica_snapshot_status snapshot = replica_snapshot_status(server->replica);
     if (snapshot.phase == REPLICA_SNAPSHOT_LOADING) {
-        log_line(&server->log, LOG_LEVEL_NOTICE, "Loading " SNAPSHOT_NAME ": %llu of %llu MiB",
+        log_line(&server->log, LOG_LEVEL_NOTICE, "%s " SNAPSHOT_NAME ": %llu of %llu MiB",
+                 replica_is_witness(server->replica) ? "Verifying" : "Loading",
                  (unsigned long long)megabytes(snapshot.loaded),
                  (unsigned long long)megabytes(snapshot.load_total));
         return;
@@ -89,8 +94,8 @@ void status_log_progress(struct status_log *logged, const struct server *server)
 void status_log_recovery(const struct server *server) {
     struct replica_snapshot_status snapshot = replica_snapshot_status(server->replica);
     if (snapshot.position.index > 0)
-        log_line(&server->log, LOG_LEVEL_NOTICE,
-                 SNAPSHOT_NAME " loaded: up to index %llu, %llu MiB",
+        log_line(&server->log, LOG_LEVEL_NOTICE, SNAPSHOT_NAME " %s: up to index %llu, %llu MiB",
+                 replica_is_witness(server->replica) ? "verified" : "loaded",
                  (unsigned long long)snapshot.position.index,
                  (unsigned long long)megabytes(snapshot.size));
     struct journal_progress progress = journal_progress(replica_journal(server->replica));
@@ -144,7 +149,11 @@ static void note_receipt(struct status_log *logged, const struct server *server,
     bool is_new = (uint32_t)status->receive_phase != logged->receive_phase;
     bool is_due = is_new || now_us - logged->progress_us >= progress_every_us;
     logged->receive_phase = status->receive_phase;
-    if (!is_due) return;
+    /* A witness loads nothing, and witness_log.c logs the snapshots that compact its log. */
+    bool is_omitted =
+        replica_is_compacting_by_fetch(server->replica) ||
+        (replica_is_witness(server->replica) && status->receive_phase == REPLICA_RECEIVE_READY);
+    if (!is_due || is_omitted) return;
     logged->progress_us = now_us;
     struct catch_up_status catch_up = replica_catch_up_status(server->replica, server->identity.id);
     if (is_new) catch_up.seconds_left = -1; /* It is still that of the previous step. */

@@ -56,6 +56,7 @@ void joining_question_encode(const struct joining_question *question, struct buf
     put_text(out, question->self.host);
     put_port(out, question->via_port);
     put_text(out, question->via_host);
+    if (question->is_witness) buffer_append_byte(out, 'W');
 }
 
 enum error joining_question_decode(struct bytes bytes, struct joining_question *question) {
@@ -68,8 +69,9 @@ enum error joining_question_decode(struct bytes bytes, struct joining_question *
         return ERROR_MALFORMED;
     question->via_port = load_u16(rest.data);
     rest = bytes_slice(rest, 2, SIZE_MAX);
-    if (!take_text(&rest, question->via_host, IDENTITY_HOST_SIZE) || rest.size > 0)
-        return ERROR_MALFORMED;
+    if (!take_text(&rest, question->via_host, IDENTITY_HOST_SIZE)) return ERROR_MALFORMED;
+    question->is_witness = bytes_equal(rest, BYTES("W"));
+    if (rest.size > 0 && !question->is_witness) return ERROR_MALFORMED;
     bool sound = is_sound(question->self.host, question->self.port) &&
                  is_sound(question->via_host, question->via_port);
     return sound ? ERROR_NONE : ERROR_MALFORMED;

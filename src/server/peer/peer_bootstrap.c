@@ -14,6 +14,7 @@
 #include "src/server/config/bootstrap_plan.h"
 #include "src/server/os/clock.h"
 #include "src/server/peer/peers_internal.h"
+#include "storages/command/levels.h"
 
 enum { PROTOCOL_OF_PLANS = 8 };
 
@@ -46,6 +47,10 @@ static void set_timer(struct link *link, double seconds) {
     ev_timer_start(link->peers->config.loop, &link->timer);
 }
 
+static bool is_witness(const struct peers *peers) {
+    return peers->config.plan != NULL && peers->config.plan->is_of_witness;
+}
+
 void await_question(struct link *link) {
     set_timer(link, question_seconds);
 }
@@ -57,7 +62,8 @@ static void ask_to_join(struct link *link) {
     const struct peers *peers = link->peers;
     const struct founding_address *via = &peers->config.list[link->position];
     struct joining_question question = {.self = {.port = peers->config.own.port},
-                                        .via_port = via->port};
+                                        .via_port = via->port,
+                                        .is_witness = is_witness(peers)};
     memcpy(question.self.host, peers->config.own.host, sizeof(question.self.host));
     memcpy(question.self.uuid, own(peers)->node, sizeof(question.self.uuid));
     memcpy(question.via_host, via->host, sizeof(question.via_host));
@@ -287,7 +293,26 @@ static void ask_to_found(struct link *link) {
     if (link->stream.fd >= 0) send_answer(link);
 }
 
+/* It would take a witness for a data node. A bootstrap needs an answer to each node's question, so
+ * none happens. */
+static void refuse_older_node(struct link *link) {
+    struct peers *peers = link->peers;
+    const struct founding_address *address = &peers->config.list[link->position];
+    char text[FOUNDING_TEXT_SIZE];
+    if (peers->guest->decided) return;
+    snprintf(text, sizeof(text),
+             "a witness needs peer protocol version %d on every member, but %s:%u supports only "
+             "%u: upgrade that node first, or start this one with raft-role data",
+             LEVEL_OF_WITNESSES, address->host, address->port, link->protocol);
+    peers->guest->decided = true;
+    peers->handlers.refused(peers->handlers.context, text);
+}
+
 void ask_as_guest(struct link *link) {
+    if (is_witness(link->peers) && link->protocol < LEVEL_OF_WITNESSES) {
+        refuse_older_node(link);
+        return;
+    }
     if (link->purpose == LINK_JOIN)
         ask_to_join(link);
     else

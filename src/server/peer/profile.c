@@ -1,7 +1,7 @@
 /* profile.c: see profile.h. */
 #include "src/server/peer/profile.h"
 
-enum { FLAG_SERVES = 1, FLAG_STOPPING = 2, FLAG_ANNOUNCES = 4 };
+enum { FLAG_SERVES = 1, FLAG_STOPPING = 2, FLAG_ANNOUNCES = 4, FLAG_WORKING_WITNESS = 8 };
 enum { PORTS_OFFSET = 1, INDEX_OFFSET = 11, TEXTS_OFFSET = 19 };
 
 static bool is_plain(struct bytes text) {
@@ -31,6 +31,7 @@ void profile_encode(const struct profile *profile, struct buffer *out) {
     const struct profile_announcement *cluster = &profile->cluster;
     bool announces = cluster->port != 0 || cluster->tls_port != 0 || cluster->host[0] != '\0' ||
                      cluster->hostname[0] != '\0';
+    if (profile->is_working_witness) flags |= FLAG_WORKING_WITNESS;
     if (announces) flags |= FLAG_ANNOUNCES;
     buffer_append_byte(out, (char)flags);
     buffer_append(out, ports, sizeof(ports));
@@ -72,6 +73,7 @@ enum error profile_decode(struct bytes body, struct profile *profile) {
     struct profile decoded = {
         .serves = (body.data[0] & FLAG_SERVES) != 0,
         .is_stopping = (body.data[0] & FLAG_STOPPING) != 0,
+        .is_working_witness = (body.data[0] & FLAG_WORKING_WITNESS) != 0,
         .port = load_u16(ports),
         .tls_port = load_u16(ports + 2),
         .sentinel_port = load_u16(ports + 4),

@@ -5,9 +5,9 @@
  * The format, little-endian:
  *
  *   offset  size  field
- *        0     1  flags: 1 serves, 2 is stopping, 4 has an announcement
+ *        0     1  flags: 1 serves, 2 is stopping, 4 has an announcement, 8 is a working witness
  *        1    10  port, tls_port, sentinel_port, sentinel_tls_port, http_port
- *       11     8  applied index
+ *       11     8  applied index; of a witness, the index up to which it has scanned the log
  *       19        run id, version and host, each as one byte of size and the text
  *                 with flag 4: its port and tls_port (2 bytes each), its host and hostname
  *
@@ -28,6 +28,8 @@ struct profile_announcement {
 struct profile {
     bool serves;      /* it has its data and a working disk; an election does not change this */
     bool is_stopping; /* it has begun a clean shutdown */
+    bool
+        is_working_witness; /* what `serves` is for a data node: it votes, and is a complete copy */
     uint16_t port, tls_port, sentinel_port, sentinel_tls_port, http_port; /* 0: none */
     uint64_t applied_index;
     char run_id[PROFILE_RUN_ID_SIZE];

@@ -36,6 +36,8 @@ static bool is_given(const struct config *config, enum config_id id) {
 void bootstrap_open(struct server *server) {
     server->bootstrap = memory_allocate_zeroed(sizeof(*server->bootstrap));
     struct bootstrap_plan *own = &server->bootstrap->own;
+    own->is_of_witness = config_is_witness(&server->config);
+    if (own->is_of_witness) return;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         if ((config_rows[id].flags & CONFIG_CLUSTER) == 0 || !is_given(&server->config, id))
             continue;
@@ -129,7 +131,7 @@ bool bootstrap_store(struct server *server, const struct identity *identity,
     struct bootstrap_plan merged;
     bool is_done;
     bool has_source = CONFIG_STRING(&server->config, REPLICAOF)[0] != '\0';
-    if (plans != NULL &&
+    if (plans != NULL && !config_is_witness(&server->config) &&
         (bootstrap_plan_merge(plans, identity->member_count, &merged) || has_source)) {
         char cluster[2 * IDENTITY_ID_SIZE + 1];
         struct buffer text = {0};

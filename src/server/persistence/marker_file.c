@@ -133,10 +133,14 @@ void marker_file_configure(struct server *server, struct replica_config *config)
 }
 
 void marker_file_update(struct server *server) {
-    const struct marker_file *file = server->marker_file;
+    struct marker_file *file = server->marker_file;
     if (file != NULL && !bytes_equal(bytes_of(&file->recorded.marker, sizeof(struct apply_marker)),
                                      bytes_of(&server->apply_marker, sizeof(struct apply_marker))))
         record_marker(server);
+    /* An export of a running witness waits for the entries that it has scanned. */
+    if (file != NULL && UNLIKELY(replica_is_witness(server->replica)))
+        atomic_store_explicit(&file->completed_index, replica_applied_index(server->replica),
+                              memory_order_relaxed);
 }
 
 /* --- exports --------------------------------------------------------------------------------- */

@@ -100,10 +100,14 @@ static bool take_over(struct server *server, struct probe_record *own, struct bu
     buffer_append_format(error,
                          "this build's Lua computes differently from the one that ran the scripts "
                          "in the Raft log in %s (from index %" PRIu64 "): start the previous build "
-                         "with its libraries, run CLIENT PAUSE 600000 WRITE, SAVE and SHUTDOWN, "
+                         "with its libraries, run %s and SHUTDOWN, "
                          "then start this build; or accept that the data may change with "
                          "--lua-accept-probe %s",
-                         server->directory, search.first_replayed, probe);
+                         server->directory, search.first_replayed,
+                         config_is_witness(&server->config)
+                             ? "CLIENT PAUSE 600000 WRITE on a data node, and here RAFT SNAPSHOT"
+                             : "CLIENT PAUSE 600000 WRITE, SAVE",
+                         probe);
     return false;
 }
 

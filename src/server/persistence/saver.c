@@ -195,6 +195,7 @@ static bool holds_too_much(const struct saver *saver) {
 
 void saver_tend(struct saver *saver) {
     struct replica *replica = saver->server->replica;
+    if (replica_is_witness(replica)) return; /* It fetches its snapshots. */
     if (saver->scribe != NULL && holds_too_much(saver)) put_off(saver);
     if (saver->scribe != NULL && snapshot_thread_tend(saver->scribe, &saver->report))
         end_writing(saver);

@@ -31,6 +31,7 @@ struct handover {
     char host[REPLCONF_HOST_SIZE];
     uint16_t port;
     bool is_redis_8; /* the target is Redis 8 or Valkey */
+    bool is_valkey;
     uint64_t began_us, timeout_ms;
 
     bool must_unpause; /* the cluster was not paused before */
@@ -140,7 +141,8 @@ static void set_target(struct handover *handover, const struct psync_link *link)
     handover->has_target = true;
     memcpy(handover->host, link->replconf.host, sizeof(handover->host));
     handover->port = link->replconf.port;
-    handover->is_redis_8 = link->replconf.is_redis_8 || link->replconf.valkey_major != 0;
+    handover->is_valkey = link->replconf.valkey_major != 0;
+    handover->is_redis_8 = link->replconf.is_redis_8 || handover->is_valkey;
 }
 
 /* This runs inside a command, so handover_tend() sends the first proposal. */
@@ -207,11 +209,13 @@ static const struct psync_link *find_caught_up(const struct handover *handover) 
 
 static void propose_handover(struct handover *handover, bool is_forced) {
     const struct effects_state *effects = effects_of(handover);
+    uint32_t level = storages_level(replica_storages(handover->server->replica));
+    bool names_valkey = handover->is_valkey && level >= LEVEL_OF_VALKEY_GROUPS;
     handover->step = STEP_HANDOVER;
-    own_command_send(handover->server, &handover->command, "RAFT HANDOVER %s %u %s %llu%s%s",
+    own_command_send(handover->server, &handover->command, "RAFT HANDOVER %s %u %s %llu%s%s%s",
                      handover->host, handover->port, effects->id,
                      (unsigned long long)effects->offset, is_forced ? " FORCE" : "",
-                     handover->is_redis_8 ? " REDIS8" : "");
+                     handover->is_redis_8 ? " REDIS8" : "", names_valkey ? " VALKEY" : "");
 }
 
 static void time_out(struct handover *handover) {

@@ -143,7 +143,7 @@ void sentinel_tend(struct server *server) {
         sentinel_listeners_resume(server);
     }
     uint32_t leader = sentinel_known_leader(server);
-    uint32_t phase = storages_source(replica_storages(server->replica))->phase;
+    uint32_t phase = replica_followed_source(server->replica)->phase;
     if (leader == sentinel->seen_leader && phase == sentinel->seen_phase &&
         sentinel->first_ready == NULL && now_us - sentinel->refreshed_us < refresh_us)
         return;

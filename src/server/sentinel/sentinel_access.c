@@ -82,6 +82,9 @@ static bool may_run(const struct sentinel_client *client, const struct command *
 const char *sentinel_authorize_failover(struct sentinel_session *session) {
     const struct sentinel_client *client = session->owner;
     struct server *server = client->server;
+    if (replica_is_witness(server->replica))
+        return "ERR this node is a witness: send SENTINEL FAILOVER to the Sentinel port of a data "
+               "node";
     if (!server_knows_users(server)) return still_loading;
     if (!client->has_user && !server_lets_in(server))
         return "NOAUTH SENTINEL FAILOVER requires authentication as a user of the cluster";

@@ -10,7 +10,10 @@
 _Static_assert((int)RAFT_NODES_MAX == (int)SENTINEL_NODES_MAX, "every member fits a topology");
 
 uint32_t sentinel_known_leader(const struct server *server) {
-    return replica_serves(server->replica) ? raft_leader(replica_raft(server->replica)) : 0;
+    const struct replica *replica = server->replica;
+    bool is_informed = replica_serves(replica) || (replica_witness_status(replica).participates &&
+                                                   !replica_is_sidelined(replica));
+    return is_informed ? replica_data_leader(replica) : 0;
 }
 
 void sentinel_format_id(const char uuid[static MEMBER_UUID_SIZE], uint32_t id,
@@ -36,6 +39,7 @@ static void read_node(const struct server *server, const struct node_figures *fi
         .is_self = figures->is_self,
         .is_voter = figures->standing == RAFT_VOTER,
         .is_connected = figures->is_connected,
+        .is_witness = figures->is_witness,
         .has_profile = has_profile,
         .serves = has_profile ? profile.serves : figures->is_connected,
         .is_stopping = profile.is_stopping,
@@ -55,7 +59,7 @@ static void read_node(const struct server *server, const struct node_figures *fi
 
 void sentinel_read_topology(const struct server *server, struct sentinel_topology *topology) {
     const struct raft *raft = replica_raft(server->replica);
-    const struct source_state *source = storages_source(replica_storages(server->replica));
+    const struct source_state *source = replica_followed_source(server->replica);
     *topology = (struct sentinel_topology){
         .now_us = server->turn_began_us, /* packets that arrived later are not read yet */
         .election_us = replica_timing(server->replica).election_us,

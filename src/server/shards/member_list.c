@@ -30,7 +30,7 @@ static void read_member(const struct server *server, const struct node_figures *
 void member_list_read(void *context, struct shard_members *members) {
     const struct server *server = context;
     struct node_figures figures[RAFT_NODES_MAX];
-    members->count = node_figures_list(server, figures);
+    members->count = node_figures_list_data(server, figures);
     for (uint32_t i = 0; i < members->count; i++)
         read_member(server, &figures[i], &members->at[i]);
 }

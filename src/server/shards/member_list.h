@@ -1,4 +1,4 @@
-/* member_list.h: this group's nodes, as the other shards learn of them. */
+/* member_list.h: this group's data nodes, as the other shards learn of them. */
 #pragma once
 
 #include "storages/cluster/shard_members.h"

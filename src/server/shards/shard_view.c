@@ -89,7 +89,7 @@ static void read_own(const struct server *server, const struct client *client, s
     *own = (struct shard){.epoch = raft == NULL ? 0 : raft_term(raft)};
     shard_view_own_id(server, own->id);
     struct node_figures figures[RAFT_NODES_MAX];
-    own->node_count = node_figures_list(server, figures);
+    own->node_count = node_figures_list_data(server, figures);
     for (uint32_t i = 0; i < own->node_count; i++)
         if (shard_view_read_node(server, client, &figures[i], &own->nodes[i]))
             own->master = &own->nodes[i];

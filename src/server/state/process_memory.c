@@ -27,7 +27,7 @@ void process_memory_read_limit(struct server *server) {
 }
 
 static uint64_t maxmemory_of(const struct server *server) {
-    return (uint64_t)CONFIG_NUMBER(&server->config, MAXMEMORY);
+    return (uint64_t)config_maxmemory(&server->config);
 }
 
 struct memory_plan process_memory_plan(const struct server *server) {
@@ -37,6 +37,7 @@ struct memory_plan process_memory_plan(const struct server *server) {
 }
 
 struct transient_limits server_transient_limits(const struct server *server) {
+    enum { WITNESS_WINDOW = 16 << 20 }; /* Its memory does not grow with its machine's. */
     const struct config *config = &server->config;
     uint64_t usable = memory_usable(server->process_memory);
     /* Deferred writes are in memory several times: sealed, in the log, and in the next batch. */
@@ -46,7 +47,8 @@ struct transient_limits server_transient_limits(const struct server *server) {
         .inflight_bytes = smaller((uint64_t)CONFIG_NUMBER(config, RAFT_INFLIGHT_BYTES), inflight),
         .snapshot_bytes =
             smaller((uint64_t)CONFIG_NUMBER(config, RAFT_SNAPSHOT_MEMORY), usable / 64),
-        .window_bytes = usable / 64,
+        .window_bytes =
+            smaller(usable / 64, config_is_witness(config) ? WITNESS_WINDOW : UINT64_MAX),
     };
 }
 
@@ -189,10 +191,26 @@ static void make_room(void *driver, uint64_t bytes) {
     return_free_pages(server);
 }
 
+/* A look costs tens of microseconds, because the allocator adds up all its statistics. Far from the
+ * limits it can wait longer: no process fills memory at ROOM_PER_INTERVAL. A command that reserves
+ * much memory without filling it shows in the growth. */
+bool process_memory_look_is_due(const struct server *server, uint64_t now_us) {
+    enum { INTERVAL_US = 1000, INTERVALS_MAX = 8, ROOM_PER_INTERVAL = 32 << 20 };
+    uint64_t intervals = (now_us - server->memory_looked_us) / INTERVAL_US;
+    if (intervals == 0) return false;
+    if (intervals >= INTERVALS_MAX || server->replica == NULL) return true;
+    uint64_t room = smaller(difference(maxmemory_of(server), server->used_memory),
+                            difference(memory_usable(server->process_memory), server->footprint));
+    int64_t growth = storages_meter(replica_storages(server->replica))->growth;
+    return room < (intervals + 1) * ROOM_PER_INTERVAL ||
+           growth > server->growth_at_look + ROOM_PER_INTERVAL;
+}
+
 void server_look_at_memory(struct server *server) {
     uint64_t max = maxmemory_of(server);
     measure_memory(server);
     if (server->replica == NULL) return;
+    server->growth_at_look = storages_meter(replica_storages(server->replica))->growth;
     if (max != 0 && shorten_tail(server, max)) measure_memory(server);
     if (max != 0 && server_counted_memory(server) > max && shrink_images(server))
         measure_memory(server);

@@ -256,6 +256,7 @@ struct server {
     uint64_t startup_memory;
     uint64_t process_memory; /* the limit of the process */
     uint64_t memory_looked_us;
+    int64_t growth_at_look; /* of the data (allowance.h), at server_look_at_memory() */
     struct defragmenter defragmenter;
     uint64_t errors_before; /* error replies before the last reset of the statistics */
     bool over_memory;       /* above maxmemory: commands that add are refused */

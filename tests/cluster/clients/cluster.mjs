@@ -15,7 +15,9 @@ async function ioredisActivities() {
   const { Cluster } = await import(library);
   const connect = (options) => new Cluster(seeds, options).on("error", ignore);
   const client = connect(), replicas = connect({ scaleReads: "slave" });
-  const subscriber = connect(), shardSubscriber = connect({ shardedSubscribers: true });
+  // A client that only subscribes gets no MOVED. Without a periodic refresh, it may know only a removed shard's nodes.
+  const subscriber = connect(process.env.SHARDS_ARE_REMOVED ? { slotsRefreshInterval: 1000 } : {});
+  const shardSubscriber = connect({ shardedSubscribers: true });
   const execute = async (batch) => {
     for (const [error] of await batch.exec()) if (error) throw error;
   };

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "raft/journal/journal_parts.h"
+#include "tests/simulator/witnesses.h"
 
 enum { STEPS_MAX = 6000000, LOOK_US = 5000, SNAPSHOT_LOG_MIN = 3000 };
 
@@ -74,6 +75,7 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
     coordinator->publishes = random_below(&random, 100) < 20;
     coordinator->trouble_per_mille = 30u << random_below(&random, 5);
     coordinator->favors_jobs = random_below(&random, 100) < 20;
+    bool has_witnesses = roles_seed_has_witnesses(options);
     bool spares_nodes = random_below(&random, 100) < 70;
     struct world *first = &coordinator->groups[0];
     for (uint32_t group = 0; group < coordinator->group_count; group++) {
@@ -81,8 +83,11 @@ static void set_up(struct coordinator *coordinator, const struct world_options *
         struct world_options *own = &coordinator->options[group];
         *own = *options;
         own->seed = random_next(&random);
+        own->witnesses = has_witnesses ? WITNESSES_ALWAYS : WITNESSES_NEVER;
         if (own->nodes == 0)
-            own->nodes = coordinator->favors_jobs && group == 0 ? 3 : choose_node_count(&random);
+            own->nodes = (coordinator->favors_jobs || has_witnesses) && group == 0
+                             ? 3
+                             : choose_node_count(&random);
         world->options = own;
         world->result = result;
         world->coordinator = coordinator;
@@ -242,6 +247,7 @@ static const char *unfinished(struct world *world) {
             return "a node has writes in flight";
     }
     const char *reason = ownership_unfinished(world);
+    if (reason == NULL) reason = witness_checks_unfinished(world);
     if (reason != NULL || checks_converged(world)) return reason;
     return "its nodes do not all serve, or do not agree";
 }

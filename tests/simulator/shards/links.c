@@ -72,6 +72,7 @@ void links_list_members(void *node, struct shard_members *members) {
     for (uint32_t i = 0; known != NULL && i < known->count; i++) {
         const struct member *member = &known->at[i];
         uint64_t uuid = load_u64(member->uuid);
+        if (uuid != own->uuid && replica_knows_as_witness(own->replica, member->id)) continue;
         lists_itself |= uuid == own->uuid;
         add_member(members, own->world->group, uuid, (member->flags & MEMBER_VOTER) != 0,
                    member->id == raft_leader(raft));

@@ -90,7 +90,8 @@ static bool knows_a_node_of(const struct world *world, const struct world *other
     for (uint32_t id = 1; state != NULL && id <= other->node_count; id++) {
         char uuid[SHARD_UUID_SIZE] = {0};
         store_u64(uuid, other->nodes[id].uuid);
-        if (other->nodes[id].exists && shard_state_find_node(state, uuid) != SHARD_NOBODY)
+        if (other->nodes[id].exists && !other->nodes[id].is_witness &&
+            shard_state_find_node(state, uuid) != SHARD_NOBODY)
             return true;
     }
     return false;
@@ -165,7 +166,7 @@ static bool meet(struct world *world, struct node *node, struct buffer *out) {
         meeting->boot = node->boots;
         meeting->ticket = 0;
         meeting->until_us = world->now_us + world_paced_us(world, 500, 2);
-        meeting->address = links_address_of(&host->nodes[world_any_node(host)]);
+        meeting->address = links_address_of(&host->nodes[world_any_data_node(host)]);
         world->result->figures.mutual_meetings +=
             state->is_ready && operator_of(host)->meeting.node != 0;
     }
@@ -177,7 +178,7 @@ static bool meet(struct world *world, struct node *node, struct buffer *out) {
 
 static struct bytes name_a_node(struct world *world, char uuid[SHARD_UUID_SIZE]) {
     memset(uuid, 0, SHARD_UUID_SIZE);
-    store_u64(uuid, world->nodes[world_any_node(world)].uuid);
+    store_u64(uuid, world->nodes[world_any_data_node(world)].uuid);
     return bytes_of(uuid, SHARD_UUID_SIZE);
 }
 

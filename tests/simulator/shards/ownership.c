@@ -224,6 +224,7 @@ static void check_unowned(struct world *world) {
 }
 
 void ownership_check(struct world *world, const struct node *node) {
+    if (node->is_witness) return;
     struct view *view = view_of(world);
     uint64_t applied = replica_applied_index(node->replica), before = view->applied;
     const struct storages *storages = replica_storages(node->replica);
@@ -297,7 +298,7 @@ const struct shard_state *ownership_state(const struct world *world) {
     for (uint32_t id = 1; id <= world->node_count; id++) {
         struct replica *replica = world->nodes[id].replica;
         if (replica == NULL || replica_state(replica) != REPLICA_RUNNING) continue;
-        if (replica_is_unloaded(replica)) continue;
+        if (replica_is_unloaded(replica) || replica_is_witness(replica)) continue;
         if (newest == NULL || replica_applied_index(replica) > replica_applied_index(newest))
             newest = replica;
     }

@@ -81,7 +81,7 @@ const struct node *routing_choose_node(struct world *world, uint32_t client, boo
         world = named->world;
     else if (is_free || !ownership_is_listed(world) || world_chance(world, 100))
         world = &coordinator->groups[world_below(world, coordinator->group_count)];
-    return ownership_is_member(world) ? &world->nodes[world_any_node(world)] : NULL;
+    return ownership_is_member(world) ? &world->nodes[world_any_data_node(world)] : NULL;
 }
 
 void routing_check_final_reply(struct world *world, uint16_t slot,

@@ -25,9 +25,35 @@ Shard 0 has the names and labels of a release without shards, because a Stateful
 {{ if gt (int .Values.shards) 1 }}true{{ end }}
 {{- end -}}
 
+{{/* "true" or empty. With "helm upgrade --reuse-values", a release of an older chart has no value "witness". */}}
+{{- define "hamok.hasWitnesses" -}}
+{{ if (.Values.witness).enabled }}true{{ end }}
+{{- end -}}
+
+{{/* The number of witnesses in each shard. Every majority includes a data node. */}}
+{{- define "hamok.witnessCount" -}}
+{{ if include "hamok.hasWitnesses" . }}{{ div .Values.replicas 2 }}{{ else }}0{{ end }}
+{{- end -}}
+
+{{- define "hamok.dataNodeCount" -}}
+{{ sub .Values.replicas (include "hamok.witnessCount" .) }}
+{{- end -}}
+
+{{/* The StatefulSet of a shard's witnesses. Templates for it get "isWitness" in their context. */}}
+{{- define "hamok.witnessName" -}}
+{{- $name := printf "%s-witness" (include "hamok.shardName" .) -}}
+{{- if gt (len $name) 52 -}}
+{{- fail (printf "the name %s has more than 52 characters: set a shorter fullnameOverride" $name) -}}
+{{- end -}}
+{{- $name -}}
+{{- end -}}
+
 {{- define "hamok.members" -}}
-{{- range $i := until (int .Values.replicas) -}}
+{{- range $i := until (int (include "hamok.dataNodeCount" .)) -}}
 {{ if $i }},{{ end }}{{ include "hamok.shardName" $ }}-{{ $i }}.{{ include "hamok.domain" $ }}:6379
+{{- end -}}
+{{- range $i := until (int (include "hamok.witnessCount" .)) -}}
+,{{ include "hamok.witnessName" $ }}-{{ $i }}.{{ include "hamok.domain" $ }}:6379
 {{- end -}}
 {{- end -}}
 
@@ -42,9 +68,16 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
-{{/* The servers of one shard. Those of the later shards have another name, so that shard 0 does not select them. */}}
+{{/*
+The pods of one StatefulSet: a shard's data nodes, or its witnesses. Witnesses and the later shards have other names,
+so that the data nodes of shard 0 do not select them.
+*/}}
 {{- define "hamok.serverSelector" -}}
-{{- if .shard -}}
+{{- if .isWitness -}}
+app.kubernetes.io/name: hamok-witness
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+hamok/shard: {{ .shard | quote }}
+{{- else if .shard -}}
 app.kubernetes.io/name: hamok-shard
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 hamok/shard: {{ .shard | quote }}
@@ -54,9 +87,19 @@ hamok/shard: {{ .shard | quote }}
 app.kubernetes.io/component: server
 {{- end -}}
 
-{{/* The labels that the servers of all shards have. */}}
+{{/* All members of one shard. Only a release with witnesses has the label hamok/group. */}}
+{{- define "hamok.groupSelector" -}}
+{{- if include "hamok.hasWitnesses" . -}}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+hamok/group: {{ include "hamok.shardName" . | quote }}
+{{- else -}}
+{{ include "hamok.serverSelector" . }}
+{{- end -}}
+{{- end -}}
+
+{{/* The labels that the data nodes and witnesses of all shards have. */}}
 {{- define "hamok.allServers" -}}
-{{- if include "hamok.isSharded" . -}}
+{{- if or (include "hamok.isSharded" .) (include "hamok.hasWitnesses" .) -}}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: server
 {{- else -}}
@@ -67,9 +110,9 @@ app.kubernetes.io/component: server
 {{/* A label selector for them. Unlike a Service's, it can exclude the pods of other charts in the same release. */}}
 {{- define "hamok.allServersSelector" -}}
 matchLabels: {{- include "hamok.allServers" . | nindent 2 }}
-{{- if include "hamok.isSharded" . }}
+{{- if or (include "hamok.isSharded" .) (include "hamok.hasWitnesses" .) }}
 matchExpressions:
-  - {key: app.kubernetes.io/name, operator: In, values: [hamok, hamok-shard]}
+  - {key: app.kubernetes.io/name, operator: In, values: [hamok, hamok-shard{{ if include "hamok.hasWitnesses" . }}, hamok-witness{{ end }}]}
 {{- end }}
 {{- end -}}
 
@@ -86,10 +129,10 @@ securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with .Values.nodeSelector }}
+{{- with or (and .isWitness (.Values.witness).nodeSelector) .Values.nodeSelector }}
 nodeSelector: {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with .Values.tolerations }}
+{{- with or (and .isWitness (.Values.witness).tolerations) .Values.tolerations }}
 tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}

@@ -9,9 +9,14 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "hamok.labels" . | nindent 4 }}
 spec:
+  {{- if include "hamok.hasWitnesses" . }}
+  # maxUnavailable would not count a StatefulSet while it has no pod.
+  minAvailable: {{ sub .Values.replicas 1 }}
+  {{- else }}
   maxUnavailable: 1
+  {{- end }}
   selector:
-    matchLabels: {{- include "hamok.serverSelector" . | nindent 6 }}
+    matchLabels: {{- include "hamok.groupSelector" . | nindent 6 }}
 {{- end }}
 {{- end }}
 {{- end }}

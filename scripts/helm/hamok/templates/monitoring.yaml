@@ -16,7 +16,10 @@ spec:
       interval: {{ .Values.monitoring.serviceMonitor.interval }}
       relabelings:
         # One job for each cluster, also if several namespaces have a release of the same name.
-        {{- if include "hamok.isSharded" . }}
+        {{- if include "hamok.hasWitnesses" . }}
+        # The alerts and the dashboard take a job for one Raft group, which includes its witnesses.
+        - {action: replace, targetLabel: job, sourceLabels: [__meta_kubernetes_pod_label_hamok_group], replacement: "{{ .Release.Namespace }}/$1"}
+        {{- else if include "hamok.isSharded" . }}
         # The alerts and the dashboard take a job for one Raft group, so each shard's job is named after its StatefulSet.
         - {action: replace, targetLabel: job, sourceLabels: [__meta_kubernetes_pod_controller_name], replacement: "{{ .Release.Namespace }}/$1"}
         {{- else }}

@@ -37,6 +37,20 @@ spec:
     {{- if .Values.sentinel.enabled }}
     - {name: sentinel, port: 26379, targetPort: sentinel}
     {{- end }}
+{{- if and .Values.sentinel.enabled (include "hamok.hasWitnesses" .) }}
+---
+# For Sentinel clients: the data nodes and witnesses that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "hamok.name" . }}-sentinel
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "hamok.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "hamok.groupSelector" . | nindent 4 }}
+  ports:
+    - {name: sentinel, port: 26379, targetPort: sentinel}
+{{- end }}
 {{- range $shard := untilStep 1 (int .Values.shards) 1 }}
 {{- with merge (dict "shard" $shard) $ }}
 ---

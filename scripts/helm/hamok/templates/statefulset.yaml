@@ -1,3 +1,13 @@
+{{- $hasWitnesses := not (empty (include "hamok.hasWitnesses" .)) }}
+{{- if and $hasWitnesses (eq (int .Values.replicas) 1) }}
+{{- fail "witness.enabled needs 3 or 5 replicas" }}
+{{- end }}
+{{- /* Kubernetes would delete a voter's pod and restart the others, without removing that member. */}}
+{{- with and .Release.IsUpgrade (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "hamok.name" .)) }}
+{{- if ne $hasWitnesses (hasKey .spec.template.metadata.labels "hamok/group") }}
+{{- fail (printf "witness.enabled cannot change after the installation: set it to %t, or restore a backup into a new release" (not $hasWitnesses)) }}
+{{- end }}
+{{- end }}
 {{- /* Helm would delete the StatefulSet of a shard that is no longer rendered, although it may still have slots. */}}
 {{- $surplus := list }}
 {{- if .Release.IsUpgrade }}
@@ -13,12 +23,14 @@
 {{- fail (printf "shards=%d would delete shards that may have slots. First run: %s exec %s-0 -- /etc/hamok/shards %d && %s delete statefulset %s" (int $.Values.shards) $kubectl (include "hamok.name" $) (int $.Values.shards) $kubectl (join " " .)) }}
 {{- end }}
 {{- range $shard := until (int .Values.shards) }}
-{{- with merge (dict "shard" $shard) $ }}
+{{- range $isWitness := ternary (list false true) (list false) $hasWitnesses }}
+{{- with merge (dict "shard" $shard "isWitness" $isWitness) $ }}
+{{- $own := ternary .Values.witness .Values $isWitness }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "hamok.shardName" . }}
+  name: {{ include (ternary "hamok.witnessName" "hamok.shardName" $isWitness) . }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "hamok.labels" . | nindent 4 }}
   {{- if .shard }}
@@ -27,15 +39,20 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false
   {{- end }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ include (ternary "hamok.witnessCount" "hamok.dataNodeCount" $isWitness) . }}
   serviceName: {{ include "hamok.name" . }}-headless
   # No pod becomes ready before a majority runs. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
+  {{- if $isWitness }}
+  # Two StatefulSets would roll at the same time, and the shard would lose its quorum.
+  updateStrategy:
+    type: OnDelete
+  {{- end }}
   selector:
     matchLabels: {{- include "hamok.serverSelector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (include "hamok.serverSelector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (include "hamok.serverSelector" . | fromYaml) (include "hamok.groupSelector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations: {{- merge (dict "checksum/config" (include "hamok.conf" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "hamok.pod" . | nindent 6 }}
@@ -54,7 +71,7 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {{- include "hamok.serverSelector" . | nindent 18 }}
+                matchLabels: {{- include "hamok.groupSelector" . | nindent 18 }}
         {{- else }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -62,7 +79,7 @@ spec:
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: {{- include "hamok.serverSelector" . | nindent 20 }}
+                  matchLabels: {{- include "hamok.groupSelector" . | nindent 20 }}
         {{- end }}
       containers:
         - name: hamok
@@ -70,7 +87,7 @@ spec:
           {{- if .Values.maintenance }}
           args: {{ include "hamok.idle" . }}
           {{- else }}
-          args: ["/etc/hamok/hamok.conf", "--announce", "$(POD_NAME).{{ include "hamok.domain" . }}:6379"]
+          args: ["/etc/hamok/hamok.conf", "--announce", "$(POD_NAME).{{ include "hamok.domain" . }}:6379"{{ if $isWitness }}, "--raft-role", "witness"{{ end }}]
           # The probes use HTTP, which does not depend on the password or on TLS. A node without a quorum is live.
           startupProbe:
             httpGet: {path: /livez, port: http}
@@ -90,7 +107,7 @@ spec:
           {{- end }}
           {{- end }}
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: {{ ternary "/member" "/readyz" $isWitness }}, port: http}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
@@ -105,7 +122,7 @@ spec:
             {{- if .Values.sentinel.enabled }}
             - {name: sentinel, containerPort: 26379}
             {{- end }}
-          resources: {{- toYaml .Values.resources | nindent 12 }}
+          resources: {{- toYaml $own.resources | nindent 12 }}
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - {name: data, mountPath: /data}
@@ -119,11 +136,12 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
+        {{- with $own.persistence.storageClass | default .Values.persistence.storageClass }}
         storageClassName: {{ . | quote }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.persistence.size | quote }}
+            storage: {{ $own.persistence.size | default .Values.persistence.size | quote }}
+{{- end }}
 {{- end }}
 {{- end }}

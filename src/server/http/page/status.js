@@ -39,6 +39,7 @@ const count = (value) => scaled(value, 1000, ["", "k", "M", "G"]);
 const bytes = (value) => scaled(value, 1024, [" B", " KiB", " MiB", " GiB", " TiB"]);
 const micros = (value) => scaled(value, 1000, [" µs", " ms", " s"]);
 const integer = (value) => value.toLocaleString("en-US");
+const isWitness = (nodeOrMember) => nodeOrMember.node_role === "witness";
 const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 function duration(ms) {
@@ -117,21 +118,38 @@ function renderTopology({ node, members }) {
   patch(byId("topology"), [
     ...points.filter((point) => hub && point !== hub).map(({ member, x, y }) =>
       svg("line", { class: tone(member), x1: hub.x, y1: hub.y, x2: x, y2: y })),
-    ...points.map(({ member, x, y }) => svg("g", { class: `${tone(member)} ${member.role}` },
+    ...points.map(({ member, x, y }) => svg("g", { class: `${tone(member)} ${member.role} ${member.node_role}` },
       svg("circle", { cx: x, cy: y, r: size }), svg("text", { x, y: y + 4.5 }, `${member.id}`))),
   ]);
 }
 
 // --- figures, members and elections ---
 
-function renderFigures(node) {
+const exact = (value) => (value < 1e7 ? integer(value) : count(value));
+
+const dataFigures = (node) => [
+  ["Keys", node.keys < 1e6 ? integer(node.keys) : count(node.keys)],
+  ["Clients", integer(node.clients), html("small", { id: "blocked" }, `${integer(node.blocked_clients)} blocked`)],
+];
+
+function witnessFigures({ snapshot_index, wanted_index, snapshot_source, scrubs, scrub_errors }) {
+  const fetching = snapshot_source ? `next from node ${snapshot_source}` : "next has no source";
+  return [
+    ["Snapshot index", snapshot_index ? exact(snapshot_index) : NONE,
+      wanted_index ? html("small", {}, fetching) : null],
+    ["Scrubs", integer(scrubs),
+      html("small", {}, `${integer(scrub_errors)} ${scrub_errors === 1 ? "error" : "errors"}`)],
+  ];
+}
+
+function renderFigures({ node, witness }) {
   const figures = [
-    ["Keys", node.keys < 1e6 ? integer(node.keys) : count(node.keys)],
-    ["Clients", integer(node.clients), html("small", { id: "blocked" }, `${integer(node.blocked_clients)} blocked`)],
+    ...(witness ? witnessFigures(witness) : dataFigures(node)),
     ["Term", integer(node.term)],
     node.restorable_since ? ["History", duration(node.time_ms - 1000 * node.restorable_since)]
-      : ["Commit index", node.commit_index < 1e7 ? integer(node.commit_index) : count(node.commit_index)],
-    ["Last save", node.saves ? `${duration(node.time_ms - 1000 * node.last_save_time)} ago` : NONE],
+      : ["Commit index", exact(node.commit_index)],
+    witness ? ["Snapshots fetched", integer(node.saves)]
+      : ["Last save", node.saves ? `${duration(node.time_ms - 1000 * node.last_save_time)} ago` : NONE],
     ["Uptime", duration(node.uptime_ms)],
   ];
   patch(byId("figures"), figures.map(([name, ...value]) =>
@@ -146,6 +164,11 @@ function diskCell({ disk, disk_wait_ms }) {
   const text = disk_wait_ms ? `${DISKS[disk]} for ${duration(disk_wait_ms)}` : DISKS[disk];
   return html("td", { class: `number disk ${text ? `disk-${disk}` : "muted unknown"}`, "data-label": "Disk" },
     text || NONE);
+}
+
+function roleName(member) {
+  if (isWitness(member)) return member.role === "learner" ? "Witness (learner)" : "Witness";
+  return member.condition === "unreachable" && member.role === "follower" ? "Voter" : capitalized(member.role);
 }
 
 function memberRow(member, node) {
@@ -164,9 +187,10 @@ function memberRow(member, node) {
     html("td", {}, hasPage ? html("a", { href: `http://${withPort(member.host, member.http_port)}/` }, name) : name,
       html("code", {}, withPort(member.host, member.port)),
       isSelf ? html("small", { class: "tag" }, "this node") : null),
-    html("td", {}, html("span", { class: `pill ${tone}` }, condition),
+    html("td", {}, html("span", { class: `pill ${tone}` },
+      isWitness(member) && member.condition === "not-serving" ? "Not ready" : condition),
       isDown && member.silent_ms ? html("small", {}, `for ${duration(member.silent_ms)}`) : null),
-    html("td", { class: member.role }, isDown && member.role === "follower" ? "Voter" : capitalized(member.role)),
+    html("td", { class: member.role }, roleName(member)),
     diskCell(member),
     cell("Lag", lag),
     cell("RTT", member.round_trip_us && !isDown ? micros(member.round_trip_us) : ""),
@@ -186,7 +210,7 @@ function renderRedisLinks({ node, source }) {
     const state = source.state === "streaming" && !source.link_up ? "reconnecting" : source.state;
     rows.push(html("li", {}, html("span", {}, "Source"), html("code", {}, withPort(source.host, source.port)),
       html("span", { class: `pill ${tone}` }, capitalized(state)),
-      html("span", { class: "muted" }, source.link_up ? `${bytes(source.lag_bytes)} behind` : "")));
+      html("span", { class: "muted" }, "lag_bytes" in source ? `${bytes(source.lag_bytes)} behind` : "")));
   }
   if (node.redis_replicas)
     rows.push(html("li", {}, html("span", {}, `Redis replicas connected to this node: ${node.redis_replicas}`)));
@@ -279,6 +303,12 @@ const CHARTS = [
     series: [["log_bytes", "Raft log"], ["snapshot_bytes", "Snapshot"]],
   },
 ];
+// A witness runs no commands and has no maxmemory.
+const WITNESS_CHARTS = [
+  { ...CHARTS[1], series: [["fsync_p99_us", "Fsync p99"]] },
+  { ...CHARTS[2], note: (node) => `${bytes(node.system_memory_bytes)} total` },
+  CHARTS[3],
+];
 
 // An axis has three labels from the top down, and maps a value to a height from 0 to 1.
 function linearAxis(chart, values) {
@@ -347,7 +377,7 @@ function chartCard(chart, { node, charts }) {
 let latest = null, receivedAt = 0;
 
 function renderCharts() {
-  patch(byId("charts"), CHARTS.map((chart) => chartCard(chart, latest)));
+  patch(byId("charts"), (latest.witness ? WITNESS_CHARTS : CHARTS).map((chart) => chartCard(chart, latest)));
 }
 
 function followPointer(event) {
@@ -368,7 +398,8 @@ function renderFreshness(tone, text) {
 
 function render(status) {
   const { node } = status;
-  const role = node.state === "up" ? node.role : node.state.replace("founding", "bootstrapping");
+  let role = node.state === "up" ? node.role : node.state.replace("founding", "bootstrapping");
+  if (isWitness(node)) role = role === "follower" ? "witness" : `witness · ${role.replace("interim-", "interim ")}`;
   patch(byId("identity"), [`${node.id ? `Node ${node.id}` : "New node"} · ${role}`,
     html("span", {}, ` · ${node.version}`)]);
   if (status.stalled_ms < STALL_MS) {
@@ -384,7 +415,8 @@ function render(status) {
   renderProgress(node);
   renderCatchUps(status);
   renderTopology(status);
-  renderFigures(node);
+  byId("witness-note").hidden = !isWitness(node);
+  renderFigures(status);
   renderMembers(status);
   renderShards(status);
   renderRedisLinks(status);

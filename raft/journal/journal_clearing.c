@@ -46,7 +46,8 @@ uint64_t journal_index_before(const struct journal *journal, uint64_t bytes) {
     uint64_t kept = journal->writer.offset;
     for (uint32_t i = journal->writer.segment; i > journal->first; i--) {
         const struct journal_segment *segment = &journal->segments[i];
-        if (segment->is_void) continue;
+        /* After a start, the writer may be at a segment that has no position yet. */
+        if (segment->is_void || segment->first_number == 0) continue;
         if (i < journal->writer.segment) kept += segment->size;
         if (kept >= bytes) return segment->before.index;
     }

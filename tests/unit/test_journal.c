@@ -489,6 +489,7 @@ static void crash_commit(struct node *node, struct random *random) {
 static void crash_compact(struct node *node, struct random *random) {
     uint64_t start = journal_start(node->journal).index;
     uint64_t commit = node->commit_index;
+    cr_assert_geq(journal_index_before(node->journal, 0), start);
     if (commit <= start || commit > node->last_index) return;
     uint64_t index = start + random_below(random, commit - start + 1);
     if (index < node->config.snapshot_index) index = node->config.snapshot_index;

@@ -310,6 +310,8 @@ void raft_on_unfit(struct raft *raft, uint32_t unfit);
 void raft_on_resign(struct raft *raft);
 /* At the end of a leader's step: hands over to a target that has the whole log, or steps aside. */
 void raft_tend_transfer(struct raft *raft);
+/* Whether a reachable voter is fit to take over from this leader. */
+bool raft_has_successor(struct raft *raft);
 /* Steps down to whoever can best go on: at once, or as soon as somebody has the whole log, but
  * within an election timeout. */
 void raft_step_aside(struct raft *raft);

@@ -417,9 +417,11 @@ static bool waits_for_own_disk(const struct raft *raft) {
     return raft_is_quorum(raft, ahead);
 }
 
-/* Every client of the cluster waits then, so this takes less time than to declare a stall. */
+/* Every client of the cluster waits then, so this takes less time than to declare a stall. The
+ * quorum that is ahead may consist of witnesses and of data nodes that should not lead. */
 static void step_aside_if_in_the_way(struct raft *raft) {
-    if (raft->role != RAFT_LEADER || !waits_for_own_disk(raft)) {
+    if (raft->role != RAFT_LEADER || !waits_for_own_disk(raft) ||
+        (raft->witnesses != 0 && !raft_has_successor(raft))) {
         raft->in_the_way_us = 0;
     } else if (raft->in_the_way_us == 0) {
         raft->in_the_way_us = raft->now_us;

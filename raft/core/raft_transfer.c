@@ -52,6 +52,10 @@ static struct raft_peer *best_target(struct raft *raft) {
     return best;
 }
 
+bool raft_has_successor(struct raft *raft) {
+    return best_target(raft) != NULL;
+}
+
 static void begin_transfer(struct raft *raft, const struct raft_peer *peer, uint64_t timeout_us) {
     if (timeout_us == 0) timeout_us = raft->config.election_us;
     raft->transfer_to = peer->id;

@@ -51,8 +51,8 @@ test('simulate', simulate, suite: 'simulator', timeout: 300,
   args: ['--seeds', is_sanitized ? '10' : '80', '--regressions', files('regressions.txt')])
 test('simulate-shards', simulate, suite: 'simulator', timeout: 300,
   args: ['--shards', '--seeds', is_sanitized ? '20' : '250', '--regressions', files('shards/regressions.txt')])
-test('simulate-witness', simulate, suite: 'simulator', timeout: 300,
-  args: ['--witness', '--first', '101', '--seeds', is_sanitized ? '3' : '20'])
+test('simulate-witness', simulate, suite: is_sanitized ? ['simulator', 'long'] : 'simulator', timeout: 900,
+  args: ['--witness', '--first', '101', '--seeds', '60'])
 if is_sanitized
   test('simulate-more', simulate, suite: ['simulator', 'long'], timeout: 300, args: ['--first', '11', '--seeds', '190'])
 endif

@@ -118,7 +118,7 @@ static bool survivor_has_crashed(struct world *world) {
 static void restart_all(struct world *world) {
     struct node *witness = &world->nodes[any_of(world, roles_witnesses(world))];
     world_black_out(world);
-    witness->wall_offset_ms = (int64_t)(4000u << world_below(world, 10));
+    witness->wall_offset_ms = (int64_t)4000 << world_below(world, 10);
     witness_checks_clock_jumps(world, witness);
 }
 

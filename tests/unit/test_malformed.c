@@ -184,7 +184,8 @@ Test(malformed, a_decision_has_a_kind_and_follows_its_command) {
         enum error error;
     } cases[] = {
         {BYTES(ONE_8 ZEROS_8 ZEROS_4 ZEROS_4 LARGEST_8), ERROR_MALFORMED},
-        {BYTES(ONE_8 ZEROS_8 ZEROS_4 "\6\0\0\0" LARGEST_8), ERROR_MALFORMED},
+        {BYTES(ONE_8 ZEROS_8 ZEROS_4 "\7\0\0\0" LARGEST_8), ERROR_MALFORMED},
+        {BYTES(ONE_8 ZEROS_8 ZEROS_4 "\6\0\0\0" ZEROS_8), ERROR_NONE},
         {BYTES(ZEROS_8 ZEROS_8 ZEROS_4 "\1\0\0\0" LARGEST_8), ERROR_RANGE},
         {BYTES(ONE_8 ZEROS_8 ZEROS_4 "\1\0\0\0" ONE_8), ERROR_RANGE},
         {BYTES(ONE_8 ZEROS_8 ZEROS_4 "\1\0\0\0" LARGEST_8), ERROR_NONE},

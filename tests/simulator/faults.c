@@ -571,8 +571,6 @@ void faults_when_fed(struct world *world, struct node *node) {
     node->fed_index = status.receive_position.index;
     /* A save replaces the file in transfer. */
     struct replica *sender = world->nodes[status.receive_node].replica;
-    /* That ends a witness's compaction, for which no replaced file is kept, so it is a fault. */
-    if (world->healed && node->replica->receiver.is_for_compaction) return;
     if (sender != NULL && world_chance(world, 700)) replica_snapshot_ask(sender);
     bool kills = world->fault_on[FAULT_kills], fails = world->fault_on[FAULT_power_losses];
     bool may_end = (kills || fails) && !world->healed && !world->is_calm;

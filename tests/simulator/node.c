@@ -561,7 +561,6 @@ static void notice_trouble(struct world *world, struct node *node) {
     world_trace(world, node->id, "n%u stops: %s", node->id, replica_trouble(node->replica));
     const uint64_t *faults = world->result->figures.faults;
     bool is_excused = faults[FAULT_disk_errors] + faults[FAULT_full_disks] > 0 ||
-                      roles_excuse_stop(world, node) ||
                       (world->ailing == node->id && world->ailment == AILMENT_full_disk);
     if (!is_excused && !world->is_hopeless) {
         world_violation(world, "n%u stops: %s", node->id, replica_trouble(node->replica));

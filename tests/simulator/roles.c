@@ -80,7 +80,6 @@ static void change_role(struct world *world, struct node *node) {
     node->is_witness = !node->is_witness;
     world_trace(world, node->id, "n%u becomes a %s", node->id,
                 node->is_witness ? "witness" : "data node");
-    if (!node->is_witness) world->witnesses.promoted_us = world->now_us;
     figures->became_witness += node->is_witness;
     figures->became_data_node += !node->is_witness;
     figures->became_witness_blocked += node->is_witness && node->had_blocked_clients;
@@ -97,12 +96,6 @@ void roles_configure(struct world *world, struct node *node, struct replica_conf
         world_paced_us(world, world->fault_on[FAULT_decays] ? 1000 : 8000, 3);
     if (node->id == world->witnesses.without_priority) config->raft.unfit |= RAFT_UNFIT_PRIORITY;
     if (node->is_witness) world_trace(world, node->id, "n%u is a witness", node->id);
-}
-
-bool roles_excuse_stop(const struct world *world, const struct node *node) {
-    uint64_t promoted_us = world->witnesses.promoted_us;
-    return node->is_witness && promoted_us != 0 && world->now_us - promoted_us < 1000 * 1000 &&
-           strstr(replica_trouble(node->replica), "no voter of the cluster is a data node") != NULL;
 }
 
 void roles_node_stops(struct node *node) {

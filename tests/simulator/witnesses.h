@@ -16,9 +16,6 @@ void roles_choose(struct world *world); /* for the founders */
 void roles_choose_for_joiner(struct world *world, struct node *node, uint32_t replaced);
 /* Settles the role of a process that is about to start. */
 void roles_configure(struct world *world, struct node *node, struct replica_config *config);
-/* A starting witness stops if all other voters have reported that they are witnesses. One of them
- * may have restarted as a data node a moment ago. */
-bool roles_excuse_stop(const struct world *world, const struct node *node);
 void roles_node_stops(struct node *node);
 /* Ends the node's process soon. The next one has the other role, if that leaves a data voter. */
 void roles_strike(struct world *world, struct node *node);

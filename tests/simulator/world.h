@@ -197,11 +197,24 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(witness_seeds)                                                                               \
     X(witness_elections)                                                                           \
     X(witness_compactions)                                                                         \
-    X(witness_installs) X(witness_scrubs) X(witness_scrub_errors) X(witness_refusals)              \
-        X(witness_reads_refused) X(witness_promises) X(witnesses_joined) X(witnesses_removed)      \
-            X(last_data_node_kept) X(became_witness) X(became_witness_blocked) X(became_data_node) \
-                X(successions) X(successions_priority_0) X(successions_halted)                     \
-                    X(successions_restarted) X(witness_copies_loaded) X(digests_diverged)
+    X(witness_installs)                                                                            \
+    X(witness_scrubs)                                                                              \
+    X(witness_scrub_errors)                                                                        \
+    X(witness_refusals)                                                                            \
+    X(witness_reads_refused)                                                                       \
+    X(witness_promises)                                                                            \
+    X(witnesses_joined)                                                                            \
+    X(witnesses_removed)                                                                           \
+    X(last_data_node_kept)                                                                         \
+    X(became_witness)                                                                              \
+    X(became_witness_blocked)                                                                      \
+    X(became_data_node)                                                                            \
+    X(successions)                                                                                 \
+    X(successions_priority_0)                                                                      \
+    X(successions_halted)                                                                          \
+    X(successions_restarted)                                                                       \
+    X(witness_copies_loaded)                                                                       \
+    X(digests_diverged)
 struct figures {
 #define FIGURE(name) uint64_t name;
     FIGURES(FIGURE)
@@ -423,7 +436,6 @@ struct witnesses {
     bool is_used;              /* in this seed */
     uint32_t without_priority; /* the node with raft-priority 0, or 0 */
 
-    uint64_t promoted_us;                /* when a witness last became a data node; 0: never */
     uint64_t commit_index, healed_index; /* now, and at the last healing */
     struct buffer log_bytes; /* a uint64_t for each committed entry: the log's size up to there */
     uint64_t largest_entry;

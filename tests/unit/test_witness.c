@@ -148,6 +148,66 @@ Test(witness, fetches_after_four_snapshots_of_a_data_node, .init = begin, .fini 
     cr_expect_eq(snapshot_of(WITNESS).position.index, snapshot_of(leader).position.index);
 }
 
+static struct replica_packet *held_requests[SEND_ASKS_MAX];
+static uint32_t held_count;
+
+static bool hold_part_request(uint32_t from, struct replica_packet *packet) {
+    if (from != WITNESS || packet->head.data[0] != PACKET_SNAPSHOT_ASK) return false;
+    cr_assert_lt(held_count, COUNT_OF(held_requests));
+    held_requests[held_count++] = packet;
+    return true;
+}
+
+static void deliver_part_requests(void) {
+    for (uint32_t i = 0; i < held_count; i++)
+        replica_box_deliver(&box, WITNESS, held_requests[i]);
+    held_count = 0;
+    replica_box_run(&box, 10 * 1000);
+}
+
+static uint64_t kept_bytes(void) {
+    return replica_sender_kept_bytes(box.replicas[1]) + replica_sender_kept_bytes(box.replicas[2]);
+}
+
+/* Both data nodes save in each round trip of the witness. */
+static void save_during_fetch(void) {
+    deliver_part_requests();
+    expect_reply(leader, "INCR saves\r\nDEL saves\r\n", ":1\r\n:1\r\n");
+    cr_assert(replica_box_snapshot(&box, 1));
+    cr_assert(replica_box_snapshot(&box, 2));
+}
+
+static void begin_slow_fetch(void) {
+    init();
+    box.part_size = 64;
+    replica_box_start(&box);
+    find_roles();
+    write_keys(leader, 10);
+    box.delays = hold_part_request;
+    replica_snapshot_ask(box.replicas[WITNESS]);
+}
+
+Test(witness, completes_a_fetch_between_frequent_saves, .init = begin_slow_fetch, .fini = end) {
+    for (uint32_t round = 0; round < 100 && snapshot_of(WITNESS).made == 0; round++)
+        save_during_fetch();
+    cr_expect_gt(snapshot_of(WITNESS).made, 0);
+    cr_expect_eq(box.replicas[follower]->catch_ups.retained_index, UINT64_MAX);
+    box.delays = NULL;
+    deliver_part_requests();
+    run(5 * SECOND_US);
+    cr_expect_eq(kept_bytes(), 0);
+}
+
+Test(witness, no_file_stays_for_a_fetch_that_has_stopped, .init = begin_slow_fetch, .fini = end) {
+    for (uint32_t round = 0; round < 100 && kept_bytes() == 0; round++)
+        save_during_fetch();
+    cr_expect_gt(kept_bytes(), 0);
+    replica_box_kill(&box, WITNESS);
+    deliver_part_requests();
+    run(31 * SECOND_US);
+    cr_expect_eq(kept_bytes(), 0);
+}
+
 Test(witness, a_request_for_a_snapshot_fails_without_a_data_node, .init = begin, .fini = end) {
     replica_box_kill(&box, 1);
     replica_box_kill(&box, 2);
@@ -302,10 +362,26 @@ Test(witness, the_last_data_node_stays, .init = begin, .fini = end) {
     cr_expect_str_eq(status.reason, "no data node would be left among the voters");
 
     restart(leader, true);
-    run(SECOND_US);
+    run(2 * SECOND_US);
     expect_trouble(leader, "no voter of the cluster is a data node");
     restart(leader, false);
     cr_expect(replica_box_settle(&box));
+}
+
+/* The box reports no broken link, as after a power loss. */
+Test(witness, does_not_stop_for_the_former_role_of_a_node, .init = begin, .fini = end) {
+    struct replica_change change = {.kind = REPLICA_REMOVE, .id = follower};
+    cr_assert_eq(replica_box_change(&box, leader, &change).state, REPLICA_CHANGE_DONE);
+    replica_box_kill(&box, follower);
+    run(SECOND_US);
+    restart(leader, true);
+    run(SECOND_US * 3 / 10);
+    replica_box_kill(&box, WITNESS);
+    run(5 * SECOND_US);
+    cr_assert_eq(replica_state(box.replicas[leader]), REPLICA_RUNNING);
+    restart(WITNESS, false);
+    cr_assert(replica_box_settle(&box));
+    cr_expect_eq(replica_box_leader(&box), WITNESS);
 }
 
 Test(witness, refuses_to_run_beside_an_older_node, .init = begin, .fini = end) {

@@ -15,6 +15,8 @@
 
 enum { WITNESS_BODY_SIZE = 8, REPORT_HEAD_SIZE = 28 };
 enum { REPORT_CAN_SAVE = 1, REPORT_HAS_DIVERGED = 2, REPORT_IS_OPEN = 4 };
+/* The pause is shorter than the interval between a witness's reports. */
+enum { CONFIRMATION_ROUNDS = 4, CONFIRMATION_PAUSE_US = 200 * 1000 };
 
 /* --- roles ------------------------------------------------------------------------------------ */
 
@@ -52,16 +54,29 @@ void roles_forget(struct replica *replica, uint32_t node) {
     replica->witness.reports[node].received_us = 0;
 }
 
+/* A report may come from a process that has since been restarted as a data node. Such a process
+ * cannot report again and again, so all of these nodes must do that. */
+static bool are_confirmed_witnesses(struct replica *replica, uint32_t nodes) {
+    struct role_confirmation *confirmation = &replica->witness.confirmation;
+    if ((nodes & ~confirmation->reported) != 0) return false;
+    confirmation->reported = 0;
+    confirmation->next_round_us = replica->now.now_us + CONFIRMATION_PAUSE_US;
+    return nodes == 0 || ++confirmation->rounds >= CONFIRMATION_ROUNDS;
+}
+
 /* Only the node that has just become a witness stops, and only on the word of all the others. */
 static void fail_without_data_voter(struct replica *replica) {
     if (!replica->config.is_witness || replica->statistics.origins_opened > 0) return;
     const struct members *members = raft_members(replica->raft);
     uint32_t voters = members_voters(members) | members_next_voters(members);
-    uint32_t self = 1u << replica->config.raft.id;
-    if ((voters & self) == 0 || (voters & ~self & ~replica->roles.reported_witnesses) != 0) return;
-    if (!raft_members_are_committed(replica->raft) ||
-        replica->config.raft.joined_index > raft_members_index(replica->raft))
+    uint32_t others = voters & ~(1u << replica->config.raft.id);
+    if (others == voters || (others & ~replica->roles.reported_witnesses) != 0 ||
+        !raft_members_are_committed(replica->raft) ||
+        replica->config.raft.joined_index > raft_members_index(replica->raft)) {
+        replica->witness.confirmation.rounds = 0;
         return;
+    }
+    if (!are_confirmed_witnesses(replica, others)) return;
     replica->witness.is_rejected = true;
     replica_fail(replica, "no voter of the cluster is a data node: start this node with "
                           "raft-role data");
@@ -105,6 +120,8 @@ enum error roles_receive_witness(struct replica *replica, uint32_t from, struct 
     if (body.size != WITNESS_BODY_SIZE || load_u64(body.data) > TIME_MAX_MS) return ERROR_MALFORMED;
     bool is_new = (replica->roles.reported_witnesses & 1u << from) == 0;
     roles_note(replica, from, true);
+    struct role_confirmation *confirmation = &replica->witness.confirmation;
+    if (replica->now.now_us >= confirmation->next_round_us) confirmation->reported |= 1u << from;
     log_clock_hear(&replica->clock, from, load_u64(body.data), replica->now.now_us);
     replica->keen_nodes &= ~(1u << from);
     replica->witness.reports[from].received_us = 0;

@@ -203,7 +203,9 @@ void catch_up_tend(struct replica *replica) {
         catch_up->is_retained = catch_up_retains(replica, node, &replica->disk_space.budget);
         if (catch_up->is_retained && catch_up->report.index < catch_ups->retained_index)
             catch_ups->retained_index = catch_up->report.index;
-        if (!catch_up->is_retained || catch_up->report.phase == CATCH_UP_LOG)
+        bool needs_file = catch_up->is_retained && catch_up->report.phase != CATCH_UP_LOG;
+        if (!needs_file &&
+            !replica_sender_keeps_for_witness(replica, node, &replica->disk_space.budget))
             replica_sender_release(replica, node);
     }
 }

@@ -106,6 +106,9 @@ bool replica_sender_is_busy(const struct replica *replica);
 void replica_sender_keep_file(struct replica *replica, char name[DISK_NAME_SIZE]);
 /* That rename has failed. */
 void replica_sender_rename_failed(struct replica *replica);
+/* Whether `node` is a witness that compacts its log, and its file may stay under this budget. */
+bool replica_sender_keeps_for_witness(const struct replica *replica, uint32_t node,
+                                      const struct disk_budget *budget);
 /* No file is kept for this node any more. */
 void replica_sender_release(struct replica *replica, uint32_t node);
 /* The size of the replaced snapshots that are kept. */

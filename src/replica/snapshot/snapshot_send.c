@@ -10,8 +10,9 @@
  * SEND_ASKS_MAX is dropped, as if lost on the way.
  *
  * A file that is replaced during a transfer stays under a temporary name for as long as catch_up.c
- * retains the log after it. If it cannot stay, the receiver gets GONE and starts again. To save
- * that space, automatic snapshots are postponed for a limited time while a node is being fed.
+ * retains the log after it, or a witness fetches it to compact its own log. If it cannot stay, the
+ * receiver gets GONE and starts again. To save that space, automatic snapshots are postponed for a
+ * limited time while a node is being fed.
  *
  * The disk may have changed a file since it was checked. The receiver finds out, and asks for all
  * of it again; so a file that cannot be read, or that somebody begins anew with who had all of it,
@@ -86,6 +87,23 @@ static void tell_gone(struct replica *replica, const struct asked_part *ask) {
 
 /* --- replaced files -------------------------------------------------------------------------- */
 
+/* A witness that reports no catch-up has its own log, and needs only the file. */
+static bool fetches_for_compaction(const struct replica *replica, uint32_t node) {
+    return replica_knows_as_witness(replica, node) &&
+           replica->catch_ups.nodes[node].report.phase == CATCH_UP_NONE;
+}
+
+bool replica_sender_keeps_for_witness(const struct replica *replica, uint32_t node,
+                                      const struct disk_budget *budget) {
+    const struct snapshot_sender *sender = &replica->sender;
+    /* After the last part, only lost ones are requested. */
+    uint64_t patience_us =
+        sender->witness_sent_us[node] != 0 ? FED_US : catch_up_window_us(replica);
+    return fetches_for_compaction(replica, node) &&
+           replica->now.now_us - sender->files[node].asked_us < patience_us &&
+           !budget->is_cramped && !disk_space_is_urgent(replica);
+}
+
 /* The first node for which this replaced file is kept, or 0. */
 static uint32_t first_user(const struct snapshot_sender *sender, const struct snapshot_file *file) {
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++)
@@ -99,7 +117,8 @@ void replica_sender_keep_file(struct replica *replica, char name[DISK_NAME_SIZE]
     for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++) {
         struct sent_file *sent = &replica->sender.files[node];
         if (sent->file.size == 0 || sent->is_replaced) continue;
-        if (!catch_up_retains(replica, node, &budget)) {
+        if (!catch_up_retains(replica, node, &budget) &&
+            !replica_sender_keeps_for_witness(replica, node, &budget)) {
             *sent = (struct sent_file){0};
             continue;
         }
@@ -154,9 +173,11 @@ static void begin_read(struct replica *replica, uint32_t at, const struct asked_
                        const struct sent_file *source) {
     const struct snapshot_file *file = &source->file;
     uint64_t left = file->size - ask->offset, size = ask->size < left ? ask->size : left;
-    if (ask->file.size > 0) { /* The receiver has settled on this file. */
+    /* The receiver has settled on this file. A witness takes the first one that it gets. */
+    if (ask->file.size > 0 || fetches_for_compaction(replica, ask->from)) {
         if (!source->is_replaced) replica_sender_release(replica, ask->from);
         replica->sender.files[ask->from] = *source;
+        replica->sender.files[ask->from].asked_us = replica->now.now_us;
         catch_up_note_request(replica, ask);
     }
     replica->sender.reads[at].ask = *ask;
@@ -186,8 +207,8 @@ static uint64_t last_witness_part_us(const struct snapshot_sender *sender) {
     return sent_us;
 }
 
-/* A new file would end the fetch of another witness, for which no replaced file is kept. A witness
- * that has to wait asks again. */
+/* A new file would end the fetch of another witness if there is no space to keep the replaced one.
+ * A witness that has to wait asks again. */
 static bool may_ask_for_file(const struct replica *replica, uint32_t node) {
     if (!replica_knows_as_witness(replica, node)) return replica->leading;
     uint64_t sent_us = last_witness_part_us(&replica->sender);
@@ -236,9 +257,7 @@ static void send_part(struct replica *replica, const struct asked_part *ask,
         sender->fed_since_us = replica->now.now_us;
     sender->fed_generation = replica->snapshots.generation;
     bool is_last = ask->offset + part.size == file.size;
-    bool is_for_compaction = replica_knows_as_witness(replica, ask->from) &&
-                             replica->catch_ups.nodes[ask->from].report.phase == CATCH_UP_NONE;
-    if (is_for_compaction)
+    if (fetches_for_compaction(replica, ask->from))
         sender->witness_sent_us[ask->from] = is_last ? 0 : replica->now.now_us;
     else
         sender->sent_us = replica->now.now_us;

@@ -194,6 +194,7 @@ struct sent_file {
     struct snapshot_file file; /* size 0: none */
     bool is_replaced;          /* it is no longer SNAPSHOT_NAME, but has snapshot_sent_name() */
     uint64_t generation;       /* of struct snapshots, while it had that name */
+    uint64_t asked_us;         /* when a part of it was last requested */
 };
 
 /* snapshot_send.c */
@@ -364,6 +365,12 @@ struct witness_scrub {
     char *room;
     uint64_t completed, errors;
 };
+/* roles.c: consecutive rounds in which all other voters have reported that they are witnesses. */
+struct role_confirmation {
+    uint32_t rounds;
+    uint32_t reported;      /* the nodes that have done so in the present round */
+    uint64_t next_round_us; /* earlier reports do not count */
+};
 struct witness {
     struct data_report reports[RAFT_NODES_MAX + 1]; /* by node */
     uint64_t settings_index; /* the applied index of the report with the next three fields */
@@ -371,6 +378,7 @@ struct witness {
     struct source_state source;
     uint64_t disagreement_index;
     bool is_rejected; /* replica_role_is_rejected() */
+    struct role_confirmation confirmation;
     struct witness_fetch fetch;
     struct witness_scrub scrub;
 };

@@ -108,10 +108,21 @@ static bool needs_snapshot_from_here(const struct replica *replica,
            is_fresh(replica, report) && replica_state_index(replica) >= report->needed_index;
 }
 
+/* A follower that is behind the log cannot promise until the leader has an intact file for it. */
+static bool must_replace_offered_snapshot(const struct replica *replica) {
+    if (!replica->leading || !(replica->snapshots.is_wanted || replica->snapshots.is_unsure))
+        return false;
+    struct raft_peer_status peers[RAFT_NODES_MAX];
+    uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        if (peers[i].state == RAFT_PEER_SNAPSHOT && peers[i].is_heard) return true;
+    return false;
+}
+
 bool replica_peer_needs_snapshot(const struct replica *replica) {
     for (uint32_t id = 1; id <= RAFT_NODES_MAX; id++)
         if (needs_snapshot_from_here(replica, &replica->halt.reports[id])) return true;
-    return false;
+    return must_replace_offered_snapshot(replica);
 }
 
 enum error replica_receive_halt(struct replica *replica, uint32_t from, struct bytes body) {

@@ -21,11 +21,12 @@ void replica_send_skips(struct replica *replica, const struct raft_message *appe
 }
 
 /* A node that is fetching a replaced snapshot is offered that one (snapshot_send.c). Otherwise it
- * would request the newest one after a restart, and again just after the install. */
+ * would request the newest one after a restart, and again just after the install. A file that the
+ * log no longer continues is of no use to it. */
 static void encode_offer(const struct replica *replica, struct raft_message offer,
                          struct buffer *out) {
     const struct sent_file *sent = &replica->sender.files[offer.to];
-    if (sent->is_replaced) {
+    if (sent->is_replaced && sent->file.position.index >= raft_base_index(replica->raft)) {
         offer.as.snapshot.index = sent->file.position.index;
         offer.as.snapshot.last_term = sent->file.position.term;
         offer.as.snapshot.hash = sent->file.position.hash;

@@ -136,7 +136,7 @@ void witness_checks_committed(struct world *world, const char *image, bool is_of
 
 /* --- at rest -------------------------------------------------------------------------------- */
 
-/* Only whole segments are removed, and a segment ends after the entry that fills it. The log that
+/* Only whole segments are removed, and the log cannot start in the middle of an entry. The log that
  * a node needed to catch up stays for a minute if its last report was lost (catch_up.c). */
 static bool has_bounded_log(const struct world *world, const struct node *node) {
     const struct witnesses *witnesses = &world->witnesses;
@@ -147,7 +147,9 @@ static bool has_bounded_log(const struct world *world, const struct node *node) 
     bound += world->replica_config.journal_segment_size_max + witnesses->largest_entry;
     uint64_t start = journal_start(replica_journal(node->replica)).index;
     uint64_t retained = node->replica->catch_ups.retained_index;
-    if (retained != UINT64_MAX) start = node->replica->snapshots.position.index;
+    uint64_t snapshot = node->replica->snapshots.position.index;
+    if (retained != UINT64_MAX || !journal_can_compact(replica_journal(node->replica), snapshot))
+        start = snapshot;
     return bytes_up_to(witnesses, UINT64_MAX) - bytes_up_to(witnesses, start) <= bound;
 }
 

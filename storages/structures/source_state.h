@@ -66,7 +66,7 @@ static inline bool source_is_changing_roles(const struct source_state *source) {
     return source->phase >= SOURCE_ENDING;
 }
 
-/* INFO's master_link_status. */
+/* As the log last recorded it. */
 static inline bool source_link_is_up(const struct source_state *source) {
     return source->is_linked && source->phase != SOURCE_LOADING;
 }

@@ -103,6 +103,12 @@ static const struct {
       .unreachable = 1 << 2 | 1 << 3},
      "warning",
      "Nodes 2 and 3 are unreachable; the cluster is serving, but only node 1 has"},
+    {{SERVING, .voters = 2, .voters_available = 2, .witnesses = 1 << 2, .data_available = 1 << 1},
+     "ok",
+     "only node 1 has the data loaded. Any failure would"},
+    {{THREE_UP, .witnesses = 1 << 3 | 1 << 4, .is_learner = true, .held_witnesses = 1 << 4},
+     "warning",
+     "A witness stays a learner"},
     /* A quorum would remain, but no data node. */
     {{THREE_UP, .witnesses = 1 << 2 | 1 << 3, .data_available = 1 << 1},
      "ok",

@@ -82,8 +82,19 @@ static void fail_without_data_voter(struct replica *replica) {
                           "raft-role data");
 }
 
+/* A witness's Sentinel port tells clients where to write, so this does not wait for the interval.
+ */
+static void report_source_change(struct replica *replica) {
+    enum source_phase phase = storages_source(replica->storages)->phase;
+    if (LIKELY(phase == replica->roles.reported_phase)) return;
+    replica->roles.reported_phase = phase;
+    for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++)
+        roles_send_report(replica, node);
+}
+
 void roles_tend(struct replica *replica) {
     struct roles *roles = &replica->roles;
+    if (roles->reported_witnesses != 0) report_source_change(replica);
     if (LIKELY(!roles->is_outdated)) return;
     roles->is_outdated = false;
     uint32_t witnesses = replica_witnesses(replica);

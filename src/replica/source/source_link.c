@@ -279,11 +279,15 @@ void source_link_confirm_takeover(struct source_link *link) {
 
 /* --- the lag ---------------------------------------------------------------------------------- */
 
+bool source_link_is_currently_up(const struct replica *replica) {
+    return source_link_is_up(storages_source(replica->storages)) && replica_serves(replica) &&
+           replica_obstacle(replica) == OBSTACLE_NONE;
+}
+
 int64_t source_current_lag_bytes(const struct replica *replica) {
     const struct source_state *source = storages_source(replica->storages);
     if (!source_is_followed(source)) return 0;
-    bool is_current = replica_serves(replica) && replica_obstacle(replica) == OBSTACLE_NONE;
-    return is_current ? source_lag_bytes(source) : -1;
+    return source_link_is_currently_up(replica) ? source_lag_bytes(source) : -1;
 }
 
 /* --- each iteration --------------------------------------------------------------------------- */

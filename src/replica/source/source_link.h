@@ -75,6 +75,8 @@ enum source_takeover source_link_take_over(struct source_link *link,
 /* A replica has acknowledged the stream of the present takeover, or has asked to resume it. */
 void source_link_confirm_takeover(struct source_link *link);
 
-/* INFO's source_lag_bytes, on any node. It is -1 if the lag is unknown, which includes a node whose
- * state cannot advance, for lack of a leader or of a working disk. */
+/* INFO's master_link_status, on any node. It is down if the node's state cannot advance, for lack
+ * of a leader or of a working disk: the log cannot record the loss of the link then. */
+bool source_link_is_currently_up(const struct replica *replica);
+/* INFO's source_lag_bytes, on any node. It is -1 if the lag is unknown. */
 int64_t source_current_lag_bytes(const struct replica *replica);

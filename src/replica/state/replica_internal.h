@@ -334,6 +334,7 @@ struct roles {
     uint32_t reported_witnesses; /* those of them that are witnesses */
     uint32_t in_effect;          /* replica_witnesses() as the core knows it */
     bool is_outdated;
+    enum source_phase reported_phase; /* the last one that was sent to all witnesses */
 };
 
 /* What a data node last told this witness. */

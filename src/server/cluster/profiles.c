@@ -54,7 +54,7 @@ static bool find_member(const struct server *server, uint32_t id, struct member 
 
 static bool serves(const struct server *server) {
     const struct replica *replica = server->replica;
-    return server->has_served && !replica_is_witness(replica) &&
+    return server->has_served && !server->initial_source_waits && !replica_is_witness(replica) &&
            replica_state(replica) == REPLICA_RUNNING && !replica_is_unloaded(replica) &&
            !replica_is_halted(replica) && replica_outage(replica) != OUTAGE_OWN_DISK;
 }

@@ -52,7 +52,7 @@ static void reply_master_role(struct command_call *call, const struct server *se
 static void run_role(struct command_call *call) {
     const struct server *server = call_server(call);
     if (source_is_followed(storages_source(call->storages))) {
-        source_info_reply_role(storages_source(call->storages), call->reply);
+        source_info_reply_role(server, call->reply);
         return;
     }
     if (status_is_master(server)) {

@@ -96,7 +96,9 @@ static void append_risk(struct buffer *text, const struct health_facts *facts) {
     if (__builtin_popcount(facts->data_available) == 1)
         buffer_append_format(text, ", but only node %d has the data loaded. %s failure",
                              __builtin_ctz(facts->data_available),
-                             spare_voters(facts) > 0 ? "Its" : "Another");
+                             spare_voters(facts) > 0                   ? "Its"
+                             : facts->voters_available < facts->voters ? "Another"
+                                                                       : "Any");
     else
         buffer_append_format(text, ", but another failure");
     bool has_second_copy =
@@ -362,6 +364,10 @@ static const struct health witness_corruption = {
     "a new snapshot.",
     "Keep the data nodes running until it has finished, then check its disk.", "operate/disks.md"};
 
+static const struct health held_witness = {
+    "warning", "A witness stays a learner, because it would replace the last data node.",
+    "Remove it, or restart it with raft-role data.", "operate/membership.md"};
+
 static const struct health witness_cannot_hand_over = {
     "critical",
     "No data node has the newest writes, and this witness's snapshot or log is unusable.",
@@ -394,6 +400,7 @@ struct health health_assess(const struct health_facts *facts) {
         facts->source == HEALTH_SOURCE_CUT_OVER_STUCK)
         return source_cases[facts->source];
     if (facts->replaces_files) return witness_corruption;
+    if (facts->held_witnesses != 0) return held_witness;
     if (facts->is_learner)
         return (struct health){"starting", "This node is a learner and is catching up.",
                                "No action is needed. It becomes a voter automatically.",

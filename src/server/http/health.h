@@ -42,6 +42,7 @@ struct health_facts {
     uint32_t data_available;  /* the data nodes among the available voters */
     uint32_t interim_leader;  /* the id of the witness that leads; 0: none */
     uint32_t paced_successor; /* the id of the node for which this leader slows writes; 0: none */
+    uint32_t held_witnesses;  /* learners that are to replace the last data node among the voters */
     bool is_witness;          /* this node; is_ready then means that it participates */
     bool sees_divergence, replaces_files, lacks_snapshot_source; /* only on a witness */
 };

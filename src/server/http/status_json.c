@@ -89,6 +89,21 @@ static void add_member_facts(const struct observation *now, const struct charts 
     }
 }
 
+static uint32_t held_witnesses(const struct member_statuses *members) {
+    uint32_t data_voters = 0, held = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct node_figures *figures = &members->at[i].figures;
+        if (figures->standing == RAFT_VOTER && !figures->is_witness)
+            data_voters |= 1u << figures->member.id;
+    }
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct node_figures *figures = &members->at[i].figures;
+        if (figures->is_witness && data_voters == 1u << figures->member.replaces)
+            held |= 1u << figures->member.id;
+    }
+    return held;
+}
+
 /* A new node is not among the members that it knows of until it has loaded a snapshot. */
 static void add_catch_up_facts(const struct observation *now, struct health_facts *facts) {
     const struct server *server = now->server;
@@ -164,6 +179,7 @@ static void put_health(const struct observation *now, const struct charts *chart
         .has_leader = has_reachable_leader(&now->members),
         .is_ready = now->readiness.participates,
         .voters = now->members.voters,
+        .held_witnesses = held_witnesses(&now->members),
         .outage = replica_outage(server->replica),
         .source = source_health(storages_source(replica_storages(server->replica))),
         .lacks_space = replica_lacks_space(server->replica),
@@ -252,7 +268,7 @@ static void put_source(struct replica *replica, struct buffer *out) {
     put_text(out, "host", source->host);
     put_number(out, "port", source->port);
     put_text(out, "state", source_phase_name(source->phase));
-    put_flag(out, "link_up", source_link_is_up(source));
+    put_flag(out, "link_up", source_link_is_currently_up(replica));
     int64_t lag_bytes = source_current_lag_bytes(replica);
     if (lag_bytes >= 0) put_number(out, "lag_bytes", (uint64_t)lag_bytes);
     buffer_append_byte(out, '}');

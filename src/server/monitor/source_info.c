@@ -26,7 +26,8 @@ static void print_sync(const struct server *server, const struct source_state *s
 
 void source_info_print(const struct server *server, struct buffer *out) {
     const struct source_state *source = server_source(server);
-    bool is_up = source_link_is_up(source), is_loading = source->phase == SOURCE_LOADING;
+    bool is_up = source_link_is_currently_up(server->replica);
+    bool is_loading = source->phase == SOURCE_LOADING;
     buffer_append_format(out,
                          "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n"
                          "master_link_status:%s\r\nmaster_last_io_seconds_ago:%" PRId64 "\r\n"
@@ -36,9 +37,10 @@ void source_info_print(const struct server *server, struct buffer *out) {
                          is_up ? seconds_since(server, source->heard_ms) : -1, is_loading,
                          source->offset, source->offset);
     if (is_loading) print_sync(server, source, out);
+    int64_t down_ms = source_link_is_up(source) ? source->heard_ms : source->down_ms;
     if (!is_up)
         buffer_append_format(out, "master_link_down_since_seconds:%" PRId64 "\r\n",
-                             seconds_since(server, source->down_ms));
+                             seconds_since(server, down_ms));
     /* A Sentinel never promotes a replica of priority 0. */
     int64_t priority =
         source->phase == SOURCE_STREAMING ? CONFIG_NUMBER(&server->config, REPLICA_PRIORITY) : 0;
@@ -48,8 +50,9 @@ void source_info_print(const struct server *server, struct buffer *out) {
                          priority);
 }
 
-void source_info_reply_role(const struct source_state *source, struct reply *reply) {
-    bool is_up = source_link_is_up(source);
+void source_info_reply_role(const struct server *server, struct reply *reply) {
+    const struct source_state *source = server_source(server);
+    bool is_up = source_link_is_currently_up(server->replica);
     const char *state = is_up ? "connected" : "connect";
     reply_array(reply, 5);
     reply_bulk_text(reply, "slave");

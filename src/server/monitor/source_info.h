@@ -6,4 +6,4 @@
 
 /* The lines of INFO replication from `role` to `connected_slaves`. */
 void source_info_print(const struct server *server, struct buffer *out);
-void source_info_reply_role(const struct source_state *source, struct reply *reply);
+void source_info_reply_role(const struct server *server, struct reply *reply);

@@ -75,7 +75,11 @@ void sentinel_read_topology(const struct server *server, struct sentinel_topolog
         struct sentinel_node *node = &topology->nodes[i];
         read_node(server, &figures[i], node);
         bool awaits_profile = !node->has_profile && figures[i].protocol >= LEVEL_OF_REPLICATION;
-        if (node->id == sentinel_known_leader(server) && node->is_connected && !awaits_profile)
+        /* A new cluster may be about to follow a Redis, which only its data nodes know. */
+        bool is_starting = replica_is_witness(server->replica) && !node->serves &&
+                           topology->writer == SENTINEL_WRITER_LEADER;
+        if (node->id == sentinel_known_leader(server) && node->is_connected && !awaits_profile &&
+            !is_starting)
             topology->leader = node->id;
     }
 }

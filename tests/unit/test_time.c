@@ -48,6 +48,19 @@ static void hear(struct log_clock *clock, const int32_t ahead_ms[5], uint64_t no
     }
 }
 
+Test(time, late_reports_alone_do_not_move_wall_time) {
+    const uint32_t voters = 1 << 1 | 1 << 2 | 1 << 3;
+    struct log_clock clock = {0};
+    int64_t offset_ms = 0;
+    log_clock_set(&clock, NOON_MS, 0);
+    log_clock_hear(&clock, 2, NOON_MS, 2 * SECOND);
+    log_clock_hear(&clock, 3, NOON_MS, 2 * SECOND);
+    for (uint64_t now_us = 2 * SECOND; now_us < 10 * SECOND; now_us += SECOND / 4) {
+        log_clock_hear(&clock, 1, NOON_MS + now_us / 1000, now_us);
+        cr_expect_not(log_clock_wants_offset(&clock, voters, now_us, &offset_ms));
+    }
+}
+
 Test(time, wall_time_is_what_a_majority_of_the_clocks_shows) {
     for (size_t i = 0; i < COUNT_OF(clock_cases); i++) {
         struct log_clock clock = {0};

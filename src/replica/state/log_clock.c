@@ -56,6 +56,16 @@ uint32_t log_clock_wall(const struct log_clock *clock, uint32_t voters, uint64_t
     return count;
 }
 
+/* A report that has waited for a busy leader makes its sender's clock look slow. So a majority must
+ * have reported again since wall time began to look wrong. */
+static bool is_confirmed(const struct log_clock *clock, uint32_t voters, uint64_t now_us) {
+    int count = 0;
+    for (uint32_t node = 1; node <= RAFT_NODES_MAX; node++)
+        count += (voters >> node & 1) != 0 &&
+                 clock->told[node].at_us >= clock->wrong_since_us + WRONG_US / 2;
+    return now_us - clock->wrong_since_us >= WRONG_US && count > __builtin_popcount(voters) / 2;
+}
+
 bool log_clock_wants_offset(struct log_clock *clock, uint32_t voters, uint64_t now_us,
                             int64_t *offset_ms) {
     struct wall_range range;
@@ -75,7 +85,7 @@ bool log_clock_wants_offset(struct log_clock *clock, uint32_t voters, uint64_t n
     if (clock->wrong_since_us == 0) clock->wrong_since_us = now_us;
     /* The delay lets the voters' clocks be compared. A single voter has nothing to wait for. */
     bool is_single = __builtin_popcount(voters) == 1;
-    if (!is_single && now_us - clock->wrong_since_us < WRONG_US) return false;
+    if (!is_single && !is_confirmed(clock, voters, now_us)) return false;
     *offset_ms = right_ms - log_ms;
     return true;
 }

@@ -19,7 +19,7 @@ struct journal_fetch {
 
     struct log_position previous;
     uint64_t next_index; /* of the entry that comes next: from - 1 at first */
-    struct buffer partial;
+    struct chunk *partial;
     struct log_place partial_place;
     bool has_partial;
 
@@ -42,7 +42,7 @@ static void fetch_destroy(struct journal_fetch *fetch) {
     fetch_clear_entries(fetch);
     chunk_release(fetch->store);
     memory_release(fetch->entries);
-    buffer_clear(&fetch->partial);
+    journal_drop_partial(&fetch->partial);
     reader_clear(&fetch->reader);
     memory_release(fetch);
 }
@@ -59,7 +59,7 @@ static void fetch_add(struct journal_fetch *fetch, struct bytes image) {
         fetch->entries =
             memory_resize(fetch->entries, fetch->entry_capacity * sizeof(*fetch->entries));
     }
-    fetch->entries[fetch->entry_count++] = journal_store(&fetch->store, image);
+    fetch->entries[fetch->entry_count++] = journal_store(&fetch->store, fetch->partial, image);
     fetch->entry_bytes += image.size;
 }
 
@@ -100,7 +100,7 @@ static bool fetch_record(struct journal *journal, struct journal_fetch *fetch,
         fetch->has_partial = false;
         return fetch_image(journal, fetch, record->payload, record->number);
     case RECORD_FIRST:
-        fetch->partial.size = 0;
+        journal_drop_partial(&fetch->partial);
         fetch->partial_place.number = record->number;
         fetch->has_partial = true;
         break;
@@ -108,12 +108,15 @@ static bool fetch_record(struct journal *journal, struct journal_fetch *fetch,
         break;
     }
     if (!fetch->has_partial) return true; /* The walk began in the middle of an entry. */
-    buffer_append_bytes(&fetch->partial, record->payload);
+    if (!journal_add_fragment(&fetch->partial, record->payload)) {
+        fetch_finish(fetch, ERROR_DAMAGED);
+        return false;
+    }
     if (record->type != RECORD_LAST) return true;
     fetch->has_partial = false;
-    struct bytes image = buffer_bytes(&fetch->partial);
+    struct bytes image = bytes_of(fetch->partial->data, fetch->partial->used);
     bool goes_on = fetch_image(journal, fetch, image, fetch->partial_place.number);
-    buffer_clear(&fetch->partial);
+    journal_drop_partial(&fetch->partial);
     return goes_on;
 }
 

@@ -243,7 +243,7 @@ struct journal_recovery {
     struct journal_way way;
 
     struct journal_reader reader;
-    struct buffer partial; /* pieces of a large entry */
+    struct chunk *partial; /* pieces of a large entry */
     struct log_place partial_place;
     bool has_partial;
     struct chunk *store;
@@ -435,5 +435,10 @@ struct journal_segment *journal_plan_segment(struct journal *journal);
 /* Adds one that is there. */
 struct journal_segment *journal_add_segment(struct journal *journal);
 
-/* Copies an image to where entries live, in *chunk or a new one put there. */
-struct entry journal_store(struct chunk **chunk, struct bytes image);
+/* A large entry is assembled in the chunk in which it stays, so that it is in memory only once.
+ * *partial is NULL before the first fragment. False: the fragments exceed the entry's size. */
+bool journal_add_fragment(struct chunk **partial, struct bytes fragment) MUST_USE;
+void journal_drop_partial(struct chunk **partial);
+/* Copies an image to *chunk or to a new chunk put there. An image in `partial` stays where it is.
+ */
+struct entry journal_store(struct chunk **chunk, struct chunk *partial, struct bytes image);

@@ -75,7 +75,7 @@ static void end_in_damage(struct journal *journal) {
     struct journal_recovery *recovery = &journal->recovery;
     release_up_to(recovery, UINT64_MAX);
     reader_clear(&recovery->reader);
-    buffer_clear(&recovery->partial);
+    journal_drop_partial(&recovery->partial);
     recovery->phase = JOURNAL_PHASE_DAMAGED;
     recovery->is_closed = false;
     recovery->torn_bytes = 0;
@@ -615,7 +615,7 @@ static const char *replay_image(struct journal *journal, struct bytes image,
         return "the entry breaks the hash chain";
     note_term(journal, position.term);
     log_shape_add(shape, shape->last_index + 1, position, place);
-    held_push(recovery, journal_store(&recovery->store, image));
+    held_push(recovery, journal_store(&recovery->store, recovery->partial, image));
     return NULL;
 }
 
@@ -628,21 +628,20 @@ static const char *replay_piece(struct journal *journal, const struct record *re
                                 struct log_place place) {
     struct journal_recovery *recovery = &journal->recovery;
     if (record->type == RECORD_FIRST) {
-        recovery->partial.size = 0;
+        journal_drop_partial(&recovery->partial);
         recovery->partial_place = place;
         recovery->has_partial = true;
     }
     if (!recovery->has_partial) return "the first fragment of an entry is missing";
-    buffer_append_bytes(&recovery->partial, record->payload);
-    if (recovery->partial.size > entry_size(recovery->partial.data))
+    if (!journal_add_fragment(&recovery->partial, record->payload))
         return "the fragments of an entry exceed its size";
     if (record->type != RECORD_LAST) return NULL;
     recovery->has_partial = false;
-    struct bytes image = buffer_bytes(&recovery->partial);
+    struct bytes image = bytes_of(recovery->partial->data, recovery->partial->used);
     enum error error = image_error(image);
     if (error != ERROR_NONE) return error_text(error);
     const char *problem = replay_image(journal, image, recovery->partial_place);
-    buffer_clear(&recovery->partial);
+    journal_drop_partial(&recovery->partial);
     return problem;
 }
 
@@ -970,7 +969,7 @@ static void finish(struct journal *journal) {
     release_up_to(recovery, UINT64_MAX);
     recovery->phase = JOURNAL_PHASE_DONE;
     reader_clear(&recovery->reader);
-    buffer_clear(&recovery->partial);
+    journal_drop_partial(&recovery->partial);
     if (recovery->held_count == 0) journal->state = JOURNAL_READY;
 }
 
@@ -1038,7 +1037,7 @@ void recovery_clear(struct journal_recovery *recovery) {
     chunk_release(recovery->lent.chunk);
     chunk_release(recovery->store);
     memory_release(recovery->held);
-    buffer_clear(&recovery->partial);
+    journal_drop_partial(&recovery->partial);
     reader_clear(&recovery->reader);
     *recovery = (struct journal_recovery){0};
 }

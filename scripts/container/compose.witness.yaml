@@ -4,7 +4,7 @@
 services:
   hamok-3:
     command: ["--announce", "hamok-3:6379", "--raft-role", "witness"]
-    # At least 100 MB plus the largest command or transaction.
+    # At least 100 MB plus twice the largest command or transaction.
     mem_limit: 256m
     networks:
       default:

@@ -12,7 +12,7 @@ witness:
   # snapshot, but loads no data and serves no clients. This value cannot change after the installation.
   # Upgrades do not restart the witnesses: delete their pods afterwards, one at a time.
   enabled: false
-  # The memory limit must be at least 100 MB plus the largest command or transaction.
+  # The memory limit must be at least 100 MB plus twice the largest command or transaction.
   resources:
     requests:
       cpu: 100m

@@ -242,8 +242,15 @@ static bool comes_to_rest(struct world *world) {
  * it in the replay is a reason to take another node's snapshot. */
 static bool serves_from_own_files(struct world *world, struct node *node) {
     bool must_suffice = !node->is_damaged && world->crashing == NULL;
+    uint64_t last_index = raft_persisted_index(raft_of(node));
     roles_restart_in_other_role(world, node);
     if (!comes_to_rest(world)) return false;
+    /* The others may have compacted entries that were appended during the restart. */
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        const struct raft *raft = raft_of(&world->nodes[id]);
+        if (id != node->id && raft != NULL && raft_base_index(raft) > last_index)
+            must_suffice = false;
+    }
     const struct replica_statistics *statistics = replica_statistics(node->replica);
     if (must_suffice && statistics->snapshots_installed + statistics->repairs > 0)
         world_violation(world, "the files of the witness n%u are not a complete copy", node->id);

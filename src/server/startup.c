@@ -121,6 +121,8 @@ static struct replica_config describe_replica(struct server *server) {
     configure_raft(server, &wanted.raft);
     wanted.is_joining = cluster_is_joining(server);
     wanted.is_alone = is_alone(server);
+    membership_last_seen(server, &server->last_seen);
+    wanted.last_seen = &server->last_seen;
     memcpy(wanted.node_uuid, server->identity.node, sizeof(wanted.node_uuid));
     memcpy(wanted.cluster, server->identity.cluster, sizeof(wanted.cluster));
     wanted.nonce = random_u64();

@@ -29,6 +29,16 @@ void replica_snapshot_is_loaded(struct replica *replica) {
     replica_create_journal(replica);
 }
 
+/* A node that began alone has the other members only in its log and its snapshot. If it has lost
+ * both, it must not take itself for the only voter. It is damaged, so it does not vote or campaign
+ * before a leader has supplied the true configuration. */
+static bool has_lost_members(const struct replica *replica) {
+    const struct journal *journal = replica->journal;
+    return replica->config.last_seen != NULL && replica->config.last_seen->count > 1 &&
+           is_founded_alone(replica) && replica->snapshots.position.index == 0 &&
+           (journal_start(journal).index > 0 || journal_is_damaged(journal));
+}
+
 void replica_open_raft(struct replica *replica, bool is_restarted) {
     struct raft_hard_state hard_state = journal_hard_state(replica->journal);
     struct raft_config config = replica->config.raft;
@@ -39,6 +49,7 @@ void replica_open_raft(struct replica *replica, bool is_restarted) {
     config.is_restarted = is_restarted;
     config.snapshot = replica->snapshots.position;
     if (config.snapshot.index > 0) config.members = &replica->snapshots.members;
+    if (has_lost_members(replica)) config.members = replica->config.last_seen;
     replica->raft = raft_create(&config, &hard_state, replica->now.now_us);
 }
 

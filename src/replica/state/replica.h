@@ -165,6 +165,8 @@ struct replica_config {
     bool is_joining;               /* likewise: or this node is not let into it yet */
     bool is_alone;                 /* as far as is known before the log is read */
     bool has_log;                  /* see journal_config */
+    /* The members that the driver last saw, or NULL. Lent. Used if no file names them any more. */
+    const struct members *last_seen;
     /* The cluster began with data: a directory without snapshot and log needs a snapshot, of
      * another node, before it may begin. */
     bool awaits_snapshot;

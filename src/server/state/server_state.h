@@ -149,7 +149,8 @@ struct server {
     struct log log;
     char directory[1024]; /* absolute, the data directory, where the process works */
     struct identity identity;
-    struct members founders; /* of it; lent to the replica's configuration */
+    struct members founders;  /* of it; lent to the replica's configuration */
+    struct members last_seen; /* likewise: the members that it named at start-up */
     struct membership *membership;
     struct admission *admission;
     struct readiness *readiness;

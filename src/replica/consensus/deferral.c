@@ -8,6 +8,7 @@
  * node could be deferred forever, and a long batch near the limit would be logged again and again
  * for a few commands each time. */
 enum { RETRY_BYTES = 256 << 10 };
+enum { EXACT_ROOM_BYTES = 1 << 20 };
 
 /* --- proposing -------------------------------------------------------------------------------- */
 
@@ -17,6 +18,8 @@ void replica_report_memory(struct replica *replica, const struct replica_memory 
     if (!deferral->is_limited) return;
     __int128 room = memory->room_bytes;
     deferral->ceiling = allowance_clamp(storages_meter(replica->storages)->growth + room);
+    /* The allocator rounds sizes up by as much as a quarter, which logical sizes ignore. */
+    deferral->withheld = room > EXACT_ROOM_BYTES ? allowance_clamp(room - EXACT_ROOM_BYTES) / 4 : 0;
     deferral->overshoot = allowance_clamp(memory->overshoot_bytes);
     deferral->import_reserve = allowance_clamp(memory->import_reserve_bytes);
     deferral->evicts = memory->evicts;
@@ -47,8 +50,8 @@ void deferral_seal_batch(struct replica *replica, struct batch *batch) {
     char *argument = record + COMMAND_RECORD_SIZE + sizeof(uint32_t);
     enum allowance_kind kind = ALLOWANCE_FIRST;
     if (deferral->is_holding) kind = deferral->is_full ? ALLOWANCE_REFUSING : ALLOWANCE_RETRY;
-    store_u64(argument, (uint64_t)deferral->ceiling);
-    store_u64(argument + 8, (uint64_t)deferral->overshoot);
+    store_u64(argument, (uint64_t)allowance_clamp(deferral->ceiling - deferral->withheld));
+    store_u64(argument + 8, (uint64_t)allowance_clamp(deferral->overshoot + deferral->withheld));
     argument[16] = (char)kind;
 }
 

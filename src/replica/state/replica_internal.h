@@ -477,6 +477,7 @@ struct deferral {
     bool has_eviction;
     bool is_holding; /* deferred commands are in the open batch, which waits */
     int64_t ceiling, overshoot, import_reserve;
+    int64_t withheld; /* the part of the ceiling that only a single command may use */
 };
 
 /* As in struct replica_process. Zeroed: not reported. */

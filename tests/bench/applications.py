@@ -166,10 +166,12 @@ def mean(values, keys):
 def measure(options, clusters, program):
     """Each run is sized from the same server's previous run, so that it takes about `--run-seconds`."""
     rates = dict.fromkeys(clusters, program.warm_up_rate)
+    # As in the comparison with Redis, most runs of pipelined SETs should include a snapshot.
+    seconds = options.run_seconds * (3 if program is SETS else 1)
 
     def run(contender):
         step = CLIENTS * program.pipeline
-        requests = max(1, round(rates[contender] * options.run_seconds / step)) * step
+        requests = max(1, round(rates[contender] * seconds / step)) * step
         result = run_once(options, clusters[contender], program, requests)
         rates[contender] = result.rate
         return result

@@ -17,7 +17,7 @@
 #include "tests/simulator/world.h"
 
 /* Subscribers of failed nodes stay for a while, so there may be more than there are clients. */
-enum { ROSTER_MAX = 8 * CLIENTS_MAX, TEXT_SIZE = 64, EVENT_CHANNELS = 3 };
+enum { ROSTER_MAX = 64 * CLIENTS_MAX, TEXT_SIZE = 64, EVENT_CHANNELS = 3 };
 
 struct roster_entry {
     uint64_t node, id;

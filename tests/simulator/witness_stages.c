@@ -218,20 +218,10 @@ static bool is_at_rest(struct world *world) {
            checks_converged(world);
 }
 
-/* With the smallest parts, a fetch takes seconds. After the one that is under way, a witness may
- * need the file that a data node has, and then a new one. */
-static uint64_t fetching_us(const struct world *world) {
-    enum { FETCHES = 3, PART_US = 1500 };
-    uint64_t size = 0;
-    for (uint32_t id = 1; id <= world->node_count; id++) {
-        const struct replica *replica = world->nodes[id].replica;
-        if (replica != NULL && replica->snapshots.size > size) size = replica->snapshots.size;
-    }
-    return FETCHES * size / world->replica_config.snapshot_part_size * PART_US;
-}
-
+/* After the fetch that is under way, a witness may need the file that a data node has, and then a
+ * new one. */
 static bool comes_to_rest(struct world *world) {
-    uint64_t patience_us = world_patience_us(world) + fetching_us(world);
+    uint64_t patience_us = world_patience_us(world) + 2 * world_transfer_us(world);
     if (world_run_until(world, world->now_us + patience_us, is_at_rest)) return true;
     const char *reason = witness_checks_unfinished(world);
     world_violation(world, "%s", reason != NULL ? reason : "the nodes do not agree again");

@@ -500,8 +500,21 @@ static uint64_t feeding_us(const struct world *world) {
     return FEEDING_US + last * FEEDING_US_PER_ENTRY;
 }
 
+uint64_t world_transfer_us(const struct world *world) {
+    enum { PART_US = 1500 };
+    uint64_t size = 0;
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        struct replica *replica = world->nodes[id].replica;
+        if (replica != NULL && replica_snapshot_status(replica).size > size)
+            size = replica_snapshot_status(replica).size;
+    }
+    return size / world->replica_config.snapshot_part_size * PART_US;
+}
+
+/* A succession leaves nodes behind the log, so they need a snapshot whatever is retained. */
 uint64_t world_patience_us(const struct world *world) {
-    return patience_us(world) + feeding_us(world);
+    uint64_t transfer_us = world->witnesses.is_used ? world_transfer_us(world) : 0;
+    return patience_us(world) + feeding_us(world) + transfer_us;
 }
 
 /* While a member can't be heard, a cluster that has just begun does not know what all understand:

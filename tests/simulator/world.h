@@ -525,6 +525,8 @@ void world_tear_down(struct world *world);
 struct node *world_next_node(struct world *world, uint64_t *due_us);
 void world_run_event(struct world *world);             /* the first one */
 uint64_t world_patience_us(const struct world *world); /* for a stage after the healing */
+/* The time to send the largest snapshot, which is seconds with the smallest parts. */
+uint64_t world_transfer_us(const struct world *world);
 
 /* For stages. Returns whether `done` came true in time; true if it is NULL. */
 bool world_run_until(struct world *world, uint64_t end_us, bool (*done)(struct world *world));

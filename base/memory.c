@@ -32,7 +32,8 @@ void *memory_allocate_zeroed(size_t size) {
 void *memory_try_resize(void *memory, size_t size) {
     if (size == 0) size = 1;
     void *resized = realloc(memory, size);
-    return UNLIKELY(resized == NULL) && memory_reclaim() ? realloc(memory, size) : resized;
+    if (resized != NULL) return resized;
+    return memory_reclaim() ? realloc(memory, size) : NULL;
 }
 
 void *memory_resize(void *memory, size_t size) {

@@ -308,6 +308,13 @@ uint64_t crashing_patience_us(const struct world *world) {
 
 bool crashing_excuses_digest(const struct node *node) {
     uint64_t applied = replica_applied_index(node->replica);
+    /* A removed node may lead and apply for a moment longer, but it answers no client, and no
+     * decision about a later entry waits for it. */
+    for (uint32_t i = 0; current_world != NULL && i <= POISONS_MAX; i++) {
+        const struct poison *poison = &current_world->crashing->poisons[i];
+        if ((poison->applied_by & 1u << node->id) != 0 && replica_is_removed(node->replica))
+            return true;
+    }
     const struct skips *skips = replica_skips(node->replica);
     for (uint32_t i = 0; i < skips->count; i++) {
         const struct skip *skip = &skips->at[i];

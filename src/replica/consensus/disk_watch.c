@@ -80,15 +80,19 @@ static void report_own_disk(struct replica *replica, uint64_t limit_us) {
                  : journal_is_full(replica->journal) ? DISK_STATE_FULL
                                                      : DISK_STATE_OK;
     disk.lacks_space = disk.state == DISK_STATE_STALLED && journal_is_exhausted(replica->journal);
-    bool has_changed = disk.state != replica_disk_report(replica, self).state;
+    struct disk_report last = replica_disk_report(replica, self);
+    bool has_changed = disk.state != last.state;
+    /* A node whose disk stalled before it had applied a feature level sends no clock packets. */
+    bool repeats =
+        disk.state == DISK_STATE_STALLED && disk.waited_us / limit_us != last.waited_us / limit_us;
     set_report(&replica->availability, self, disk);
-    if (LIKELY(!has_changed)) return;
+    if (LIKELY(!has_changed && !repeats)) return;
     const struct members *members = raft_members(replica->raft);
     for (uint32_t i = 0; i < members->count; i++)
         disk_watch_send_report(replica, members->at[i].id);
     /* The core compares the disks by their progress on an entry, so an idle leader needs one. */
     bool is_idle = raft_persisted_index(replica->raft) == raft_last_index(replica->raft);
-    if (disk.state == DISK_STATE_STALLED && is_idle) replica_propose_tick(replica);
+    if (has_changed && disk.state == DISK_STATE_STALLED && is_idle) replica_propose_tick(replica);
 }
 
 /* --- consequences ----------------------------------------------------------------------------- */

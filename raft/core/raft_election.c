@@ -56,10 +56,12 @@ static bool can_lead(const struct raft *raft) {
 }
 
 /* One that should never lead does where nobody else can: alone, or for as long as it takes to bring
- * to another voter what only this one has. */
+ * to another voter what only this one has. While its first companion is being promoted, that node
+ * may not know that it is a voter, and would never campaign. */
 static bool may_campaign(const struct raft *raft) {
-    bool may_lead = (raft->unfit & RAFT_UNFIT_PRIORITY) == 0 || raft_is_only_voter(raft) ||
-                    raft->is_needed || raft_is_witness(raft);
+    bool was_only_voter = raft->voters.present == 1u << raft->config.id;
+    bool may_lead = (raft->unfit & RAFT_UNFIT_PRIORITY) == 0 || was_only_voter || raft->is_needed ||
+                    raft_is_witness(raft);
     return can_lead(raft) && may_lead;
 }
 

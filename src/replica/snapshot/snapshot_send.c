@@ -87,10 +87,11 @@ static void tell_gone(struct replica *replica, const struct asked_part *ask) {
 
 /* --- replaced files -------------------------------------------------------------------------- */
 
-/* A witness that reports no catch-up has its own log, and needs only the file. */
+/* A witness that reports no transfer follows the log, and needs only the file. */
 static bool fetches_for_compaction(const struct replica *replica, uint32_t node) {
+    enum catch_up_phase phase = replica->catch_ups.nodes[node].report.phase;
     return replica_knows_as_witness(replica, node) &&
-           replica->catch_ups.nodes[node].report.phase == CATCH_UP_NONE;
+           (phase == CATCH_UP_NONE || phase == CATCH_UP_LOG);
 }
 
 bool replica_sender_keeps_for_witness(const struct replica *replica, uint32_t node,

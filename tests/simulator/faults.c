@@ -697,11 +697,6 @@ static void choose_ailment(struct world *world, bool leaves_one) {
     /* The others have to include a data node. */
     while (world->witnesses.is_used && roles_is_last_data_node(world, world->ailing))
         world->ailing = world_any_node(world);
-    /* A leader with a full disk does not transfer leadership to a node with raft-priority 0. */
-    uint32_t others =
-        roles_data_nodes(world) & ~world->member_plan.leaving & ~(1u << world->ailing);
-    if (world->ailment == AILMENT_full_disk && others == 1u << world->witnesses.without_priority)
-        world->ailment = AILMENT_dead;
     world->result->figures.ailments[world->ailment]++;
     world_trace(world, world->ailing, "but for n%u: %s", world->ailing, names[world->ailment]);
 }

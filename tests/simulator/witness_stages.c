@@ -236,15 +236,16 @@ static bool serves_from_own_files(struct world *world, struct node *node) {
     roles_restart_in_other_role(world, node);
     if (!comes_to_rest(world)) return false;
     /* The others may have compacted entries that were appended during the restart. */
+    bool may_install = false;
     for (uint32_t id = 1; id <= world->node_count; id++) {
         const struct raft *raft = raft_of(&world->nodes[id]);
-        if (id != node->id && raft != NULL && raft_base_index(raft) > last_index)
-            must_suffice = false;
+        may_install |= id != node->id && raft != NULL && raft_base_index(raft) > last_index;
     }
     const struct replica_statistics *statistics = replica_statistics(node->replica);
-    if (must_suffice && statistics->snapshots_installed + statistics->repairs > 0)
+    bool has_installed = statistics->snapshots_installed > 0;
+    if (must_suffice && (statistics->repairs > 0 || (has_installed && !may_install)))
         world_violation(world, "the files of the witness n%u are not a complete copy", node->id);
-    world->result->figures.witness_copies_loaded += must_suffice;
+    world->result->figures.witness_copies_loaded += must_suffice && !has_installed;
     roles_restart_in_other_role(world, node);
     return comes_to_rest(world);
 }

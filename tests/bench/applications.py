@@ -166,8 +166,7 @@ def mean(values, keys):
 def measure(options, clusters, program):
     """Each run is sized from the same server's previous run, so that it takes about `--run-seconds`."""
     rates = dict.fromkeys(clusters, program.warm_up_rate)
-    # As in the comparison with Redis, most runs of pipelined SETs should include a snapshot.
-    seconds = options.run_seconds * (3 if program is SETS else 1)
+    seconds = options.run_seconds * contenders.LONGER_RUNS.get((program.name, program.pipeline), 1)
 
     def run(contender):
         step = CLIENTS * program.pipeline

@@ -16,6 +16,8 @@ from figures import Summary, Void, expect
 CLIENTS = 50
 VALUE_SIZE = 256
 KEYS = 200_000
+# Hamok writes a snapshot every few seconds of pipelined SETs. The median of shorter runs would leave its cost out.
+LONGER_RUNS = {("SET", 16): 3}
 # The program `delay` listens here, and relays to the same port of 127.0.0.1.
 DELAYED_HOST = "127.0.0.2"
 IDLE_CPU_SHARE, IDLE_CHECK_S, IDLE_TIMEOUT_S = 0.1, 0.03, 3

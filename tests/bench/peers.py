@@ -19,8 +19,6 @@ DURABLE_GOALS = {(1, "SET", 16): 2.2}
 IO_THREAD_GOALS = {("GET", 1): 0.25, ("GET", 16): 0.5, ("SET", 16): 0.7}
 IO_THREAD_TOTAL_GOAL = 1.25  # the same for all threads together
 WARM_UP_PIPELINES_PER_S = 20_000
-# Hamok writes a snapshot every few seconds of pipelined SETs. The median of shorter runs would leave its cost out.
-LONGER_RUNS = {("SET", 16): 3}
 
 
 def requests_per_second(options, command, port, pipeline, requests):
@@ -81,7 +79,7 @@ def measure_peers(options, report):
         for command in COMMANDS:
             taking_part = {one: clusters[one] for one in everyone if one != durable or command == "SET"}
             for pipeline in PIPELINES:
-                seconds = options.run_seconds * LONGER_RUNS.get((command, pipeline), 1)
+                seconds = options.run_seconds * contenders.LONGER_RUNS.get((command, pipeline), 1)
                 cells[command, pipeline] = runs = measure_cell(options, taking_part, command, pipeline, seconds)
                 print(f"{command}, P={pipeline}: " + "; ".join(f"{one.name} {thousands(runs[one])}" for one in runs),
                       flush=True)

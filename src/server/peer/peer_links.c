@@ -304,8 +304,12 @@ static ssize_t read_stream(struct link *link, bool *has_more) {
     return size;
 }
 
-/* False when there is nothing more to read, or the link is gone. */
-static bool read_once(struct link *link) {
+/* A read that fills the rest of a chunk may return less than a frame. The timers would then run
+ * with the leader's heartbeats still in the socket, so reading continues up to this many bytes. */
+enum { TURN_INPUT_MIN = 16 << 10 };
+
+/* False when this turn has read enough, or the link is gone. Adds to `*total`. */
+static bool read_once(struct link *link, size_t *total) {
     bool has_more;
     input_reserve(link, FRAME_HEADER_SIZE);
     ssize_t size = read_stream(link, &has_more);
@@ -315,6 +319,8 @@ static bool read_once(struct link *link) {
         return false;
     }
     link->in->used += (size_t)size;
+    *total += (size_t)size;
+    has_more |= link->in->used == link->in->capacity && *total < TURN_INPUT_MIN;
     if (link->purpose == LINK_SHARD) {
         link->used_us = clock_us();
     } else if (link->accepted && link->state == LINK_READY && !is_guest(link)) {
@@ -328,7 +334,8 @@ static void on_readable(struct ev_loop *loop, ev_io *watcher, int events) {
     struct link *link = watcher->data;
     bool is_fresh = link->accepted && link->state == LINK_HELLO && link->in == NULL;
     if (is_fresh && link->stream.tls == NULL && begins_with_tls(link)) return;
-    while (read_once(link))
+    size_t total = 0;
+    while (read_once(link, &total))
         continue;
 }
 

@@ -43,6 +43,7 @@ enum raft_unfit {
                                  can elect a leader without it */
     RAFT_UNFIT_WITNESS = 128, /* it stores the log and applies nothing. It leads only until a data
                                  node has its log, and grants no read. Never changes */
+    RAFT_UNFIT_NO_ROOM = 256, /* only with FULL: it can append nothing, and expects no space */
 };
 
 /* Why a node's role, its leader or the one it hands over to has changed: with `node` and
@@ -372,6 +373,9 @@ uint32_t raft_untold(const struct raft *raft);
 uint32_t raft_told_lost(const struct raft *raft);
 /* The node that leadership is being handed to; 0: none. Proposals should wait meanwhile. */
 uint32_t raft_transfer_target(const struct raft *raft);
+/* Whether a leader that cannot serve may transfer to a node with priority 0. That is so with
+ * witnesses, or with only two voters: such a node may be the only other one that can serve. */
+bool raft_may_override_priority(const struct raft *raft);
 /* When the next TICK is due; UINT64_MAX: never. */
 uint64_t raft_deadline_us(const struct raft *raft);
 

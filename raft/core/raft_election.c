@@ -152,9 +152,10 @@ void raft_election_tick(struct raft *raft) {
 
 void raft_on_timeout_now(struct raft *raft, const struct raft_message *message) {
     if (raft->role != RAFT_FOLLOWER || message->from != raft->leader) return;
-    /* A witness cannot serve, so its request overrides raft-priority 0. */
-    bool is_from_witness = (raft->witnesses & 1u << message->from) != 0;
-    if (is_from_witness ? can_lead(raft) : may_campaign(raft)) campaign(raft, RAFT_CAUSE_ASKED);
+    /* A leader asks a node with priority 0 only if it cannot serve itself. */
+    bool overrides =
+        (raft->witnesses & 1u << message->from) != 0 || raft_may_override_priority(raft);
+    if (overrides ? can_lead(raft) : may_campaign(raft)) campaign(raft, RAFT_CAUSE_ASKED);
 }
 
 /* --- voting --------------------------------------------------------------------------------- */

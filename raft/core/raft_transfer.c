@@ -10,16 +10,32 @@ static bool is_reachable(const struct raft *raft, const struct raft_peer *peer) 
     return raft->now_us - peer->last_contact_us < raft->config.election_us;
 }
 
-/* A witness serves nothing, so any data node that can run as leader is better. A halted leader
- * can install a snapshot only as a follower, so a witness may lead in the meantime. */
+bool raft_may_override_priority(const struct raft *raft) {
+    uint32_t voters = raft_all_voters(raft);
+    return (raft->witnesses & voters) != 0 || __builtin_popcount(voters) == 2;
+}
+
+/* A witness serves nothing, so any data node that can run as leader is better. If its own files
+ * are in doubt, so is another witness with intact ones. */
+static bool is_fit_to_follow_witness(const struct raft *raft, uint32_t unfit) {
+    const uint32_t tolerated = RAFT_UNFIT_PRIORITY | RAFT_UNFIT_FULL | RAFT_UNFIT_NO_ROOM |
+                               RAFT_UNFIT_STOPS | RAFT_UNFIT_DAMAGED;
+    bool is_intact_witness = (unfit & ~(uint32_t)RAFT_UNFIT_PRIORITY) == RAFT_UNFIT_WITNESS;
+    return (unfit & ~tolerated) == 0 ||
+           (is_intact_witness && (raft->unfit & RAFT_UNFIT_DAMAGED) != 0);
+}
+
 static bool is_fit_enough(const struct raft *raft, const struct raft_peer *peer) {
-    const uint32_t tolerated =
-        RAFT_UNFIT_PRIORITY | RAFT_UNFIT_FULL | RAFT_UNFIT_STOPS | RAFT_UNFIT_DAMAGED;
     uint32_t unfit = raft_peer_unfit(raft, peer);
     if (raft_is_witness(raft) && !raft_is_planted(raft, RAFT_PLANTED_WITNESS_WANTS_FIT))
-        return (unfit & ~tolerated) == 0;
-    return unfit == 0 || ((unfit & ~(uint32_t)RAFT_UNFIT_PRIORITY) == RAFT_UNFIT_WITNESS &&
-                          (raft->unfit & RAFT_UNFIT_HALTED) != 0);
+        return is_fit_to_follow_witness(raft, unfit);
+    if (unfit == RAFT_UNFIT_PRIORITY)
+        return (raft->unfit & (RAFT_UNFIT_HALTED | RAFT_UNFIT_NO_ROOM)) != 0 &&
+               !raft_is_witness(raft) && raft_may_override_priority(raft);
+    /* A halted leader can install a snapshot only as a follower, so a witness may lead meanwhile.
+     */
+    uint32_t others = unfit & ~(uint32_t)(RAFT_UNFIT_PRIORITY | RAFT_UNFIT_DAMAGED);
+    return unfit == 0 || (others == RAFT_UNFIT_WITNESS && (raft->unfit & RAFT_UNFIT_HALTED) != 0);
 }
 
 /* No proposal waits for a witness's transfer, so it chooses among the nodes that have its whole
@@ -38,6 +54,7 @@ static bool may_lead(const struct raft *raft, const struct raft_peer *peer) {
 static bool is_better(const struct raft *raft, const struct raft_peer *peer,
                       const struct raft_peer *other) {
     uint32_t unfit = raft_peer_unfit(raft, peer), others = raft_peer_unfit(raft, other);
+    if (((unfit ^ others) & RAFT_UNFIT_WITNESS) != 0) return (unfit & RAFT_UNFIT_WITNESS) == 0;
     return unfit != others ? unfit < others : peer->match_index > other->match_index;
 }
 

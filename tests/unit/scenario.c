@@ -341,6 +341,8 @@ static void do_timing(struct scenario *scenario) {
 static void do_unfit(struct scenario *scenario) {
     uint32_t unfit = is(scenario, 2, "priority")   ? RAFT_UNFIT_PRIORITY
                      : is(scenario, 2, "full")     ? RAFT_UNFIT_FULL
+                     : is(scenario, 2, "no-room")  ? RAFT_UNFIT_FULL | RAFT_UNFIT_NO_ROOM
+                     : is(scenario, 2, "damaged")  ? RAFT_UNFIT_DAMAGED
                      : is(scenario, 2, "stops")    ? RAFT_UNFIT_STOPS
                      : is(scenario, 2, "halted")   ? RAFT_UNFIT_HALTED
                      : is(scenario, 2, "unloaded") ? RAFT_UNFIT_UNLOADED

@@ -11,9 +11,10 @@ enum {
 static bool has_successor(const struct replica *replica) {
     struct raft_peer_status peers[RAFT_NODES_MAX];
     uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
+    uint32_t tolerated = raft_may_override_priority(replica->raft) ? RAFT_UNFIT_PRIORITY : 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct raft_peer_status *peer = &peers[i];
-        if (peer->standing == RAFT_VOTER && peer->unfit == 0 &&
+        if (peer->standing == RAFT_VOTER && (peer->unfit & ~tolerated) == 0 &&
             replica_peer_is_available(replica, peer))
             return true;
     }
@@ -49,12 +50,16 @@ enum error replica_receive_full(struct replica *replica, uint32_t from, struct b
 }
 
 void replica_note_unfit(struct replica *replica) {
-    bool lacks_space = journal_is_full(replica->journal) || replica->disk_space.budget.is_cramped;
+    bool is_full = journal_is_full(replica->journal);
+    bool lacks_space = is_full || replica->disk_space.budget.is_cramped;
+    bool is_damaged =
+        replica->unreadable_index > 0 || replica->witness.fetch.wanted_generation != 0;
     uint32_t unfit = replica->config.raft.unfit | (lacks_space ? RAFT_UNFIT_FULL : 0) |
+                     (is_full && !disk_space_is_expected(replica) ? RAFT_UNFIT_NO_ROOM : 0) |
                      (replica->is_unloaded ? RAFT_UNFIT_UNLOADED : 0) |
                      (replica_halt_needs_snapshot(replica) ? RAFT_UNFIT_HALTED : 0) |
                      (replica_outage(replica) == OUTAGE_OWN_DISK ? RAFT_UNFIT_STALLED : 0) |
-                     (replica->unreadable_index > 0 ? RAFT_UNFIT_DAMAGED : 0);
+                     (is_damaged ? RAFT_UNFIT_DAMAGED : 0);
     if (unfit != replica->disk_full.unfit_told) {
         replica->disk_full.unfit_told = unfit;
         struct raft_event event = {.type = RAFT_EVENT_UNFIT, .unfit = unfit};

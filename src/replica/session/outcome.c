@@ -204,13 +204,21 @@ static void drop_first(struct replica *replica) {
     batch_destroy(batch);
 }
 
+/* It may have missed events, and the reply to PUBSUB SUBSCRIBERS would show their effects. */
+static void drop_subscriber(struct replica *replica, struct session *session) {
+    if (!session->subscribed_ever || session->closed) return;
+    session_end_subscriber(replica, session);
+    session_fail_old_reads(replica, session, 0);
+    session_pump(replica, session);
+}
+
 /* The cluster knows the subscribers of the origin that ends; they begin anew under the next one. */
 void replica_renew_origin(struct replica *replica) {
     while (replica->window_first != NULL)
         drop_first(replica);
     replica->window_last = NULL;
     for (uint32_t i = 0; i < table_size(replica->sessions); i++)
-        session_end_subscriber(replica, table_at(replica->sessions, i));
+        drop_subscriber(replica, table_at(replica->sessions, i));
     replica_release_parked(replica, UNKNOWN_SKIPPED, true);
     replica->origin = 0;
     replica->nonce = random_next(&replica->random);

@@ -40,18 +40,21 @@ uint64_t replica_oldest_read_us(const struct replica *replica) {
     return oldest;
 }
 
-void replica_fail_old_reads(struct replica *replica, uint64_t bound) {
-    for (uint32_t i = 0; i < replica->readers.count; i++) {
-        struct session *session = replica->readers.at[i];
-        for (uint32_t k = 0; k < session->pending_count; k++) {
-            struct pending *pending =
-                &session->pending[(session->pending_first + k) & (session->pending_capacity - 1)];
-            if (pending->kind != PENDING_READ || pending->attached) continue;
-            if (replica->now.now_us - pending->since_us < bound) break;
-            pending->kind = PENDING_CLUSTERDOWN; /* a read may always be tried again */
-            session->indexed_reads--;
-        }
+void session_fail_old_reads(const struct replica *replica, struct session *session,
+                            uint64_t bound) {
+    for (uint32_t k = 0; k < session->pending_count; k++) {
+        struct pending *pending =
+            &session->pending[(session->pending_first + k) & (session->pending_capacity - 1)];
+        if (pending->kind != PENDING_READ || pending->attached) continue;
+        if (replica->now.now_us - pending->since_us < bound) break;
+        pending->kind = PENDING_CLUSTERDOWN; /* a read may always be tried again */
+        session->indexed_reads--;
     }
+}
+
+void replica_fail_old_reads(struct replica *replica, uint64_t bound) {
+    for (uint32_t i = 0; i < replica->readers.count; i++)
+        session_fail_old_reads(replica, replica->readers.at[i], bound);
     replica_pump_readers(replica);
 }
 

@@ -434,5 +434,7 @@ bool replica_drain_reads(struct replica *replica);
 uint64_t replica_oldest_read_us(const struct replica *replica);
 /* Those that have waited for so long; 0: all. */
 void replica_fail_old_reads(struct replica *replica, uint64_t bound);
+/* The same for one session. The errors are written when it is pumped. */
+void session_fail_old_reads(const struct replica *replica, struct session *session, uint64_t bound);
 /* Requests a read index for waiting reads, again if the last request seems lost. */
 void replica_tend_reads(struct replica *replica);

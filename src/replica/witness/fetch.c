@@ -60,6 +60,11 @@ static void note_requests(struct replica *replica) {
     }
 }
 
+static bool awaits_promotion(const struct replica *replica) {
+    const struct member *own = members_find(raft_members(replica->raft), replica->config.raft.id);
+    return own != NULL && (own->flags & MEMBER_PROMOTE) != 0;
+}
+
 /* Unless space is short, any snapshot that covers half of the log will do, so that the data nodes
  * need not write more snapshots than they do anyway. */
 static void note_growth(struct replica *replica) {
@@ -69,6 +74,8 @@ static void note_growth(struct replica *replica) {
     uint64_t replaced_index = often_replaced_index(replica);
     if (replica->disk_space.wants_snapshot) {
         want(replica, replica->applied_index);
+    } else if (awaits_promotion(replica)) {
+        return; /* It needs its disk and its link to catch up. */
     } else if (snapshots_log_is_long(replica)) {
         uint64_t grown = snapshots->log_bytes - snapshots->snapshot_bytes;
         uint64_t half = journal_index_before(replica->journal, grown / 2);

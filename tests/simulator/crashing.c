@@ -276,6 +276,18 @@ static void trace_halt(struct world *world, struct node *node, const struct halt
     world->result->figures.halts_behind_a_peer += halt->wait == HALT_WAITS_FOR_SNAPSHOT;
 }
 
+/* A witness cannot rewrite its file, and no data node has a state to replace it with. */
+static bool is_only_copy_corrupt(const struct world *world, const struct node *source) {
+    if (!source->is_witness || !witness_checks_has_bad_snapshot(source)) return false;
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        const struct node *node = &world->nodes[id];
+        if (!node->exists || node->is_witness || node->is_dead) continue;
+        if (node->replica == NULL || replica_halt_status(node->replica).kind == HALT_NONE)
+            return false;
+    }
+    return true;
+}
+
 void crashing_tend(struct world *world, struct node *node) {
     struct crashing *crashing = world->crashing;
     if (replica_state(node->replica) != REPLICA_RUNNING) return;
@@ -288,7 +300,9 @@ void crashing_tend(struct world *world, struct node *node) {
     if (halt.kind == HALT_NONE || world->now_us < crashing->next_look_us) return;
     /* The only state with the command may be on a node that cannot save or send it. */
     bool awaits_snapshot = halt.wait == HALT_WAITS_FOR_SNAPSHOT || halt.wait == HALT_SOURCE_FAILS;
-    if (awaits_snapshot && halt.node == world->ailing) world->is_hopeless = true;
+    if (awaits_snapshot &&
+        (halt.node == world->ailing || is_only_copy_corrupt(world, &world->nodes[halt.node])))
+        world->is_hopeless = true;
     if (world->healed && node->id != world_leader(world)) return;
     crashing->next_look_us = world->now_us + ANSWER_US;
     if (world->healed)

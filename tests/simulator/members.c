@@ -160,6 +160,10 @@ static bool is_over(struct world *world) {
     case REPLICA_CHANGE_REFUSED:
         world_trace(world, plan->change.id, "refused: %s", status.reason);
         world->result->figures.last_data_node_kept += plan->takes_last_data_node;
+        /* An earlier attempt may have removed it. Then it does not count as a data node that stays.
+         */
+        if (world->witnesses.is_used && strstr(status.reason, "there is no node") != NULL)
+            return true;
         plan->leaving &= ~plan->newly_leaving; /* not who leaves by an earlier change */
         return true;
     case REPLICA_CHANGE_LATE:

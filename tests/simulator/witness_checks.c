@@ -162,6 +162,11 @@ static bool has_former_origin(const struct world *world, const struct node *witn
     return false;
 }
 
+bool witness_checks_has_bad_snapshot(const struct node *node) {
+    return node->decayed_id != 0 &&
+           simulated_disk_file_id(node->disk, SNAPSHOT_NAME) == node->decayed_id;
+}
+
 static const char *unfinished(const struct world *world, const struct node *node) {
     if (!runs(node)) return "a witness does not run";
     struct witness_status status = replica_witness_status(node->replica);
@@ -170,9 +175,7 @@ static const char *unfinished(const struct world *world, const struct node *node
     if (!status.participates) return "a witness does not participate";
     if (!has_bounded_log(world, node)) return "a witness does not compact its log";
     if (status.replaces_files) return "a witness does not get a snapshot to replace its files";
-    bool has_bad_file = node->decayed_id != 0 &&
-                        simulated_disk_file_id(node->disk, SNAPSHOT_NAME) == node->decayed_id;
-    return has_bad_file ? "a witness keeps a corrupt snapshot" : NULL;
+    return witness_checks_has_bad_snapshot(node) ? "a witness keeps a corrupt snapshot" : NULL;
 }
 
 const char *witness_checks_unfinished(const struct world *world) {

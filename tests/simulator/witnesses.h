@@ -37,6 +37,7 @@ void witness_checks_committed(struct world *world, const char *image, bool is_of
 void witness_checks_clock_jumps(struct world *world, const struct node *node);
 /* In a healthy and idle cluster: NULL, or a phrase that says what a witness still has to do. */
 const char *witness_checks_unfinished(const struct world *world);
+bool witness_checks_has_bad_snapshot(const struct node *node);
 
 /* witness_stages.c: each returns false if the run ends there */
 /* At the end of the faults. Does nothing in most seeds. */

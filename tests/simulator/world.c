@@ -13,6 +13,7 @@
 
 enum {
     STEPS_MAX = 6000000,
+    STEP_MIN_US = 5, /* on average, in a run that is long because snapshots move in tiny parts */
     /* How long a stage after the healing may take: some elections, and what does not hang on their
      * time-out: starts, links, clients, what is asked for once a second. */
     PATIENCE_ELECTIONS = 10,
@@ -454,7 +455,8 @@ bool world_run_until(struct world *world, uint64_t end_us, bool (*done)(struct w
     while (world->now_us < end_us && !world->result->violated) {
         go_on(world);
         if (done != NULL && done(world)) return true;
-        if (world->result->figures.steps < STEPS_MAX) continue;
+        uint64_t steps = world->result->figures.steps;
+        if (steps < STEPS_MAX || steps < world->now_us / STEP_MIN_US) continue;
         world_violation(world, "the nodes never come to rest");
     }
     return done == NULL;

@@ -31,7 +31,7 @@ enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER 
 /* Why a node should not lead. */
 enum raft_unfit {
     RAFT_UNFIT_PRIORITY = 1, /* raft-priority 0: campaigns only where nobody else can be elected,
-                                hands over if it leads */
+                                hands over if it leads. See also raft_overrides_priority() */
     RAFT_UNFIT_FULL = 2,     /* its disk is full (SAFETY 15): lets others campaign first, hands over
                                 to a voter that is fit */
     RAFT_UNFIT_STOPS = 4,    /* it was asked to stop: the same */
@@ -373,9 +373,8 @@ uint32_t raft_untold(const struct raft *raft);
 uint32_t raft_told_lost(const struct raft *raft);
 /* The node that leadership is being handed to; 0: none. Proposals should wait meanwhile. */
 uint32_t raft_transfer_target(const struct raft *raft);
-/* Whether a leader that cannot serve may transfer to a node with priority 0. That is so with
- * witnesses, or with only two voters: such a node may be the only other one that can serve. */
-bool raft_may_override_priority(const struct raft *raft);
+/* Whether this leader may transfer to a node with priority 0, because it cannot serve itself. */
+bool raft_overrides_priority(const struct raft *raft);
 /* When the next TICK is due; UINT64_MAX: never. */
 uint64_t raft_deadline_us(const struct raft *raft);
 

@@ -312,6 +312,8 @@ void raft_on_resign(struct raft *raft);
 void raft_tend_transfer(struct raft *raft);
 /* Whether a reachable voter is fit to take over from this leader. */
 bool raft_has_successor(struct raft *raft);
+/* With witnesses or only two voters, a node with priority 0 may be the only one that can serve. */
+bool raft_may_override_priority(const struct raft *raft);
 /* Steps down to whoever can best go on: at once, or as soon as somebody has the whole log, but
  * within an election timeout. */
 void raft_step_aside(struct raft *raft);

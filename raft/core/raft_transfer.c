@@ -15,6 +15,23 @@ bool raft_may_override_priority(const struct raft *raft) {
     return (raft->witnesses & voters) != 0 || __builtin_popcount(voters) == 2;
 }
 
+static bool others_can_commit(const struct raft *raft) {
+    uint32_t with_room = 0;
+    for (uint32_t i = 0; i < raft->peer_count; i++) {
+        const struct raft_peer *peer = &raft->peers[i];
+        if (is_reachable(raft, peer) && (peer->unfit & (RAFT_UNFIT_FULL | RAFT_UNFIT_STALLED)) == 0)
+            with_room |= 1u << peer->id;
+    }
+    return raft_is_quorum(raft, with_room);
+}
+
+/* If the quorum needs this full disk, a new leader would only use up the reserve for reads. */
+bool raft_overrides_priority(const struct raft *raft) {
+    if (raft_is_witness(raft) || !raft_may_override_priority(raft)) return false;
+    return (raft->unfit & RAFT_UNFIT_HALTED) != 0 ||
+           ((raft->unfit & RAFT_UNFIT_NO_ROOM) != 0 && others_can_commit(raft));
+}
+
 /* A witness serves nothing, so any data node that can run as leader is better. If its own files
  * are in doubt, so is another witness with intact ones. */
 static bool is_fit_to_follow_witness(const struct raft *raft, uint32_t unfit) {
@@ -29,9 +46,7 @@ static bool is_fit_enough(const struct raft *raft, const struct raft_peer *peer)
     uint32_t unfit = raft_peer_unfit(raft, peer);
     if (raft_is_witness(raft) && !raft_is_planted(raft, RAFT_PLANTED_WITNESS_WANTS_FIT))
         return is_fit_to_follow_witness(raft, unfit);
-    if (unfit == RAFT_UNFIT_PRIORITY)
-        return (raft->unfit & (RAFT_UNFIT_HALTED | RAFT_UNFIT_NO_ROOM)) != 0 &&
-               !raft_is_witness(raft) && raft_may_override_priority(raft);
+    if (unfit == RAFT_UNFIT_PRIORITY) return raft_overrides_priority(raft);
     /* A halted leader can install a snapshot only as a follower, so a witness may lead meanwhile.
      */
     uint32_t others = unfit & ~(uint32_t)(RAFT_UNFIT_PRIORITY | RAFT_UNFIT_DAMAGED);
@@ -194,7 +209,7 @@ static void give_way(struct raft *raft) {
 
 void raft_tend_transfer(struct raft *raft) {
     if (raft->transfer_to != 0 && raft->now_us >= raft->transfer_deadline_us) {
-        raft_because(raft, RAFT_CAUSE_TIMED_OUT, raft->transfer_to, 0);
+        raft_because(raft, RAFT_CAUSE_TIMED_OUT, 0, 0);
         raft->transfer_to = 0;
         if (has_left(raft)) {
             raft_because(raft, RAFT_CAUSE_LEFT, 0, 0);
@@ -208,7 +223,7 @@ void raft_tend_transfer(struct raft *raft) {
     bool is_gone = peer == NULL || peer->leaving || !is_reachable(raft, peer);
     if (is_gone || !is_fit_enough(raft, peer)) {
         enum raft_cause cause = is_gone ? RAFT_CAUSE_UNREACHABLE : RAFT_CAUSE_TARGET_UNFIT;
-        raft_because(raft, cause, raft->transfer_to, 0);
+        raft_because(raft, cause, 0, 0);
         raft->transfer_to = 0;
         return;
     }

@@ -34,7 +34,7 @@
     DIRECTIVE(RAFT_PRIORITY,                                                                       \
         "If 0, the node votes and serves clients, but leads only if it is the only voter, or "     \
         "until it has replicated entries that no other candidate has. With witnesses, it also "    \
-        "leads while no other data node can serve.")                                               \
+        "takes over from a leader that cannot serve.")                                             \
     DIRECTIVE(RAFT_READ_MODE,                                                                      \
         "How reads are kept linearizable. lease: the leader answers immediately, which requires "  \
         "clocks that run at the same rate. index: each read waits for a round of heartbeats. "     \

@@ -11,7 +11,7 @@ enum {
 static bool has_successor(const struct replica *replica) {
     struct raft_peer_status peers[RAFT_NODES_MAX];
     uint32_t count = raft_peers(replica->raft, peers, RAFT_NODES_MAX);
-    uint32_t tolerated = raft_may_override_priority(replica->raft) ? RAFT_UNFIT_PRIORITY : 0;
+    uint32_t tolerated = raft_overrides_priority(replica->raft) ? RAFT_UNFIT_PRIORITY : 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct raft_peer_status *peer = &peers[i];
         if (peer->standing == RAFT_VOTER && (peer->unfit & ~tolerated) == 0 &&

@@ -60,9 +60,11 @@ static void note_requests(struct replica *replica) {
     }
 }
 
+/* One that is to replace the last data node is never promoted. */
 static bool awaits_promotion(const struct replica *replica) {
     const struct member *own = members_find(raft_members(replica->raft), replica->config.raft.id);
-    return own != NULL && (own->flags & MEMBER_PROMOTE) != 0;
+    return own != NULL && (own->flags & MEMBER_PROMOTE) != 0 &&
+           replica_data_voters(replica) != 1u << own->replaces;
 }
 
 /* Unless space is short, any snapshot that covers half of the log will do, so that the data nodes

@@ -41,7 +41,9 @@ static bool drain_fetched(struct replica *replica) {
     /* What was cut meanwhile is no damage: the peer needs a snapshot. */
     replica->statistics.fetches_failed +=
         fetched.error != ERROR_NONE && fetched.error != ERROR_NOT_FOUND;
-    replica_note_fetch(replica, fetched.error, fetched.reached);
+    /* A fetch also reads the entry before `from`, and cannot supply `from` without it. */
+    replica_note_fetch(replica, fetched.error,
+                       fetched.reached > fetched.from ? fetched.reached : fetched.from);
     if (fetched.error != ERROR_NONE) event.unreadable = replica->unreadable_index;
     if (fetched.node != replica->config.raft.id)
         replica_raft_step(replica, &event);

@@ -231,6 +231,9 @@ static void follow_advice(struct world *world, struct node *node, const struct h
         remove_cause(world->crashing, index);
         ask(world, node, REPLICA_RETRY, index);
         break;
+    case HALT_WAITS_FOR_SNAPSHOT:
+        roles_restore_priority(world); /* A leader must transfer before it can install one. */
+        break;
     case HALT_TOO_MANY_SKIPS:
         ask(world, node, REPLICA_SKIP, index);
         break;

@@ -98,6 +98,16 @@ void roles_configure(struct world *world, struct node *node, struct replica_conf
     if (node->is_witness) world_trace(world, node->id, "n%u is a witness", node->id);
 }
 
+void roles_restore_priority(struct world *world) {
+    uint32_t id = world->witnesses.without_priority;
+    if (id == 0 || roles_witnesses(world) != 0 || world_count_nodes(world) <= 2) return;
+    struct node *node = &world->nodes[id];
+    world->witnesses.without_priority = 0;
+    if (node->replica == NULL) return;
+    uint32_t unfit = node->replica->config.raft.unfit & ~(uint32_t)RAFT_UNFIT_PRIORITY;
+    replica_set_unfit(node->replica, unfit, node_moment(world, node));
+}
+
 void roles_node_stops(struct node *node) {
     const struct table *sessions = node->replica->sessions;
     for (uint32_t i = 0; i < table_size(sessions); i++) {

@@ -12,6 +12,8 @@
 /* roles.c */
 bool roles_seed_has_witnesses(const struct world_options *options);
 void roles_choose(struct world *world); /* for the founders */
+/* Among three or more data nodes without a witness, only the operator overrides priority 0. */
+void roles_restore_priority(struct world *world);
 /* For a node that has just been let in. `replaced`: the member that it replaces, or 0. */
 void roles_choose_for_joiner(struct world *world, struct node *node, uint32_t replaced);
 /* Settles the role of a process that is about to start. */

@@ -43,7 +43,7 @@ enum raft_unfit {
                                  can elect a leader without it */
     RAFT_UNFIT_WITNESS = 128, /* it stores the log and applies nothing. It leads only until a data
                                  node has its log, and grants no read. Never changes */
-    RAFT_UNFIT_NO_ROOM = 256, /* only with FULL: it can append nothing, and expects no space */
+    RAFT_UNFIT_NO_ROOM = 256, /* only with FULL: it cannot continue, and expects no space */
 };
 
 /* Why a node's role, its leader or the one it hands over to has changed: with `node` and

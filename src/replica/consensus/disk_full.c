@@ -51,11 +51,14 @@ enum error replica_receive_full(struct replica *replica, uint32_t from, struct b
 
 void replica_note_unfit(struct replica *replica) {
     bool is_full = journal_is_full(replica->journal);
-    bool lacks_space = is_full || replica->disk_space.budget.is_cramped;
+    /* Without room for the file of skips, it can neither apply the next entry nor promise it. */
+    bool is_stuck = replica->halt.is_blocked && replica->halt.write_failed;
+    bool has_no_room = is_stuck || (is_full && !disk_space_is_expected(replica));
+    bool lacks_space = has_no_room || is_full || replica->disk_space.budget.is_cramped;
     bool is_damaged =
         replica->unreadable_index > 0 || replica->witness.fetch.wanted_generation != 0;
     uint32_t unfit = replica->config.raft.unfit | (lacks_space ? RAFT_UNFIT_FULL : 0) |
-                     (is_full && !disk_space_is_expected(replica) ? RAFT_UNFIT_NO_ROOM : 0) |
+                     (has_no_room ? RAFT_UNFIT_NO_ROOM : 0) |
                      (replica->is_unloaded ? RAFT_UNFIT_UNLOADED : 0) |
                      (replica_halt_needs_snapshot(replica) ? RAFT_UNFIT_HALTED : 0) |
                      (replica_outage(replica) == OUTAGE_OWN_DISK ? RAFT_UNFIT_STALLED : 0) |

@@ -120,7 +120,8 @@ void replica_halt_completed(struct replica *replica, const struct disk_completio
     }
     halt->is_writing = false;
     halt->reported_us = 0;
-    if (completion->error == ERROR_NONE) return;
+    halt->write_failed = completion->error != ERROR_NONE;
+    if (!halt->write_failed) return;
     halt->is_dirty = true;
     halt->write_after_us = replica->now.now_us + WRITE_RETRY_US;
 }

@@ -30,6 +30,7 @@ struct halt {
     struct buffer file; /* lent to the disk */
     struct bytes span;
     bool is_loading, is_writing, is_dirty, was_corrupt;
+    bool write_failed; /* the last attempt */
     uint64_t write_after_us;
 
     bool is_blocked;     /* the next entry cannot be applied: halted, or waiting for the file */

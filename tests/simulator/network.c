@@ -87,7 +87,8 @@ enum { PAST_MAX = 96, KINDS_REPLAYED = PACKET_FULL, KIND_OF_THE_FUTURE = 64 };
 
 struct past {
     uint32_t from, to;
-    size_t head; /* behind it come entries, which their hashes protect */
+    uint64_t uuid; /* of the sender */
+    size_t head;   /* behind it come entries, which their hashes protect */
     struct chunk *chunk;
 };
 
@@ -107,7 +108,8 @@ static void keep(struct world *world, uint32_t from, const struct replica_packet
     if (world->past == NULL) world->past = memory_allocate_zeroed(PAST_MAX * sizeof(struct past));
     struct past *past = &world->past[world_below(world, PAST_MAX)];
     chunk_release(past->chunk);
-    *past = (struct past){from, packet->to, packet->head.size, copy_of(chunk, 0)};
+    *past = (struct past){from, packet->to, world->nodes[from].uuid, packet->head.size,
+                          copy_of(chunk, 0)};
 }
 
 void network_clear(struct world *world) {
@@ -145,6 +147,8 @@ void network_strike(struct world *world, enum fault fault) {
     } else if (fault == FAULT_misdirections) {
         event.from = (uint32_t)world_below(world, RAFT_NODES_MAX + 2);
     }
+    /* A connection belongs to one member, so a later owner of the id cannot replay this packet. */
+    if (event.from == past->from) event.value = past->uuid;
     event.is_hostile = true;
     event.chunk = fault == FAULT_mangled_packets ? mangle(world, past) : copy_of(past->chunk, 0);
     world_at(world, world->now_us + world_paced_us(world, 2, 6), event);

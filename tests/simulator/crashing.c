@@ -306,7 +306,10 @@ void crashing_tend(struct world *world, struct node *node) {
     if (awaits_snapshot &&
         (halt.node == world->ailing || is_only_copy_corrupt(world, &world->nodes[halt.node])))
         world->is_hopeless = true;
-    if (world->healed && node->id != world_leader(world)) return;
+    /* A witness that leads is not halted, so the advice is in the data nodes' logs. */
+    bool has_advice = node->id == world_leader(world) ||
+                      (halt.wait == HALT_NO_SOURCE && world->nodes[world_leader(world)].is_witness);
+    if (world->healed && !has_advice) return;
     crashing->next_look_us = world->now_us + ANSWER_US;
     if (world->healed)
         follow_advice(world, node, &halt);

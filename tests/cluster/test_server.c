@@ -714,23 +714,34 @@ static const struct {
     {SIGABRT, " crashed by signal 6 (SIGABRT): sent by process "},
 };
 
+static bool reports_index_between(long long low, long long high) {
+    for (long long index = low; index <= high; index++) {
+        char line[64];
+        snprintf(line, sizeof(line), "applied up to index %lld\n", index);
+        if (node_logged(cluster, 0, line)) return true;
+    }
+    return false;
+}
+
+/* A node that has just started may apply entries of its own between INFO and the signal. */
 Test(server, tells_of_its_crash, .fini = end) {
     prepare_to_crash();
+    begin_with(NULL);
     for (size_t i = 0; i < COUNT_OF(crash_cases); i++) {
-        begin_with(NULL);
-        char line[128];
         redisContext *context = client();
         freeReplyObject(redisCommand(context, "INCR starts"));
-        snprintf(line, sizeof(line), "applied up to index %lld", info("raft_last_applied_index"));
+        long long applied = info("raft_last_applied_index");
+        freeReplyObject(redisCommand(context, "PING")); /* The index is noted after the replies. */
         redisFree(context);
         node_signal(cluster, 0, crash_cases[i].number);
         expect_ended_by(crash_cases[i].number);
         node_await_log(cluster, 0, crash_cases[i].line);
-        node_await_log(cluster, 0, line);
         node_await_log(cluster, 0, ":signal-handler (");
         node_await_log(cluster, 0, "hamok-server("); /* the way to there */
+        begin_with(NULL);
+        /* The new process has applied at least its own first entry beyond that. */
+        cr_expect(reports_index_between(applied, info("raft_last_applied_index") - 1));
     }
-    begin_with(NULL);
     expect_once("GET starts", "3");
 }
 

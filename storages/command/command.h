@@ -8,7 +8,9 @@
 #include "base/bytes.h"
 #include "base/random.h"
 #include "resp/reply.h"
+#include "storages/command/modules.h"
 
+struct item;
 struct storages;
 struct command;
 struct command_family;
@@ -71,6 +73,7 @@ enum command_growth {
     GROWTH_FIXED,        /* by one dense HyperLogLog at most */
     GROWTH_DELIVERS,     /* it adds a pending entry for each stream entry that it returns */
     GROWTH_MOVES,        /* it moves data between keys: later copies of them may be larger */
+    GROWTH_BY_VALUE,     /* it depends on the key's value: see command.most_growth */
 };
 
 /* What makes a Redis replica repeat a command of the log (docs/internals/effects.md). */
@@ -177,7 +180,8 @@ struct command {
     /* Stable for ever: stands in the log. Unique; 0 is none. Strings, bitmaps, HyperLogLog and geo
      * 1-99, keys 100-199, maps 200-299, queues 300-399, sets 400-499, sorted sets 500-599, emitter
      * 600-649, COMMAND 650-669, RAFT 670-689, connection, server and session 700-899, streams
-     * 900-999. The ids from 1000 on are free: a new type takes a multiple of 50 of them. */
+     * 900-999, JSON 1000-1049, filters and sketches 1050-1099. The ids from 1100 on are free: a new
+     * type takes a multiple of 50 of them. */
     uint16_t id;
     const char *name;      /* lower case; subcommands "client|list" */
     command_function *run; /* NULL: a container, which only the rows of its subcommands run */
@@ -214,6 +218,13 @@ struct command {
     uint8_t blocks_on;     /* LOG: its client may wait for keys of this enum item_type; 0: never */
     bool looks_only;       /* does not count as a use of its keys (key_usage.h) */
     bool is_of_node;       /* what it answers is each node's own, except in logged scripts */
+    uint8_t module;        /* the enum module that has to be enabled for it; 0: none */
+    /* With GROWTH_BY_VALUE: the most bytes that the command adds beyond its arguments, or
+     * UINT64_MAX if only a dry run can tell (forecast.h). `item` is the first key before the
+     * transaction; it may be NULL or of another type. The whole transaction has `all_arguments`
+     * arguments. */
+    uint64_t (*most_growth)(const struct storages *storages, const struct item *item,
+                            const struct bytes *args, uint32_t count, uint64_t all_arguments);
     /* Its client's next commands wait for its reply. LOCAL, SESSION: it may have no answer yet
      * (task.h). LOG: it changes the users or settings by which those commands are admitted. */
     bool waits;

@@ -44,5 +44,6 @@ enum storages_level {
     LEVEL_OF_VALKEY_GROUPS = 16,  /* a Valkey source's ENTRIESREAD is stored as it is given */
     LEVEL_OF_WITNESSES = 16,      /* voters that store the log and load no data */
     LEVEL_OF_SPECULATION = 16,    /* a command that blocks skips its client's next records */
-    LEVEL_NEWEST = LEVEL_OF_WITNESSES,
+    LEVEL_OF_MODULES = 17,        /* JSON, Bloom and Cuckoo filters, count-min sketches */
+    LEVEL_NEWEST = LEVEL_OF_MODULES,
 };

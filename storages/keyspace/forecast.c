@@ -47,6 +47,7 @@ struct bound {
     unsigned __int128 added;   /* by arguments and padding */
     unsigned __int128 sources; /* the keys that copying commands name, as they are now */
     uint32_t copies;
+    uint64_t all_arguments; /* their number */
 };
 
 static uint64_t expanded_size(const struct storages *storages, const struct item *item) {
@@ -94,6 +95,12 @@ static uint64_t padding(const struct storages *storages, const struct forecast_c
     return length > present ? length - present : 0;
 }
 
+static uint64_t growth_by_value(const struct storages *storages,
+                                const struct forecast_command *queued, uint64_t all_arguments) {
+    const struct item *item = keyspace_physical(storages, queued->db, queued->args[1]);
+    return queued->command->most_growth(storages, item, queued->args, queued->count, all_arguments);
+}
+
 static void add_to_bound(struct bound *bound, const struct storages *storages,
                          const struct forecast_command *queued, bool keys_move) {
     for (uint32_t i = 0; i < queued->count; i++)
@@ -101,6 +108,8 @@ static void add_to_bound(struct bound *bound, const struct storages *storages,
     uint8_t growth = queued->command->growth;
     if (growth == GROWTH_FIXED) bound->added += FIXED_BYTES;
     if (growth == GROWTH_PADS) bound->added += padding(storages, queued, keys_move);
+    if (growth == GROWTH_BY_VALUE)
+        bound->added += growth_by_value(storages, queued, bound->all_arguments);
     if (growth != GROWTH_COPIES) return;
     struct buffer positions = {0};
     for (size_t i = 0, keys = list_keys(queued, &positions); i < keys; i++) {
@@ -118,7 +127,11 @@ static bool surely_fits(const struct storages *storages, const struct forecast_c
     bool keys_move = (kinds & (1u << GROWTH_MOVES | 1u << GROWTH_DELIVERS)) != 0;
     if (kinds & (1u << GROWTH_SORTS | 1u << GROWTH_UNPACKS | 1u << GROWTH_DELIVERS)) return false;
     if (keys_move && (kinds & 1u << GROWTH_COPIES)) return false;
+    if ((kinds & 1u << GROWTH_BY_VALUE) && (keys_move || (kinds & 1u << GROWTH_COPIES)))
+        return false;
     struct bound bound = {0};
+    for (uint32_t i = 0; i < count; i++)
+        bound.all_arguments += commands[i].count;
     for (uint32_t i = 0; i < count; i++)
         if (writes(storages, &commands[i])) add_to_bound(&bound, storages, &commands[i], keys_move);
     unsigned __int128 growth = bound.added + bound.copies * (bound.sources + bound.added);

@@ -41,6 +41,10 @@ enum item_type {
     ITEM_SORTED_SET, /* "zset" */
     ITEM_MAP,        /* "hash" */
     ITEM_STREAM,     /* "stream" */
+    ITEM_BLOOM,      /* "MBbloom--" */
+    ITEM_CUCKOO,     /* "MBbloomCF" */
+    ITEM_COUNT_MIN,  /* "CMSk-TYPE" */
+    ITEM_JSON,       /* "ReJSON-RL" */
 };
 enum { ITEM_TYPE_MAX = UINT8_MAX }; /* command.blocks_on holds a type in one byte */
 
@@ -82,6 +86,10 @@ struct item_class {
 
     /* Most types leave the remaining members zero. */
 
+    uint8_t module; /* the enum module that the type belongs to */
+    /* For a type whose whole old and new value goes to change feeds, as a string's does. Returns
+     * the value's size, and appends the value to `out` unless that size exceeds `size_max`. */
+    size_t (*feed_text)(const void *value, size_t size_max, struct buffer *out);
     /* Prefetches what most commands use of a value without `elements`. Stage 0 has prefetched the
      * value's own structure. Stages 1 and 2 may each read what the stage before has prefetched. */
     void (*prefetch)(const void *value, unsigned stage);

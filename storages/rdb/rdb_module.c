@@ -1,6 +1,8 @@
 /* rdb_module.c: see rdb_module.h. */
 #include "storages/rdb/rdb_module.h"
 
+#include "storages/rdb/rdb_text.h"
+
 static const char is_corrupt[] = "the data of a module is corrupt";
 
 /* --- the id ----------------------------------------------------------------------------------- */
@@ -51,6 +53,11 @@ void rdb_module_put_double(struct rdb_output *output, double value) {
 void rdb_module_put_string(struct rdb_output *output, struct bytes value) {
     rdb_put_length(output, RDB_TAG_STRING);
     rdb_put_element(output, value);
+}
+
+void rdb_module_begin_string(struct rdb_output *output, uint64_t size) {
+    rdb_put_length(output, RDB_TAG_STRING);
+    rdb_begin_element(output, size);
 }
 
 void rdb_module_put_end(struct rdb_output *output) {

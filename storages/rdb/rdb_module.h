@@ -35,6 +35,8 @@ void rdb_module_put_id(struct rdb_output *output, const struct rdb_module_id *id
 void rdb_module_put_integer(struct rdb_output *output, uint64_t value);
 void rdb_module_put_double(struct rdb_output *output, double value);
 void rdb_module_put_string(struct rdb_output *output, struct bytes value);
+/* A string that is not empty and follows in pieces: see rdb_begin_element(). */
+void rdb_module_begin_string(struct rdb_output *output, uint64_t size);
 void rdb_module_put_end(struct rdb_output *output);
 
 /* Each reads the next field, and fails if that has another tag. After RDB_NEED_MORE, call the same

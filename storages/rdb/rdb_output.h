@@ -45,7 +45,7 @@ struct rdb_output {
     /* rdb_text.h */
     struct buffer text;
     uint64_t text_size, text_left;
-    bool text_is_raw;
+    uint8_t text_kind;
     struct hash_stream *text_hash;
 
     /* rdb_file.h: of the whole file. */

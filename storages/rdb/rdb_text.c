@@ -4,9 +4,21 @@
 #include "base/hash.h"
 #include "storages/keyspace/item.h"
 
+enum text_kind { TEXT_STRING, TEXT_RAW_STRING, TEXT_ELEMENT };
+
 struct head {
-    uint64_t size, is_raw;
+    uint64_t size, kind;
 };
+
+static uint64_t hash_seed(const struct rdb_output *output) {
+    if (output->text_kind == TEXT_ELEMENT) return 0;
+    return item_text_seed(output->text_kind == TEXT_RAW_STRING);
+}
+
+/* A string is a whole value, so its hash is the digest. */
+static void add_to_digest(struct rdb_output *output, uint64_t hash) {
+    output->digest = output->text_kind == TEXT_ELEMENT ? hash_chain(output->digest, hash) : hash;
+}
 
 static bool begin_part(struct rdb_output *output, struct bytes bytes, uint64_t *at) {
     (void)at;
@@ -14,16 +26,23 @@ static bool begin_part(struct rdb_output *output, struct bytes bytes, uint64_t *
     memcpy(&head, bytes.data, sizeof(head));
     output->text.size = 0;
     output->text_size = output->text_left = head.size;
-    output->text_is_raw = head.is_raw;
+    output->text_kind = (uint8_t)head.kind;
     if (head.size <= RDB_COMPRESS_MAX) return true;
     rdb_put_length(output, head.size);
-    output->text_hash = hash_stream_begin(item_text_seed(head.is_raw));
+    output->text_hash = hash_stream_begin(hash_seed(output));
     return true;
 }
 
-void rdb_begin_text(struct rdb_output *output, uint64_t size, bool is_raw) {
-    struct head head = {size, is_raw};
+static void begin(struct rdb_output *output, struct head head) {
     rdb_put_part(output, begin_part, bytes_of(&head, sizeof(head)), &(uint64_t){0});
+}
+
+void rdb_begin_text(struct rdb_output *output, uint64_t size, bool is_raw) {
+    begin(output, (struct head){size, is_raw ? TEXT_RAW_STRING : TEXT_STRING});
+}
+
+void rdb_begin_element(struct rdb_output *output, uint64_t size) {
+    begin(output, (struct head){size, TEXT_ELEMENT});
 }
 
 static bool piece_part(struct rdb_output *output, struct bytes piece, uint64_t *at) {
@@ -34,13 +53,13 @@ static bool piece_part(struct rdb_output *output, struct bytes piece, uint64_t *
         hash_stream_add(output->text_hash, piece);
         rdb_put_raw(output, piece.data, piece.size);
         if (output->text_left > 0) return true;
-        output->digest = hash_stream_end(output->text_hash);
+        add_to_digest(output, hash_stream_end(output->text_hash));
         output->text_hash = NULL;
         return true;
     }
     buffer_append_bytes(&output->text, piece);
     if (output->text_left > 0) return true;
-    output->digest = item_text_digest(buffer_bytes(&output->text), output->text_is_raw);
+    add_to_digest(output, hash_bytes(buffer_bytes(&output->text), hash_seed(output)));
     rdb_put_string(output, buffer_bytes(&output->text)); /* lent until the next one begins */
     return true;
 }

@@ -15,6 +15,10 @@ __attribute__((weak)) bool memory_reclaim(void) {
     return false;
 }
 
+__attribute__((weak)) void memory_note_reserved(ptrdiff_t bytes) {
+    (void)bytes;
+}
+
 void *memory_allocate(size_t size) {
     void *memory = malloc(size == 0 ? 1 : size);
     if (UNLIKELY(memory == NULL) && memory_reclaim()) memory = malloc(size == 0 ? 1 : size);

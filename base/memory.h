@@ -22,6 +22,10 @@ void memory_release(void *memory); /* NULL is allowed. */
  * does nothing, but its symbol is weak: the server replaces it to return freed pages. */
 bool memory_reclaim(void);
 
+/* Says that so many more, or fewer, bytes will be allocated later without any check of a limit. It
+ * does nothing, but its symbol is weak: the server replaces it to count them as used. */
+void memory_note_reserved(ptrdiff_t bytes);
+
 /* A block whose address is a multiple of its size, which is a power of two. */
 __attribute__((malloc, returns_nonnull)) void *memory_allocate_aligned(size_t size);
 

@@ -1,6 +1,7 @@
 /* types.c: the table of data types and the list of command families. */
 #include "storages/command/command_docs.h"
 #include "storages/emitter/emitter_internal.h"
+#include "storages/filter/filter_types.h"
 #include "storages/generic/dump_commands.h"
 #include "storages/generic/effects_commands.h"
 #include "storages/generic/eviction.h"
@@ -37,6 +38,9 @@ static const struct storages_type types[] = {
     [ITEM_SORTED_SET] = {&sorted_set_class, &sorted_set_codec},
     [ITEM_MAP] = {&map_class, &map_codec},
     [ITEM_STREAM] = {&stream_class, &stream_codec},
+    [ITEM_BLOOM] = {&bloom_class, &bloom_codec},
+    [ITEM_CUCKOO] = {&cuckoo_class, &cuckoo_codec},
+    [ITEM_COUNT_MIN] = {&count_min_class, &count_min_codec},
 };
 _Static_assert(COUNT_OF(types) - 1 <= ITEM_TYPE_MAX, "an item cannot hold so many types");
 
@@ -78,6 +82,9 @@ static const struct command_family *const families[] = {
     &stream_read_family,
     &stream_ack_family,
     &idmp_family,
+    &bloom_family,
+    &cuckoo_family,
+    &count_min_family,
     &user_family, /* after its container */
 };
 /* clang-format on */

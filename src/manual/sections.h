@@ -287,6 +287,25 @@
         "How many seconds a new stream remembers an idempotent ID of XADD. See XCFGSET.")          \
     DIRECTIVE(STREAM_IDMP_MAXSIZE,                                                                 \
         "How many idempotent IDs a new stream remembers for each producer.")                       \
+    DIRECTIVE(BF_ERROR_RATE,                                                                       \
+        "The false positive rate of a new Bloom filter, unless its command gives one. A rate "     \
+        "above 0.25 is used as 0.25.")                                                             \
+    DIRECTIVE(BF_INITIAL_SIZE, "The capacity of a new Bloom filter, unless its command gives one.")\
+    DIRECTIVE(BF_EXPANSION_FACTOR,                                                                 \
+        "How many times larger each further sub-filter of a new Bloom filter is. With 0, the "     \
+        "filter does not grow.")                                                                   \
+    DIRECTIVE(CF_BUCKET_SIZE, "The number of items in each bucket of a new Cuckoo filter.")        \
+    DIRECTIVE(CF_INITIAL_SIZE,                                                                     \
+        "The capacity of a new Cuckoo filter, unless its command gives one. At least two buckets " \
+        "are created.")                                                                            \
+    DIRECTIVE(CF_MAX_ITERATIONS,                                                                   \
+        "How many items a new Cuckoo filter moves to make room before it counts as full.")         \
+    DIRECTIVE(CF_EXPANSION_FACTOR,                                                                 \
+        "How many times larger each further sub-filter of a new Cuckoo filter is. With 0, the "    \
+        "filter does not grow.")                                                                   \
+    DIRECTIVE(CF_MAX_EXPANSIONS,                                                                   \
+        "The number of sub-filters at which a Cuckoo filter takes no more items. Give Redis "      \
+        "replicas at least the same value.")                                                       \
     DIRECTIVE(HLL_SPARSE_MAX_BYTES,                                                                \
         "The size above which a sparse HyperLogLog is converted to the dense encoding of 12 KiB.") \
     DIRECTIVE(LUA_BUDGET,                                                                          \

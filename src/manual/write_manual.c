@@ -218,6 +218,9 @@ static struct buffer accepted_values(const struct config_row *row) {
     case CONFIG_MEMORY_OR_PERCENT:
         buffer_append_format(&text, "a size or a percentage");
         break;
+    case CONFIG_FRACTION:
+        buffer_append_format(&text, "a number above 0 and below 1");
+        break;
     case CONFIG_OCTAL:
         buffer_append_format(&text, "an octal number");
         break;

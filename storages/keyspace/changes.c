@@ -195,8 +195,9 @@ void changes_note_event(struct command_call *call, struct bytes key, const char 
     uint32_t mask = changes_match_feeds(storages, call->db, key);
     if (mask == 0) return;
     bool is_string = add_string(storages, call->db, key, event);
-    /* BITFIELD, PFCOUNT and PFDEBUG can change a string without a keyspace event. */
-    if (event[0] == '\0' && is_string) event = call->command->name;
+    /* BITFIELD, PFCOUNT and PFDEBUG can change a string without a keyspace event. Filters and
+     * sketches have none at all. */
+    if (event[0] == '\0' && (is_string || call->command->module != 0)) event = call->command->name;
     if (event[0] != '\0') add_change(storages, mask, feed_value(key), event);
 }
 

@@ -1,6 +1,8 @@
 /* hyperloglog.c: see hyperloglog.h. */
 #include "storages/record/hyperloglog.h"
 
+#include "base/murmur.h"
+
 #include <math.h>
 
 enum {
@@ -47,29 +49,9 @@ void hyperloglog_outdate_count(char *value) {
 
 /* --- elements -------------------------------------------------------------------------------- */
 
-/* MurmurHash64A with Redis's seed. */
-static uint64_t hash_element(struct bytes element) {
-    static const uint64_t factor = 0xc6a4a7935bd1e995u, seed = 0xadc83b19u;
-    enum { SHIFT = 47 };
-    uint64_t hash = seed ^ element.size * factor;
-    size_t at = 0;
-    for (; at + 8 <= element.size; at += 8) {
-        uint64_t word = load_u64(element.data + at) * factor;
-        hash = (hash ^ (word ^ word >> SHIFT) * factor) * factor;
-    }
-    if (at < element.size) {
-        uint64_t rest = 0;
-        for (size_t i = element.size; i > at; i--)
-            rest = rest << 8 | (uint8_t)element.data[i - 1];
-        hash = (hash ^ rest) * factor;
-    }
-    hash = (hash ^ hash >> SHIFT) * factor;
-    return hash ^ hash >> SHIFT;
-}
-
 enum hyperloglog_outcome hyperloglog_add(struct buffer *value, struct bytes element,
                                          uint64_t sparse_size_max) {
-    uint64_t hash = hash_element(element);
+    uint64_t hash = murmur_64a(element, 0xadc83b19u); /* Redis's seed */
     uint32_t index = hash & (HYPERLOGLOG_REGISTERS - 1);
     uint64_t row = hash >> INDEX_BITS | UINT64_C(1) << HASH_BITS; /* it ends somewhere */
     uint8_t length = (uint8_t)(__builtin_ctzll(row) + 1);

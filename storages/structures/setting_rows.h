@@ -21,6 +21,11 @@ enum { STORAGES_DATABASES_DEFAULT = 16, STORAGES_DATABASES_MAX = UINT8_MAX + 1 }
 enum { HLL_SPARSE_MAX_BYTES = 3000, LUA_MEMORY_MAX = 1 << 30 };
 enum { STREAM_IDMP_DURATION = 100, STREAM_IDMP_MAXSIZE = 100 };
 enum { STREAM_IDMP_DURATION_MAX = 86400, STREAM_IDMP_MAXSIZE_MAX = 10000 };
+enum { BF_EXPANSION_FACTOR = 2, FILTER_EXPANSION_MAX = 32768, FILTER_CAPACITY_MAX = 1 << 30 };
+
+/* A setting holds a fraction as the bits of its double, which sort like the numbers. */
+#define SETTING_ONE_PERCENT INT64_C(0x3f847ae147ae147b)
+#define SETTING_BELOW_ONE INT64_C(0x3fefffffffffffff)
 
 /* If lua-write-budget is 0, it is this many times lua-budget. */
 enum { LUA_WRITE_BUDGET_FACTOR = 12 };
@@ -114,7 +119,23 @@ enum eviction_policy {
       15, 1, 100, LEVEL_OF_SHARDS)                                                                 \
     /* Whether NUMSUB counts the subscribers of all members. */                                    \
     X(CLUSTER_SHARD_WIDE_NUMSUB, cluster_shard_wide_numsub, "cluster-shard-wide-numsub",           \
-      1, 0, 1, LEVEL_OF_LOCAL_COUNTS)
+      1, 0, 1, LEVEL_OF_LOCAL_COUNTS)                                                              \
+    /* For new Bloom and Cuckoo filters. */                                                        \
+    X(BF_ERROR_RATE, bf_error_rate_bits, "bf-error-rate",                                          \
+      SETTING_ONE_PERCENT, 1, SETTING_BELOW_ONE, LEVEL_OF_MODULES)                                 \
+    X(BF_INITIAL_SIZE, bf_initial_size, "bf-initial-size",                                         \
+      100, 1, FILTER_CAPACITY_MAX, LEVEL_OF_MODULES)                                               \
+    X(BF_EXPANSION_FACTOR, bf_expansion_factor, "bf-expansion-factor",                             \
+      BF_EXPANSION_FACTOR, 0, FILTER_EXPANSION_MAX, LEVEL_OF_MODULES)                              \
+    X(CF_BUCKET_SIZE, cf_bucket_size, "cf-bucket-size", 2, 1, UINT8_MAX, LEVEL_OF_MODULES)         \
+    X(CF_INITIAL_SIZE, cf_initial_size, "cf-initial-size",                                         \
+      1024, 2, FILTER_CAPACITY_MAX, LEVEL_OF_MODULES)                                              \
+    X(CF_MAX_ITERATIONS, cf_max_iterations, "cf-max-iterations",                                   \
+      20, 1, UINT16_MAX, LEVEL_OF_MODULES)                                                         \
+    X(CF_EXPANSION_FACTOR, cf_expansion_factor, "cf-expansion-factor",                             \
+      1, 0, FILTER_EXPANSION_MAX, LEVEL_OF_MODULES)                                                \
+    /* A Cuckoo filter with so many sub-filters takes no more items. */                            \
+    X(CF_MAX_EXPANSIONS, cf_max_expansions, "cf-max-expansions", 32, 1, 65536, LEVEL_OF_MODULES)
 /* clang-format on */
 
 #define SETTING_ENUMERATOR(symbol, ...) SETTING_##symbol##_ROW,

@@ -251,6 +251,10 @@ test('own_address', find_program('test-own-address'), suite: 'cluster', timeout:
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('examples', find_program('test-examples'), suite: ['cluster', 'heavy'], timeout: 200, args: [hamok_server])
 test('recipes', find_program('test-recipes'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
+foreach page : ['filters']
+  test('page_' + page, find_program('test-page'), suite: ['cluster', 'once'], timeout: 200,
+    args: [hamok_server, 'docs/reference/' + page + '.md'])
+endforeach
 test('examples_shards', find_program('test-examples'), suite: ['cluster', 'once', 'full'], timeout: 300,
   args: [hamok_server, '--shards'])
 test('tls', find_program('test-tls'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
@@ -312,7 +316,11 @@ foreach kind, suites : {'one': ['heavy'], 'follower': ['full', 'heavy']}
     timeout: 900, priority: 1)
   test('corpus_redis_8_' + kind, find_program('test-corpus'), args: [hamok_server, kind, '--redis-8'],
     suite: ['corpus', 'once'] + (kind == 'one' ? [] : ['long']), timeout: 900, priority: 1)
+  test('corpus_modules_' + kind, find_program('test-corpus'), args: [hamok_server, kind, '--modules'],
+    suite: ['corpus'] + (kind == 'one' ? [] : ['once', 'full']), timeout: 900, priority: 1)
 endforeach
+test('module_dumps', find_program('../migration/test-module-dumps'), suite: 'corpus', timeout: 200,
+  args: [hamok_server])
 
 # Random commands, the same in each run, put to Debian's redis-server and to ours.
 test('compare', find_program('../../scripts/compare'), args: ['--server', hamok_server], suite: 'corpus', timeout: 300)

@@ -25,6 +25,7 @@ NAMED_ESCAPES = {"\\": 92, '"': 34, "r": 13, "n": 10, "t": 9}
 ESCAPE_OF = {byte: "\\" + name for name, byte in NAMED_ESCAPES.items()}
 PLAIN_WORD = re.compile(r"[!-~]+\Z")
 CLOSED = b"<closed>"
+JSON_TOKEN = re.compile(rb'"(?:[^"\\]|\\.)*"|[][{},]|\w+')
 
 
 # --- text ------------------------------------------------------------------------------------
@@ -272,6 +273,7 @@ class Client:
 #     near N          integers may differ by N
 #     integers        integers (also within texts) are not compared
 #     shape           types and counts only
+#     members         a string with a JSON object: its members in any order
 
 def sort_key(value):
     return repr(value)
@@ -323,6 +325,21 @@ def shape(value):
     return (kind, [shape(element) for element in contents]) if isinstance(contents, list) else kind
 
 
+def sort_members(value):
+    """Keeps the text of each member, so that numbers, escapes and indentation still compare."""
+    kind, text = value
+    if kind != b"$" or not text.startswith(b"{") or not text.endswith(b"}"):
+        return value
+    members, start, depth, last_end = [], 1, 0, 1
+    for token in JSON_TOKEN.finditer(text, 1, len(text) - 1):
+        depth += (token[0] in b"[{") - (token[0] in b"]}")
+        last_end = token.end()
+        if depth == 0 and token[0] == b",":
+            members.append(text[start:token.start()])
+            start = token.end()
+    return kind, (sorted([*members, text[start:last_end]]), text[last_end:])
+
+
 def is_near(expected, got, distance):
     if expected[0] != got[0]:
         return False
@@ -341,6 +358,7 @@ NORMAL_FORMS = {
     "scan pairs": lambda value: sort_scan(value, True),
     "integers": blur_integers,
     "shape": shape,
+    "members": sort_members,
 }
 
 

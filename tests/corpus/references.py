@@ -34,6 +34,9 @@ REDIS_7 = Reference("redis-7.0", DIRECTORY, None)
 REDIS_8 = Reference("redis-8", os.path.join(DIRECTORY, "redis-8"), "8")
 VALKEY_9 = Reference("valkey-9", os.path.join(DIRECTORY, "valkey-9"), "8")
 ALL = (REDIS_7, REDIS_8, VALKEY_9)
+# Redis 8.8 with its modules. It is not in ALL, because scripts/record-corpus has no questions for it.
+MODULES = Reference("modules", os.path.join(DIRECTORY, "modules"), "8")
+MODULE_DUMPS = Reference("module dumps", os.path.join(MODULES.directory, "dumps"), "8")
 
 
 def identify(address):

@@ -42,6 +42,10 @@ COMPARISONS = [
      True),
     ("without h (x)", b"*2\r\n$1\r\nh\r\n:1\r\n", b"*0\r\n", True),
     ("without h (x)", b"*2\r\n$1\r\na\r\n:1\r\n", b"*0\r\n", False),
+    ("members (x)", b'$19\r\n{"a":[1,2],"b":","}\r\n', b'$19\r\n{"b":",","a":[1,2]}\r\n', True),
+    ("members (x)", b'$19\r\n{"a":[1,2],"b":","}\r\n', b'$19\r\n{"b":",","a":[2,1]}\r\n', False),
+    ("members (x)", b'$16\r\n{|"a":1,|"b":2|}\r\n', b'$16\r\n{|"b":2,|"a":1|}\r\n', True),
+    ("members (x)", b'$7\r\n{"a":1}\r\n', b'$9\r\n{"a":1.0}\r\n', False),
     ("messages (x)", b"+a\r\n+b\r\n", b"+b\r\n+a\r\n", True),
     ("messages (x)", b"+a\r\n+b\r\n", b"+a\r\n", False),
     ("shape (x)", b"+OK\r\n" + corpus.CLOSED, b"+OK\r\n", False),
@@ -88,7 +92,7 @@ class Contents(unittest.TestCase):
                             self.assertTrue(corpus.equal(line.comparison, reply, reply))
 
     def test_expected_differences_have_reasons(self):
-        for reference in references.ALL:
+        for reference in (*references.ALL, references.MODULES):
             with open(os.path.join(reference.directory, "expected-differences"), encoding="ascii") as file:
                 for line in file:
                     if line.strip() and not line.startswith("#"):

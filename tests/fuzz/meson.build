@@ -14,6 +14,8 @@ fuzz_targets = {
     'storages/sorted_set/sorted_set_commands.c', 'storages/sorted_set/sorted_set_ranges.c']],
   'journal': [raft, ['raft/journal/sector_stamps.c', 'raft/journal/journal_reader.c', 'raft/journal/journal_recovery.c', 'raft/journal/record.c',
     'raft/journal/segment.c']],
+  'filters': [storages, ['storages/filter/rdb_filter.c', 'storages/filter/filter_format.c',
+    'storages/filter/filter_chunks.c']],
   'founding_answer': [founding, ['src/server/peer/founding.c']],
   'handshake': [handshake, ['src/server/peer/frame.c', 'src/server/peer/handshake.c']],
   'hyperloglog': [storages, ['storages/record/hyperloglog.c']],

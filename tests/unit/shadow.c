@@ -278,8 +278,9 @@ uint64_t shadow_value_digest(const struct storages *storages, const struct item 
         return map_content(storages, item_value(item), with_field_expiry);
     case ITEM_STREAM:
         return stream_content(item_value(item));
+    default: /* The values of modules have only one encoding. */
+        return storages_class(storages, item_type(item))->digest(item_value(item));
     }
-    return 0;
 }
 
 /* What differs, or NULL. */

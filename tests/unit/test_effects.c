@@ -213,6 +213,39 @@ static const struct effect_case stream_cases[] = {
     {"xgroup destroy s g", as_given},
 };
 
+static const struct effect_case filter_cases[] = {
+    {"%level 17", NULL},
+    {"raft set bf-initial-size 7 bf-expansion-factor 3 cf-bucket-size 1 cf-initial-size 9", NULL},
+    {"bf.add b x", "SELECT 0; BF.INSERT b CAPACITY 7 ERROR 0.01 EXPANSION 3 ITEMS x"},
+    {"bf.add b x", as_given},
+    {"bf.madd b y z", as_given},
+    {"bf.insert b capacity 5 items w", as_given},
+    {"bf.loadchunk b 2 x", as_given},
+    {"bf.reserve r 0.9 10", "BF.RESERVE r 0.25 10 EXPANSION 3"},
+    {"bf.reserve n 1e-3 10 nonscaling", "BF.RESERVE n 0.001 10 NONSCALING"},
+    {"bf.reserve z 0.1 1 expansion 0", "BF.RESERVE z 0.1 1 EXPANSION 0"},
+    {"bf.madd z a b", "bf.madd z a"},
+    {"bf.add z b", ""},
+    {"bf.insert i capacity 1 nonscaling items a b",
+     "BF.INSERT i CAPACITY 1 ERROR 0.01 EXPANSION 2 NONSCALING ITEMS a"},
+    {"cf.add c x",
+     "MULTI; CF.RESERVE c 9 BUCKETSIZE 1 MAXITERATIONS 20 EXPANSION 1; CF.INSERT c ITEMS x; EXEC"},
+    {"cf.addnx c x", ""},
+    {"cf.addnx c y", "CF.INSERT c ITEMS y"},
+    {"cf.insert c capacity 2 items x", "CF.INSERT c ITEMS x"},
+    {"cf.insertnx c nocreate items x z", "CF.INSERT c ITEMS z"},
+    {"cf.del c x", as_given},
+    {"cf.del c never", ""},
+    {"cf.compact c", as_given},
+    {"cf.loadchunk c 2 x", as_given},
+    {"cf.reserve d 20 expansion 0", "CF.RESERVE d 20 BUCKETSIZE 1 MAXITERATIONS 20 EXPANSION 0"},
+    {"cms.initbydim s 20 3", "CMS.INITBYDIM s 20 3"},
+    {"cms.initbyprob t 0.1 0.125", "CMS.INITBYDIM t 20 3"},
+    {"cms.incrby s x 2", as_given},
+    {"cms.merge t 1 s weights 3", as_given},
+    {"cms.merge t 1 s weights -3", ""},
+};
+
 static const struct effect_case unit_cases[] = {
     {"%group", NULL},
     {"set a 1", NULL},
@@ -374,6 +407,7 @@ Test(effects, every_write_emits_what_is_listed) {
     run_cases(list_cases, COUNT_OF(list_cases), has_emitted);
     run_cases(set_cases, COUNT_OF(set_cases), has_emitted);
     run_cases(stream_cases, COUNT_OF(stream_cases), has_emitted);
+    run_cases(filter_cases, COUNT_OF(filter_cases), has_emitted);
     run_cases(unit_cases, COUNT_OF(unit_cases), has_emitted);
     run_binary_cases(has_emitted);
 

@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/shortest_double.h"
 #include "src/server/config/config_text.h"
 #include "src/server/config/time_text.h"
 #include "src/server/os/log.h"
@@ -579,6 +580,20 @@ static bool parse_choice(const struct config_row *row, struct bytes text, int64_
     return false;
 }
 
+static bool parse_fraction(struct bytes text, int64_t *bits) {
+    double fraction;
+    if (!number_parse_double(text, &fraction) || fraction <= 0 || fraction >= 1) return false;
+    memcpy(bits, &fraction, sizeof(*bits));
+    return true;
+}
+
+static void append_fraction(struct buffer *out, int64_t bits) {
+    double fraction;
+    char text[NUMBER_DOUBLE_TEXT_MAX];
+    memcpy(&fraction, &bits, sizeof(fraction));
+    buffer_append(out, text, shortest_double_print(text, fraction));
+}
+
 static bool within_bounds(const struct config_row *row, int64_t value, struct buffer *error) {
     if (value >= row->minimum && value <= row->maximum) return true;
     if (row->kind == CONFIG_OCTAL)
@@ -616,6 +631,9 @@ static bool parse_number(const struct config_row *row, struct bytes text, int64_
         if (!config_parse_memory(text, value))
             return refuse(error, "argument must be a memory value");
         return within_bounds(row, *value, error);
+    case CONFIG_FRACTION:
+        return parse_fraction(text, value) ||
+               refuse(error, "argument must be a number above 0 and below 1");
     case CONFIG_OCTAL:
         if (!parse_octal(text, value))
             return refuse(error, "argument couldn't be parsed as an octal number");
@@ -817,6 +835,9 @@ static void print_value(const struct config_row *row, const struct config_value 
         break;
     case CONFIG_CHOICE:
         buffer_append_format(out, "%s", choice_name(row, value->number));
+        break;
+    case CONFIG_FRACTION:
+        append_fraction(out, value->number);
         break;
     case CONFIG_OCTAL:
         buffer_append_format(out, "%o", (unsigned)value->number);

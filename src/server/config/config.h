@@ -16,6 +16,7 @@ enum config_kind {
     CONFIG_MEMORY,            /* bytes, with Redis's units */
     CONFIG_MEMORY_OR_PERCENT, /* a percentage stands as a negative number */
     CONFIG_OCTAL,
+    CONFIG_FRACTION, /* above 0 and below 1; the number is the bits of the double */
     CONFIG_BOOLEAN,
     CONFIG_CHOICE,
     CONFIG_EVENTS, /* letters, each a class of keyspace events */

@@ -34,6 +34,7 @@
 #define CONFIG_TEXT_OF(function) .kind = CONFIG_TEXT, .list = config_list_##function
 #define CONFIG_AS_INTEGER .kind = CONFIG_INTEGER
 #define CONFIG_AS_MEMORY .kind = CONFIG_MEMORY
+#define CONFIG_AS_FRACTION .kind = CONFIG_FRACTION
 #define CONFIG_EVENT_CLASSES .kind = CONFIG_EVENTS
 #define CONFIG_YES_NO .kind = CONFIG_BOOLEAN
 #define CONFIG_ANY_TEXT .kind = CONFIG_TEXT
@@ -176,6 +177,14 @@
     SETTING(STREAM_NODE_MAX_ENTRIES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                \
     SETTING(STREAM_IDMP_DURATION, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                   \
     SETTING(STREAM_IDMP_MAXSIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                    \
+    SETTING(BF_ERROR_RATE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_FRACTION)                         \
+    SETTING(BF_INITIAL_SIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                        \
+    SETTING(BF_EXPANSION_FACTOR, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                    \
+    SETTING(CF_BUCKET_SIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                         \
+    SETTING(CF_INITIAL_SIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                        \
+    SETTING(CF_MAX_ITERATIONS, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                      \
+    SETTING(CF_EXPANSION_FACTOR, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                    \
+    SETTING(CF_MAX_EXPANSIONS, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                      \
     X(ACTIVEREHASHING, "activerehashing", NULL, "yes",                                             \
       CONFIG_MUTABLE, "hash tables always grow incrementally", CONFIG_YES_NO)                      \
     X(ACTIVE_EXPIRE_EFFORT, "active-expire-effort", NULL, "1",                                     \
@@ -436,7 +445,7 @@
     SETTING(RAFT_ELECTION_TIMEOUT, NULL, "400", CONFIG_MUTABLE, CONFIG_AS_INTEGER)                 \
     X(RAFT_ROLE, "raft-role", NULL, "data", 0, NULL, CONFIG_CHOICE_OF(role))                       \
     X(RAFT_PRIORITY, "raft-priority", NULL, "1", CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, 1))    \
-    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "16", 0, NULL, CONFIG_INTEGER_OF(2, 16))     \
+    X(RAFT_PEER_PROTOCOL, "raft-peer-protocol", NULL, "17", 0, NULL, CONFIG_INTEGER_OF(2, 17))     \
     X(LUA_ACCEPT_PROBE, "lua-accept-probe", NULL, "", 0, NULL, CONFIG_ANY_TEXT)                    \
     X(RAFT_READ_MODE, "raft-read-mode", NULL, "lease", 0, NULL, CONFIG_CHOICE_OF(read_mode))       \
     X(RAFT_FSYNC, "raft-fsync", NULL, "yes", 0, NULL, CONFIG_YES_NO)                               \

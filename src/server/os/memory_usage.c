@@ -11,10 +11,14 @@
 #include "base/chunk.h"
 #include "base/memory.h"
 
-static _Atomic int64_t chunk_bytes;
+static _Atomic int64_t chunk_bytes, reserved_bytes;
 
 void chunk_note_memory(int64_t bytes) {
     atomic_fetch_add_explicit(&chunk_bytes, bytes, memory_order_relaxed);
+}
+
+void memory_note_reserved(ptrdiff_t bytes) {
+    atomic_fetch_add_explicit(&reserved_bytes, bytes, memory_order_relaxed);
 }
 
 static uint64_t read_resident_set(void) {
@@ -73,7 +77,7 @@ void memory_give_back_in_background(bool on) {
 
 uint64_t memory_used(void) {
     jemalloc_refresh();
-    return jemalloc_figure("stats.allocated") - slabs_unused_bytes();
+    return jemalloc_figure("stats.allocated") - slabs_unused_bytes() + (uint64_t)reserved_bytes;
 }
 
 uint64_t memory_unused_in_slabs(void) {
@@ -173,7 +177,7 @@ static uint64_t memory_of_transient_threads(void) {
 }
 
 uint64_t memory_used(void) {
-    return read_resident_set();
+    return read_resident_set() + (uint64_t)reserved_bytes;
 }
 
 uint64_t memory_unused_in_slabs(void) {

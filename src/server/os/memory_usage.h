@@ -11,7 +11,7 @@ struct memory_usage {
     uint64_t resident_set;                /* by the kernel */
 };
 
-uint64_t memory_used(void);            /* allocated, as cheaply as it can be had */
+uint64_t memory_used(void);            /* allocated or reserved (base/memory.h) */
 uint64_t memory_unused_in_slabs(void); /* see slabs.h; not part of memory_used() */
 /* Call after memory_used(). The part of it that is in chunks (base/chunk.h), or was allocated by a
  * thread that has called memory_mark_thread_transient(). */

@@ -1,0 +1,15 @@
+storages_sources += files(
+  'bloom.c',
+  'bloom_commands.c',
+  'count_min.c',
+  'count_min_commands.c',
+  'cuckoo.c',
+  'cuckoo_commands.c',
+  'filter.c',
+  'filter_access.c',
+  'filter_chunks.c',
+  'filter_class.c',
+  'filter_format.c',
+  'logarithm.c',
+  'rdb_filter.c',
+)

@@ -1,0 +1,118 @@
+/* fuzz_filters: any bytes as the payload of a filter or sketch, or as chunks for LOADCHUNK. A value
+ * that is accepted takes every command, and survives being written and read again.
+ *
+ * An input starts with 'b' or 'c' for the chunks of a Bloom or Cuckoo filter. Each chunk is two
+ * bytes for its cursor, one for its size, and its data. Any other input is a payload without
+ * version and checksum. */
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+#include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_dump.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+enum { WORDS_MAX = 12, CHECKED_SIZE_MAX = 1 << 20 };
+
+struct target {
+    struct command_registry *registry;
+    struct storages *storages;
+};
+
+static void run(const struct target *target, const struct bytes *args, uint32_t count) {
+    struct buffer out = {0};
+    struct reply reply = {.out = &out, .protocol = 2};
+    storages_run(&(struct command_call){.command = command_lookup(target->registry, args, count),
+                                        .storages = target->storages,
+                                        .args = args,
+                                        .count = count,
+                                        .reply = &reply});
+    buffer_clear(&out);
+}
+
+static void run_line(const struct target *target, const char *line) {
+    struct bytes args[WORDS_MAX];
+    uint32_t count = 0;
+    for (const char *at = line; *at != '\0'; at += strspn(at, " ")) {
+        args[count] = bytes_of(at, strcspn(at, " "));
+        at += args[count++].size;
+    }
+    run(target, args, count);
+}
+
+static void load_chunks(const struct target *target, struct bytes name, struct bytes rest) {
+    enum { HEAD_SIZE = 3 };
+    while (rest.size >= HEAD_SIZE) {
+        char cursor[NUMBER_TEXT_MAX];
+        struct bytes chunk = bytes_slice(rest, HEAD_SIZE, (uint8_t)rest.data[2]);
+        size_t digits = number_print_u64(cursor, load_u16(rest.data));
+        run(target, (struct bytes[]){name, BYTES("k"), bytes_of(cursor, digits), chunk}, 4);
+        rest = bytes_slice(rest, HEAD_SIZE + chunk.size, rest.size);
+    }
+}
+
+static void restore(const struct target *target, struct bytes payload) {
+    struct buffer dump = {0};
+    buffer_append_bytes(&dump, payload);
+    dump_seal(&dump);
+    run(target, (struct bytes[]){BYTES("restore"), BYTES("k"), BYTES("0"), buffer_bytes(&dump)}, 4);
+    buffer_clear(&dump);
+}
+
+static void check_round_trip(struct storages *storages) {
+    const struct item *item = keyspace_physical(storages, 0, BYTES("k"));
+    if (item == NULL || item_type(item) == ITEM_RECORD) return;
+    const struct item_class *class = storages_class(storages, item_type(item));
+    if (class->module != MODULE_BLOOM) return;
+    class->check(item_value(item));
+    if (class->logical_size(item_value(item)) > CHECKED_SIZE_MAX) return;
+    struct buffer payload = {0};
+    rdb_write_value(storages, item, &payload);
+    struct item *copy = rdb_read_value(storages, BYTES("k"), buffer_bytes(&payload));
+    CHECK(copy != NULL);
+    CHECK(class->digest(item_value(copy)) == class->digest(item_value(item)));
+    CHECK(class->logical_size(item_value(copy)) == class->logical_size(item_value(item)));
+    keyspace_release(storages, copy);
+    buffer_clear(&payload);
+}
+
+static void use(const struct target *target) {
+    static const char *const lines[] = {
+        "bf.insert k nocreate items a b c d e f",
+        "bf.mexists k a z",
+        "bf.info k",
+        "bf.debug k",
+        "bf.scandump k 0",
+        "bf.scandump k 3",
+        "cf.insert k nocreate items a a a a a b c",
+        "cf.count k a",
+        "cf.del k a",
+        "cf.compact k",
+        "cf.info k",
+        "cf.scandump k 0",
+        "cf.scandump k 3",
+        "cms.incrby k a 1",
+        "cms.merge k 2 k k weights 3 -1",
+        "cms.query k a b",
+    };
+    for (size_t i = 0; i < COUNT_OF(lines); i++)
+        run_line(target, lines[i]);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    if (size == 0) return 0;
+    struct target target = {command_registry_create(), storages_create(0)};
+    struct bytes input = bytes_of(data, size), rest = bytes_slice(input, 1, size);
+    storages_register(target.registry);
+    storages_raise_level(target.storages, LEVEL_NEWEST);
+    run_line(&target, "raft set command-budget 1000000");
+    if (data[0] == 'b' || data[0] == 'c')
+        load_chunks(&target, data[0] == 'b' ? BYTES("bf.loadchunk") : BYTES("cf.loadchunk"), rest);
+    else
+        restore(&target, input);
+    check_round_trip(target.storages);
+    use(&target);
+    check_round_trip(target.storages);
+    storages_destroy(target.storages);
+    command_registry_destroy(target.registry);
+    return 0;
+}

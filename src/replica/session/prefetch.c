@@ -10,16 +10,16 @@ struct hints {
     struct hint {
         uint64_t key_hash, element_hash;
         uint8_t db;
-        bool has_element;
+        bool has_element, has_value;
     } at[PREFETCH_COMMANDS_MAX];
     uint32_t count;
-    bool has_elements;
+    bool goes_into_values; /* some hint has an element or a value */
 };
 
 /* Leaves the array uninitialized. */
 static void hints_init(struct hints *hints) {
     hints->count = 0;
-    hints->has_elements = false;
+    hints->goes_into_values = false;
 }
 
 static inline void hints_add(struct hints *hints, const struct storages *storages, uint8_t db,
@@ -30,9 +30,9 @@ static inline void hints_add(struct hints *hints, const struct storages *storage
     hint->key_hash = storages_key_hash(storages, peek->args[1]);
     hint->db = db;
     hint->has_element = command->element == 2 && peek->count > 2;
-    if (!hint->has_element) return;
-    hint->element_hash = storages_key_hash(storages, peek->args[2]);
-    hints->has_elements = true;
+    hint->has_value = command->prefetches_value;
+    hints->goes_into_values |= hint->has_element | hint->has_value;
+    if (hint->has_element) hint->element_hash = storages_key_hash(storages, peek->args[2]);
 }
 
 /* Each stage reads what the previous one has fetched, so a single key gains nothing. */
@@ -42,11 +42,13 @@ static void hints_prefetch(const struct hints *hints, const struct storages *sto
     for (unsigned stage = 0; stage < STAGES; stage++)
         for (const struct hint *hint = hints->at; hint < end; hint++)
             storages_prefetch(storages, hint->db, hint->key_hash, stage);
-    for (unsigned stage = 0; hints->has_elements && stage < STAGES; stage++)
+    for (unsigned stage = 0; hints->goes_into_values && stage < STAGES; stage++)
         for (const struct hint *hint = hints->at; hint < end; hint++)
             if (hint->has_element)
                 storages_prefetch_element(storages, hint->db, hint->key_hash, hint->element_hash,
                                           stage);
+            else if (hint->has_value)
+                storages_prefetch_value(storages, hint->db, hint->key_hash, stage);
 }
 
 __attribute__((noinline)) size_t prefetch_pipeline(const struct replica *replica,

@@ -107,8 +107,8 @@ void filter_check(const struct filter *filter);
 
 /* Valid until a layer is added or dropped. */
 struct cells {
-    uint8_t *flat; /* NULL: the bytes are in the blocks of `layer` */
-    struct filter_layer *layer;
+    uint8_t *flat;
+    struct filter_layer *layer; /* NULL: the bytes are at `flat` */
     uint64_t size;
 };
 
@@ -129,7 +129,7 @@ static inline struct cells filter_cells(const struct filter *filter, uint32_t nu
 
 /* The byte at this offset, followed by the rest of its block. */
 static inline const uint8_t *cells_at(const struct cells *cells, uint64_t offset) {
-    if (cells->flat != NULL) return cells->flat + offset;
+    if (cells->layer == NULL) return cells->flat + offset;
     const uint8_t *bytes = cells->layer->blocks[offset / FILTER_BLOCK_SIZE].bytes;
     return (bytes == NULL ? filter_zeros : bytes) + offset % FILTER_BLOCK_SIZE;
 }
@@ -138,7 +138,7 @@ uint8_t *filter_change_block(struct filter_layer *layer, uint64_t index);
 
 /* The same for writing. */
 static inline uint8_t *cells_change(const struct cells *cells, uint64_t offset) {
-    if (cells->flat != NULL) return cells->flat + offset;
+    if (cells->layer == NULL) return cells->flat + offset;
     return filter_change_block(cells->layer, offset / FILTER_BLOCK_SIZE) +
            offset % FILTER_BLOCK_SIZE;
 }
@@ -150,6 +150,6 @@ void cells_write(const struct cells *cells, uint64_t offset, struct bytes bytes)
 
 /* The work of reading or changing a byte at a random offset of a value of this size. */
 static inline uint64_t filter_cost_of_probe(uint64_t size) {
-    enum { CACHED_SIZE = 1 << 20, CACHED = 3, UNCACHED = 20 };
-    return size <= CACHED_SIZE ? CACHED : UNCACHED;
+    enum { NEAR_CACHE_SIZE = 1 << 20, FAR_CACHE_SIZE = 16 << 20, NEAR = 3, FAR = 6, MEMORY = 20 };
+    return size <= NEAR_CACHE_SIZE ? NEAR : size <= FAR_CACHE_SIZE ? FAR : MEMORY;
 }

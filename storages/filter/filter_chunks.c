@@ -189,7 +189,7 @@ void filter_run_scandump(struct command_call *call, enum item_type type) {
 static bool load_chunk(struct command_call *call, struct filter *filter, uint64_t cursor) {
     struct bytes chunk = call->args[3];
     uint64_t layers = filter_layer_count(filter);
-    if (!work_try(call, layers * COST_VISIT + cost_of_new_bytes(chunk.size))) return false;
+    if (!work_try(call, layers * COST_VISIT + cost_of_bytes(chunk.size))) return false;
     uint64_t offset = cursor - 1 - chunk.size;
     struct cells cells;
     if (chunk.size == 0 || cursor <= chunk.size || !locate(filter, &offset, &cells) ||

@@ -35,6 +35,7 @@ static const char fill[] =
     "call('xreadgroup', 'GROUP', 'g', 'c', 'COUNT', 1000, 'STREAMS', 'stream', '>') end "
     "call('bf.reserve', 'bloom', 0.01, 16 * size) call('cf.reserve', 'cuckoo', 16 * size) "
     "call('cms.initbydim', 'sketch', size, 4) call('cms.initbydim', 'sum', size, 4) "
+    "call('bf.add', 'small', 'v') "
     "call('set', 'str', 'v') call('set', 'text', text) call('setrange', 'zeros', #text, '\\0') "
     "call('set', 'lcs1', text:sub(1, 1000)) call('set', 'lcs2', text:sub(1, 900):reverse())";
 

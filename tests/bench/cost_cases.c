@@ -299,7 +299,7 @@ const struct cost_case command_cases[] = {
     {"bf.debug bloom"},
     {"bf.scandump bloom 0"},
     {"bf.scandump bloom 1"},
-    {"bf.loadchunk w 1 $head;del w", "head = redis.call('bf.scandump', 'bloom', 0)[2]"},
+    {"bf.loadchunk w 1 $head;del w", "head = redis.call('bf.scandump', 'small', 0)[2]"},
     {"bf.loadchunk bloom $part[1] $part[2]", "part = redis.call('bf.scandump', 'bloom', 1)"},
     {"cf.reserve w 1000;del w"},
     {"cf.add cuckoo $m;cf.del cuckoo $m"},

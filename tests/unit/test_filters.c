@@ -85,6 +85,7 @@ static uint64_t digest_of(const struct box *box, const char *key) {
 
 static uint32_t allocated_blocks(const struct box *box, const char *key) {
     const struct filter_layer *layer = filter_cells(item_value(item_of(box, key)), 0).layer;
+    CHECK(layer != NULL);
     uint32_t count = 0;
     for (uint32_t i = 0; i < filter_blocks_of(layer->size); i++)
         count += layer->blocks[i].bytes != NULL;
@@ -177,9 +178,9 @@ Test(filters, a_command_without_memory_changes_nothing) {
         {"bf.reserve b 1e-9 2 expansion 32768", "+OK"},
         {"cf.reserve c 16 bucketsize 1 expansion 32768", "+OK"},
         {"%room 1000", NULL},
-        {"bf.reserve k 0.01 1000000000", NO_ROOM},
-        {"cf.insert k capacity 1000000000 items a", NO_ROOM},
-        {"cms.initbydim k 1000000 100", NO_ROOM},
+        {"bf.reserve k 0.01 100000", NO_ROOM},
+        {"cf.insert k capacity 100000 items a", NO_ROOM},
+        {"cms.initbydim k 1000 100", NO_ROOM},
         {"exists k", ":0"},
         {"bf.madd b x y z", NO_ROOM},
         {"bf.madd b x y", "[:1, :1]"},

@@ -212,7 +212,11 @@ uint64_t memory_transient(void) {
 }
 
 void memory_usage_read(struct memory_usage *usage) {
+    uint64_t reserved = (uint64_t)reserved_bytes; /* like pages that were never touched */
     read_allocator(usage);
+    usage->allocated += reserved;
+    usage->active += reserved;
+    usage->resident += reserved;
     usage->resident_set = read_resident_set();
 }
 

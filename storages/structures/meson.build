@@ -7,6 +7,7 @@ storages_sources += files(
   'memory_limit.c',
   'module_names.c',
   'pause.c',
+  'power.c',
   'source_state.c',
   'watch_ring.c',
 )

@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "base/random.h"
-#include "src/lua/lib/library_power.h"
+#include "storages/structures/power.h"
 
 enum { PAIRS = 200000 };
 

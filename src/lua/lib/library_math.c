@@ -7,10 +7,10 @@
 #include <math.h>
 
 #include "base/bytes.h"
-#include "src/lua/lib/library_power.h"
 #include "src/lua/vm/library.h"
 #include "src/lua/vm/library_arguments.h"
 #include "src/lua/vm/library_functions.h"
+#include "storages/structures/power.h"
 
 static const double PI = 0x1.921fb54442d18p+1;
 
@@ -238,3 +238,12 @@ void library_open_math(lua_State *lua) {
     lua_setfield(lua, -2, "huge");
     lua_setfield(lua, LUA_GLOBALSINDEX, "math");
 }
+
+/* The linker redirects the interpreter's calls of pow here (--wrap, meson.build). */
+// NOLINTBEGIN(bugprone-reserved-identifier): the linker's name
+double __wrap_pow(double x, double y);
+
+double __wrap_pow(double x, double y) {
+    return power(x, y);
+}
+// NOLINTEND(bugprone-reserved-identifier)

@@ -1,13 +1,13 @@
-/* library_power.c: x to the power of y, for `^` and math.pow; and exp and log by the same means.
+/* power.c: x to the power of y, for Lua and JSON; and exp and log by the same means.
  *
  * The C library has one pow for processors with fused multiply-add and one for those without; one
  * result in a thousand differs. This one uses nothing but what IEEE 754 rounds exactly, in a fixed
  * order. It has to be fast as well: `^` is one instruction, and nobody is told what it takes. The
- * linker leads Lua's calls of pow here (--wrap, meson.build).
+ * linker leads Lua's calls of pow here (src/lua/lib/library_math.c).
  *
  * x^y = 2^(y * log2(x)). The logarithm has to be known to more than 53 bits, since y makes its
  * error greater. So it is the sum of two doubles. */
-#include "src/lua/lib/library_power.h"
+#include "storages/structures/power.h"
 
 #include <math.h>
 #include <stdbool.h>
@@ -214,11 +214,3 @@ double power_log10(double x) {
     static const struct sum factor = {0x1.34413509f79ffp-2, -0x1.9dc1da994fd21p-59}; /* log10(2) */
     return scaled_logarithm(x, factor);
 }
-
-// NOLINTBEGIN(bugprone-reserved-identifier): the linker's name
-double __wrap_pow(double x, double y);
-
-double __wrap_pow(double x, double y) {
-    return power(x, y);
-}
-// NOLINTEND(bugprone-reserved-identifier)

@@ -1,4 +1,4 @@
-/* library_power.h: powers and logarithms, equal on every processor. */
+/* power.h: powers and logarithms, equal on every processor. */
 #pragma once
 
 double power(double x, double y);

@@ -26,7 +26,8 @@ struct json_number_scan {
 };
 
 /* Reads the number at the start of `text`, by the grammar of RFC 8259, and writes its canonical
- * text. The caller checks what follows it. */
+ * text. The caller checks what follows it: "01" is read as 0. All of `out` may be overwritten, and
+ * it must not overlap `text`. */
 struct json_number_scan json_number_canonical(struct bytes text,
                                               char out[static JSON_NUMBER_TEXT_MAX]);
 
@@ -44,8 +45,8 @@ int json_number_compare(struct json_number a, struct json_number b);
 enum json_operation { JSON_ADD, JSON_MULTIPLY, JSON_POWER };
 enum json_arithmetic { JSON_COMPUTED, JSON_OVERFLOW, JSON_NOT_A_NUMBER };
 
-/* Two signed integers give a signed integer or JSON_OVERFLOW. Any other pair is computed as
- * doubles, and gives a finite double or JSON_NOT_A_NUMBER. */
+/* Two signed integers give a signed integer, or JSON_OVERFLOW, as does a negative power. Any other
+ * pair is computed as doubles, and gives a finite double or JSON_NOT_A_NUMBER. */
 enum json_arithmetic json_number_compute(enum json_operation operation, struct json_number a,
                                          struct json_number b, struct json_number *result) MUST_USE;
 
@@ -53,7 +54,7 @@ enum json_arithmetic json_number_compute(enum json_operation operation, struct j
 enum json_float_width { JSON_FP16, JSON_BF16, JSON_FP32, JSON_FP64 };
 
 /* Rounds to that width, and writes the canonical text of the double that has the fewest digits
- * among those which round to the same value. Returns its size, or 0 if the width cannot hold the
- * value. */
+ * among those which round to the same value. A whole value of 16 bits is written exactly instead:
+ * 70144.0, not 70000.0. Returns the size, or 0 if the width cannot hold the value. */
 size_t json_number_print_narrow(char out[static JSON_NUMBER_TEXT_MAX], double value,
                                 enum json_float_width width);

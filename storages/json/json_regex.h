@@ -1,10 +1,28 @@
 /* json_regex.h: the regular expressions of the filter operator =~.
  *
  * The matcher simulates all alternatives at once (Thompson), so its time is at most the size of the
- * program times the size of the text. Patterns and texts are UTF-8. */
+ * program times the size of the text. Patterns and texts are UTF-8.
+ *
+ *   characters  .  \n \r \t \f \v \a  \xNN \x{N} \uNNNN \u{N} \UNNNNNNNN  \ before punctuation
+ *   classes     [a-z] [^a-z]  \d \s \w \D \S \W  [[:alpha:]] [[:^alpha:]]
+ *   positions   ^ $ \A \z \b \B
+ *   groups      (a|b) (?:a) (?<name>a) (?P<name>a)
+ *   repetition  * + ? {m} {m,} {m,n}, each also with a following ?
+ *   flags       (?ism-ism) (?ism-ism:a): ignore case; . matches \n; ^ and $ match at lines
+ *
+ * \d and the POSIX classes are ASCII. \w also has the Unicode blocks of scripts. Case is ignored in
+ * ASCII, Latin-1, Latin Extended-A, Greek and Cyrillic. Backreferences, lookaround and \p are
+ * malformed. */
 #pragma once
 
 #include "base/bytes.h"
+
+enum {
+    JSON_REGEX_PATTERN_MAX = 8192,  /* bytes */
+    JSON_REGEX_PROGRAM_MAX = 16384, /* instructions; a count repeats those of its operand */
+    JSON_REGEX_COUNT_MAX = 1000,    /* in {m,n} */
+    JSON_REGEX_DEPTH_MAX = 64,      /* nested groups */
+};
 
 struct json_regex;
 
@@ -15,5 +33,5 @@ struct json_regex;
 struct json_regex *json_regex_create(struct bytes pattern, uint64_t *budget);
 void json_regex_destroy(struct json_regex *regex); /* NULL is allowed. */
 
-/* Whether the pattern matches any part of the text, which must be valid UTF-8. */
+/* Whether the pattern matches any part of the text, which must be valid UTF-8. NULL is allowed. */
 bool json_regex_search(struct json_regex *regex, struct bytes text, uint64_t *budget);

@@ -96,10 +96,19 @@ static inline uint64_t scale_to_odd(unsigned __int128 power, uint64_t factor) {
     return (uint64_t)(product >> 64) | ((uint64_t)product != 0);
 }
 
-static struct json_decimal without_trailing_zeros(uint64_t digits, int exponent) {
-    for (; digits % 10 == 0; digits /= 10)
-        exponent++;
-    return (struct json_decimal){digits, exponent};
+static inline struct json_decimal without_zeros(struct json_decimal decimal, uint64_t divisor,
+                                                int count) {
+    if (decimal.digits % divisor != 0) return decimal;
+    return (struct json_decimal){decimal.digits / divisor, decimal.exponent + count};
+}
+
+static struct json_decimal without_trailing_zeros(struct json_decimal decimal) {
+    if (decimal.digits % 10 != 0) return decimal;
+    decimal = without_zeros(decimal, 10000000000000000, 16);
+    decimal = without_zeros(decimal, 100000000, 8);
+    decimal = without_zeros(decimal, 10000, 4);
+    decimal = without_zeros(decimal, 100, 2);
+    return without_zeros(decimal, 10, 1);
 }
 
 struct json_decimal json_decimal_shortest(struct json_binary value) {
@@ -116,14 +125,15 @@ struct json_decimal json_decimal_shortest(struct json_binary value) {
     uint64_t upper = scale_to_odd(power, (quarters + 2) << shift) - is_odd;
 
     uint64_t digits = middle / 4, tens = digits / 10;
-    bool down_fits = lower <= tens * 40, up_fits = tens * 40 + 40 <= upper;
-    if (tens > 0 && down_fits != up_fits)
-        return without_trailing_zeros(tens + up_fits, exponent + 1);
-
-    down_fits = lower <= digits * 4;
-    up_fits = digits * 4 + 4 <= upper;
+    bool down_fits = lower <= digits * 4, up_fits = digits * 4 + 4 <= upper;
     bool up_is_closer = middle + (digits & 1) > digits * 4 + 2; /* a tie goes to the even digit */
-    return without_trailing_zeros(digits + (up_fits & (!down_fits | up_is_closer)), exponent);
+    digits += up_fits & (!down_fits | up_is_closer);
+
+    /* Either length is likely, so a mask chooses between them instead of a branch. */
+    bool tens_down_fits = lower <= tens * 40, tens_up_fits = tens * 40 + 40 <= upper;
+    bool is_shorter = (tens > 0) & (tens_down_fits | tens_up_fits);
+    digits ^= (digits ^ (tens + tens_up_fits)) & -(uint64_t)is_shorter;
+    return without_trailing_zeros((struct json_decimal){digits, exponent + is_shorter});
 }
 
 bool json_decimal_nearest(struct json_decimal decimal, uint64_t *bits) {

@@ -7,6 +7,9 @@
 #include "base/number.h"
 #include "storages/json/json_decimal.h"
 
+/* For the steps of the hot path, whose structs then stay in registers. */
+#define ALWAYS_INLINE inline __attribute__((always_inline))
+
 enum {
     /* Within a double's normal range, a decimal of this many digits is its own shortest form. */
     SAFE_DIGITS = 15,
@@ -21,6 +24,7 @@ enum {
 
 /* A written exponent stops growing here. No text has enough digits to make up for that. */
 static const int64_t WRITTEN_EXPONENT_LIMIT = (int64_t)1 << 56;
+static const uint64_t SAFE_DIGITS_END = 1000000000000000; /* 10^SAFE_DIGITS */
 static const uint64_t EACH_BYTE = 0x0101010101010101;
 
 /* The parts of a number's text. */
@@ -31,7 +35,8 @@ struct literal {
     bool is_negative, has_exponent;
 };
 
-/* The digits of `head` and then `tail`, times 10^exponent. The first and last digit are not 0. */
+/* The digits of `head` and then `tail`, times 10^exponent. The last digit is not 0, nor is the
+ * first if there are more than WORD_DIGITS. */
 struct significant {
     struct bytes head, tail;
     int64_t exponent;
@@ -75,8 +80,7 @@ static inline const char *read_exponent(const char *at, const char *end, int64_t
     return at;
 }
 
-__attribute__((always_inline)) static inline bool read_literal(struct bytes text,
-                                                               struct literal *literal) {
+static ALWAYS_INLINE bool read_literal(struct bytes text, struct literal *literal) {
     if (text.size == 0) return false;
     const char *at = text.data, *end = at + text.size;
     literal->is_negative = *at == '-';
@@ -118,28 +122,37 @@ static inline bool has_plain_layout(const struct literal *literal) {
     return fraction.size < 5 || memcmp(fraction.data, "00000", 5) != 0;
 }
 
-static inline uint64_t append_digits(uint64_t value, struct bytes digits) {
-    size_t at = 0;
-    for (; digits.size - at >= 8; at += 8) {
-        /* Joins neighbors into numbers of 2, then 4, then 8 digits. */
-        uint64_t word = load_u64(digits.data + at) - EACH_BYTE * '0';
-        word = (word * 10 + (word >> 8)) & 0x00ff00ff00ff00ff;
-        word = (word * 100 + (word >> 16)) & 0x0000ffff0000ffff;
-        value = value * 100000000 + (uint32_t)(word * 10000 + (word >> 32));
-    }
-    for (; at < digits.size; at++)
-        value = value * 10 + (uint64_t)(digits.data[at] - '0');
-    return value;
+/* Joins eight digit values, first in the low byte, into numbers of 2, then 4, then 8 digits. */
+static inline uint64_t join_digits(uint64_t word) {
+    word = (word * 10 + (word >> 8)) & 0x00ff00ff00ff00ff;
+    word = (word * 100 + (word >> 16)) & 0x0000ffff0000ffff;
+    return (uint32_t)(word * 10000 + (word >> 32));
 }
 
-static inline struct significant significant_of(const struct literal *literal) {
+static inline uint64_t append_digits(uint64_t value, struct bytes digits) {
+    static const uint32_t scales[] = {1,      10,      100,      1000,     10000,
+                                      100000, 1000000, 10000000, 100000000};
+    if (digits.size < 8) {
+        for (size_t i = 0; i < digits.size; i++)
+            value = value * 10 + (uint64_t)(digits.data[i] - '0');
+        return value;
+    }
+    const char *at = digits.data, *end = at + digits.size;
+    for (; end - at >= 8; at += 8)
+        value = value * scales[8] + join_digits(load_u64(at) ^ EACH_BYTE * '0');
+    /* The last word overlaps digits that are already counted. */
+    uint64_t last = (load_u64(end - 8) ^ EACH_BYTE * '0') & ~(UINT64_MAX >> 8 * (end - at));
+    return value * scales[end - at] + join_digits(last);
+}
+
+static ALWAYS_INLINE struct significant significant_of(const struct literal *literal) {
     struct bytes head = literal->whole, tail = literal->fraction;
     while (tail.size > 0 && tail.data[tail.size - 1] == '0')
         tail.size--;
     int64_t exponent = literal->exponent - (int64_t)tail.size;
     if (head.data[0] == '0') {
         head.size = 0;
-        for (; tail.size > 0 && tail.data[0] == '0'; tail.size--)
+        for (; tail.size > WORD_DIGITS && tail.data[0] == '0'; tail.size--)
             tail.data++;
     } else if (tail.size == 0) {
         for (; head.data[head.size - 1] == '0'; head.size--)
@@ -164,7 +177,7 @@ static inline struct significant truncated(struct significant number, size_t cou
     return number;
 }
 
-static inline struct json_decimal first_digits(const struct significant *number) {
+static ALWAYS_INLINE struct json_decimal first_digits(const struct significant *number) {
     struct significant first = truncated(*number, WORD_DIGITS);
     return (struct json_decimal){append_digits(append_digits(0, first.head), first.tail),
                                  (int)first.exponent};
@@ -185,7 +198,8 @@ __attribute__((noinline)) static double nearest_by_strtod(struct significant num
 }
 
 /* `first` is first_digits(number). The result may be infinity. */
-static inline double nearest_double(const struct significant *number, struct json_decimal first) {
+static ALWAYS_INLINE double nearest_double(const struct significant *number,
+                                           struct json_decimal first) {
     if (first.digits == 0) return 0;
     uint64_t bits, bits_above;
     if (!json_decimal_nearest(first, &bits)) return nearest_by_strtod(*number);
@@ -264,7 +278,7 @@ static inline struct json_number_scan canonical_double(struct bytes text,
                                                        const struct literal *literal, char *out) {
     struct significant number = significant_of(literal);
     struct json_decimal written = first_digits(&number), decimal = written;
-    bool must_convert = digit_count(&number) > SAFE_DIGITS || abs(written.exponent) > SAFE_EXPONENT;
+    bool must_convert = written.digits >= SAFE_DIGITS_END || abs(written.exponent) > SAFE_EXPONENT;
     if (must_convert) {
         double value = nearest_double(&number, written);
         if (isinf(value)) return (struct json_number_scan){.was_converted = true};

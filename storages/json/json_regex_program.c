@@ -10,7 +10,7 @@ enum { UNLIMITED = JSON_REGEX_COUNT_MAX + 1 };
 enum { IGNORE_CASE = 1, DOT_MATCHES_NEWLINE = 2, MULTILINE = 4 };
 
 /* Units of work. */
-enum { PATTERN_BYTE_COST = 6, INSTRUCTION_COST = 2, RANGE_COST = 4 };
+enum { PATTERN_BYTE_COST = 6, INSTRUCTION_COST = 2, RANGE_COST = 4, OTHER_CASES_COST = 24 };
 
 struct compiler {
     struct regex_program *program;
@@ -308,8 +308,12 @@ static bool read_atom(struct compiler *compiler, bool *is_repeatable) {
     if (take_operation(compiler, &instruction.operation)) return emit(compiler, instruction);
     uint32_t *codes = instruction.codes;
     if (is_quantifier(peek(compiler)) || !take_character(compiler, &codes[0])) return false;
+    bool ignores_case = compiler->flags & IGNORE_CASE;
+    if (ignores_case && codes[0] >= REGEX_ASCII_END &&
+        !regex_spend(compiler->budget, OTHER_CASES_COST))
+        return false;
     for (size_t i = 1; i < COUNT_OF(instruction.codes); i++)
-        codes[i] = compiler->flags & IGNORE_CASE ? regex_next_case(codes[i - 1]) : codes[0];
+        codes[i] = ignores_case ? regex_next_case(codes[i - 1]) : codes[0];
     return emit(compiler, instruction);
 }
 

@@ -17,19 +17,13 @@
 
 #include "base/bytes.h"
 
-enum {
-    JSON_REGEX_PATTERN_MAX = 8192,  /* bytes */
-    JSON_REGEX_PROGRAM_MAX = 16384, /* instructions; a count repeats those of its operand */
-    JSON_REGEX_COUNT_MAX = 1000,    /* in {m,n} */
-    JSON_REGEX_DEPTH_MAX = 64,      /* nested groups */
-};
-
 struct json_regex;
 
 /* Each function subtracts its work from *budget, in the units of keyspace/work.h. If the budget is
  * too small, it sets *budget to 0 and gives up. The work depends only on the pattern and text. */
 
-/* NULL if the pattern is malformed or too large. Such a pattern matches nothing. */
+/* NULL if the pattern is malformed or exceeds a limit in json_regex_program.h. Such a pattern
+ * matches nothing. */
 struct json_regex *json_regex_create(struct bytes pattern, uint64_t *budget);
 void json_regex_destroy(struct json_regex *regex); /* NULL is allowed. */
 

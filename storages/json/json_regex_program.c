@@ -4,8 +4,6 @@
  * A search only reports whether there is a match, so greedy and lazy forms get the same code. */
 #include "storages/json/json_regex_program.h"
 
-#include "storages/json/json_regex.h"
-
 enum { UNLIMITED = JSON_REGEX_COUNT_MAX + 1 };
 enum { IGNORE_CASE = 1, DOT_MATCHES_NEWLINE = 2, MULTILINE = 4 };
 

@@ -4,6 +4,13 @@
 #include "base/buffer.h"
 #include "storages/json/json_regex_characters.h"
 
+enum {
+    JSON_REGEX_PATTERN_MAX = 8192,  /* bytes */
+    JSON_REGEX_PROGRAM_MAX = 16384, /* instructions; a count repeats those of its operand */
+    JSON_REGEX_COUNT_MAX = 1000,    /* in {m,n} */
+    JSON_REGEX_DEPTH_MAX = 64,      /* nested groups */
+};
+
 enum regex_operation {
     /* These consume a character. */
     REGEX_CHARACTER,

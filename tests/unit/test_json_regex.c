@@ -4,7 +4,7 @@
 #include "base/buffer.h"
 #include "base/random.h"
 #include "storages/json/json_regex.h"
-#include "storages/json/json_regex_characters.h"
+#include "storages/json/json_regex_program.h"
 
 #ifndef ROUNDS
 #define ROUNDS 10000

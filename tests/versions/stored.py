@@ -18,8 +18,10 @@ import nodes  # noqa: E402
 import redis  # noqa: E402
 import released  # noqa: E402
 
-KINDS = ("log", "snapshot", "killed", "imported", "cluster")
-NAMES = tuple(f"{release}/{kind}" for release in released.NAMES for kind in KINDS)
+# Each kind, and the feature level from which releases have it.
+KINDS = {"log": 3, "snapshot": 3, "killed": 3, "imported": 3, "cluster": 3, "witness": 16}
+NAMES = tuple(f"{release}/{kind}" for release, level in released.LEVELS.items()
+              for kind, since in KINDS.items() if since <= level)
 STORED = os.path.join(HERE, "stored")
 PATIENCE_SECONDS = 60
 DATABASES = 16
@@ -30,6 +32,7 @@ SHORT = 60  # bytes of a value that are spelled out
 # above), and even: who asks the system for any port to listen on is given odd ones first.
 CLUSTER_PORT = 31776
 CLUSTER_HOSTS = ("127.77.0.1", "127.77.0.2", "127.77.0.3", "127.77.0.4")
+WITNESS_PLACE = 2  # in the kind `witness`
 
 # What is the same on all nodes, and stands in the log; from which level on.
 SETTINGS = {3: ("databases", "proto-max-bulk-len", "hash-max-listpack-entries",
@@ -119,6 +122,8 @@ class Node(nodes.Node):
     def serves(self):
         if self.process.poll() is not None:
             raise RuntimeError(f"{self.directory}: the server has ended:\n{self.log()}")
+        if self.is_witness:  # It never serves.
+            return self.has_logged_ready()
         try:
             return self.info("raft_serves") == "1"
         except redis.ConnectionError:
@@ -181,6 +186,9 @@ class Copy:
             self.nodes = [member(program, self.directory, place) for place in places]
         else:
             self.nodes = [Node(program, nodes.free_port([]), self.directory)]
+        if os.path.basename(name) == "witness":
+            self.nodes[WITNESS_PLACE].set_role("witness")
+        self.data_nodes = [node for node in self.nodes if not node.is_witness]
 
     def __enter__(self):
         return self

@@ -510,7 +510,7 @@ bool checks_converged(struct world *world) {
     for (uint32_t id = 1; id <= world->node_count; id++) {
         struct replica *replica = world->nodes[id].replica;
         if (!world->nodes[id].exists) continue;
-        if (replica == NULL) return false;
+        if (replica == NULL || world->nodes[id].stopping) return false;
         bool takes_part = world->nodes[id].is_witness ? replica_data_leader(replica) != 0
                                                       : replica_serves(replica);
         if (!takes_part) return false;

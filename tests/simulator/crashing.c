@@ -105,6 +105,7 @@ void crashing_kill(struct world *world, struct node *node) {
     world_trace(world, node->marker_at_crash.index, "n%u crashes in entry %llu", node->id,
                 (unsigned long long)node->marker_at_crash.index);
     world->result->figures.apply_crashes++;
+    node->crashed_us = world->now_us;
     node_kill(world, node, false);
 }
 

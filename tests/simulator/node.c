@@ -129,6 +129,7 @@ void node_kill(struct world *world, struct node *node, bool power_loss) {
     if (node->has_crashed) node->marker = node->marker_at_crash;
     if (power_loss) apply_marker_reset(&node->marker, false);
     node->has_crashed = false;
+    if (node->stopping) node->serves_again = false; /* A stop may outlast the healing. */
     add_statistics(world, node);
     checks_node_stops(node);
     roles_node_stops(node);

@@ -465,8 +465,8 @@ bool world_run_until(struct world *world, uint64_t end_us, bool (*done)(struct w
 static bool all_serve(struct world *world) {
     for (uint32_t id = 1; id <= world->node_count; id++) {
         const struct node *node = &world->nodes[id];
-        if (node->exists && id != world->ailing && !node->is_dead && !node->serves_again)
-            return false;
+        if (!node->exists || id == world->ailing || node->is_dead) continue;
+        if (!node->serves_again || node->stopping) return false;
     }
     return members_are_settled(world);
 }
@@ -584,20 +584,41 @@ static bool is_overtaken(const struct world *world, uint32_t leader) {
     return false;
 }
 
+/* Whether the node can lead, or count for a leader's quorum, in spite of the ailment. */
+static bool is_well(const struct world *world, uint32_t id) {
+    if (id != world->ailing) return true;
+    return world->ailment == AILMENT_slow_disk && !world->nodes[id].stopping;
+}
+
+/* A crashing command from before the healing kills a node whenever that node gets to apply it.
+ * Returns whether one has killed the leader, or a node that its quorum needed, since `since_us`. */
+static bool crash_unseats(const struct world *world, uint32_t leader, uint64_t since_us) {
+    uint32_t crashed = 0, left = 0;
+    for (uint32_t id = 1; id <= world->node_count; id++) {
+        if (!world->nodes[id].exists || !is_well(world, id)) continue;
+        if (world->nodes[id].crashed_us >= since_us)
+            crashed++;
+        else
+            left++;
+    }
+    return world->nodes[leader].crashed_us >= since_us ||
+           (crashed > 0 && 2 * left <= world_count_nodes(world));
+}
+
 /* A node that is not well unseats no leader that is (thesis 4.2.3, 9.6); nor does a disk that is
  * slow, but not stalled. One whose disk was full, and may be thought to be for a while, or could
  * not be read, hands over, and so does one that was asked to before all was mended; whom it has
  * told to campaign may take as long as its disk does. */
 static bool keeps_its_leader(struct world *world) {
     uint32_t leader = world->looked_at = world_leader(world);
-    bool is_well = leader != world->ailing || world->ailment == AILMENT_slow_disk;
-    if (leader == 0 || !is_well || is_overtaken(world, leader)) return true;
+    if (leader == 0 || !is_well(world, leader) || is_overtaken(world, leader)) return true;
     uint64_t term = raft_term(replica_raft(world->nodes[leader].replica));
-    uint64_t end_us = world->now_us + STABLE_ELECTIONS * election_us(world);
+    uint64_t began_us = world->now_us, end_us = began_us + STABLE_ELECTIONS * election_us(world);
     bool was_unseated = world_run_until(world, end_us, led_and_does_not);
     if (!was_unseated) return !world->result->violated;
     bool handed_over = world->nodes[leader].handing_over_term >= term;
     if (handed_over || is_unfit(&world->nodes[leader])) return true;
+    if (crash_unseats(world, leader, began_us)) return !world->result->violated;
     world_violation(world, "n%u was well, and leads no longer", leader);
     return false;
 }

@@ -368,6 +368,7 @@ struct node {
     struct apply_marker marker; /* outlives the process, but not a loss of power */
     bool has_crashed;           /* in the call that it is in: it ends with this marker */
     struct apply_marker marker_at_crash;
+    uint64_t crashed_us; /* when a crashing command last killed it; 0: never */
     uint64_t halt_traced;
 
     /* A snapshot that this process is writing. */

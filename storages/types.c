@@ -11,6 +11,7 @@
 #include "storages/generic/settings_commands.h"
 #include "storages/generic/sort_commands.h"
 #include "storages/generic/user_commands.h"
+#include "storages/json/json_call.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/map/map.h"
@@ -41,6 +42,7 @@ static const struct storages_type types[] = {
     [ITEM_BLOOM] = {&bloom_class, &bloom_codec},
     [ITEM_CUCKOO] = {&cuckoo_class, &cuckoo_codec},
     [ITEM_COUNT_MIN] = {&count_min_class, &count_min_codec},
+    [ITEM_JSON] = {&json_class, &json_codec},
 };
 _Static_assert(COUNT_OF(types) - 1 <= ITEM_TYPE_MAX, "an item cannot hold so many types");
 
@@ -85,6 +87,9 @@ static const struct command_family *const families[] = {
     &bloom_family,
     &cuckoo_family,
     &count_min_family,
+    &json_read_family,
+    &json_write_family,
+    &json_update_family,
     &user_family, /* after its container */
 };
 /* clang-format on */

@@ -178,6 +178,10 @@ uint64_t allowance_room(const struct command_call *call) {
     return meter->growth < limit ? (uint64_t)(limit - meter->growth) : 0;
 }
 
+uint64_t allowance_scratch_room(const struct command_call *call) {
+    return scratch_room(&call->storages->meter);
+}
+
 bool allowance_permits_copy(struct command_call *call, uint64_t bytes) {
     struct meter *meter = &call->storages->meter;
     if (LIKELY(bytes <= ALLOWANCE_MINIMUM_BYTES) || bytes <= scratch_room(meter)) return true;

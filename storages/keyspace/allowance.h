@@ -111,6 +111,8 @@ static inline void meter_run(const struct meter *meter, struct command_call *cal
 /* How many more bytes the command may allocate; UINT64_MAX if nothing limits it. A read, and a
  * command without an allowance, is limited only by the smallest member's memory. */
 uint64_t allowance_room(const struct command_call *call);
+/* The same for memory that the command releases before it ends. */
+uint64_t allowance_scratch_room(const struct command_call *call);
 /* Call before changing anything. False after an -OOM reply. */
 bool allowance_require(struct command_call *call, uint64_t bytes) MUST_USE;
 /* The same without telling the driver (growth_watch.h): for a result that is built already. */

@@ -165,28 +165,49 @@ static void add_change(struct storages *storages, uint32_t mask, struct feed_val
     feeds_forget_changes(feeds);
 }
 
-static struct feed_value string_of(const struct item *item, char scratch[static NUMBER_TEXT_MAX]) {
-    if (item == NULL || item_type_of(item) != ITEM_RECORD) return (struct feed_value){0};
-    if (!(item->flags & ITEM_INTEGER)) return feed_value(item_text(item));
-    return feed_value(effect_print_integer(scratch, item_integer(item)));
+bool changes_feed_whole_value(const struct storages *storages, const struct item *item) {
+    return item_type_of(item) == ITEM_RECORD ||
+           storages_class(storages, item_type_of(item))->feed_text != NULL;
+}
+
+struct scratch {
+    char number[NUMBER_TEXT_MAX];
+    struct buffer text;
+};
+
+/* A string, or a value that feeds treat as one. The caller clears scratch->text. */
+static struct feed_value string_of(struct storages *storages, const struct item *item,
+                                   struct scratch *scratch) {
+    scratch->text = (struct buffer){0};
+    if (item == NULL || !changes_feed_whole_value(storages, item)) return (struct feed_value){0};
+    if (item->flags & ITEM_INTEGER)
+        return feed_value(effect_print_integer(scratch->number, item_integer(item)));
+    if (item_type_of(item) == ITEM_RECORD) return feed_value(item_text(item));
+    size_t size = storages_class(storages, item_type_of(item))
+                      ->feed_text(item_value(item), FEED_VALUE_MAX, &scratch->text);
+    return (struct feed_value){size > FEED_VALUE_MAX ? FEED_SIZE_ONLY : FEED_BYTES,
+                               bytes_of(scratch->text.data, size)};
 }
 
 void changes_note_old_string(struct storages *storages, uint8_t db, struct bytes key,
                              const struct item *item) {
-    char scratch[NUMBER_TEXT_MAX];
+    struct scratch scratch;
     if (changes_feeds_of(storages, db, key) == NULL) return;
-    feeds_keep_old_string(&storages->feeds, hash_bytes(key, db), string_of(item, scratch));
+    feeds_keep_old_string(&storages->feeds, hash_bytes(key, db),
+                          string_of(storages, item, &scratch));
+    buffer_clear(&scratch.text);
 }
 
 /* False if the event is not that of a string's value. MSETEX notes the expiry before the value. */
 static bool add_string(struct storages *storages, uint8_t db, struct bytes key, const char *event) {
     struct feed_element element = {0};
-    char scratch[NUMBER_TEXT_MAX];
+    struct scratch scratch;
     if (strcmp(event, "expire") == 0 ||
         !feeds_take_old_string(&storages->feeds, hash_bytes(key, db), &element.old))
         return false;
-    element.new = string_of(keyspace_physical(storages, db, key), scratch);
+    element.new = string_of(storages, keyspace_physical(storages, db, key), &scratch);
     feeds_add_element(&storages->feeds, element);
+    buffer_clear(&scratch.text);
     return true;
 }
 
@@ -218,8 +239,10 @@ void changes_note_expired(struct storages *storages, uint8_t db, const struct it
     uint32_t mask = changes_match_feeds(storages, db, key);
     if (mask == 0) return;
     fit_feeds_to_member(storages);
-    char scratch[NUMBER_TEXT_MAX];
-    if (item_type_of(item) == ITEM_RECORD)
-        feeds_add_element(&storages->feeds, (struct feed_element){.old = string_of(item, scratch)});
+    struct scratch scratch;
+    struct feed_value old = string_of(storages, item, &scratch);
+    if (old.form != FEED_ABSENT)
+        feeds_add_element(&storages->feeds, (struct feed_element){.old = old});
+    buffer_clear(&scratch.text);
     add_change(storages, mask, feed_value(key), "expired");
 }

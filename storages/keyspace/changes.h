@@ -70,7 +70,9 @@ void changes_commit(struct storages *storages);
  * work_done() was `began` that the remaining keys have to wait for the next entry. */
 bool changes_commit_expiry(struct storages *storages, uint64_t began) MUST_USE;
 
-/* Before a string is changed, deleted or created. `item` is NULL if the key is absent. */
+/* Whether feeds get the item's whole old and new value: that of a string or a JSON document. */
+bool changes_feed_whole_value(const struct storages *storages, const struct item *item);
+/* Before such a value is changed, deleted or created. `item` is NULL if the key is absent. */
 void changes_note_old_string(struct storages *storages, uint8_t db, struct bytes key,
                              const struct item *item);
 

@@ -258,7 +258,7 @@ static void unlink_item(struct storages *storages, uint8_t db, struct item *item
 
 /* Before the value of a string changes or goes. */
 static inline void note_old_string(struct storages *storages, uint8_t db, const struct item *item) {
-    if (UNLIKELY(storages->feeds.count > 0) && item_type_of(item) == ITEM_RECORD)
+    if (UNLIKELY(storages->feeds.count > 0) && changes_feed_whole_value(storages, item))
         changes_note_old_string(storages, db, item_key_span(item), item);
 }
 

@@ -21,7 +21,7 @@ void work_add(struct storages *storages, uint64_t units) {
     storages->work.done += units;
 }
 
-static uint64_t units_left(const struct command_call *call) {
+uint64_t work_left(const struct command_call *call) {
     const struct storages *storages = call->storages;
     const struct work *work = &storages->work;
     /* A blocked client is served outside of storages_run(), and cannot be refused any more. */
@@ -34,7 +34,7 @@ static uint64_t units_left(const struct command_call *call) {
 }
 
 bool work_allows(struct command_call *call, uint64_t units) {
-    if (LIKELY(units < units_left(call))) return true;
+    if (LIKELY(units < work_left(call))) return true;
     call->storages->work.is_refused = true;
     return false;
 }
@@ -50,7 +50,7 @@ bool work_is_refused(const struct command_call *call) {
 }
 
 bool work_match(struct command_call *call, struct bytes pattern, struct bytes text) {
-    uint64_t allowed = units_left(call), left = allowed;
+    uint64_t allowed = work_left(call), left = allowed;
     bool matches = glob_match_within(pattern, text, false, &left);
     work_add(call->storages, COST_MATCH + (allowed - left));
     return work_allows(call, 0) && matches;

@@ -23,6 +23,9 @@ uint64_t work_done(const struct storages *storages);
 /* Counts work that is at most proportional to the stored data or to the arguments. */
 void work_add(struct storages *storages, uint64_t units);
 
+/* What the command may still do: command-budget, or what its script has left, less its work. */
+uint64_t work_left(const struct command_call *call);
+
 /* Counts work that the command is about to do, if its budget allows it: command-budget, or what its
  * script has left. After false, every later attempt fails too, and the command must return without
  * changing anything. storages_run() then replaces whatever it has replied with an error. */

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "storages/command/levels.h"
+#include "storages/command/modules.h"
 #include "storages/structures/event_classes.h"
 
 /* A database number is one byte in the Raft log, so every value of that byte is valid. The default
@@ -135,7 +136,9 @@ enum eviction_policy {
     X(CF_EXPANSION_FACTOR, cf_expansion_factor, "cf-expansion-factor",                             \
       1, 0, FILTER_EXPANSION_MAX, LEVEL_OF_MODULES)                                                \
     /* A Cuckoo filter with so many sub-filters takes no more items. */                            \
-    X(CF_MAX_EXPANSIONS, cf_max_expansions, "cf-max-expansions", 32, 1, 65536, LEVEL_OF_MODULES)
+    X(CF_MAX_EXPANSIONS, cf_max_expansions, "cf-max-expansions", 32, 1, 65536, LEVEL_OF_MODULES)\
+    /* Bits of enum module. */                                                                     \
+    X(ENABLED_MODULES, enabled_modules, "enabled-modules", 0, 0, MODULES_ALL, LEVEL_OF_MODULES)
 /* clang-format on */
 
 #define SETTING_ENUMERATOR(symbol, ...) SETTING_##symbol##_ROW,

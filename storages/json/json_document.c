@@ -1,0 +1,219 @@
+/* json_document.c: see json_document.h. */
+#include "storages/json/json_document.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/memory_sized.h"
+#include "base/prefetch.h"
+#include "storages/json/json_parse.h"
+#include "storages/json/json_text.h"
+#include "storages/keyspace/costs.h"
+
+/* Bytes. A tree that shrinks to half of this becomes plain text again. */
+enum { PLAIN_MAX = 4 * JSON_PAGE_FILL };
+
+/* A sized block (memory_sized.h). */
+struct json_document {
+    uint16_t size; /* of the text; 0 in a struct large_document */
+    char text[];
+};
+_Static_assert(PLAIN_MAX <= UINT16_MAX, "the size fits");
+
+struct large_document {
+    uint16_t zero;
+    struct json_tree tree;
+};
+
+/* NULL for plain text. */
+static struct json_tree *tree_of(const struct json_document *document) {
+    return document->size > 0 ? NULL : &((struct large_document *)(uintptr_t)document)->tree;
+}
+
+static size_t block_size(size_t text_size) {
+    return sizeof(struct json_document) + text_size;
+}
+
+struct json_document *json_document_create(struct bytes text, uint64_t hash_seed) {
+    CHECK(text.size > 0 && text.size <= JSON_SIZE_MAX);
+    if (text.size > PLAIN_MAX) {
+        struct large_document *large = memory_allocate_zeroed(sizeof(*large));
+        json_tree_init(&large->tree, text, hash_seed);
+        return (struct json_document *)large;
+    }
+    struct json_document *document = memory_allocate_sized(block_size(text.size));
+    document->size = (uint16_t)text.size;
+    memcpy(document->text, text.data, text.size);
+    return document;
+}
+
+struct json_value json_document_root(const struct json_document *document) {
+    if (LIKELY(document->size > 0)) return json_value_of(bytes_of(document->text, document->size));
+    const struct json_node *root = tree_of(document)->root;
+    return (struct json_value){&root->zero, 0, root->size};
+}
+
+uint64_t json_logical_size(uint64_t text_size) {
+    return 8 + text_size + text_size / 16;
+}
+
+bool json_document_takes_splices(const struct json_document *document, size_t count, size_t size) {
+    return tree_of(document) == NULL ? count == 1 && size <= PLAIN_MAX : size > PLAIN_MAX / 2;
+}
+
+struct json_document *json_document_splice(struct json_document *document,
+                                           struct json_splice splice) {
+    if (tree_of(document) != NULL) {
+        json_tree_splice(tree_of(document), splice);
+        return document;
+    }
+    size_t old_size = document->size, size = old_size - splice.removed + splice.text.size;
+    size_t end = splice.offset + splice.removed;
+    CHECK(end <= old_size && size > 0 && size <= PLAIN_MAX);
+    if (size > old_size)
+        document = memory_resize_sized(document, block_size(old_size), block_size(size));
+    if (size != old_size)
+        memmove(document->text + splice.offset + splice.text.size, document->text + end,
+                old_size - end);
+    if (size < old_size)
+        document = memory_resize_sized(document, block_size(old_size), block_size(size));
+    memcpy(document->text + splice.offset, splice.text.data, splice.text.size);
+    document->size = (uint16_t)size;
+    return document;
+}
+
+/* --- the class -------------------------------------------------------------------------------- */
+
+static bool destroy_some(void *value, uint64_t *budget) {
+    struct json_document *document = value;
+    if (tree_of(document) == NULL) {
+        memory_release_sized(document, block_size(document->size));
+        return true;
+    }
+    if (!json_tree_clear_some(tree_of(document), budget)) return false;
+    memory_release(document);
+    return true;
+}
+
+static void destroy(void *document) {
+    (void)destroy_some(document, &(uint64_t){UINT64_MAX});
+}
+
+static void *copy(const void *document) {
+    if (tree_of(document) == NULL)
+        return json_document_create(json_plain_text(json_document_root(document)), 0);
+    struct large_document *large = memory_allocate_zeroed(sizeof(*large));
+    json_tree_init_copy(&large->tree, tree_of(document));
+    return large;
+}
+
+struct hasher {
+    struct json_reader reader;
+    struct hash_stream *stream;
+};
+
+static void hash_piece(struct json_reader *reader, struct bytes piece, struct json_page *page) {
+    (void)page;
+    hash_stream_add(((struct hasher *)reader)->stream, piece);
+}
+
+static uint64_t digest(const void *document) {
+    struct json_value root = json_document_root(document);
+    if (tree_of(document) == NULL) return hash_chain(0, hash_bytes(json_plain_text(root), 0));
+    struct hasher hasher = {{hash_piece}, hash_stream_begin(0)};
+    json_read(root, 0, root.size, &hasher.reader);
+    return hash_chain(0, hash_stream_end(hasher.stream));
+}
+
+static void digest_contents(struct content_digest *contents, const void *document) {
+    uint64_t hash = digest(document);
+    content_digest_chain(contents, bytes_of(&hash, sizeof(hash)));
+}
+
+static const char *encoding(const void *document) {
+    (void)document;
+    return "raw";
+}
+
+static size_t text_size(const void *document) {
+    return json_document_root(document).size;
+}
+
+static size_t memory(const void *document) {
+    const struct json_tree *tree = tree_of(document);
+    return tree == NULL ? memory_usable_sized(document, block_size(text_size(document)))
+                        : sizeof(struct large_document) + tree->memory;
+}
+
+static uint64_t logical_size(const void *document) {
+    return json_logical_size(text_size(document));
+}
+
+/* This is at most 5 for plain text, so a snapshot opens views of trees only. */
+static uint64_t effort(const void *document) {
+    return 1 + text_size(document) / JSON_PAGE_FILL;
+}
+
+/* A copy of a large object indexes its names, and RESTORE parses the text. */
+static struct extent extent(const void *document) {
+    return (struct extent){.bytes = text_size(document), .inserts = text_size(document)};
+}
+
+static void view_blocks(void *document, struct block_view *view) {
+    struct json_tree *tree = tree_of(document);
+    CHECK(tree != NULL);
+    json_tree_view(tree, view);
+}
+
+static struct block_view *viewed_blocks(const void *document) {
+    const struct json_tree *tree = tree_of(document);
+    return tree == NULL ? NULL : tree->view;
+}
+
+static void check(const void *document) {
+    if (tree_of(document) != NULL) json_tree_check(tree_of(document));
+    struct buffer scratch = {0}, canonical = {0};
+    struct bytes text = json_whole_text(json_document_root(document), &scratch);
+    struct json_parse_options options = {.size_max = JSON_SIZE_MAX};
+    CHECK(json_parse(text, options, &canonical).status == JSON_PARSED);
+    CHECK(bytes_equal(text, buffer_bytes(&canonical)));
+    buffer_clear(&scratch);
+    buffer_clear(&canonical);
+}
+
+static size_t feed_text(const void *document, size_t size_max, struct buffer *out) {
+    if (text_size(document) <= size_max) json_append_text(json_document_root(document), out);
+    return text_size(document);
+}
+
+/* Stage 0 has fetched the first line. */
+static void prefetch(const void *value, unsigned stage) {
+    enum { LINE = 64, PREFETCHED_MAX = 4 * LINE };
+    const struct json_document *document = value;
+    if (stage != 1) return;
+    size_t size = document->size < PREFETCHED_MAX ? document->size : PREFETCHED_MAX;
+    for (size_t at = LINE; at < size; at += LINE)
+        prefetch_line(document->text + at);
+    prefetch_line(document->text + size);
+}
+
+const struct item_class json_class = {
+    .type = ITEM_JSON,
+    .name = "ReJSON-RL",
+    .module = MODULE_JSON,
+    .destroy = destroy,
+    .destroy_some = destroy_some,
+    .copy = copy,
+    .digest = digest,
+    .content_type = CONTENT_MODULE,
+    .digest_contents = digest_contents,
+    .encoding = encoding,
+    .memory = memory,
+    .logical_size = logical_size,
+    .effort = effort,
+    .extent = extent,
+    .view_blocks = view_blocks,
+    .viewed_blocks = viewed_blocks,
+    .check = check,
+    .feed_text = feed_text,
+    .prefetch = prefetch,
+};

@@ -1,0 +1,150 @@
+/* rdb_json.c: JSON documents in RDB files, as values of the module type ReJSON-RL.
+ *
+ * Encoding 3 is one string with the text. Every version of RedisJSON 2 and valkey-json loads it.
+ * Encoding 2 has an integer after that, and two more strings unless the integer is 0. Encoding 4 is
+ * one string of CBOR. */
+#include "storages/json/json_cbor.h"
+#include "storages/json/json_document.h"
+#include "storages/json/json_parse.h"
+#include "storages/json/json_text.h"
+#include "storages/keyspace/storages.h"
+#include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_format.h"
+#include "storages/rdb/rdb_text.h"
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+static const char is_corrupt[] = "a JSON document is corrupt";
+
+/* Numbers and CBOR can be several times larger as text. */
+static size_t text_size_max(const struct rdb_input *input, size_t string_size) {
+    uint64_t room = input->is_limited ? input->unpack_room : UINT64_MAX;
+    return room < JSON_SIZE_MAX && room + string_size < JSON_SIZE_MAX ? room + string_size
+                                                                      : JSON_SIZE_MAX;
+}
+
+static enum rdb_progress fail_by_size(struct rdb_input *input, size_t size_max) {
+    enum rdb_progress progress = rdb_malformed(input, "a JSON document is too large");
+    if (size_max < JSON_SIZE_MAX) input->error = ERROR_FULL;
+    return progress;
+}
+
+static enum rdb_progress load_text(struct rdb_loader *loader, struct bytes text, size_t size_max) {
+    struct json_parse_options options = {size_max, storages_hash_seed(loader->storages)};
+    struct buffer *canonical = &loader->name;
+    canonical->size = 0;
+    enum json_parse_status status = json_parse(text, options, canonical).status;
+    if (status == JSON_TOO_LARGE) return fail_by_size(loader->input, size_max);
+    if (status != JSON_PARSED) return rdb_malformed(loader->input, is_corrupt);
+    loader->value = json_document_create(buffer_bytes(canonical), options.hash_seed);
+    rdb_trim(canonical);
+    return RDB_GO_ON;
+}
+
+static enum rdb_progress read_end(struct rdb_loader *loader) {
+    return rdb_module_read_end(loader->input);
+}
+
+/* The two strings of encoding 2 named an index, which RedisJSON 2 ignores too. */
+static enum rdb_progress skip_index(struct rdb_loader *loader) {
+    if (loader->left[0] == 0) return read_end(loader);
+    enum rdb_progress progress = rdb_module_read_string(loader->input, &(struct bytes){0});
+    if (progress == RDB_GO_ON) loader->left[0]--;
+    return progress;
+}
+
+static enum rdb_progress read_has_index(struct rdb_loader *loader) {
+    uint64_t has_index;
+    enum rdb_progress progress = rdb_module_read_integer(loader->input, &has_index);
+    if (progress != RDB_GO_ON) return progress;
+    loader->left[0] = has_index == 0 ? 0 : 2;
+    loader->step = skip_index;
+    return RDB_GO_ON;
+}
+
+static enum rdb_progress read_text(struct rdb_loader *loader) {
+    struct bytes text;
+    enum rdb_progress progress = rdb_module_read_string(loader->input, &text);
+    if (progress != RDB_GO_ON) return progress;
+    loader->step = loader->form->module.encoding == 2 ? read_has_index : read_end;
+    return load_text(loader, text, text_size_max(loader->input, text.size));
+}
+
+static enum rdb_progress read_cbor(struct rdb_loader *loader) {
+    struct bytes cbor;
+    enum rdb_progress progress = rdb_module_read_string(loader->input, &cbor);
+    if (progress != RDB_GO_ON) return progress;
+    loader->step = read_end;
+    struct buffer text = {0};
+    size_t size_max = text_size_max(loader->input, cbor.size);
+    enum json_cbor_result result = json_cbor_to_text(cbor, size_max, &text);
+    if (result == JSON_CBOR_DONE)
+        progress = load_text(loader, buffer_bytes(&text), size_max);
+    else if (result == JSON_CBOR_TOO_LARGE)
+        progress = fail_by_size(loader->input, size_max);
+    else
+        progress = rdb_malformed(loader->input, is_corrupt);
+    buffer_clear(&text);
+    return progress;
+}
+
+static const struct rdb_form forms[] = {
+    {RDB_MODULE_2, .module = {"ReJSON-RL", 3}, .is_ours = true, .level = LEVEL_OF_MODULES,
+     .begin = read_text},
+    {RDB_MODULE_2, .module = {"ReJSON-RL", 2}, .level = LEVEL_OF_MODULES, .begin = read_text},
+    {RDB_MODULE_2, .module = {"ReJSON-RL", 4}, .level = LEVEL_OF_MODULES, .begin = read_cbor},
+};
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+static enum rdb_type form_of(const void *document) {
+    (void)document;
+    return RDB_MODULE_2;
+}
+
+static void write_block(struct rdb_output *output, const void *block) {
+    rdb_put_text(output, json_block_text(block));
+}
+
+struct writer {
+    struct json_reader reader;
+    struct rdb_output *output;
+};
+
+static void write_piece(struct json_reader *reader, struct bytes piece, struct json_page *page) {
+    (void)page;
+    rdb_put_text(((struct writer *)reader)->output, piece);
+}
+
+#define AFTER_TEXT UINT64_MAX
+
+/* For a tree, walk->at is 1 + the offset of the next part of the text. */
+static bool write_document(struct rdb_output *output, const void *document, struct rdb_walk *walk) {
+    struct json_value root = json_document_root(document);
+    if (walk->at == 0) rdb_module_put_id(output, &forms[0].module);
+    if (json_node_of(root) == NULL) {
+        rdb_module_put_string(output, json_plain_text(root));
+    } else if (walk->at == 0) {
+        rdb_module_begin_string(output, root.size);
+        walk->at = 1;
+        return false;
+    } else if (walk->at <= root.size) {
+        uint32_t from = (uint32_t)walk->at - 1;
+        uint32_t to = root.size - from < RDB_PIECE ? root.size : from + RDB_PIECE;
+        json_read(root, from, to, &(&(struct writer){{write_piece}, output})->reader);
+        walk->at = 1 + to;
+        return false;
+    }
+    rdb_module_put_end(output);
+    return true;
+}
+
+const struct rdb_codec json_codec = {
+    .type = ITEM_JSON,
+    .form_of = form_of,
+    .write = write_document,
+    .write_block = write_block,
+    .behind_blocks = AFTER_TEXT,
+    .forms = forms,
+    .form_count = COUNT_OF(forms),
+};

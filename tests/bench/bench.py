@@ -27,6 +27,7 @@ import latency
 import limited
 import manual
 import memory
+import modules
 import newer
 import operations
 import peers
@@ -245,6 +246,7 @@ PARTS = {
     "throughput": measure_throughput,
     "families": families.measure_families,
     "newer": newer.measure_newer,
+    "modules": modules.measure_modules,
     "memory": memory.measure_memory,
     "string-memory": string_memory.measure_string_memory,
     "field-memory": memory.measure_field_memory,
@@ -402,7 +404,7 @@ def parse_options(arguments):
     parser.add_argument("--rate", type=positive(int), default=1000,
                         help="latency, migration: reads per second, and as many writes")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
-                        help="newer, workloads: only the cases whose names match, e.g. '^X'")
+                        help="newer, modules, workloads: only the cases whose names match, e.g. '^X'")
     parser.add_argument("--failovers", type=int, default=operations.FAILOVERS,
                         help="how many leaders to kill")
     parser.add_argument("--megabytes", type=positive(int), default=witness.MEGABYTES,

@@ -251,7 +251,7 @@ test('own_address', find_program('test-own-address'), suite: 'cluster', timeout:
 test('point_in_time', find_program('test-history'), suite: ['cluster', 'once'], timeout: 300, args: [hamok_server])
 test('examples', find_program('test-examples'), suite: ['cluster', 'heavy'], timeout: 200, args: [hamok_server])
 test('recipes', find_program('test-recipes'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
-foreach page : ['filters']
+foreach page : ['filters', 'json']
   test('page_' + page, find_program('test-page'), suite: ['cluster', 'once'], timeout: 200,
     args: [hamok_server, 'docs/reference/' + page + '.md'])
 endforeach

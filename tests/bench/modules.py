@@ -1,0 +1,172 @@
+"""Memory and CPU time of JSON documents and Bloom filters, against strings on the same node.
+
+The modules themselves are in no package, so each figure is a ratio of two commands in Hamok."""
+import collections
+import json
+import random
+
+import families
+import newer
+import servers
+from figures import FAILURES, Summary, expect
+
+KEYS = 10_000
+REQUESTS = 320_000
+MEMORY_BYTES = 40_000_000  # of the text in each measurement
+KEY = "doc:#"  # redis-benchmark and the loader put a number of 12 digits in place of #
+
+# One side of a comparison. `load` fills an empty node, and the benchmark picks # below `numbers`.
+Side = collections.namedtuple("Side", "load command numbers", defaults=[KEYS])
+Case = collections.namedtuple("Case", "name goal baseline measured requests", defaults=[REQUESTS])
+
+
+def text_of(value):
+    return json.dumps(value, separators=(",", ":"))
+
+
+def record(number):
+    return {"id": number, "name": f"user {number}", "email": f"user{number}@example.com", "active": True,
+            "visits": 17, "tags": ["red", "new"]}
+
+
+def floats(count):
+    generator = random.Random(1)
+    return [round(generator.uniform(-1, 1), 8) for _ in range(count)]
+
+
+SMALL = text_of({**record(100_000), "n": 1})
+RECORDS = text_of({"version": 3, "users": [record(100 + number) for number in range(10)], "n": 1})
+VECTOR = text_of({"id": 1, "embedding": floats(384)})
+DOCUMENTS = {"120 bytes": SMALL, "1.1 KB of records": RECORDS, "384 floats in 4.4 KB": VECTOR}
+
+
+def repeated(count, *command):
+    return lambda connection: connection.load(
+        [word.replace("#", f"{number:012}") for word in command] for number in range(count))
+
+
+def large_document(size):
+    """An object and an array of records, each half of the size, and the number of records in each."""
+    count = size // 2 // len(text_of(record(1000)))
+    document = {"by_id": {f"{number:012}": record(number) for number in range(count)},
+                "list": [record(number) for number in range(count)]}
+    return text_of(document), count
+
+
+def in_large_document(size, *command):
+    """@ in the command is the index of the middle record."""
+    text, count = large_document(size)
+    return Side(lambda connection: connection.call("JSON.SET", "doc", "$", text),
+                [word.replace("@", str(count // 2)) for word in command], count)
+
+
+def string_cases(name, text):
+    strings, documents = repeated(KEYS, "SET", KEY, text), repeated(KEYS, "JSON.SET", KEY, "$", text)
+    requests = min(REQUESTS, 160_000_000 // len(text))
+    yield Case(f"JSON.GET of {name}, against GET", 1.1, Side(strings, ["GET", KEY]),
+               Side(documents, ["JSON.GET", KEY]), requests)
+    yield Case(f"JSON.SET of {name}, against SET", 4 if text == RECORDS else None, Side(strings, ["SET", KEY, text]),
+               Side(documents, ["JSON.SET", KEY, "$", text]), requests // 2)
+    if text == RECORDS:
+        yield Case(f"One field of {name}, against GET", None, Side(strings, ["GET", KEY]),
+                   Side(documents, ["JSON.GET", KEY, "$.users[5].name"]), requests)
+
+
+def size_cases():
+    for name, command in (("JSON.GET of a member's field", ["JSON.GET", "doc", "$.by_id.#.name"]),
+                          ("JSON.GET of an element's field", ["JSON.GET", "doc", "$.list[@].name"]),
+                          ("JSON.NUMINCRBY of a member's field", ["JSON.NUMINCRBY", "doc", "$.by_id.#.visits", "1"]),
+                          ("JSON.ARRAPPEND", ["JSON.ARRAPPEND", "doc", "$.list", "1"])):
+        yield Case(f"{name}, 10 MB against 100 KB", 3, in_large_document(100_000, *command),
+                   in_large_document(10_000_000, *command), REQUESTS // 4)
+
+
+def filter_cases():
+    strings, value = repeated(KEYS, "SET", KEY, "v" * 16), "v" * 16
+
+    def load_filter(connection):
+        connection.call("BF.RESERVE", "seen", 0.01, 1_000_000)
+        connection.call("EVAL", newer.REPEAT, 0, 500_000, "BF.ADD", "seen", "item:#")
+
+    yield Case("BF.ADD, against SET", 1.2, Side(strings, ["SET", KEY, value]),
+               Side(load_filter, ["BF.ADD", "seen", "item:#"], 1_000_000))
+    yield Case("BF.EXISTS, against GET", 1.2, Side(strings, ["GET", KEY]),
+               Side(load_filter, ["BF.EXISTS", "seen", "item:#"], 1_000_000))
+
+
+def all_cases():
+    for name, text in DOCUMENTS.items():
+        yield from string_cases(name, text)
+    yield from size_cases()
+    yield from filter_cases()
+
+
+def reload(cluster, load):
+    with cluster.nodes[0].connect() as connection:
+        connection.call("FLUSHALL")
+        load(connection)
+    cluster.await_true(lambda: cluster.nodes[0].info("memory")["lazyfree_pending_objects"] == "0",
+                       30, "the flushed data is not freed")
+
+
+def cpu_us(cluster, side, requests):
+    reload(cluster, side.load)
+    command = [word.replace("#", "__rand_int__") for word in side.command]
+    misses = cluster.nodes[0].info("stats")["keyspace_misses"]
+    _, cpu = families.run_benchmark(cluster, command, requests, side.numbers)
+    expect("keyspace_misses", cluster.nodes[0].info("stats")["keyspace_misses"], misses)
+    return cpu
+
+
+def judged(report, name, goal, figures, ratio):
+    """One row of texts."""
+    if goal is not None:
+        report.judge(name, f"at most {goal}", f"{ratio:.2f}", ratio <= goal)
+    row = [name, *figures, f"{ratio:.2f}", "" if goal is None else str(goal)]
+    print("modules: " + "  ".join(row), flush=True)
+    return row
+
+
+def cpu_row(options, report, cluster, case):
+    pairs = [[cpu_us(cluster, side, case.requests) for side in (case.baseline, case.measured)]
+             for _ in range(options.pairs)]
+    figures = [f"{Summary(column).median:.2f} µs" for column in zip(*pairs)]
+    return judged(report, case.name, case.goal, figures, Summary([b / a for a, b in pairs]).median)
+
+
+def bytes_per_key(cluster, count, *command):
+    def data_bytes():
+        memory = cluster.nodes[0].info("memory")
+        return int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])
+
+    reload(cluster, lambda _: None)
+    before = data_bytes()
+    reload(cluster, repeated(count, *command))
+    expect("DBSIZE", cluster.nodes[0].ask("DBSIZE"), count)
+    return (data_bytes() - before) / count
+
+
+def memory_rows(options, report, cluster):
+    for name, text in {**DOCUMENTS, "10 MB of records": large_document(10_000_000)[0]}.items():
+        if not options.cases.search(f"Memory of {name}"):
+            continue
+        count = min(100_000, MEMORY_BYTES // len(text))
+        sizes = [bytes_per_key(cluster, count, "SET", KEY, text),
+                 bytes_per_key(cluster, count, "JSON.SET", KEY, "$", text)]
+        yield judged(report, f"Memory of {name}, against a string", 1.1, [f"{size:,.0f} bytes" for size in sizes],
+                     sizes[1] / sizes[0])
+
+
+def measure_modules(options, report):
+    cluster = servers.start_hamok(options.server, 1, [*options.directive, "--raft-snapshot-replay-time", "0"])
+    try:
+        rows = list(memory_rows(options, report, cluster))
+        for case in (case for case in all_cases() if options.cases.search(case.name)):
+            try:
+                rows.append(cpu_row(options, report, cluster, case))
+            except FAILURES as error:
+                report.void(f"modules, {case.name}: {error!r}")
+    finally:
+        cluster.stop()
+    report.table(f"JSON and Bloom filters, P = {families.PIPELINE}, one node",
+                 ["case", "baseline", "measured", "ratio", "goal"], rows)

@@ -2,7 +2,9 @@
  * cluster needs beyond that. */
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "storages/keyspace/work.h"
 #include "tests/unit/storages_fixture.h"
 
 Test(sorted_sets, adds_members_and_changes_scores) {
@@ -880,5 +882,105 @@ Test(sorted_sets, results_of_many_members_are_stored) {
     };
     struct fixture *fixture = create_large();
     run_lines(fixture, cases, COUNT_OF(cases));
+    fixture_destroy(fixture);
+}
+
+/* --- lexicographical ranges with unequal scores ---------------------------------------------- */
+
+/* `z` has the members 0 … count - 1 without every third one, with the scores i * i % scores.
+ * `loaded` is its restored dump: the same contents in a tree that has seen no removal. */
+static struct fixture *create_with_loaded_copy(int level, int count, int scores) {
+    struct fixture *fixture = fixture_create();
+    fixture_format(fixture, "%%level %d", level);
+    fixture_set_checks(fixture, false);
+    for (int i = 0; i < count; i++)
+        cr_assert_str_eq(fixture_format(fixture, "ZADD z %d %d", i * i % scores, i), ":1");
+    fixture_run(fixture, "%group");
+    for (int i = 0; i < count; i += 3)
+        cr_assert_str_eq(fixture_format(fixture, "ZREM z %d", i), ":1");
+    fixture_run(fixture, "%end");
+    struct buffer line = {0};
+    buffer_append_format(&line, "RESTORE loaded 0 %s%c", fixture_run(fixture, "DUMP z"), 0);
+    cr_assert_str_eq(fixture_run(fixture, line.data), "+OK");
+    buffer_clear(&line);
+    return fixture;
+}
+
+/* Runs "`before` KEY `after`" on `z` and on `loaded`. Replies and counted work must be equal. */
+static void expect_same_on_both(struct fixture *fixture, const char *before, const char *after) {
+    const struct storages *storages = fixture_storages(fixture);
+    struct buffer first = {0};
+    uint64_t start = work_done(storages);
+    buffer_append_format(&first, "%s%c", fixture_format(fixture, "%s z %s", before, after), 0);
+    uint64_t middle = work_done(storages);
+    const char *second = fixture_format(fixture, "%s loaded %s", before, after);
+    cr_expect(first.data[0] != '-', "%s %s: %s", before, after, first.data);
+    cr_expect(strcmp(first.data, second) == 0, "%s %s: %.40s, but %.40s when loaded", before, after,
+              first.data, second);
+    cr_expect_eq(middle - start, work_done(storages) - middle, "work of %s %s", before, after);
+    buffer_clear(&first);
+}
+
+Test(sorted_sets, lexicographical_ranges_do_not_depend_on_the_shape_of_the_tree) {
+    static const char *const ranges[][2] = {{"[2", "+"},     {"-", "(7"},      {"(11", "[5"},
+                                            {"[400", "[98"}, {"(1000", "(31"}, {"-", "+"}};
+    for (size_t i = 0; i < COUNT_OF(ranges); i++) {
+        struct fixture *fixture = create_with_loaded_copy(LEVEL_NEWEST, 1201, 11);
+        char range[32], reverse[32], options[64];
+        snprintf(range, sizeof(range), "%s %s", ranges[i][0], ranges[i][1]);
+        snprintf(reverse, sizeof(reverse), "%s %s", ranges[i][1], ranges[i][0]);
+        expect_same_on_both(fixture, "ZLEXCOUNT", range);
+        expect_same_on_both(fixture, "ZRANGEBYLEX", range);
+        expect_same_on_both(fixture, "ZREVRANGEBYLEX", reverse);
+        snprintf(options, sizeof(options), "%s BYLEX REV LIMIT 3 5", reverse);
+        expect_same_on_both(fixture, "ZRANGE", options);
+        snprintf(options, sizeof(options), "%s BYLEX", range);
+        expect_same_on_both(fixture, "ZRANGESTORE stored", options);
+        expect_same_on_both(fixture, "ZREMRANGEBYLEX", range);
+        expect_same_on_both(fixture, "ZRANGE", "0 -1");
+        fixture_destroy(fixture);
+    }
+}
+
+/* RESTORE packs a sorted set that has shrunk to the default limit of 128 members. */
+Test(sorted_sets, lexicographical_ranges_of_few_members_do_not_depend_on_the_encoding) {
+    struct fixture *fixture = create_with_loaded_copy(LEVEL_NEWEST, 192, 11);
+    cr_assert_str_eq(fixture_run(fixture, "ZCARD z"), ":128");
+    cr_assert_str_eq(fixture_run(fixture, "OBJECT ENCODING z"), "\"skiplist\"");
+    cr_assert_str_eq(fixture_run(fixture, "OBJECT ENCODING loaded"), "\"listpack\"");
+    for (int i = 0; i < 200; i++) {
+        char packed[16];
+        snprintf(packed, sizeof(packed), "%s",
+                 fixture_format(fixture, "ZLEXCOUNT loaded (%d +", i));
+        cr_expect_str_eq(fixture_format(fixture, "ZLEXCOUNT z (%d +", i), packed, "(%d", i);
+    }
+    fixture_destroy(fixture);
+}
+
+/* If the scores rise with the members, every range has one correct result. */
+Test(sorted_sets, lexicographical_ranges_are_exact_if_the_members_are_in_order) {
+    enum { COUNT = 300 };
+    static const int members_per_score[] = {COUNT, COUNT - 1, 7, 1};
+    for (size_t i = 0; i < COUNT_OF(members_per_score); i++) {
+        struct fixture *fixture = fixture_create();
+        fixture_format(fixture, "%%level %d", LEVEL_NEWEST);
+        fixture_set_checks(fixture, false);
+        for (int m = 0; m < COUNT; m++)
+            fixture_format(fixture, "ZADD z %d %03d", m / members_per_score[i], m);
+        for (int m = 0; m < COUNT; m++) {
+            cr_expect_eq(atoi(fixture_format(fixture, "ZLEXCOUNT z - [%03d", m) + 1), m + 1);
+            cr_expect_eq(atoi(fixture_format(fixture, "ZLEXCOUNT z [%03d +", m) + 1), COUNT - m);
+        }
+        fixture_destroy(fixture);
+    }
+}
+
+/* The replies of 0.16.0. Its logs and its nodes need them, although they depend on the shape. */
+Test(sorted_sets, lexicographical_ranges_are_as_released_below_level_17) {
+    struct fixture *fixture = create_with_loaded_copy(16, 1201, 11);
+    cr_expect_str_eq(fixture_run(fixture, "ZLEXCOUNT z [2 +"), ":399");
+    cr_expect_str_eq(fixture_run(fixture, "ZLEXCOUNT loaded [2 +"), ":780");
+    fixture_format(fixture, "%%level %d", LEVEL_NEWEST);
+    expect_same_on_both(fixture, "ZLEXCOUNT", "[2 +");
     fixture_destroy(fixture);
 }

@@ -3,6 +3,7 @@ storages_sources += files(
   'geo_commands.c',
   'geo_polygon.c',
   'geo_search_commands.c',
+  'lex_bound.c',
   'rdb_sorted_set.c',
   'score_effects.c',
   'score_tree.c',

@@ -397,6 +397,15 @@ void score_tree_move(struct score_tree *tree, struct score_member *member, doubl
 
 /* --- looking ------------------------------------------------------------------------------- */
 
+bool score_tree_scores_are_equal(const struct score_tree *tree) {
+    if (tree->size == 0) return true;
+    struct score_node *node = tree->root;
+    double lowest = node->is_leaf ? leaf_of(node)->scores[0] : inner_of(node)->scores[0];
+    while (!node->is_leaf)
+        node = inner_of(node)->children[node->count - 1];
+    return leaf_of(node)->scores[node->count - 1] == lowest;
+}
+
 uint32_t score_tree_count_before(const struct score_tree *tree, const struct score_bound *bound) {
     uint32_t count = 0;
     struct score_node *node = tree->root;

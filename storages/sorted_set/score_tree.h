@@ -60,7 +60,11 @@ void score_tree_remove(struct score_tree *tree, struct score_member *member);
 /* Gives a member that is in the tree another score, hence another place. */
 void score_tree_move(struct score_tree *tree, struct score_member *member, double score);
 
-/* How many members are before the bound: the rank of the first one behind it. */
+/* True also for an empty tree. */
+bool score_tree_scores_are_equal(const struct score_tree *tree);
+
+/* How many members are before the bound: the rank of the first one behind it. For
+ * SCORE_BOUND_MEMBER with unequal scores, the result depends on the tree's shape (lex_bound.h). */
 uint32_t score_tree_count_before(const struct score_tree *tree, const struct score_bound *bound);
 
 /* A place among the members; valid until the tree next changes. */

@@ -106,6 +106,10 @@ bool sorted_set_is_packed(const struct sorted_set *set) {
     return set->packed != NULL;
 }
 
+bool sorted_set_is_tree_of_unequal_scores(const struct sorted_set *set) {
+    return set->packed == NULL && !score_tree_scores_are_equal(set->tree);
+}
+
 const struct packed *sorted_set_packed(const struct sorted_set *set) {
     return set->packed;
 }

@@ -34,6 +34,7 @@ void sorted_set_destroy(struct sorted_set *set); /* NULL is allowed. */
 
 uint32_t sorted_set_size(const struct sorted_set *set);
 bool sorted_set_is_packed(const struct sorted_set *set);
+bool sorted_set_is_tree_of_unequal_scores(const struct sorted_set *set);
 
 /* False when it is no member; then *score is untouched. */
 bool sorted_set_find(const struct sorted_set *set, struct bytes member, double *score);
@@ -68,7 +69,8 @@ void sorted_set_remove_ranks(struct sorted_set *set, uint32_t rank, uint32_t cou
                              bool leave_hole);
 bool sorted_set_has_holes(const struct sorted_set *set);
 
-/* How many members are before the bound (score_tree.h). */
+/* How many members are before the bound (score_tree.h). For SCORE_BOUND_MEMBER, commands use
+ * lex_bound.h instead. */
 uint32_t sorted_set_count_before(const struct sorted_set *set, const struct score_bound *bound);
 /* False when it is no member; then *rank is untouched. */
 bool sorted_set_rank(const struct sorted_set *set, struct bytes member, uint32_t *rank);

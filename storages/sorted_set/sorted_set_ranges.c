@@ -9,6 +9,7 @@
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/work.h"
+#include "storages/sorted_set/lex_bound.h"
 #include "storages/sorted_set/sorted_set.h"
 
 enum range_by { BY_RANK, BY_SCORE, BY_MEMBER };
@@ -114,6 +115,12 @@ static struct span span_of_ranks(const struct sorted_set *set, const struct rang
     return (struct span){(uint32_t)(range->reverse ? size - 1 - last : first), count};
 }
 
+static uint32_t rank_of(struct command_call *call, const struct sorted_set *set,
+                        const struct score_bound *bound) {
+    return bound->by == SCORE_BOUND_MEMBER ? lex_bound_rank(call, set, bound)
+                                           : sorted_set_count_before(set, bound);
+}
+
 static struct span span_of(struct command_call *call, const struct sorted_set *set,
                            const struct range *range) {
     work_add(call->storages,
@@ -122,8 +129,8 @@ static struct span span_of(struct command_call *call, const struct sorted_set *s
     if (range->from_top || range->to_bottom) return (struct span){0, 0};
 
     /* "-" needs no case of its own: it is the empty member, which is before all others. */
-    uint32_t start = sorted_set_count_before(set, &range->start);
-    uint32_t end = range->to_top ? sorted_set_size(set) : sorted_set_count_before(set, &range->end);
+    uint32_t start = rank_of(call, set, &range->start);
+    uint32_t end = range->to_top ? sorted_set_size(set) : rank_of(call, set, &range->end);
     return (struct span){start, end > start ? end - start : 0};
 }
 

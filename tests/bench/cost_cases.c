@@ -212,6 +212,7 @@ const struct cost_case command_cases[] = {
     {"zcard zset"},
     {"zcount zset 0 $at"},
     {"zlexcount lex - +"},
+    {"zlexcount zset [m5 [m7"},
     {"zrange zset 0 -1"},
     {"zrange zset 0 -1 WITHSCORES"},
     {"zrevrange zset 0 2"},

@@ -97,6 +97,7 @@ struct rdb_converter *rdb_converter_create(const struct rdb_convert_options *opt
                                    .mode = RDB_IMPORT,
                                    .now_ms = options->now_ms,
                                    .is_relaxed = options->is_relaxed,
+                                   .excluded_modules = MODULES_ALL & ~options->kept_modules,
                                    .visit = convert_key,
                                    .drop = options->drop == NULL ? NULL : drop_module_data,
                                    .context = converter});

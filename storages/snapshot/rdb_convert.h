@@ -18,6 +18,7 @@ struct rdb_convert_options {
     enum rdb_target target;
     int64_t now_ms;            /* wall time: keys and fields that expired by then are left out */
     struct storages *storages; /* empty; scratch space, lent until rdb_converter_destroy() */
+    unsigned kept_modules;     /* enum module; the keys of the others are refused or dropped */
     /* As in struct rdb_read_options. */
     bool is_relaxed;
     void (*drop)(void *context, const char *module, uint8_t db, const struct bytes *key);

@@ -363,6 +363,17 @@ static enum rdb_progress refuse_module(struct rdb_reader *reader, enum rdb_remed
                 reader->has_key ? "a value" : "data", reader->module.id.name);
 }
 
+static bool is_excluded(const struct rdb_reader *reader) {
+    return storages_class(reader->storages, reader->codec->type)->module &
+           reader->options.excluded_modules;
+}
+
+static enum rdb_progress refuse_excluded(struct rdb_reader *reader) {
+    reader->remedy = RDB_REMEDY_KEEP_MODULE;
+    return fail(reader, ERROR_VERSION, "a value of the module \"%s\", which the target may lack",
+                reader->module.id.name);
+}
+
 static enum rdb_progress state_module_data(struct rdb_reader *reader) {
     const struct rdb_read_options *options = &reader->options;
     bool is_data = reader->has_key || reader->module.has_data;
@@ -390,7 +401,8 @@ static enum rdb_progress state_module(struct rdb_reader *reader) {
                                           &reader->module.id, &reader->form);
         if (reader->options.mode == RDB_LITERAL && !has_our_form(reader))
             return refuse_snapshot_key(reader);
-        if (reader->codec != NULL) return begin_value(reader);
+        if (reader->codec != NULL && !is_excluded(reader)) return begin_value(reader);
+        if (reader->codec != NULL && reader->options.drop == NULL) return refuse_excluded(reader);
     }
     if (reader->options.mode == RDB_LITERAL ||
         reader->loader.source.level < LEVEL_OF_FOREIGN_FILES ||

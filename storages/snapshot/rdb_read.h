@@ -43,6 +43,8 @@ struct rdb_read_options {
     bool is_relaxed; /* RDB_IMPORT: see struct rdb_source */
     /* RDB_IMPORT, optional: is lent each key in turn, and the storages keep none. */
     void (*visit)(void *context, uint8_t db, const struct item *item);
+    /* RDB_IMPORT: the types of these built-in modules (enum module) count as unknown. */
+    unsigned excluded_modules;
     /* RDB_IMPORT, optional: the keys and data of modules are reported here and left out, instead of
      * being refused. `key` is NULL for an AUX record. */
     void (*drop)(void *context, const char *module, uint8_t db, const struct bytes *key);
@@ -78,7 +80,12 @@ struct bytes rdb_reader_rest(const struct rdb_reader *reader);
 /* What was wrong and at which byte, e.g. "byte 1234, key "x": …"; "" without error. Lent. */
 const char *rdb_reader_error(const struct rdb_reader *reader);
 /* After an error: the option with which the reader would have got past it. */
-enum rdb_remedy { RDB_REMEDY_NONE, RDB_REMEDY_DROP_MODULES, RDB_REMEDY_RELAX_VERSION };
+enum rdb_remedy {
+    RDB_REMEDY_NONE,
+    RDB_REMEDY_DROP_MODULES,
+    RDB_REMEDY_RELAX_VERSION,
+    RDB_REMEDY_KEEP_MODULE, /* only with `excluded_modules` */
+};
 enum rdb_remedy rdb_reader_remedy(const struct rdb_reader *reader);
 /* Whether Hamok wrote the file. This is known after its first five AUX fields. */
 bool rdb_reader_is_ours(const struct rdb_reader *reader);

@@ -84,6 +84,7 @@ static void check_converted(struct bytes file, enum rdb_target target, bool is_l
     struct rdb_converter *converter =
         rdb_converter_create(&(struct rdb_convert_options){.target = target,
                                                            .now_ms = 1000,
+                                                           .kept_modules = MODULES_ALL,
                                                            .storages = scratch,
                                                            .is_relaxed = is_lenient,
                                                            .drop = is_lenient ? drop : NULL});

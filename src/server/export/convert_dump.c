@@ -14,6 +14,7 @@
 #include "src/server/os/open_file.h"
 #include "src/server/peer/identity.h"
 #include "src/server/persistence/import.h"
+#include "storages/command/module_table.h"
 #include "storages/keyspace/storages.h"
 #include "storages/snapshot/rdb_convert.h"
 
@@ -33,6 +34,7 @@ struct conversion {
     const char *input, *output;
     const struct target *target;
     bool drops_modules, is_relaxed;
+    int64_t kept_modules;
     int fd; /* of the input */
     struct storages *storages;
     struct rdb_converter *converter;
@@ -44,10 +46,22 @@ bool convert_dump_is_requested(int count, char **arguments) {
     return false;
 }
 
+static bool parse_modules(const char *names, int64_t *modules) {
+    struct buffer error = {0}; /* the usage lists the names */
+    bool is_valid = modules_parse(bytes_of_text(names), modules, &error);
+    buffer_clear(&error);
+    return is_valid;
+}
+
 static bool parse_options(struct conversion *conversion, int count, char **arguments) {
     for (int i = 0; i < count; i++) {
         if (strcmp(arguments[i], "--drop-modules") == 0) {
             conversion->drops_modules = true;
+            continue;
+        }
+        if (strcmp(arguments[i], "--keep-modules") == 0) {
+            if (++i == count || !parse_modules(arguments[i], &conversion->kept_modules))
+                return false;
             continue;
         }
         if (strcmp(arguments[i], "--rdb-version-check") != 0 || ++i == count) return false;
@@ -70,7 +84,8 @@ static bool parse(struct conversion *conversion, int count, char **arguments,
         return true;
     }
     buffer_append_format(error, "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0 "
-                                "[--drop-modules] [--rdb-version-check relaxed]");
+                                "[--keep-modules json|bloom|all] [--drop-modules] "
+                                "[--rdb-version-check relaxed]");
     return false;
 }
 
@@ -83,6 +98,8 @@ static const char *const remedies[] = {
     [RDB_REMEDY_NONE] = "",
     [RDB_REMEDY_DROP_MODULES] = ": add --drop-modules to leave it out",
     [RDB_REMEDY_RELAX_VERSION] = ": add --rdb-version-check relaxed to try it anyway",
+    [RDB_REMEDY_KEEP_MODULE] = ": add --keep-modules json, bloom or all if the target has the "
+                               "module, or add --drop-modules to leave it out",
 };
 
 /* Appends the output for the next piece of the input. */
@@ -146,6 +163,7 @@ static bool run(struct conversion *conversion, struct buffer *error) {
         &(struct rdb_convert_options){.target = conversion->target->format,
                                       .now_ms = (int64_t)wall_clock_ms(),
                                       .storages = conversion->storages,
+                                      .kept_modules = (unsigned)conversion->kept_modules,
                                       .is_relaxed = conversion->is_relaxed,
                                       .drop = conversion->drops_modules ? print_dropped : NULL});
     return export_file_replace(&file, produce, conversion, error);

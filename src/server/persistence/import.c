@@ -109,7 +109,7 @@ static bool fail(struct import *import, const char *what) {
 
 static const char *const remedies[] = {
     [RDB_REMEDY_DROP_MODULES] = "to import everything else, pass a dump through hamok-server "
-                                "--convert-dump with --drop-modules",
+                                "--convert-dump with --keep-modules all and --drop-modules",
     [RDB_REMEDY_RELAX_VERSION] = "to try it anyway, set rdb-version-check relaxed",
 };
 

@@ -401,6 +401,9 @@
         "An idle replication stream gets a PING after this many seconds.")                         \
     DIRECTIVE(REPL_TIMEOUT,                                                                        \
         "A replication connection is closed after this many seconds without progress.")            \
+    DIRECTIVE(REPLICA_MODULES,                                                                     \
+        "The modules that all Redis replicas of this node have: json, bloom or both. The node "    \
+        "refuses a replica while the data needs a module that is not listed.")                     \
     DIRECTIVE(REPL_CHECK_FEATURES,                                                                 \
         "Whether to refuse a Redis replica that may be too old for the data, such as hash "        \
         "fields with an expiry. Set it to no for Redis 7.4, which cannot be told from 7.0.")       \

@@ -1,8 +1,9 @@
 /* effects_state.c: see effects_state.h. The AUX field is a line of words, separated by spaces:
  *
- *     id id2 offset offset2 hash needed_until... db last_ms until_ms ping_ms
+ *     id id2 offset offset2 hash needed_until... db last_ms until_ms ping_ms [needed_until...]
  *
- * An id2 of "-" stands for none. */
+ * An id2 of "-" stands for none. The offsets at the end are those of the modules. They are omitted
+ * while all are 0, so that the field and its digest are those of levels without modules. */
 #include "storages/effects/effects_state.h"
 
 #include "base/hash.h"
@@ -23,6 +24,8 @@ const char *effects_need_text(enum effects_need need) {
             "streams with XNACK or idempotent XADD, which need Redis 8.8",
         [EFFECTS_NEED_VALKEY_LIBRARY] =
             "a function library that uses the name server, which needs Valkey",
+        [EFFECTS_NEED_JSON] = "JSON documents, which need the module ReJSON",
+        [EFFECTS_NEED_BLOOM] = "filters or count-min sketches, which need the module RedisBloom",
     };
     return texts[need];
 }
@@ -38,10 +41,13 @@ void effects_state_print(const struct effects_state *state, struct buffer *out) 
                          state->id2[0] == '\0' ? "-" : state->id2,
                          (unsigned long long)state->offset, (unsigned long long)state->offset2,
                          (unsigned long long)state->hash);
-    for (unsigned need = 0; need < EFFECTS_NEEDS; need++)
+    for (unsigned need = 0; need < EFFECTS_NEED_JSON; need++)
         buffer_append_format(out, " %llu", (unsigned long long)state->needed_until[need]);
     buffer_append_format(out, " %d %lld %lld %lld", state->db, (long long)state->last_ms,
                          (long long)state->until_ms, (long long)state->ping_ms);
+    if (effects_modules_of_needs(effects_needs_after(state, 0)) == 0) return;
+    for (unsigned need = EFFECTS_NEED_JSON; need < EFFECTS_NEEDS; need++)
+        buffer_append_format(out, " %llu", (unsigned long long)state->needed_until[need]);
 }
 
 static struct bytes take_word(struct bytes *text) {
@@ -67,13 +73,16 @@ bool effects_state_parse(struct bytes text, struct effects_state *state) {
            number_parse_u64(take_word(&text), &state->offset) &&
            number_parse_u64(take_word(&text), &state->offset2) &&
            number_parse_u64(take_word(&text), &state->hash);
-    for (unsigned need = 0; need < EFFECTS_NEEDS; need++)
+    for (unsigned need = 0; need < EFFECTS_NEED_JSON; need++)
         good = good && number_parse_u64(take_word(&text), &state->needed_until[need]);
     int64_t db = 0;
     good = good && number_parse_i64(take_word(&text), &db) &&
            number_parse_i64(take_word(&text), &state->last_ms) &&
            number_parse_i64(take_word(&text), &state->until_ms) &&
            number_parse_i64(take_word(&text), &state->ping_ms);
+    bool has_modules = text.size > 0;
+    for (unsigned need = EFFECTS_NEED_JSON; has_modules && need < EFFECTS_NEEDS; need++)
+        good = good && number_parse_u64(take_word(&text), &state->needed_until[need]);
     if (!good || text.size > 0 || db < -1 || db >= STORAGES_DATABASES_MAX) return false;
     state->db = (int32_t)db;
     return state->ping_ms > 0;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/buffer.h"
+#include "storages/command/modules.h"
 
 enum { EFFECTS_ID_SIZE = 40 }; /* hexadecimal digits, as in Redis */
 
@@ -12,8 +13,19 @@ enum effects_need {
     EFFECTS_NEED_FIELD_EXPIRY,    /* Redis 8, Valkey 9 */
     EFFECTS_NEED_REDIS_8_STREAMS, /* Redis 8.8: XNACK and idempotent XADD */
     EFFECTS_NEED_VALKEY_LIBRARY,  /* Valkey: a library that uses `server` while it loads */
+    EFFECTS_NEED_JSON,            /* One for each enum module, in the order of its bits. */
+    EFFECTS_NEED_BLOOM,
     EFFECTS_NEEDS,
 };
+
+/* Convert between a set of enum module and a mask of 1 << enum effects_need. */
+static inline unsigned effects_needs_of_modules(unsigned modules) {
+    return modules << EFFECTS_NEED_JSON;
+}
+static inline unsigned effects_modules_of_needs(unsigned needs) {
+    return needs >> EFFECTS_NEED_JSON & MODULES_ALL;
+}
+_Static_assert(EFFECTS_NEEDS - EFFECTS_NEED_JSON == MODULE_COUNT, "each module has a need");
 
 struct effects_state { /* zeroed: off */
     bool is_on;

@@ -128,6 +128,10 @@ void effects_note_need(struct effects *effects, enum effects_need need) {
     effects->needs |= 1u << need;
 }
 
+void effects_note_modules(struct effects *effects, unsigned modules) {
+    effects->needs |= effects_needs_of_modules(modules);
+}
+
 static void note_emission(struct effects *effects) {
     effects->state.last_ms = *effects->now_ms;
     *effects->rolling_digest = hash_chain(*effects->rolling_digest, effects->state.hash);

@@ -39,6 +39,7 @@ void effect_add_integer(struct effects *effects, int64_t value);
 void effect_write(struct effects *effects, uint8_t db, const struct bytes *arguments, size_t count);
 /* One of the effects since the last commit has this need. */
 void effects_note_need(struct effects *effects, enum effects_need need);
+void effects_note_modules(struct effects *effects, unsigned modules); /* bits of enum module */
 
 void effects_commit(struct effects *effects);
 /* A command that changes nothing and needs no database, already in RESP. Commits first. */

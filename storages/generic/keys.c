@@ -16,6 +16,7 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"
+#include "storages/rdb/rdb_effect.h"
 #include "storages/record/record.h"
 
 static const char same_object[] = "ERR source and destination objects are the same";
@@ -218,6 +219,13 @@ static bool parse_copy_options(struct command_call *call, uint8_t *db, bool *rep
     return true;
 }
 
+/* RedisBloom refuses to COPY its types. `there` is the call in the destination's database. */
+static void emit_copy_as_restore(struct command_call there) {
+    there.args++;
+    there.count--;
+    rdb_effect_of_key(&there);
+}
+
 static void run_copy(struct command_call *call) {
     uint8_t db;
     bool replace;
@@ -237,6 +245,7 @@ static void run_copy(struct command_call *call) {
         keyspace_copy(call, item, db, call->args[2]);
         keyspace_changed(&there, call->args[2], "copy_to", 0);
         events_tell_overwritten(call->storages, db, call->args[2], before, item_type(item));
+        if (storages_module_of(call->storages, item) == MODULE_BLOOM) emit_copy_as_restore(there);
     }
     reply_integer(call->reply, copies);
 }

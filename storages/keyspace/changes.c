@@ -35,6 +35,7 @@ struct effects *effect_open(struct command_call *call, uint64_t count) {
     struct storages *storages = call->storages;
     storages->has_own_effect = true;
     effect_begin(&storages->effects, call->db, count);
+    if (call->command != NULL) effects_note_modules(&storages->effects, call->command->module);
     return &storages->effects;
 }
 
@@ -61,6 +62,7 @@ static void emit_as_given(const struct command_call *call) {
     effect_begin(effects, call->db, call->count);
     effect_add(effects, bytes_of(name, size));
     effect_add_all(effects, call->args + 1, call->count - 1);
+    effects_note_modules(effects, call->command->module);
     if (call->command->effect == EFFECT_AS_GIVEN_TO_REDIS_8)
         effects_note_need(effects, EFFECTS_NEED_REDIS_8_STREAMS);
 }

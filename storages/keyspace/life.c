@@ -254,6 +254,14 @@ uint64_t storages_db_size(const struct storages *storages, uint8_t db) {
     return table_size(storages->databases[db].table);
 }
 
+unsigned storages_stored_modules(const struct storages *storages) {
+    unsigned modules = 0;
+    for (unsigned db = 0; db < storages->databases_allocated; db++)
+        for (unsigned bit = 0; bit < MODULE_COUNT; bit++)
+            if (storages->databases[db].module_keys[bit] > 0) modules |= 1u << bit;
+    return modules;
+}
+
 uint64_t storages_db_expires(const struct storages *storages, uint8_t db) {
     const struct database *database = &storages->databases[db];
     return (uint64_t)database->spans.heap.count + database->dates.heap.count;
@@ -331,12 +339,15 @@ void storages_check(struct storages *storages) {
         CHECK(database->dates.heap.count == 0 || database_set_has(&storages->dated, (uint8_t)db));
         CHECK(database->spans.heap.count == 0 || database_set_has(&storages->spanned, (uint8_t)db));
         CHECK(table_size(database->table) == table_span(database->table));
-        uint32_t with_deadline = 0;
+        uint32_t with_deadline = 0, module_keys[MODULE_COUNT] = {0};
         for (uint32_t i = 0; i < table_size(database->table); i++) {
             const struct item *item = table_at(database->table, i);
             with_deadline += item->flags & ITEM_DEADLINE;
+            unsigned module = storages_module_of(storages, item);
+            if (module != 0) module_keys[__builtin_ctz(module)]++;
             check_item(storages, item);
         }
+        CHECK(memcmp(module_keys, database->module_keys, sizeof(module_keys)) == 0);
         CHECK(with_deadline == storages_db_expires(storages, (uint8_t)db));
         field_schedule_check(storages, (uint8_t)db);
     }

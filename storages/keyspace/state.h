@@ -37,6 +37,7 @@ struct database {
     struct table *table; /* of struct item */
     struct deadlines spans, dates;
     struct field_schedule fields;
+    uint32_t module_keys[MODULE_COUNT]; /* by the position of the bit in enum module */
 };
 
 /* The heap that the item, which has a deadline, stands in. */
@@ -152,6 +153,13 @@ static inline const struct item_class *storages_class(const struct storages *sto
     const struct storages_catalog *catalog = storages->catalog;
     CHECK(type < catalog->type_count && catalog->types[type].class != NULL);
     return catalog->types[type].class;
+}
+
+/* The enum module that the item's type belongs to, or 0. */
+static inline unsigned storages_module_of(const struct storages *storages,
+                                          const struct item *item) {
+    if (item_type_of(item) == ITEM_RECORD) return 0;
+    return storages_class(storages, item_type_of(item))->module;
 }
 
 /* --- for the commands on keys and records; LOG only, where they change something ----------------

@@ -121,6 +121,8 @@ uint64_t storages_digest(const struct storages *storages);
 /* --- looking at it ------------------------------------------------------------------------- */
 
 uint64_t storages_db_size(const struct storages *storages, uint8_t db);
+/* The bits of enum module whose types have keys. An expired key counts until it is deleted. */
+unsigned storages_stored_modules(const struct storages *storages);
 uint64_t storages_db_expires(const struct storages *storages, uint8_t db);
 /* Hashes that have a field with a deadline: `subexpiry` in INFO keyspace. */
 uint64_t storages_db_expiring_hashes(const struct storages *storages, uint8_t db);

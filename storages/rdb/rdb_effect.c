@@ -15,6 +15,7 @@ void rdb_effect_payload(struct storages *storages, const struct item *item, stru
     storages->settings.redis_compatibility = compatibility;
     if (rdb_version_of_type((uint8_t)out->data[0]) > RDB_VERSION)
         effects_note_need(&storages->effects, EFFECTS_NEED_REDIS_8_STREAMS);
+    effects_note_modules(&storages->effects, storages_module_of(storages, item));
     dump_seal(out);
 }
 

@@ -460,6 +460,50 @@ Test(effects, the_state_has_the_needs_of_the_stream) {
     fixture_destroy(fixture);
 }
 
+static size_t stored_words(const struct effects_state *state) {
+    struct buffer text = {0};
+    effects_state_print(state, &text);
+    size_t words = 1;
+    for (size_t i = 0; i < text.size; i++)
+        words += text.data[i] == ' ';
+    buffer_clear(&text);
+    return words;
+}
+
+Test(effects, modules_are_noted_for_effects_and_counted_for_keys) {
+    static const struct {
+        const char *line;
+        unsigned needed, stored;
+    } steps[] = {
+        {"json.del missing", 0, 0},
+        {"json.set j $ [1]", MODULE_JSON, MODULE_JSON},
+        {"json.numincrby j $[0] 1", MODULE_JSON, MODULE_JSON},
+        {"bf.add b x", MODULE_BLOOM, MODULES_ALL},
+        {"copy b b2 db 1", MODULE_BLOOM, MODULES_ALL},
+        {"rename b j", 0, MODULE_BLOOM},
+        {"set j text", 0, MODULE_BLOOM},
+        {"swapdb 0 1", 0, MODULE_BLOOM},
+        {"move b2 2", 0, MODULE_BLOOM},
+        {"flushdb", 0, MODULE_BLOOM},
+        {"flushall", 0, 0},
+        {"cms.initbydim c 4 2", MODULE_BLOOM, MODULE_BLOOM},
+        {"del c", 0, 0},
+    };
+    struct fixture *fixture = create_fixture();
+    const struct effects_state *state = storages_effects_state(fixture_leader(fixture));
+    cr_expect_eq(stored_words(state), 12, "as at level 16");
+    for (size_t i = 0; i < COUNT_OF(steps); i++) {
+        uint64_t offset = state->offset;
+        (void)fixture_run(fixture, steps[i].line);
+        cr_expect_eq(effects_needs_after(state, offset), effects_needs_of_modules(steps[i].needed),
+                     "%s", steps[i].line);
+        cr_expect_eq(storages_stored_modules(fixture_leader(fixture)), steps[i].stored, "%s",
+                     steps[i].line);
+    }
+    cr_expect_eq(stored_words(state), 12 + MODULE_COUNT);
+    fixture_destroy(fixture);
+}
+
 /* --- the stream's life: the fixture also saves and loads the state after each line ------------ */
 
 static void expect_answer(struct fixture *fixture, const char *line, const char *answer) {

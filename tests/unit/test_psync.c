@@ -16,6 +16,7 @@ enum {
     FIELD_EXPIRY = 1 << EFFECTS_NEED_FIELD_EXPIRY,
     REDIS_8_STREAMS = 1 << EFFECTS_NEED_REDIS_8_STREAMS,
     VALKEY_LIBRARY = 1 << EFFECTS_NEED_VALKEY_LIBRARY,
+    MODULES = 1 << EFFECTS_NEED_JSON | 1 << EFFECTS_NEED_BLOOM,
     EVERYTHING = (1 << EFFECTS_NEEDS) - 1,
 };
 
@@ -41,6 +42,8 @@ Test(psync, handshakes_tell_what_a_replica_supports) {
         {"Redis 7", "listening-port 1 capa eof capa psync2", 0},
         {"Redis 8", "listening-port 1 capa eof capa psync2 capa rdb-channel-repl",
          FIELD_EXPIRY | REDIS_8_STREAMS},
+        {"Hamok", "listening-port 1 capa psync2 capa hamok-json-bloom version 9.0.0",
+         FIELD_EXPIRY | VALKEY_LIBRARY | MODULES},
         {"Valkey 8", "listening-port 1 capa eof version 8.1.0", VALKEY_LIBRARY},
         {"Valkey 9", "listening-port 1 capa eof version 9.1.0", FIELD_EXPIRY | VALKEY_LIBRARY},
     };

@@ -59,6 +59,7 @@ static bool add_capability(struct replconf *replconf, struct bytes name, struct 
     replconf->accepts_eof_mark |= is_word(name, "eof");
     replconf->accepts_new_id |= is_word(name, "psync2");
     replconf->is_redis_8 |= is_word(name, "rdb-channel-repl");
+    replconf->has_modules |= is_word(name, REPLCONF_CAPA_MODULES);
     return true;
 }
 
@@ -130,14 +131,20 @@ bool replconf_is_server(const struct replconf *replconf) {
     return replconf->has_port && (replconf->accepts_new_id || replconf->valkey_major != 0);
 }
 
-/* Redis does not send its version, and 7.0 to 7.4 send the same handshake. A client that is no
- * server applies nothing, so it gets everything. */
-unsigned replconf_supported_needs(const struct replconf *replconf) {
-    const unsigned all = (1U << EFFECTS_NEEDS) - 1;
+/* Redis does not send its version, and 7.0 to 7.4 send the same handshake. */
+static unsigned needs_of_version(const struct replconf *replconf) {
+    const unsigned field_expiry = 1U << EFFECTS_NEED_FIELD_EXPIRY;
     const unsigned of_valkey = 1U << EFFECTS_NEED_VALKEY_LIBRARY;
-    if (replconf->valkey_major >= VALKEY_MAJOR_OF_FIELD_EXPIRY)
-        return of_valkey | 1U << EFFECTS_NEED_FIELD_EXPIRY;
-    if (!replconf_is_server(replconf)) return all;
+    if (replconf->valkey_major >= VALKEY_MAJOR_OF_FIELD_EXPIRY) return of_valkey | field_expiry;
     if (replconf->valkey_major != 0) return of_valkey;
-    return replconf->is_redis_8 ? all & ~of_valkey : 0;
+    return replconf->is_redis_8 ? field_expiry | 1U << EFFECTS_NEED_REDIS_8_STREAMS : 0;
+}
+
+/* A client that is no server applies nothing, so it gets everything. */
+unsigned replconf_supported_needs(const struct replconf *replconf) {
+    bool is_tool =
+        !replconf_is_server(replconf) && replconf->valkey_major < VALKEY_MAJOR_OF_FIELD_EXPIRY;
+    if (is_tool) return (1U << EFFECTS_NEEDS) - 1;
+    return needs_of_version(replconf) |
+           effects_needs_of_modules(replconf->has_modules ? MODULE_JSON | MODULE_BLOOM : 0);
 }

@@ -5,6 +5,9 @@
 
 enum { REPLCONF_HOST_SIZE = 256 };
 
+/* A Hamok that follows a source declares with this capability that it has JSON and the filters. */
+#define REPLCONF_CAPA_MODULES "hamok-json-bloom"
+
 /* The contents of the RDB file (rdb-filter-only). */
 enum replconf_filter { FILTER_NONE, FILTER_FUNCTIONS, FILTER_EMPTY };
 
@@ -15,6 +18,7 @@ struct replconf {                  /* zeroed: nothing was declared */
     bool accepts_eof_mark;         /* capa eof */
     bool accepts_new_id;           /* capa psync2 */
     bool is_redis_8;               /* capa rdb-channel-repl */
+    bool has_modules;              /* capa REPLCONF_CAPA_MODULES */
     uint32_t valkey_major;         /* version, which only Valkey sends; otherwise 0 */
     bool is_rdb_only;
     enum replconf_filter filter;
@@ -34,5 +38,6 @@ enum replconf_result replconf_parse(struct replconf *replconf, const struct byte
 /* False for a tool that only reads the stream, such as redis-cli or RedisShake. */
 bool replconf_is_server(const struct replconf *replconf);
 
-/* The effects that the replica can apply, as a mask of 1 << enum effects_need. */
+/* The effects that the handshake shows the replica to support, as a mask of 1 << enum effects_need.
+ * Redis and Valkey do not declare their modules. */
 unsigned replconf_supported_needs(const struct replconf *replconf);

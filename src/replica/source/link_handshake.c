@@ -1,5 +1,6 @@
 /* link_handshake.c: a replication connection from its first byte to the file or the stream. */
 #include "base/number.h"
+#include "src/replica/psync/replconf.h"
 #include "src/replica/source/source_link_internal.h"
 #include "storages/effects/effects.h"
 
@@ -36,7 +37,10 @@ void source_link_connect(struct source_link *link) {
     if (settings->announced_host.size > 0)
         send_option(link, "ip-address", settings->announced_host);
     send_option(link, "capa", BYTES("eof"));
-    send_option(link, "capa", BYTES("psync2"));
+    struct bytes capabilities[] = {BYTES("REPLCONF"), BYTES("capa"), BYTES("psync2"), BYTES("capa"),
+                                   BYTES(REPLCONF_CAPA_MODULES)};
+    bool has_modules = storages_level(link->replica->storages) >= LEVEL_OF_MODULES;
+    send_greeting(link, capabilities, COUNT_OF(capabilities) - (has_modules ? 0 : 2));
     /* Without this, Valkey 9 refuses a full sync if a hash field has an expiry. */
     send_option(link, "version", BYTES("9.0.0"));
 }

@@ -333,6 +333,8 @@
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                                       \
     X(REPL_CHECK_FEATURES, "repl-check-features", NULL, "yes",                                     \
       CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
+    X(REPLICA_MODULES, "replica-modules", NULL, "",                                                \
+      CONFIG_MUTABLE, NULL, CONFIG_MODULE_NAMES)                                                   \
     X(REPL_DISKLESS_SYNC, "repl-diskless-sync", NULL, "yes",                                       \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPL_DISKLESS_SYNC_DELAY, "repl-diskless-sync-delay", NULL, "5",                             \

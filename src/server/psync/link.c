@@ -11,6 +11,7 @@
 #include "src/server/replication/source.h"
 #include "src/server/state/output_limits.h"
 #include "src/server/state/process_memory.h"
+#include "storages/command/module_table.h"
 #include "storages/rdb/rdb_codec.h"
 
 enum {
@@ -31,9 +32,13 @@ static struct storages *storages_of(const struct psync_link *link) {
     return replica_storages(server_of(link)->replica);
 }
 
+/* repl-check-features is about the replica's version, and implies no module. */
 static unsigned supported_needs(const struct psync_link *link) {
-    bool checks = CONFIG_IS_ON(&server_of(link)->config, REPL_CHECK_FEATURES);
-    return checks ? replconf_supported_needs(&link->replconf) : ~0U;
+    const struct config *config = &server_of(link)->config;
+    unsigned needs = replconf_supported_needs(&link->replconf) |
+                     effects_needs_of_modules((unsigned)CONFIG_NUMBER(config, REPLICA_MODULES));
+    if (!CONFIG_IS_ON(config, REPL_CHECK_FEATURES)) needs |= ~effects_needs_of_modules(MODULES_ALL);
+    return needs;
 }
 
 static bool awaits_reply(const struct psync_link *link) {
@@ -259,6 +264,17 @@ static bool refuse_unsupported(struct psync_link *link, const char *unsupported)
     return unsupported != NULL;
 }
 
+/* Refuses the replica if it lacks one of the modules among `needs`. */
+static bool refuse_modules(struct psync_link *link, unsigned needs) {
+    unsigned missing = effects_modules_of_needs(needs & ~supported_needs(link));
+    if (missing == 0) return false;
+    unsigned first = (unsigned)__builtin_ctz(missing);
+    link_fail(link, "the data has %s; if the replica has it, add %s to replica-modules",
+              effects_need_text((enum effects_need)(EFFECTS_NEED_JSON + first)),
+              module_row_at(first)->name);
+    return true;
+}
+
 /* A Redis would delete its data, and then fail to load the file. */
 static bool refuse_libraries(struct psync_link *link) {
     struct storages *storages = storages_of(link);
@@ -275,6 +291,9 @@ static void request_snapshot(struct psync_link *link) {
     unsigned version = rdb_file_version(storages_of(link));
     if (refuse_unsupported(link, resync_unsupported_file(version, supported_needs(link)))) return;
     if (refuse_libraries(link)) return;
+    if (refuse_modules(link, effects_needs_of_modules(storages_stored_modules(storages_of(link)))))
+        return;
+    link->checked_offset = storages_effects_state(storages_of(link))->offset;
     struct replica_snapshot_status status = replica_snapshot_status(server->replica);
     link->snapshot_index = replica_applied_index(server->replica);
     link->snapshots_before = saver_figures(server->saver)->started;
@@ -373,6 +392,10 @@ static bool accept_file(struct psync_link *link) {
     if (refuse_unsupported(link, resync_unsupported_file(outline->version, supported_needs(link))))
         return false;
     if (refuse_libraries(link)) return false;
+    /* The file may be older than the present state, but not older than the request. So a module's
+     * key in it either existed at the request, or has an effect since. */
+    if (refuse_modules(link, effects_needs_after(&outline->effects, link->checked_offset)))
+        return false;
     if (link->cursor != NULL) {
         uint64_t offset = backlog_cursor_offset(link->cursor);
         if (strcmp(outline->effects.id, link->id) != 0 || outline->effects.offset < offset ||
@@ -417,10 +440,12 @@ static void fill_from_transfer(struct psync_link *link, struct buffer *output, u
 
 /* The features are checked here because a link can come online between two pieces. */
 static void fill_from_backlog(struct psync_link *link, struct buffer *output) {
-    const char *unsupported =
-        resync_unsupported_effects(storages_effects_state(storages_of(link)),
-                                   backlog_cursor_offset(link->cursor), supported_needs(link));
-    if (refuse_unsupported(link, unsupported)) return;
+    const struct effects_state *effects = storages_effects_state(storages_of(link));
+    uint64_t offset = backlog_cursor_offset(link->cursor);
+    if (refuse_modules(link, effects_needs_after(effects, offset)) ||
+        refuse_unsupported(link,
+                           resync_unsupported_effects(effects, offset, supported_needs(link))))
+        return;
     struct chunk *chunk;
     struct bytes piece = bytes_slice(backlog_cursor_peek(link->cursor, &chunk), 0, PIECE_SIZE);
     buffer_append_bytes(output, piece);

@@ -49,6 +49,7 @@ struct psync_link {
     uint64_t snapshot_index;   /* the snapshot must include this entry */
     uint64_t snapshots_before; /* how many had been started, and had failed, at the request */
     uint64_t failures_before;
+    uint64_t checked_offset; /* the stream's, when the stored modules were checked */
 
     struct rdb_transfer *transfer;
     struct ev_io transfer_watcher;

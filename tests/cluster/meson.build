@@ -291,6 +291,12 @@ test('maxmemory_clients_long', find_program('test-client-memory'), suite: ['clus
 test('skips', find_program('test-skips'), suite: ['cluster', 'heavy'], timeout: 300, args: [hamok_server])
 test('migrate', find_program('test-migrate'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 
+# JSON, filters and sketches with Hamok's other features.
+foreach name : ['features', 'replicas', 'backups']
+  test('module_' + name, find_program('test-module-' + name), suite: ['cluster', 'once'], timeout: 200,
+    args: [hamok_server])
+endforeach
+
 # Real replicas behind Hamok. HAMOK_REDIS_8 and HAMOK_VALKEY name the newer servers.
 psync = find_program('test-psync')
 psync_data = find_program('test-psync-data')

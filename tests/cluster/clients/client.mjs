@@ -29,6 +29,7 @@ async function connectRedis(port) {
     publish: (channel, text) => client.publish(channel, text),
     subscribe: (channel, hear) => client.subscribe(channel, hear),
     end: () => client.destroy(),
+    modules: client,
   };
 }
 
@@ -102,6 +103,29 @@ async function workOnce(client) {
   report.published++;
 }
 
+// @redis/json and @redis/bloom, which are part of node-redis. ioredis has no such clients.
+async function workOnModules({ json, bf, cf, cms }) {
+  const number = report.transactions;
+  const item = String(number);
+  if (number === 1) {
+    await json.set("json:redis", "$", { name: "é", count: 0, items: [] });
+    await bf.reserve("bloom:redis", 1e-9, 1000);
+    await cf.reserve("cuckoo:redis", 100000);
+    await cms.initByDim("cms:redis", 100, 4);
+  }
+  const got = JSON.stringify(await Promise.all([
+    json.numIncrBy("json:redis", "$.count", 1), json.arrAppend("json:redis", "$.items", number),
+    json.get("json:redis", { path: ["$.name", "$.items[-1]"] }),
+    bf.add("bloom:redis", item), bf.mExists("bloom:redis", [item, "absent"]), bf.card("bloom:redis"),
+    cf.add("cuckoo:redis", item), cf.exists("cuckoo:redis", item),
+    cms.incrBy("cms:redis", { item: "item", incrementBy: 1 }),
+    cms.info("cms:redis").then((info) => info.count),
+  ]));
+  const wanted = [[number], [number], { "$.name": ["é"], "$.items[-1]": [number] },
+    true, [true, false], number, true, true, [number], number];
+  check(got === JSON.stringify(wanted), `JSON and filters in round ${number}: ${got}`);
+}
+
 async function main() {
   const client = await connect(living);
   const subscriber = await connect(living);
@@ -112,6 +136,7 @@ async function main() {
   try {
     while (!stopped) {
       await workOnce(client);
+      if (client.modules) await workOnModules(client.modules);
       console.log("progress");
     }
   } catch (error) {

@@ -78,6 +78,26 @@ def work_once(client, report):
     report.published += 1
 
 
+def work_on_modules(client, report):
+    number = report.transactions
+    documents, bloom, cuckoo, sketch = client.json(), client.bf(), client.cf(), client.cms()
+    if number == 1:
+        documents.set("json:python", "$", {"name": "é", "count": 0, "items": []})
+        bloom.create("bloom:python", 1e-9, 1000)
+        cuckoo.create("cuckoo:python", 100000)
+        sketch.initbydim("cms:python", 100, 4)
+    got = [documents.numincrby("json:python", "$.count", 1), documents.arrappend("json:python", "$.items", number),
+           documents.get("json:python", "$.name", "$.items[-1]"),
+           bloom.add("bloom:python", number), bloom.mexists("bloom:python", number, "absent"),
+           bloom.info("bloom:python").insertedNum,
+           cuckoo.add("cuckoo:python", number), cuckoo.exists("cuckoo:python", number),
+           cuckoo.info("cuckoo:python").insertedNum,
+           sketch.incrby("cms:python", ["item"], [1]), sketch.info("cms:python").count]
+    wanted = [[number], [number], {"$.name": ["é"], "$.items[-1]": [number]}, 1, [1, 0], number, 1, 1, number,
+              [number], number]
+    report.check(got == wanted, f"JSON and filters in round {number}: {got}")
+
+
 def main(living, dying):
     report = Report()
     stop = {name: threading.Event() for name in ("subscribed", "work", "heard")}
@@ -92,6 +112,7 @@ def main(living, dying):
     try:
         while not stop["work"].is_set():
             work_once(client, report)
+            work_on_modules(client, report)
             print("progress", flush=True)
     except redis.exceptions.RedisError as error:
         report.errors.append(f"{type(error).__name__}: {error}")

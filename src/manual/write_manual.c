@@ -231,6 +231,7 @@ static struct buffer accepted_values(const struct config_row *row) {
         append_choices(&text, row->choices);
         break;
     case CONFIG_EVENTS:
+    case CONFIG_MODULES:
     case CONFIG_TEXT:
     case CONFIG_LIST:
         break;

@@ -12,6 +12,7 @@
 #include "src/server/config/config_text.h"
 #include "src/server/config/time_text.h"
 #include "src/server/os/log.h"
+#include "storages/command/module_table.h"
 #include "storages/structures/event_classes.h"
 #include "storages/structures/setting_rows.h"
 
@@ -649,6 +650,8 @@ static bool parse_number(const struct config_row *row, struct bytes text, int64_
         if (!event_classes_parse(text, value))
             return refuse(error, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
         return true;
+    case CONFIG_MODULES:
+        return modules_parse(text, value, error);
     case CONFIG_TEXT:
     case CONFIG_LIST:
         break;
@@ -736,6 +739,15 @@ static bool assign_number(struct config *config, enum config_id id, enum config_
     return true;
 }
 
+static bool assign_modules(struct config *config, enum config_id id, enum config_source source,
+                           const struct bytes *arguments, uint32_t count, struct buffer *error) {
+    struct buffer names = {0};
+    append_words(&names, arguments, count);
+    bool taken = assign_number(config, id, source, buffer_bytes(&names), error);
+    buffer_clear(&names);
+    return taken;
+}
+
 /* In place, because a file may have thousands of these lines. */
 static bool append_user(struct config *config, struct bytes line, struct buffer *error) {
     struct config_value *value = &config->values[CONFIG_USER_ROW];
@@ -800,13 +812,15 @@ bool config_assign(struct config *config, enum config_id id, enum config_source 
         arguments = &nothing;
         count = 1;
     }
-    if (count == 0 || (row->kind != CONFIG_LIST && count != 1))
+    if (count == 0 || (row->kind != CONFIG_LIST && row->kind != CONFIG_MODULES && count != 1))
         return refuse(error, "wrong number of arguments");
     bool taken;
     if (row->kind == CONFIG_LIST && count == 1)
         taken = assign_list_text(config, id, source, arguments[0], error);
     else if (row->kind == CONFIG_LIST || row->kind == CONFIG_TEXT)
         taken = assign_text(config, id, source, arguments, count, error);
+    else if (row->kind == CONFIG_MODULES)
+        taken = assign_modules(config, id, source, arguments, count, error);
     else
         taken = assign_number(config, id, source, arguments[0], error);
     if (taken) settle_value(config, id);
@@ -844,6 +858,9 @@ static void print_value(const struct config_row *row, const struct config_value 
         break;
     case CONFIG_EVENTS:
         event_classes_print(value->number, out);
+        break;
+    case CONFIG_MODULES:
+        modules_print(value->number, out);
         break;
     case CONFIG_TEXT:
     case CONFIG_LIST:

@@ -19,7 +19,8 @@ enum config_kind {
     CONFIG_FRACTION, /* above 0 and below 1; the number is the bits of the double */
     CONFIG_BOOLEAN,
     CONFIG_CHOICE,
-    CONFIG_EVENTS, /* letters, each a class of keyspace events */
+    CONFIG_EVENTS,  /* letters, each a class of keyspace events */
+    CONFIG_MODULES, /* names, in one argument or several; the number is bits of enum module */
     CONFIG_TEXT,
     CONFIG_LIST, /* several arguments; stands as one text with single spaces */
 };

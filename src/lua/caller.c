@@ -17,6 +17,7 @@
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/compatibility.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/keyspace.h"
 #include "storages/keyspace/script_clock.h"
 #include "storages/keyspace/storages.h"
@@ -252,7 +253,20 @@ static const char *why_not_waiting(const struct command *command, const struct b
 static bool is_known(const struct caller *caller, const struct command *command) {
     const struct command_call *outer = caller->outer;
     uint32_t level = outer->is_imported ? LEVEL_NEWEST : storages_level(outer->storages);
-    return command != NULL && command->level <= level && command->script_level <= level;
+    if (command == NULL || command->level > level || command->script_level > level) return false;
+    return !command_is_disabled(outer->storages, command) || outer->is_imported;
+}
+
+/* A script that looks for Redis's words in the error finds them in both forms. */
+static const char *unknown_error(const struct caller *caller, const struct command *command,
+                                 char room[ACL_VERDICT_TEXT_SIZE]) {
+    const struct command_call *outer = caller->outer;
+    char text[MODULE_REFUSAL_SIZE];
+    if (command == NULL || command->module == 0 || !command_has_level(outer, LEVEL_OF_MODULES))
+        return "ERR Unknown Redis command called from script";
+    (void)snprintf(room, ACL_VERDICT_TEXT_SIZE, "%s (Unknown Redis command called from script)",
+                   command_disabled_error(outer->storages, command, text));
+    return room;
 }
 
 static bool may_write(const struct command *command) {
@@ -334,7 +348,7 @@ static const char *why_refused(struct caller *caller, const struct command *comm
                                const struct bytes *args, uint32_t count,
                                char room[ACL_VERDICT_TEXT_SIZE]) {
     const struct command_call *outer = caller->outer;
-    if (!is_known(caller, command)) return "ERR Unknown Redis command called from script";
+    if (!is_known(caller, command)) return unknown_error(caller, command, room);
     bool is_too_new =
         command_arity_is_newer(command, count) && !command_has_level(outer, LEVEL_OF_REDIS_8);
     if (is_too_new || !command_arity_fits(command, count))
@@ -476,6 +490,8 @@ static void call_if_allowed(struct caller *caller, const struct bytes *args, uin
         return;
     }
     caller->has_written |= (command->flags & COMMAND_WRITE) != 0;
+    if (UNLIKELY(caller->outer->is_imported) && caller->has_written)
+        storages_need_modules(caller->outer->storages, command->module);
     const struct own_command *own = is_open(caller, command) ? NULL : find_own(caller, command);
     if (own != NULL)
         own->run(caller, args, count, reply);

@@ -287,6 +287,9 @@
         "How many seconds a new stream remembers an idempotent ID of XADD. See XCFGSET.")          \
     DIRECTIVE(STREAM_IDMP_MAXSIZE,                                                                 \
         "How many idempotent IDs a new stream remembers for each producer.")                       \
+    DIRECTIVE(ENABLED_MODULES,                                                                     \
+        "The built-in modules whose commands exist: json, bloom, all or none. Without this "       \
+        "directive, a new cluster without data starts with all, and an upgraded one with none.")   \
     DIRECTIVE(BF_ERROR_RATE,                                                                       \
         "The false positive rate of a new Bloom filter, unless its command gives one. A rate "     \
         "above 0.25 is used as 0.25.")                                                             \

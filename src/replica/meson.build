@@ -53,6 +53,7 @@ replica_sources = files(
   'session/intake.c',
   'session/lifetime.c',
   'session/memory_admission.c',
+  'session/module_checks.c',
   'session/multi.c',
   'session/node_checks.c',
   'session/observe.c',

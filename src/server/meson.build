@@ -102,6 +102,7 @@ server_sources = files(
   'commands/meet_command.c',
   'commands/memory_commands.c',
   'commands/migrate_commands.c',
+  'commands/module_list.c',
   'commands/observer_commands.c',
   'commands/operation_task.c',
   'commands/psync_commands.c',

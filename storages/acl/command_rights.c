@@ -18,7 +18,10 @@ uint32_t rights_category(struct bytes name) {
 
 uint32_t rights_find_category(const struct rights *rights, struct bytes name) {
     uint32_t category = rights_category(name);
-    return category != 0 ? category : foreign_category(name, rights->level);
+    if (category == 0) return foreign_category(name, rights->level);
+    /* Before its commands exist, a module's category is known like a foreign one, and is empty. */
+    bool is_of_module = command_category_module((uint32_t)__builtin_ctz(category)) != 0;
+    return is_of_module && rights->level < LEVEL_OF_REDIS_8 ? 0 : category;
 }
 
 static bool take_word(struct bytes *text, char separator, struct bytes *word) {

@@ -108,7 +108,7 @@ static void forget_notes(struct command_rules *rules) {
     rules->note_count = 0;
 }
 
-void command_rules_compile(struct command_rules *rules, const struct rights *rights) {
+static void compile_text(struct command_rules *rules, const struct rights *rights) {
     struct bytes rest = buffer_bytes(&rules->text);
     forget_notes(rules);
     rules->has_arguments = false;
@@ -119,6 +119,31 @@ void command_rules_compile(struct command_rules *rules, const struct rights *rig
         rules->has_arguments |= rule.argument.data != NULL;
         set_bits(rules, &set, rule.allows);
     }
+}
+
+static bool names_module_category(struct bytes text) {
+    while (text.size > 0) {
+        struct bytes rule = take_text(&text);
+        if (rule.size < 2 || rule.data[1] != '@') continue;
+        uint32_t category = rights_category(bytes_slice(rule, 2, SIZE_MAX));
+        if (category != 0 && command_category_module((uint32_t)__builtin_ctz(category)) != 0)
+            return true;
+    }
+    return false;
+}
+
+/* Below LEVEL_OF_MODULES a rule such as "-@json" covered nothing, so it was stored only among the
+ * given rules. From that level on it applies. */
+void command_rules_compile(struct command_rules *rules, const struct rights *rights) {
+    compile_text(rules, rights);
+    struct bytes given = buffer_bytes(&rules->given);
+    if (rights->level < LEVEL_OF_MODULES || !names_module_category(given)) return;
+    struct command_rules as_given = {.allows_all = rules->allows_all, .text = rules->given};
+    compile_text(&as_given, rights);
+    if (memcmp(as_given.allowed, rules->allowed, sizeof(rules->allowed)) == 0) return;
+    rules->text.size = 0;
+    buffer_append_bytes(&rules->text, given);
+    compile_text(rules, rights);
 }
 
 bool command_rules_allow_argument(const struct command_rules *rules, const struct rights *rights,

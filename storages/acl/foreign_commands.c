@@ -139,18 +139,84 @@ static const struct foreign_command of_sentinel[] = {
     {"sentinel|simulate-failure", ""},
     {"sentinel|slaves", ""},
 };
-_Static_assert(COUNT_OF(of_redis_7_0) + COUNT_OF(of_redis_8) + COUNT_OF(of_sentinel) <=
+
+/* The other modules that come with Redis 8, from LEVEL_OF_MODULES on. */
+static const struct foreign_command of_modules[] = {
+    {"ft._list", ""},
+    {"ft.aggregate", ""},
+    {"ft.aliasadd", ""},
+    {"ft.aliasdel", ""},
+    {"ft.aliasupdate", ""},
+    {"ft.alter", ""},
+    {"ft.config", ""},
+    {"ft.create", ""},
+    {"ft.cursor", ""},
+    {"ft.dictadd", ""},
+    {"ft.dictdel", ""},
+    {"ft.dictdump", ""},
+    {"ft.dropindex", ""},
+    {"ft.explain", ""},
+    {"ft.explaincli", ""},
+    {"ft.hybrid", ""},
+    {"ft.info", ""},
+    {"ft.profile", ""},
+    {"ft.search", ""},
+    {"ft.spellcheck", ""},
+    {"ft.syndump", ""},
+    {"ft.synupdate", ""},
+    {"ft.tagvals", ""},
+    {"tdigest.add", ""},
+    {"tdigest.byrank", ""},
+    {"tdigest.byrevrank", ""},
+    {"tdigest.cdf", ""},
+    {"tdigest.create", ""},
+    {"tdigest.info", ""},
+    {"tdigest.max", ""},
+    {"tdigest.merge", ""},
+    {"tdigest.min", ""},
+    {"tdigest.quantile", ""},
+    {"tdigest.rank", ""},
+    {"tdigest.reset", ""},
+    {"tdigest.revrank", ""},
+    {"tdigest.trimmed_mean", ""},
+    {"topk.add", ""},
+    {"topk.count", ""},
+    {"topk.incrby", ""},
+    {"topk.info", ""},
+    {"topk.list", ""},
+    {"topk.query", ""},
+    {"topk.reserve", ""},
+    {"ts.add", ""},
+    {"ts.alter", ""},
+    {"ts.create", ""},
+    {"ts.createrule", ""},
+    {"ts.decrby", ""},
+    {"ts.del", ""},
+    {"ts.deleterule", ""},
+    {"ts.get", ""},
+    {"ts.incrby", ""},
+    {"ts.info", ""},
+    {"ts.madd", ""},
+    {"ts.mget", ""},
+    {"ts.mrange", ""},
+    {"ts.mrevrange", ""},
+    {"ts.queryindex", ""},
+    {"ts.range", ""},
+    {"ts.revrange", ""},
+};
+_Static_assert(COUNT_OF(of_redis_7_0) + COUNT_OF(of_redis_8) + COUNT_OF(of_sentinel) +
+                       COUNT_OF(of_modules) <=
                    FOREIGN_COMMANDS_MAX,
                "they fit");
 
-/* Arrays, and the modules that come with Redis 8. */
-static const char *const categories[] = {"array",  "bloom",   "cms",        "cuckoo", "json",
-                                         "search", "tdigest", "timeseries", "topk"};
+/* Arrays, and the other modules that come with Redis 8. */
+static const char *const categories[] = {"array", "search", "tdigest", "timeseries", "topk"};
 
 uint32_t foreign_command_count(uint32_t level) {
     size_t count = COUNT_OF(of_redis_7_0);
     if (level >= LEVEL_OF_REDIS_8) count += COUNT_OF(of_redis_8);
     if (level >= LEVEL_OF_SENTINEL_RULES) count += COUNT_OF(of_sentinel);
+    if (level >= LEVEL_OF_MODULES) count += COUNT_OF(of_modules);
     return (uint32_t)count;
 }
 
@@ -159,7 +225,9 @@ const struct foreign_command *foreign_command_at(uint32_t index) {
     if (index < COUNT_OF(of_redis_7_0)) return &of_redis_7_0[index];
     index -= (uint32_t)COUNT_OF(of_redis_7_0);
     if (index < COUNT_OF(of_redis_8)) return &of_redis_8[index];
-    return &of_sentinel[index - COUNT_OF(of_redis_8)];
+    index -= (uint32_t)COUNT_OF(of_redis_8);
+    if (index < COUNT_OF(of_sentinel)) return &of_sentinel[index];
+    return &of_modules[index - COUNT_OF(of_sentinel)];
 }
 
 /* Their bits follow those of our own categories. */
@@ -172,4 +240,23 @@ uint32_t foreign_category(struct bytes name, uint32_t level) {
         if (bytes_equal_ignoring_case(name, bytes_of_text(categories[i])))
             return UINT32_C(1) << (own_count + i);
     return 0;
+}
+
+const char *foreign_command_type(struct bytes name) {
+    static const struct {
+        const char *prefix, *type;
+    } types[] = {{"ts.", "time series"},
+                 {"topk.", "top-k sketches"},
+                 {"tdigest.", "t-digest sketches"},
+                 {"ft.", "search indexes"}};
+    for (size_t i = 0; i < COUNT_OF(types); i++) {
+        struct bytes prefix = bytes_of_text(types[i].prefix);
+        if (bytes_equal_ignoring_case(bytes_slice(name, 0, prefix.size), prefix))
+            return types[i].type;
+    }
+    for (size_t i = 0; i < COUNT_OF(of_redis_8); i++)
+        if (bytes_equal_ignoring_case(name, bytes_of_text(of_redis_8[i].name)) &&
+            strstr(of_redis_8[i].categories, "array") != NULL)
+            return "arrays";
+    return NULL;
 }

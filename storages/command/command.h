@@ -152,6 +152,7 @@ struct command_call {
     /* LOCAL, and SESSION where the row `waits`: how long it has waited. */
     uint64_t waited_us;
     bool replies_as_redis_8; /* LOCAL only: the setting, for COMMAND, which cannot read it */
+    uint8_t hidden_modules;  /* likewise: the modules that are off */
     /* A command of the LOG runs as a READ (command_place_of): it must change nothing. Out: it found
      * something to be stored, and is to run in the log too, where nobody waits for its reply. */
     bool only_reads, to_be_logged;
@@ -325,6 +326,8 @@ uint32_t command_categories(const struct command *command,
 bool command_has_category(const struct command *command, const char *category);
 /* All categories that there are, in that order. */
 uint32_t command_category_names(const char *names[COMMAND_CATEGORIES_MAX]);
+/* The enum module of the category with this index in that list; 0 if it belongs to none. */
+uint8_t command_category_module(uint32_t index);
 
 /* Seeded from call->seed: the same on every node. */
 static inline struct random command_random(const struct command_call *call) {

@@ -19,6 +19,7 @@
 #include "base/number.h"
 #include "storages/command/comparison.h"
 #include "storages/command/levels.h"
+#include "storages/command/module_table.h"
 
 /* --- names ------------------------------------------------------------------------------------ */
 
@@ -52,28 +53,33 @@ static const struct {
 static const struct {
     uint64_t implied_by;
     const char *name;
+    uint8_t module;
 } category_names[] = {
-    {0, "keyspace"},
-    {COMMAND_READONLY, "read"},
-    {COMMAND_WRITE, "write"},
-    {0, "set"},
-    {0, "sortedset"},
-    {0, "list"},
-    {0, "hash"},
-    {0, "string"},
-    {0, "bitmap"},
-    {0, "hyperloglog"},
-    {0, "geo"},
-    {0, "stream"},
-    {COMMAND_PUBSUB, "pubsub"},
-    {COMMAND_ADMIN, "admin"},
-    {COMMAND_FAST, "fast"},
-    {0, "slow"}, /* all that are not fast */
-    {COMMAND_BLOCKING, "blocking"},
-    {COMMAND_ADMIN, "dangerous"},
-    {0, "connection"},
-    {0, "transaction"},
-    {0, "scripting"},
+    {0, "keyspace", 0},
+    {COMMAND_READONLY, "read", 0},
+    {COMMAND_WRITE, "write", 0},
+    {0, "set", 0},
+    {0, "sortedset", 0},
+    {0, "list", 0},
+    {0, "hash", 0},
+    {0, "string", 0},
+    {0, "bitmap", 0},
+    {0, "hyperloglog", 0},
+    {0, "geo", 0},
+    {0, "stream", 0},
+    {COMMAND_PUBSUB, "pubsub", 0},
+    {COMMAND_ADMIN, "admin", 0},
+    {COMMAND_FAST, "fast", 0},
+    {0, "slow", 0}, /* all that are not fast */
+    {COMMAND_BLOCKING, "blocking", 0},
+    {COMMAND_ADMIN, "dangerous", 0},
+    {0, "connection", 0},
+    {0, "transaction", 0},
+    {0, "scripting", 0},
+    {0, "json", MODULE_JSON},
+    {0, "bloom", MODULE_BLOOM},
+    {0, "cuckoo", MODULE_BLOOM},
+    {0, "cms", MODULE_BLOOM},
 };
 _Static_assert(COUNT_OF(category_names) <= COMMAND_CATEGORIES_MAX, "they fit");
 
@@ -136,6 +142,11 @@ uint32_t command_category_names(const char *names[COMMAND_CATEGORIES_MAX]) {
     for (size_t i = 0; i < COUNT_OF(category_names); i++)
         names[i] = category_names[i].name;
     return COUNT_OF(category_names);
+}
+
+uint8_t command_category_module(uint32_t index) {
+    CHECK(index < COUNT_OF(category_names));
+    return category_names[index].module;
 }
 
 /* --- COMMAND INFO ------------------------------------------------------------------------------
@@ -373,27 +384,32 @@ static void reply_info(struct command_call *call, const struct command *command)
     reply_subcommands(call, command, reply_info);
 }
 
-/* A command that clients find. */
-static bool is_top_level(const struct command_registry *registry, const struct command *command) {
-    return command_parent(registry, command) == NULL && command_called(registry, command).size > 0;
+/* Whether clients find it: it is not disabled by rename-command or enabled-modules. */
+static bool is_visible(const struct command_call *call, const struct command *command) {
+    return (command->module & call->hidden_modules) == 0 &&
+           command_called(call->registry, command).size > 0;
 }
 
-static uint32_t count_top_level(const struct command_registry *registry) {
+static bool is_top_level(const struct command_call *call, const struct command *command) {
+    return command_parent(call->registry, command) == NULL && is_visible(call, command);
+}
+
+static uint32_t count_top_level(const struct command_call *call) {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < command_registry_count(registry); i++)
-        count += is_top_level(registry, command_registry_at(registry, i));
+    for (uint32_t i = 0; i < command_registry_count(call->registry); i++)
+        count += is_top_level(call, command_registry_at(call->registry, i));
     return count;
 }
 
 static void reply_all(struct command_call *call, reply_row_function *reply_row) {
     for (uint32_t i = 0; i < command_registry_count(call->registry); i++) {
         const struct command *command = command_registry_at(call->registry, i);
-        if (is_top_level(call->registry, command)) reply_row(call, command);
+        if (is_top_level(call, command)) reply_row(call, command);
     }
 }
 
 static void run_command(struct command_call *call) {
-    reply_array(call->reply, count_top_level(call->registry));
+    reply_array(call->reply, count_top_level(call));
     reply_all(call, reply_info);
 }
 
@@ -401,6 +417,7 @@ static void run_command(struct command_call *call) {
 static const struct command *find_described(const struct command_call *call, struct bytes name) {
     const struct command_registry *names = command_names(call->registry);
     const struct command *command = command_find(names, name);
+    if (command != NULL && !is_visible(call, command)) return NULL;
     const char *bar = name.size == 0 ? NULL : memchr(name.data, '|', name.size);
     if (command != NULL || bar == NULL) return command;
     size_t size = (size_t)(bar - name.data);
@@ -425,7 +442,7 @@ static void run_info(struct command_call *call) {
 }
 
 static void run_count(struct command_call *call) {
-    reply_integer(call->reply, count_top_level(call->registry));
+    reply_integer(call->reply, count_top_level(call));
 }
 
 /* --- COMMAND DOCS ------------------------------------------------------------------------------
@@ -598,7 +615,7 @@ static void reply_docs(struct command_call *call, const struct command *command)
 
 static void run_docs(struct command_call *call) {
     if (call->count == 2) {
-        reply_map(call->reply, count_top_level(call->registry));
+        reply_map(call->reply, count_top_level(call));
         reply_all(call, reply_docs);
         return;
     }
@@ -631,9 +648,16 @@ static bool parse_list_filter(struct command_call *call, enum list_filter *filte
     return false;
 }
 
+static bool is_of_module(const struct command *command, struct bytes name) {
+    const struct module_row *row;
+    for (uint32_t i = 0; (row = module_row_at(i)) != NULL; i++)
+        if (row->bit == command->module) return bytes_equal(name, bytes_of_text(row->listed_name));
+    return false;
+}
+
 static bool list_filter_passes(const struct command *command, enum list_filter filter,
                                struct bytes wanted) {
-    if (filter == LIST_MODULE) return false; /* there are no modules */
+    if (filter == LIST_MODULE) return is_of_module(command, wanted);
     if (filter == LIST_PATTERN) return glob_match(wanted, bytes_of_text(command->name), true);
     const char *categories[COMMAND_CATEGORIES_MAX];
     uint32_t count = command_categories(command, categories);
@@ -657,7 +681,7 @@ static void run_list(struct command_call *call) {
     uint64_t count = 0;
     for (uint32_t i = 0; i < command_registry_count(call->registry); i++) {
         const struct command *command = command_registry_at(call->registry, i);
-        if (command_called(call->registry, command).size == 0) continue;
+        if (!is_visible(call, command)) continue;
         count += reply_if_listed(call, command, filter);
         for (uint32_t part = 0; part < command->part_count; part++)
             count += reply_if_listed(call, &command->parts[part], filter);
@@ -739,7 +763,7 @@ static void reply_keys(struct command_call *call, bool with_flags) {
     const struct command *command = command_lookup(command_names(call->registry), args, count);
     const char *error = NULL;
     struct buffer positions = {0};
-    if (command == NULL)
+    if (command == NULL || !is_visible(call, command))
         error = "ERR Invalid command specified";
     else if ((command->keys.first == 0 && command->keys.numkeys_at == 0 &&
               command->keys.list_behind == NULL) ||

@@ -10,6 +10,13 @@ const struct module_row *module_row_at(uint32_t index) {
     return index < COUNT_OF(rows) ? &rows[index] : NULL;
 }
 
+const char *module_name(enum module module) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
+        if (rows[i].bit == module) return rows[i].name;
+    CHECK(!"every module has a row");
+    return NULL;
+}
+
 static bool is_word(struct bytes text, const char *word) {
     return word != NULL && bytes_equal_ignoring_case(text, bytes_of_text(word));
 }

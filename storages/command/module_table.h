@@ -15,6 +15,9 @@ struct module_row {
 /* NULL after the last row. */
 const struct module_row *module_row_at(uint32_t index);
 
+/* The name in settings. Requires a single module. */
+const char *module_name(enum module module);
+
 /* The module that a `loadmodule` line with this path would load, or 0. */
 enum module module_of_file(struct bytes path);
 

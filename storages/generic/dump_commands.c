@@ -2,16 +2,19 @@
  * sealed (rdb_dump.h). */
 #include "storages/generic/dump_commands.h"
 
+#include "storages/command/module_table.h"
 #include "storages/generic/restore_effect.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/expiry.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_dump.h"
+#include "storages/rdb/rdb_format.h"
 
 static void run_dump(struct command_call *call) {
     const struct item *item = keyspace_find(call, call->args[1]);
@@ -89,6 +92,37 @@ static void note_use(struct command_call *call, struct bytes key,
     if (restoring->frequency >= 0) key_usage_set_frequency(access, item, restoring->frequency);
 }
 
+static bool refuse_missing_type(struct command_call *call, const char *type) {
+    reply_error_format(
+        call->reply, "ERR Bad data format: the payload is %s, which Hamok does not support", type);
+    return false;
+}
+
+/* False after an error reply. Sets `*module` if the payload's type belongs to one. */
+static bool accepts_type(struct command_call *call, struct rdb_source source, struct bytes dump,
+                         uint8_t *module) {
+    if (dump.size == 0 || !command_has_level(call, LEVEL_OF_MODULES)) return true;
+    uint8_t type = (uint8_t)dump.data[0];
+    if (type == RDB_ARRAY && !rdb_source_is_valkey(source))
+        return refuse_missing_type(call, "an array");
+    struct rdb_input input = {.at = dump.data + 1, .end = dump.data + dump.size};
+    struct rdb_module_id id;
+    if (type != RDB_MODULE_2 || rdb_module_read_id(&input, &id) != RDB_GO_ON) return true;
+    const char *missing = rdb_module_missing_type(&id);
+    if (missing != NULL) return refuse_missing_type(call, missing);
+    const struct rdb_form *form;
+    const struct rdb_codec *codec = rdb_codec_reading(call->storages, source, type, &id, &form);
+    if (codec != NULL) *module = storages_class(call->storages, codec->type)->module;
+    if (storages_disabled_modules(call->storages, *module) == 0 || call->is_imported ||
+        command_is_from_source(call))
+        return true;
+    reply_error_format(
+        call->reply,
+        "ERR the payload needs the module %s, which is off: add it with CONFIG SET enabled-modules",
+        module_name(*module));
+    return false;
+}
+
 static void run_restore(struct command_call *call) {
     struct restoring restoring;
     struct deadline deadline;
@@ -105,6 +139,8 @@ static void run_restore(struct command_call *call) {
         reply_error(call->reply, "ERR DUMP payload version or checksum are wrong");
         return;
     }
+    uint8_t module = 0;
+    if (!accepts_type(call, source, dump, &module)) return;
     bool is_too_large;
     struct item *item = rdb_read_value_within(call->storages, source, key, dump,
                                               allowance_room(call), &is_too_large);
@@ -128,6 +164,7 @@ static void run_restore(struct command_call *call) {
     } else {
         enum item_type before = events_type_before(call->storages, call->db, key);
         enum item_type after = item_type(item);
+        storages_need_modules(call->storages, module);
         keyspace_restore(call, item, deadline);
         keyspace_changed(call, key, "restore", 0);
         events_tell_overwritten(call->storages, call->db, key, before, after);

@@ -11,6 +11,18 @@ static const char is_corrupt[] = "the data of a module is corrupt";
 enum { LETTERS = MODULE_NAME_SIZE - 1, LETTER_BITS = 6, ENCODING_BITS = 10 };
 static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
+const char *rdb_module_missing_type(const struct rdb_module_id *id) {
+    static const struct {
+        const char *name, *type;
+    } types[] = {{"TSDB-TYPE", "a time series"},
+                 {"TopK-TYPE", "a top-k sketch"},
+                 {"TDIS-TYPE", "a t-digest sketch"},
+                 {"bloomfltr", "a Bloom filter in Valkey's format"}};
+    for (size_t i = 0; i < COUNT_OF(types); i++)
+        if (strcmp(id->name, types[i].name) == 0) return types[i].type;
+    return NULL;
+}
+
 bool rdb_module_id_equal(const struct rdb_module_id *a, const struct rdb_module_id *b) {
     return memcmp(a->name, b->name, LETTERS) == 0 && a->encoding == b->encoding;
 }

@@ -2,6 +2,7 @@
 #include "storages/shards/shard_commands.h"
 
 #include "base/hash.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/shards/shard_entries.h"
@@ -45,6 +46,14 @@ static bool begin_as_shard(struct command_call *call, const struct shard_id *clu
     return may_join;
 }
 
+/* The answer to MEET has two bytes after its report: the differences, and `enabled-modules`.
+ * Releases without modules omit the second. */
+static void adopt_modules(struct command_call *call, const struct shard_report *report) {
+    if (!command_has_level(call, LEVEL_OF_MODULES)) return;
+    uint8_t modules = report->rest.size < 2 ? 0 : (uint8_t)report->rest.data[1];
+    storages_set_modules(call->storages, modules & MODULES_ALL);
+}
+
 /* A shard that was forgotten may join its cluster again. */
 static bool join(struct command_call *call) {
     struct storages *storages = call->storages;
@@ -65,6 +74,7 @@ static bool join(struct command_call *call) {
     struct shard_apply apply = apply_of(call);
     shard_report_merge(&apply, &report);
     struct shard_record *own = &storages->shards->records[SHARD_SELF];
+    if (!is_member || shard_is_forgotten(own)) adopt_modules(call, &report);
     if (shard_is_forgotten(own) && own->standing != STANDING_LOST) own->standing++;
     if (!is_member) release_any_slots(&apply);
     return true;

@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "resp/request.h"
 #include "storages/generic/settings_commands.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/snapshot/aof_rewrite.h"
@@ -197,11 +198,13 @@ static bool run(struct aof_reader *reader, struct logged_command *logged) {
     };
     call.present_ms = call.now_ms;
     int64_t earliest_ms = storages_next_deadline_ms(reader->storages);
+    storages_need_modules(reader->storages, command->module);
     run_as_in_redis(reader, &call);
     if (has_set_ttl(&call, earliest_ms))
         return fail_command(reader, logged, BYTES("it sets a TTL whose start was not logged"));
     reader->statistics.commands += 1;
-    if (reply.errors == 0) return true;
+    if (reply.errors == 0 || module_error_is_expected(command, buffer_bytes(&reader->reply)))
+        return true;
     if (!may_have_failed_in_redis(command, last_error(reader)))
         return fail_command(reader, logged, last_error(reader));
     reader->statistics.failed_scripts += 1;
@@ -306,6 +309,7 @@ static bool feed_rdb(struct aof_reader *reader, struct bytes bytes) {
     if (!rdb_reader_is_complete(reader->rdb)) return true;
     reader->offset = rdb_reader_statistics(reader->rdb).bytes;
     reader->statistics.skipped_modules = rdb_reader_statistics(reader->rdb).skipped_modules;
+    storages_need_modules(reader->storages, rdb_reader_statistics(reader->rdb).modules);
     reader->statistics.has_newer_base = rdb_reader_is_of_redis_8(reader->rdb);
     reader->runs_as_redis_8 =
         reader->statistics.has_newer_base || rdb_reader_writer_is_newer(reader->rdb, LEVEL_NEWEST);

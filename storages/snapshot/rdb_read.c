@@ -359,6 +359,11 @@ static bool is_of_module(uint8_t type) {
 
 static enum rdb_progress refuse_module(struct rdb_reader *reader, enum rdb_remedy remedy) {
     reader->remedy = remedy;
+    /* The error of a full sync is replicated state. */
+    const char *type = rdb_module_missing_type(&reader->module.id);
+    if (type != NULL && reader->has_key && reader->loader.source.level >= LEVEL_OF_MODULES)
+        return fail(reader, ERROR_VERSION, "%s (module type \"%s\"): not supported by this version",
+                    type, reader->module.id.name);
     return fail(reader, ERROR_VERSION, "%s of the module \"%s\": not supported by this version",
                 reader->has_key ? "a value" : "data", reader->module.id.name);
 }
@@ -390,7 +395,11 @@ static enum rdb_progress state_module(struct rdb_reader *reader) {
                                           &reader->module.id, &reader->form);
         if (reader->options.mode == RDB_LITERAL && !has_our_form(reader))
             return refuse_snapshot_key(reader);
-        if (reader->codec != NULL) return begin_value(reader);
+        if (reader->codec != NULL) {
+            reader->statistics.modules |=
+                storages_class(reader->storages, reader->codec->type)->module;
+            return begin_value(reader);
+        }
     }
     if (reader->options.mode == RDB_LITERAL ||
         reader->loader.source.level < LEVEL_OF_FOREIGN_FILES ||

@@ -101,5 +101,6 @@ struct rdb_read_statistics {
     uint64_t keys_expired;               /* left out by RDB_IMPORT */
     uint64_t keys_empty;                 /* likewise */
     struct module_names skipped_modules; /* whose AUX records had no data */
+    uint8_t modules;                     /* bits of enum module: the file has keys of these */
 };
 struct rdb_read_statistics rdb_reader_statistics(const struct rdb_reader *reader);

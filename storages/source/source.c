@@ -3,6 +3,7 @@
 
 #include "base/number.h"
 #include "storages/effects/effects.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/key_change.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -219,8 +220,9 @@ void source_finish_sync(struct storages *storages) {
     source->phase = SOURCE_STREAMING;
     source->is_linked = true;
     source->may_replace = false;
-    storages->source_skipped_modules =
-        rdb_reader_statistics(storages->source_reader).skipped_modules;
+    struct rdb_read_statistics statistics = rdb_reader_statistics(storages->source_reader);
+    storages->source_skipped_modules = statistics.skipped_modules;
+    storages_need_modules(storages, statistics.modules);
     storages_drop_source_reader(storages);
     for (unsigned db = 0; db < storages_database_count(storages); db++)
         keyspace_announce(storages,
@@ -338,9 +340,11 @@ bool source_run(struct command_call *call, struct buffer *scratch) {
     scratch->size = 0;
     call->reply = &reply;
     include_databases(call);
+    if (call->command->module != 0) storages_need_modules(call->storages, call->command->module);
     run_as_on_source(call);
     call->reply = NULL;
-    if (LIKELY(reply.errors == 0)) return true;
+    if (LIKELY(reply.errors == 0) || module_error_is_expected(call->command, buffer_bytes(scratch)))
+        return true;
     stop_at_error(call, buffer_bytes(scratch));
     return false;
 }

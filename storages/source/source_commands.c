@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "storages/cluster/slot_rules.h"
 #include "storages/effects/effects.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 
@@ -65,7 +66,10 @@ static bool already_follows(const struct source_state *source, struct source_add
     return source->phase <= SOURCE_STREAMING && source_has_address(source, address);
 }
 
-static void follow(struct command_call *call, struct source_address address, bool discards) {
+/* If the first data come from a source, so do the programs. They must not find modules that the
+ * source may lack. Its first key or command of a module turns them on again. */
+static void follow(struct command_call *call, struct source_address address, bool discards,
+                   bool keeps_modules) {
     struct storages *storages = call->storages;
     if (!discards && already_follows(&storages->source, address)) {
         reply_simple(call->reply, "OK Already connected to specified master");
@@ -73,16 +77,20 @@ static void follow(struct command_call *call, struct source_address address, boo
         reply_error(call->reply, "ERR the cluster has data that a full sync would delete: use "
                                  "REPLICAOF host port DISCARD to replace it");
     } else {
+        bool is_first = storages->source.generation == 0 && !storages_has_keys_from(storages, 0);
+        if (is_first && !keeps_modules) storages_set_modules(storages, 0);
         source_follow(storages, address, discards);
         reply_ok(call->reply);
     }
 }
 
 static void run_replicaof(struct command_call *call) {
-    bool is_initial = call->count == 5 && command_option(call, 4, "initial");
+    bool keeps_modules = call->count > 4 && command_has_level(call, LEVEL_OF_MODULES) &&
+                         command_option(call, call->count - 1, SOURCE_KEEP_MODULES);
+    uint32_t count = call->count - keeps_modules;
+    bool is_initial = count == 5 && command_option(call, 4, "initial");
     struct source_request request;
-    const char *problem =
-        source_parse_request(call->args + 2, call->count - 2 - is_initial, &request);
+    const char *problem = source_parse_request(call->args + 2, count - 2 - is_initial, &request);
     if (call->storages->settings.cluster_enabled != 0) problem = REPLY_REPLICAOF_IN_CLUSTER;
     if (problem != NULL)
         reply_error(call->reply, problem);
@@ -91,7 +99,7 @@ static void run_replicaof(struct command_call *call) {
     else if (request.is_no_one)
         end_following(call, request.has_option);
     else
-        follow(call, request.address, request.has_option);
+        follow(call, request.address, request.has_option, keeps_modules);
 }
 
 /* --- RAFT HANDOVER ---------------------------------------------------------------------------- */

@@ -24,3 +24,7 @@ struct source_request {
 /* Parses the two or three arguments after the name. Returns an error reply's text, or NULL. */
 const char *source_parse_request(const struct bytes *args, uint32_t count,
                                  struct source_request *request) MUST_USE;
+
+/* As the last argument of RAFT REPLICAOF, from LEVEL_OF_MODULES on: the operator has chosen
+ * `enabled-modules`, so a first source does not turn them off. */
+#define SOURCE_KEEP_MODULES "keep-modules"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "src/lua/script_commands.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/work.h"
 
 /* The variables of the cases. A script builds only those that it mentions. Members, positions and
@@ -72,6 +73,7 @@ void cost_box_init(struct cost_box *box, uint64_t hash_seed) {
     command_registry_add(box->registry, &script_family);
     command_registry_add(box->registry, &session_family);
     storages_raise_level(box->storages, LEVEL_NEWEST);
+    storages_set_modules(box->storages, MODULES_ALL);
     storages_set_now(box->storages, 1000);
 }
 

@@ -44,6 +44,7 @@ static void box_init(struct box *box) {
         storages_set_now(box->storages[i], 1000);
         /* Small, so that conversions and bounds are met. */
         struct storages_settings *settings = storages_settings(box->storages[i]);
+        settings->enabled_modules = MODULES_ALL;
         settings->proto_max_bulk_len = 100000;
         settings->hash_max_listpack_entries = 4;
         settings->hash_max_listpack_value = 16;

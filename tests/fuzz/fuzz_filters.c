@@ -4,6 +4,7 @@
  * An input starts with 'b' or 'c' for the chunks of a Bloom or Cuckoo filter. Each chunk is two
  * bytes for its cursor, one for its size, and its data. Any other input is a payload without
  * version and checksum. */
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
@@ -104,6 +105,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct bytes input = bytes_of(data, size), rest = bytes_slice(input, 1, size);
     storages_register(target.registry);
     storages_raise_level(target.storages, LEVEL_NEWEST);
+    storages_set_modules(target.storages, MODULES_ALL);
     run_line(&target, "raft set command-budget 1000000");
     if (data[0] == 'b' || data[0] == 'c')
         load_chunks(&target, data[0] == 'b' ? BYTES("bf.loadchunk") : BYTES("cf.loadchunk"), rest);

@@ -14,6 +14,7 @@
 #include "storages/cluster/shard_state.h"
 #include "storages/generic/eviction.h"
 #include "storages/generic/value_digest.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/snapshot/rdb_read.h"
@@ -221,6 +222,7 @@ static void run_template(struct test *test, const char *template) {
 static void create_storages(struct test *test, uint64_t hash_seed) {
     struct storages *storages = test->storages = storages_create(hash_seed);
     storages_raise_level(storages, LEVEL_NEWEST);
+    storages_set_modules(storages, MODULES_ALL);
     storages->settings.proto_max_bulk_len = 1200000;
     storages->settings.command_budget = 3000000;
     mirror_attach(test->mirror, storages);

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "resp/parse_reply.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/storages.h"
 #include "tests/generator/samples.h"
 #include "tests/generator/templates.h"
@@ -42,6 +43,7 @@ static void dump(const struct generator *generator, struct storages *storages,
 static void make_payloads(struct generator *generator) {
     struct storages *storages = storages_create(1);
     storages_raise_level(storages, LEVEL_NEWEST);
+    storages_set_modules(storages, MODULES_ALL);
     struct commands commands = {0};
     for (uint32_t i = 0; i < PAYLOADS_PER_SAMPLE * sample_count; i++) {
         struct buffer payload = {0};

@@ -108,11 +108,11 @@ static void put_category(struct generator *generator, struct buffer *out) {
     put_text(out, names[generator_below(generator, count)]);
 }
 
-/* Any replicated setting except the timing, the limits and cluster mode, which the tests themselves
- * depend on. */
+/* Any replicated setting except the timing, the limits, the modules and cluster mode, which the
+ * tests themselves depend on. */
 static void put_setting(struct generator *generator, struct buffer *out) {
-    static const char *const fixed[] = {"raft-",    "proto-",    "lua-",
-                                        "command-", "databases", "cluster-"};
+    static const char *const fixed[] = {"raft-",     "proto-",   "lua-",    "command-",
+                                        "databases", "cluster-", "enabled-"};
     uint32_t count = 0;
     while (settings_name(count) != NULL)
         count++;

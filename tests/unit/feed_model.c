@@ -3,6 +3,7 @@
 #include "tests/unit/feed_model.h"
 
 #include "base/memory.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/stream/stream.h"
@@ -53,6 +54,7 @@ struct feed_model *feed_model_create(const struct command_registry *registry,
                                  .data = storages_create(3),
                                  .stale = storages_create(4)};
     storages_raise_level(model->data, LEVEL_NEWEST);
+    storages_set_modules(model->data, MODULES_ALL);
     /* ZSCORE then prints scores as feeds do. */
     model->data->settings.redis_compatibility = COMPATIBILITY_REDIS_8;
     struct bytes reply =

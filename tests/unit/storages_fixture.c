@@ -10,6 +10,7 @@
 #include "storages/generic/defragment.h"
 #include "storages/generic/feed_commands.h"
 #include "storages/keyspace/allowance.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/structures/event_classes.h"
@@ -56,6 +57,7 @@ static void read_view(struct fixture *fixture, size_t bytes) {
 static void start_leader(struct fixture *fixture) {
     struct storages *leader = fixture->leader = storages_create(5);
     storages_raise_level(leader, LEVEL_NEWEST);
+    storages_set_modules(leader, MODULES_ALL);
     storages_set_now(leader, 1000);
     effects_begin(storages_effects(leader), 1, (struct effects_timing){.ping_ms = INT64_MAX}, NULL);
     fixture->shadow = shadow_create(fixture->registry, leader);
@@ -531,8 +533,10 @@ static const char *run_instruction(struct fixture *fixture, const char *line) {
         for (unsigned i = 0; i < STORAGES_COUNT; i++)
             storages_settings(fixture->storages[i])->notify_keyspace_events = EVENTS_ALL;
     } else if (strncmp(line, "%level", word) == 0) {
-        for (unsigned i = 0; i < STORAGES_COUNT; i++)
+        for (unsigned i = 0; i < STORAGES_COUNT; i++) {
             storages_raise_level(fixture->storages[i], (uint32_t)number);
+            if (number >= LEVEL_OF_MODULES) storages_set_modules(fixture->storages[i], MODULES_ALL);
+        }
     } else if (strncmp(line, "%room", word) == 0) {
         for (unsigned i = 0; i < STORAGES_COUNT; i++) {
             int64_t growth = storages_meter(fixture->storages[i])->growth;

@@ -10,6 +10,7 @@
 #include "storages/filter/bloom.h"
 #include "storages/filter/filter_access.h"
 #include "storages/filter/logarithm.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"
@@ -39,6 +40,7 @@ static struct box box_create(void) {
     struct box box = {command_registry_create(), storages_create(1), {0}};
     storages_register(box.registry);
     storages_raise_level(box.storages, LEVEL_NEWEST);
+    storages_set_modules(box.storages, MODULES_ALL);
     return box;
 }
 

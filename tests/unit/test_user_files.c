@@ -83,7 +83,7 @@ Test(user_files, have_lines_in_redis_conf) {
                        "characters and contain only lowercase hexadecimal characters"},
         {"user b +foo", "Error in user declaration 'b': Error in applying operation '+foo': "
                         "Unknown command or category name in ACL: correct the name, or remove the "
-                        "rule if it names a module's command, because modules are not supported"},
+                        "rule if it names a module's command that Hamok does not know"},
         {"user \"b c\" on", "Spaces not allowed in ACL usernames"},
     };
     struct config_words words = {0};

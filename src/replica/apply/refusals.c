@@ -1,5 +1,6 @@
 /* refusals.c: the reasons for which a committed record does not run. Every node decides alike. */
 #include "src/replica/apply/apply_internal.h"
+#include "src/replica/session/module_checks.h"
 #include "src/replica/session/rights.h"
 #include "src/replica/session/slot_checks.h"
 
@@ -75,6 +76,11 @@ bool apply_refuses(struct apply *apply, const struct command_record *record,
         note_refusal(apply, request->command, session);
         return true;
     }
-    return replica_is_in_cluster_mode(replica) &&
-           refuses_slots(apply, record, request, session, reply);
+    bool has_slots = replica_is_in_cluster_mode(replica);
+    if (LIKELY((has_slots | request->command->module) == 0)) return false;
+    if (replica_module_refuses(replica, request->command, reply)) {
+        note_refusal(apply, request->command, NULL);
+        return true;
+    }
+    return has_slots && refuses_slots(apply, record, request, session, reply);
 }

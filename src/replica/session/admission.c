@@ -6,6 +6,7 @@
 #include "src/replica/session/admission.h"
 
 #include "src/replica/session/driver_checks.h"
+#include "src/replica/session/module_checks.h"
 #include "src/replica/session/node_checks.h"
 #include "src/replica/session/provisional_login.h"
 #include "src/replica/session/rights.h"
@@ -71,10 +72,22 @@ struct verdict session_admit(struct replica *replica, struct session *session,
         verdict = check_node_state(replica, command_for_node_state(replica, request));
     if (passes(verdict)) verdict = check_provisional_login(replica, session, command);
     if (passes(verdict)) verdict = check_source(replica, session, command);
-    if (passes(verdict)) verdict = check_feature_level(replica, session, request);
+    if (passes(verdict)) verdict = check_module_and_level(replica, session, request);
     if (passes(verdict)) verdict = check_slots(replica, session, request);
     if (passes(verdict)) verdict = check_queued_commands(replica, session, command);
     if (passes(verdict)) verdict = check_client_pause(replica, session, request);
+    if (passes(verdict) || verdict.kind == VERDICT_WAIT || command->module == 0) return verdict;
+    return prefer_unknown_command(replica, session, command, verdict);
+}
+
+struct verdict session_admit_unresolved(struct replica *replica, struct session *session,
+                                        struct request *request) {
+    const struct command *command = command_lookup(session->names, request->args, request->count);
+    if (command == NULL || command->module == 0) return verdict_run();
+    struct verdict verdict = session_admit_by_name(replica, session, command);
+    if (verdict.kind == VERDICT_REFUSE) return verdict_run();
+    if (passes(verdict)) verdict = check_module(replica, session, command);
+    if (verdict.kind == VERDICT_REFUSE) request->command = command;
     return verdict;
 }
 

@@ -13,3 +13,8 @@ struct verdict session_admit_by_name(struct replica *replica, struct session *se
 
 /* Whether the command that got VERDICT_WAIT is to be parsed and checked again. */
 bool session_wait_is_over(const struct replica *replica, const struct session *session);
+
+/* For a request without a command. The commands of a module that is off are unknown whatever their
+ * arguments, so a wrong arity may be refused here; request->command is then set. */
+struct verdict session_admit_unresolved(struct replica *replica, struct session *session,
+                                        struct request *request);

@@ -2,6 +2,7 @@
  *
  * session_run() is the counterpart of run_command() in apply.c. The functions after it run the
  * commands that cannot wait for their place in the reply queue. */
+#include "src/replica/session/module_checks.h"
 #include "src/replica/session/node_checks.h"
 #include "src/replica/session/output.h"
 #include "src/replica/session/provisional_login.h"
@@ -9,6 +10,7 @@
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/state/task.h"
+#include "storages/keyspace/enabled_modules.h"
 
 /* --- a command that is first in the reply queue ----------------------------------------------- */
 
@@ -22,19 +24,22 @@ static bool refuses_unloaded(const struct replica *replica, const struct command
     return verdict.kind == VERDICT_REFUSE;
 }
 
-/* Permissions and slots are replicated state, and may have changed since the admission. */
+/* Permissions, modules and slots are replicated state, and may have changed since the admission. */
 static bool refuses(struct replica *replica, struct session *session, const struct request *request,
                     struct reply *reply) {
     if (refuses_unloaded(replica, request->command, reply)) return true;
     if (command_is_node_local(request->command)) return false;
-    return !replica_allows(replica, session->user, session, request, reply) ||
-           (replica_is_in_cluster_mode(replica) &&
-            replica_slots_refuse(replica, session, request, reply));
+    if (!replica_allows(replica, session->user, session, request, reply)) return true;
+    bool has_slots = replica_is_in_cluster_mode(replica);
+    if (LIKELY((has_slots | request->command->module) == 0)) return false;
+    return replica_module_refuses(replica, request->command, reply) ||
+           (has_slots && replica_slots_refuse(replica, session, request, reply));
 }
 
 static void note_compatibility(const struct replica *replica, struct command_call *call) {
-    call->replies_as_redis_8 =
-        call->command->place == COMMAND_LOCAL && storages_replies_as_redis_8(replica->storages);
+    if (LIKELY(call->command->place != COMMAND_LOCAL)) return;
+    call->replies_as_redis_8 = storages_replies_as_redis_8(replica->storages);
+    call->hidden_modules = storages_disabled_modules(replica->storages, MODULES_ALL);
 }
 
 /* Unlike a logged command, this one may depend on the node's clock and on its session. */

@@ -126,8 +126,9 @@ struct request session_parsed_request(const struct session *session,
 static bool take_command(struct replica *replica, struct session *session) {
     struct request request = session_parsed_request(session, &session->parser);
     session->last_command = request.command;
-    struct verdict verdict =
-        request.command == NULL ? verdict_run() : session_admit(replica, session, &request);
+    struct verdict verdict = request.command == NULL
+                                 ? session_admit_unresolved(replica, session, &request)
+                                 : session_admit(replica, session, &request);
     session->wait.reason = verdict.kind == VERDICT_WAIT ? verdict.reason : REASON_NONE;
     if (UNLIKELY(verdict.kind == VERDICT_WAIT)) return false;
 

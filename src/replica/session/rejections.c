@@ -3,6 +3,7 @@
 
 #include "src/replica/session/reply_mode.h"
 #include "src/replica/session/session_internal.h"
+#include "storages/acl/foreign_commands.h"
 #include "storages/structures/settings.h"
 
 void reject_protocol_error(struct replica *replica, struct session *session) {
@@ -25,9 +26,15 @@ void reject_unresolved(struct replica *replica, struct session *session,
                        const struct request *request) {
     const struct command *named = command_lookup(session->names, request->args, request->count);
     if (named != NULL) replica_observe_refusal(replica, session, named);
+    const char *missing_type = named == NULL ? foreign_command_type(request->args[0]) : NULL;
     struct immediate immediate = immediate_begin(replica, session, request->silent);
     if (is_http(request->args[0])) {
         session->ending = SESSION_ENDS_AFTER_OUTPUT;
+    } else if (missing_type != NULL) {
+        struct bytes name = bytes_slice(request->args[0], 0, 128);
+        reply_error_format(&immediate.reply,
+                           "ERR unknown command '%.*s': Hamok does not support %s", (int)name.size,
+                           name.data, missing_type);
     } else if (named == NULL && request->count == 1 &&
                storages_replies_as_redis_8(replica->storages)) {
         command_reply_unknown_name(request->args[0], &immediate.reply);

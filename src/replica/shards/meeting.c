@@ -11,6 +11,7 @@
 #include "src/replica/shards/shards_internal.h"
 #include "storages/shards/shard_commands.h"
 #include "storages/shards/shard_report.h"
+#include "storages/structures/settings.h"
 
 /* --- the group that is asked ------------------------------------------------------------------ */
 
@@ -65,7 +66,9 @@ static void welcome(struct replica *replica, const struct shard_envelope *envelo
                     const struct group_summary *summary) {
     struct buffer *out = shards_answer(replica, envelope, MESSAGE_WELCOME);
     reports_write(replica, out);
-    if (summary != NULL) wire_put_u8(out, group_summary_compare(replica, summary));
+    if (summary == NULL) return;
+    wire_put_u8(out, group_summary_compare(replica, summary));
+    wire_put_u8(out, (uint8_t)storages_settings(replica->storages)->enabled_modules);
 }
 
 bool meeting_receive_request(struct replica *replica, const struct shard_envelope *envelope) {

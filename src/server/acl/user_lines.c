@@ -34,5 +34,5 @@ void user_lines_add_remedy(struct buffer *error) {
     struct bytes cause = BYTES("Unknown command or category");
     if (memmem(error->data, error->size, cause.data, cause.size) == NULL) return;
     buffer_append_bytes(error, BYTES(": correct the name, or remove the rule if it names a "
-                                     "module's command, because modules are not supported"));
+                                     "module's command that Hamok does not know"));
 }

@@ -248,6 +248,8 @@ static void run_dryrun(struct command_call *call) {
     struct user user;
     uint32_t at = 0;
     judged.command = command_lookup(command_names(call->registry), judged.args, judged.count);
+    if (judged.command != NULL && (judged.command->module & call->hidden_modules) != 0)
+        judged.command = NULL;
     if (!take_user(call, call->args[2], &user)) {
         reply_error_format(call->reply, "ERR User '%.*s' not found", (int)call->args[2].size,
                            call->args[2].data);
@@ -362,11 +364,25 @@ static void reply_category(struct command_call *call, const char *category) {
     for (uint32_t i = 0; i < command_registry_count(call->registry); i++) {
         const struct command *command = command_registry_at(call->registry, i);
         if (command_is_container(call->registry, command)) continue;
+        if ((command->module & call->hidden_modules) != 0) continue;
         found += reply_if_in_category(call->reply, command, category);
         for (uint32_t part = 0; part < command->part_count; part++)
             found += reply_if_in_category(call->reply, &command->parts[part], category);
     }
     reply_deferred_array(call->reply, mark, found);
+}
+
+/* Redis 7.0 lists no categories of modules, even if it has loaded some. */
+static void reply_categories(struct command_call *call, const char *const *names, uint32_t count) {
+    uint8_t unlisted = call->replies_as_redis_8 ? call->hidden_modules : MODULES_ALL;
+    size_t mark = reply_deferred_open(call->reply);
+    uint64_t listed = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if ((command_category_module(i) & unlisted) != 0) continue;
+        reply_bulk_text(call->reply, names[i]);
+        listed++;
+    }
+    reply_deferred_array(call->reply, mark, listed);
 }
 
 static void run_cat(struct command_call *call) {
@@ -377,13 +393,12 @@ static void run_cat(struct command_call *call) {
         return;
     }
     if (call->count == 2) {
-        reply_array(call->reply, count);
-        for (uint32_t i = 0; i < count; i++)
-            reply_bulk_text(call->reply, names[i]);
+        reply_categories(call, names, count);
         return;
     }
     for (uint32_t i = 0; i < count; i++) {
         if (!command_option(call, 2, names[i])) continue;
+        if ((command_category_module(i) & call->hidden_modules) != 0) break;
         reply_category(call, names[i]);
         return;
     }

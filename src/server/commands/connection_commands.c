@@ -8,6 +8,7 @@
 #include "src/server/cluster/readiness.h"
 #include "src/server/cluster/status.h"
 #include "src/server/commands/commands.h"
+#include "src/server/commands/module_list.h"
 #include "src/server/monitor/acl_log.h"
 #include "src/server/os/version.h"
 #include "storages/acl/users.h"
@@ -243,7 +244,7 @@ static void reply_hello(struct command_call *call) {
                                ? "master"
                                : status_replica_name(call_server(call), "replica"));
     reply_bulk_text(reply, "modules");
-    reply_array(reply, 0);
+    module_list_reply(call);
 }
 
 static void run_hello(struct command_call *call) {

@@ -1,6 +1,7 @@
 /* memory_commands.c: MEMORY's subcommands about the process, and MODULE LIST. What MEMORY USAGE
  * says of a key stands in storages/generic/keys.c. */
 #include "src/server/commands/commands.h"
+#include "src/server/commands/module_list.h"
 #include "src/server/os/memory_usage.h"
 #include "storages/scripts/scripts.h"
 
@@ -120,7 +121,7 @@ static void run_purge(struct command_call *call) {
 
 /* Clients ask which modules are there before they use them. */
 static void run_module_list(struct command_call *call) {
-    reply_array(call->reply, 0);
+    module_list_reply(call);
 }
 
 static void run_module_help(struct command_call *call) {

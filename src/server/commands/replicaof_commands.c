@@ -1,5 +1,6 @@
 /* replicaof_commands.c: REPLICAOF and SLAVEOF. The log's part is in storages/source/. */
 #include "src/server/commands/commands.h"
+#include "src/server/persistence/bootstrap_file.h"
 #include "src/server/replication/promotion.h"
 #include "storages/cluster/slot_rules.h"
 #include "storages/source/source_commands.h"
@@ -38,6 +39,12 @@ static void substitute(struct command_call *call) {
     call->instead_count = call->count + 1;
 }
 
+static void follow(struct command_call *call) {
+    substitute(call);
+    if (bootstrap_keeps_modules(call_server(call)))
+        call_server(call)->replicaof_args[call->instead_count++] = BYTES(SOURCE_KEEP_MODULES);
+}
+
 static void promote(struct command_call *call) {
     struct server *server = call_server(call);
     substitute(call);
@@ -62,7 +69,7 @@ static void run_replicaof(struct command_call *call) {
     else if (is_member(call_server(call), request.address))
         reply_ok(call->reply);
     else
-        substitute(call);
+        follow(call);
 }
 
 #define REPLICAOF_ROW                                                                              \

@@ -940,6 +940,10 @@ int64_t config_own_port(const struct config *config) {
     return port != 0 ? port : CONFIG_NUMBER(config, TLS_PORT);
 }
 
+bool config_chooses_modules(const struct config *config) {
+    return CONFIG_IS_GIVEN(config, ENABLED_MODULES) || config->loads_module;
+}
+
 bool config_is_witness(const struct config *config) {
     return CONFIG_NUMBER(config, RAFT_ROLE) == CONFIG_ROLE_WITNESS;
 }

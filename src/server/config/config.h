@@ -92,6 +92,7 @@ struct config {
     struct config_value values[CONFIG_ROW_COUNT];
     uint64_t system_memory;  /* bytes; set it before maxmemory is assigned. Not copied */
     bool names_contents;     /* a client names a file of a CONFIG_CONTENTS row; not copied */
+    bool loads_module;       /* it has a `loadmodule` line for a built-in module; not copied */
     struct buffer renamings; /* of rename-command: a line each, two words as a file has them; nor
                                 is this */
     struct offset_index user_index; /* of the `user` lines, by name; not copied */
@@ -150,6 +151,8 @@ bool config_is_equal(const struct config *a, const struct config *b, enum config
 bool config_encrypts_links(const struct config *config);
 /* Other nodes have to prove who they are: by a secret, or by a certificate for their address. */
 bool config_guards_peers(const struct config *config);
+/* Whether it has `enabled-modules` or a `loadmodule` line. */
+bool config_chooses_modules(const struct config *config);
 bool config_is_witness(const struct config *config);
 /* After all files and arguments: gives a witness its own defaults. */
 void config_apply_role(struct config *config);

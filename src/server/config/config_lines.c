@@ -1,5 +1,6 @@
 /* config_lines.c: see config_lines.h. */
 #include "src/server/config/config_lines.h"
+#include "storages/command/module_table.h"
 
 /* --- directives that are no rows ----------------------------------------------------------------
  */
@@ -7,7 +8,8 @@
 static const struct {
     const char *name, *error;
 } refused_directives[] = {
-    {"loadmodule", "modules are not supported: remove it"},
+    {"loadmodule",
+     "only the JSON and Bloom modules are built in, and others cannot be loaded: remove it"},
     {"sentinel",
      "the nodes need no separate Sentinel: remove it, and set sentinel-port for Sentinel clients"},
 };
@@ -48,6 +50,22 @@ static enum config_line note_renaming(struct config *config, const struct config
     return CONFIG_LINE_TAKEN;
 }
 
+/* `enabled-modules` takes precedence, wherever it is. */
+static enum config_line note_module(struct config *config, const struct config_words *words,
+                                    struct buffer *error) {
+    if (words->count < 2 || module_of_file(words->at[1]) == 0)
+        return refuse_unknown(words->at[0], error);
+    if (words->count > 2) {
+        buffer_append_format(error, "a built-in module takes no arguments: remove them, and use "
+                                    "the bf- and cf- directives");
+        return CONFIG_LINE_WRONG;
+    }
+    config->loads_module = true;
+    if (!CONFIG_IS_GIVEN(config, ENABLED_MODULES))
+        CONFIG_NUMBER(config, ENABLED_MODULES) = MODULES_ALL;
+    return CONFIG_LINE_TAKEN;
+}
+
 enum config_line config_read_line(struct config *config, struct bytes line,
                                   struct config_words *words, struct buffer *error) {
     line = config_trimmed(line);
@@ -64,6 +82,8 @@ enum config_line config_read_line(struct config *config, struct bytes line,
     }
     if (bytes_equal_ignoring_case(words->at[0], BYTES("rename-command")))
         return note_renaming(config, words, error);
+    if (bytes_equal_ignoring_case(words->at[0], BYTES("loadmodule")))
+        return note_module(config, words, error);
     enum config_id id = config_find(words->at[0]);
     if (id == CONFIG_ROW_COUNT) return refuse_unknown(words->at[0], error);
     if (!config_assign(config, id, CONFIG_FROM_FILE, words->at + 1, words->count - 1, error))

@@ -18,7 +18,8 @@
 #define CONFIG_NOTE_MEMORY "large values are always freed incrementally on the event loop"
 #define CONFIG_NOTE_DEFRAGMENTATION "active defragmentation is not supported"
 #define CONFIG_NOTE_THREADS "with io-threads, the threads always do all reads and writes of clients"
-#define CONFIG_NOTE_MODULES "modules are not supported"
+#define CONFIG_NOTE_MODULES                                                                        \
+    "modules cannot be loaded, and enabled-modules selects the built-in ones"
 #define CONFIG_NOTE_SCRIPTS "every node executes each script, and lua-budget limits it"
 #define CONFIG_NOTE_COMPRESSION "lists are not compressed in memory"
 #define CONFIG_NOTE_TITLE "the process title is the command line without its secrets"

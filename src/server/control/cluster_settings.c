@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "src/server/acl/log_arguments.h"
+#include "src/server/config/bootstrap_plan.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/storages.h"
@@ -160,9 +161,29 @@ static bool is_more_databases(enum config_id id, int64_t value) {
     return id == CONFIG_DATABASES_ROW && value > STORAGES_DATABASES_DEFAULT;
 }
 
+/* Modules must not appear to a program that began without them. So the default applies only to a
+ * cluster without data that has not served a client yet. In particular it does not apply later,
+ * when the last member that was too old for it has been upgraded. */
+static bool starts_with_modules(const struct server *server) {
+    const struct storages *storages = replica_storages(server->replica);
+    bool is_chosen = config_chooses_modules(&server->config) ||
+                     (server->plan != NULL &&
+                      server->plan->settings[CONFIG_ENABLED_MODULES_ROW].source != SETTING_DEFAULT);
+    bool has_data = server->identity.initial != 0 || storages_has_keys_from(storages, 0) ||
+                    CONFIG_STRING(&server->config, REPLICAOF)[0] != '\0' ||
+                    storages_source(storages)->generation > 0;
+    bool is_new = !has_begun(server) || (server->founded_now && server->startup_gate.is_closed);
+    return is_new && !is_chosen && !has_data;
+}
+
+static int64_t initial_value(const struct server *server, enum config_id id) {
+    if (id == CONFIG_ENABLED_MODULES_ROW && starts_with_modules(server)) return MODULES_ALL;
+    return server->cluster_settings->of_file[id];
+}
+
 static bool is_wanted(struct server *server, enum config_id id) {
     const int64_t *field = field_of(server, id);
-    if (field == NULL || server->cluster_settings->of_file[id] == *field) return false;
+    if (field == NULL || initial_value(server, id) == *field) return false;
     if (is_more_databases(id, server->cluster_settings->of_file[id]) ||
         is_more_databases(id, *field))
         return false;
@@ -188,8 +209,7 @@ static bool is_wanted(struct server *server, enum config_id id) {
 static uint32_t make_founding(struct server *server) {
     uint32_t none = begin_arguments(server, has_begun(server)), count = none;
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++)
-        if (is_wanted(server, id))
-            count = add_pair(server, count, id, server->cluster_settings->of_file[id]);
+        if (is_wanted(server, id)) count = add_pair(server, count, id, initial_value(server, id));
     return count == none ? 0 : count;
 }
 
@@ -206,6 +226,13 @@ static void note_without_effect(struct server *server) {
         /* Every upgraded cluster differs from this default. */
         if (id == CONFIG_CLUSTER_SHARD_WIDE_NUMSUB_ROW && !server->config.values[id].given)
             continue;
+        if (id == CONFIG_ENABLED_MODULES_ROW && !server->config.values[id].given) {
+            if (server->config.loads_module)
+                log_line(&server->log, LOG_LEVEL_NOTICE,
+                         "Without effect: loadmodule (the cluster's value takes precedence; CONFIG "
+                         "SET enabled-modules changes it)");
+            continue;
+        }
         struct buffer value = {0};
         config_print_number(id, wanted, &value);
         log_line(

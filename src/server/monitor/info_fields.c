@@ -32,9 +32,11 @@
 #include "src/server/psync/psync.h"
 #include "src/server/replication/source.h"
 #include "src/server/state/process_memory.h"
+#include "storages/command/module_table.h"
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/compatibility.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/scripts/scripts.h"
 
@@ -1096,6 +1098,18 @@ static void print_keyspace(const struct info_facts *facts, struct buffer *out) {
 
 static const struct info_field keyspace_fields[] = {LINES(print_keyspace)};
 
+static void print_modules(const struct info_facts *facts, struct buffer *out) {
+    uint8_t off = storages_disabled_modules(replica_storages(facts->server->replica), MODULES_ALL);
+    const struct module_row *row;
+    for (uint32_t i = 0; (row = module_row_at(i)) != NULL; i++)
+        if ((off & row->bit) == 0)
+            buffer_append_format(
+                out, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n",
+                row->listed_name, row->version);
+}
+
+static const struct info_field module_fields[] = {LINES(print_modules)};
+
 static void print_shard_id(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s", facts->shards.id);
 }
@@ -1253,7 +1267,7 @@ const struct info_section info_sections[] = {
     {"Stats", FIELDS(stats_fields), .is_default = true},
     {"Replication", FIELDS(replication_fields), .is_default = true},
     {"CPU", FIELDS(cpu_fields), .is_default = true},
-    {"Modules", {NULL, 0}, .is_default = true},
+    {"Modules", FIELDS(module_fields), .is_default = true},
     {"Commandstats", FIELDS(command_fields), .is_default = false},
     {"Errorstats", FIELDS(error_fields), .is_default = true},
     {"Latencystats", FIELDS(latency_fields), .is_default = false},

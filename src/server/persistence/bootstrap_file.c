@@ -27,6 +27,7 @@ struct bootstrap {
 
 /* The two timeouts must fit together, so they always come from the same source. */
 static bool is_given(const struct config *config, enum config_id id) {
+    if (id == CONFIG_ENABLED_MODULES_ROW) return config_chooses_modules(config);
     if (id != CONFIG_RAFT_HEARTBEAT_INTERVAL_ROW && id != CONFIG_RAFT_ELECTION_TIMEOUT_ROW)
         return config->values[id].given;
     return CONFIG_IS_GIVEN(config, RAFT_HEARTBEAT_INTERVAL) ||
@@ -118,6 +119,20 @@ void bootstrap_prefer_redis_8(struct server *server) {
     if (has_level && setting->source == SETTING_DEFAULT)
         *setting =
             (struct planned_setting){.source = SETTING_FROM_BACKUP, .value = COMPATIBILITY_REDIS_8};
+}
+
+void bootstrap_need_modules(struct server *server) {
+    struct planned_setting *setting = &server->bootstrap->own.settings[CONFIG_ENABLED_MODULES_ROW];
+    if (setting->source == SETTING_DEFAULT)
+        *setting = (struct planned_setting){.source = SETTING_FROM_BACKUP, .value = MODULES_ALL};
+}
+
+bool bootstrap_keeps_modules(const struct server *server) {
+    const struct bootstrap_plan *plan = server->plan;
+    bool is_planned =
+        plan != NULL && plan->settings[CONFIG_ENABLED_MODULES_ROW].source == SETTING_FROM_FILE;
+    return storages_level(replica_storages(server->replica)) >= LEVEL_OF_MODULES &&
+           (is_planned || config_chooses_modules(&server->config));
 }
 
 /* --- the file --------------------------------------------------------------------------------- */

@@ -20,11 +20,13 @@
 #include "src/server/persistence/former_role.h"
 #include "src/server/persistence/restore.h"
 #include "storages/generic/cluster_mode.h"
+#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/snapshot/aof_read.h"
 #include "storages/snapshot/rdb_read.h"
+#include "storages/structures/settings.h"
 
 enum { PIECE_SIZE = 1 << 20 };
 static const uint64_t progress_every_us = 1000 * 1000;
@@ -166,6 +168,22 @@ static bool fail_for_level(struct import *import) {
     return true;
 }
 
+/* True if it has failed. The readers have turned the modules on if the data uses one. The first
+ * snapshot must not have that setting, which enters the log with the others. */
+static bool take_modules(struct import *import) {
+    if (storages_settings(import->storages)->enabled_modules == 0) return false;
+    storages_set_modules(import->storages, 0);
+    bootstrap_need_modules(import->server);
+    if (CONFIG_NUMBER(&import->server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_MODULES)
+        return false;
+    import->failed = true;
+    buffer_append_format(import->error,
+                         "%s/%s has JSON documents, filters or sketches, which need feature level "
+                         "%d: remove raft-peer-protocol",
+                         import->server->directory, import->name, LEVEL_OF_MODULES);
+    return true;
+}
+
 /* True if it has failed. The node would otherwise start without the mode that it was given. */
 static bool conflicts_with_cluster_mode(struct import *import) {
     char room[CLUSTER_OBSTACLE_SIZE];
@@ -212,7 +230,8 @@ static bool finish_reading(struct import *import) {
     if (!bootstrap_take_feeds(import->server, import->reader, import->storages))
         return fail(import, "its change feeds are corrupt");
     if (needs_higher_level(import)) return fail_for_level(import);
-    if (conflicts_with_cluster_mode(import)) return true;
+    storages_need_modules(import->storages, rdb_reader_statistics(import->reader).modules);
+    if (take_modules(import) || conflicts_with_cluster_mode(import)) return true;
     if (!rdb_reader_is_ours(import->reader) && continue_as_replica(import)) return true;
     if (rdb_reader_is_of_redis_8(import->reader)) bootstrap_prefer_redis_8(import->server);
     take_digest(import);
@@ -250,6 +269,7 @@ static bool read_piece(struct import *import) {
 static bool finish_log(struct import *import) {
     struct aof_statistics statistics = aof_reader_statistics(import->log_reader);
     if (needs_higher_level(import)) return fail_for_level(import);
+    if (take_modules(import)) return true;
     if (conflicts_with_cluster_mode(import) || continue_as_replica(import)) return true;
     if (statistics.has_newer_base) bootstrap_prefer_redis_8(import->server);
     take_digest(import);

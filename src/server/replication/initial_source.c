@@ -2,6 +2,7 @@
 #include "src/server/replication/initial_source.h"
 
 #include "src/server/acl/log_arguments.h"
+#include "src/server/persistence/bootstrap_file.h"
 #include "src/server/replication/source.h"
 #include "storages/source/source_commands.h"
 
@@ -41,6 +42,7 @@ static bool prepare(struct server *server, struct log_arguments *arguments) {
     const struct bytes args[] = {BYTES("raft"), BYTES("replicaof"), words[0], words[1],
                                  BYTES("initial")};
     log_arguments_add_all(arguments, args, COUNT_OF(args));
+    if (bootstrap_keeps_modules(server)) log_arguments_add(arguments, BYTES(SOURCE_KEEP_MODULES));
     return true;
 }
 

@@ -194,7 +194,7 @@ struct server {
     struct source_driver *source;
     bool initial_source_waits;         /* the directive replicaof is not in the log yet */
     struct promotion *promotions;      /* in progress: promotion.h */
-    struct bytes replicaof_args[5];    /* scratch of replicaof_commands.c */
+    struct bytes replicaof_args[6];    /* scratch of replicaof_commands.c */
     struct migration *migrations;      /* under way: migration.h */
     struct file_command *file_command; /* whose job is running: file_command.h; or NULL */
     const char *redis_log;             /* aof_import.h; NULL: there is none, or it does not count */

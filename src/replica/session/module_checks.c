@@ -1,0 +1,54 @@
+/* module_checks.c: see module_checks.h.
+ *
+ * Programs choose a storage format by whether a command is unknown, so that reply must never come
+ * from stale state. */
+#include "src/replica/session/module_checks.h"
+
+#include "storages/keyspace/enabled_modules.h"
+
+/* With raft-read-mode local, a node never catches up first. */
+static bool may_refuse(struct replica *replica, const struct session *session,
+                       const struct command *command) {
+    bool log_decides = replica->config.read_mode == REPLICA_READ_LOCAL &&
+                       command->place == COMMAND_LOG && !session->in_multi &&
+                       storages_level(replica->storages) >= LEVEL_OF_MODULES;
+    return !log_decides && session_is_current(replica, session);
+}
+
+struct verdict check_module(struct replica *replica, struct session *session,
+                            const struct command *command) {
+    _Static_assert(sizeof(replica->refusal_text) >= MODULE_REFUSAL_SIZE, "it has room");
+    if (!command_is_disabled(replica->storages, command) || replica->state != REPLICA_RUNNING)
+        return verdict_run();
+    if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
+    bool has_level = storages_level(replica->storages) >= LEVEL_OF_MODULES;
+    if (may_refuse(replica, session, command) || (!has_level && !replica_level_may_rise(replica)))
+        return verdict_refuse(
+            REASON_FEATURE_LEVEL,
+            command_disabled_error(replica->storages, command, replica->refusal_text));
+    if (has_level) return verdict_run(); /* It is checked again where it runs. */
+    if (replica->now.now_us - session->last_active_us < replica->config.unsealed_wait_us)
+        return verdict_wait(REASON_STALE_STATE);
+    return verdict_refuse(REASON_UNAVAILABLE, "CLUSTERDOWN no leader has confirmed whether this "
+                                              "command's module is on: not executed");
+}
+
+struct verdict prefer_unknown_command(struct replica *replica, struct session *session,
+                                      const struct command *command, struct verdict refusal) {
+    /* A full sync may still turn the module on. */
+    bool is_read_only = refusal.reason == REASON_SOURCE &&
+                        storages_source(replica->storages)->phase != SOURCE_LOADING;
+    if (!is_read_only && refusal.reason != REASON_PERMISSION &&
+        refusal.reason != REASON_OUT_OF_MEMORY && refusal.reason != REASON_NOT_ALLOWED)
+        return refusal;
+    struct verdict verdict = check_module(replica, session, command);
+    return verdict.kind == VERDICT_RUN ? refusal : verdict;
+}
+
+bool replica_module_refuses(const struct replica *replica, const struct command *command,
+                            struct reply *reply) {
+    char room[MODULE_REFUSAL_SIZE];
+    if (!command_is_disabled(replica->storages, command)) return false;
+    reply_error(reply, command_disabled_error(replica->storages, command, room));
+    return true;
+}

@@ -1,0 +1,29 @@
+/* module_checks.h: makes the commands of a module that is off unknown (`enabled-modules`). */
+#pragma once
+
+#include "src/replica/session/node_checks.h"
+
+/* For a command with a module. It is refused only if this node's state is current. */
+struct verdict check_module(struct replica *replica, struct session *session,
+                            const struct command *command);
+
+/* Every command of a module needs LEVEL_OF_MODULES, so other commands pay no further branch. */
+static inline struct verdict check_module_and_level(struct replica *replica,
+                                                    struct session *session,
+                                                    const struct request *request) {
+    uint32_t level = request_level(request);
+    if (LIKELY(level == 0)) return verdict_run();
+    struct verdict verdict = request->command->module == 0
+                                 ? verdict_run()
+                                 : check_module(replica, session, request->command);
+    return verdict.kind == VERDICT_RUN ? check_feature_level(replica, session, request) : verdict;
+}
+
+/* An unknown command gets no other error. Returns the verdict that replaces this refusal. */
+struct verdict prefer_unknown_command(struct replica *replica, struct session *session,
+                                      const struct command *command, struct verdict refusal);
+
+/* For a command of a module where it runs, because the setting may have changed since its
+ * admission. True after an error reply. */
+bool replica_module_refuses(const struct replica *replica, const struct command *command,
+                            struct reply *reply);

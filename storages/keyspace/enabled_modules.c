@@ -1,0 +1,38 @@
+/* enabled_modules.c: see enabled_modules.h. */
+#include "storages/keyspace/enabled_modules.h"
+
+#include <stdio.h>
+
+#include "storages/command/module_table.h"
+#include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
+
+uint8_t storages_disabled_modules(const struct storages *storages, uint8_t modules) {
+    return (uint8_t)(modules & ~storages->settings.enabled_modules);
+}
+
+const char *command_disabled_error(const struct storages *storages, const struct command *command,
+                                   char room[static MODULE_REFUSAL_SIZE]) {
+    snprintf(room, MODULE_REFUSAL_SIZE,
+             "ERR unknown command '%s': the module %s is off: %sadd it with CONFIG SET "
+             "enabled-modules",
+             command->name, module_name(command->module),
+             storages->level < LEVEL_OF_MODULES ? "upgrade all nodes, then " : "");
+    return room;
+}
+
+void storages_set_modules(struct storages *storages, uint8_t modules) {
+    if (storages->settings.enabled_modules == modules) return;
+    storages->settings.enabled_modules = modules;
+    storages_mix_digest(storages, modules);
+}
+
+void storages_need_modules(struct storages *storages, uint8_t modules) {
+    if (storages_disabled_modules(storages, modules) != 0)
+        storages_set_modules(storages, MODULES_ALL);
+}
+
+bool module_error_is_expected(const struct command *command, struct bytes reply) {
+    if (command->module != MODULE_BLOOM || reply.size == 0) return false;
+    return reply.data[0] == '*' || bytes_equal(reply, BYTES("-ERR non scaling filter is full\r\n"));
+}

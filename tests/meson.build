@@ -71,6 +71,7 @@ if get_option('tests') and not get_option('fuzzing')
     'lzf': [base],
     'halt': [replica],
     'level': [replica],
+    'module_table': [storages],
     'lua_power': [lua, libm],
     'lua_random': [lua],
     'lua_libraries': [lua],

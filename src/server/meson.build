@@ -6,7 +6,7 @@ config_sources = files(
   'config/time_text.c',
 )
 config_lib = static_library('config', config_sources, include_directories: root)
-config = declare_dependency(link_with: config_lib, include_directories: root, dependencies: [base, libm])
+config = declare_dependency(link_with: config_lib, include_directories: root, dependencies: [storages, libm])
 
 # How the configurations of a new cluster's nodes are merged: pure as well.
 bootstrap_plan_lib = static_library('bootstrap_plan', files('config/bootstrap_plan.c'), include_directories: root)

@@ -17,10 +17,11 @@ DOCUMENTATION = re.compile(r"(@tidy )?(\w+ HELP|COMMAND (DOCS|INFO)( .*)?|COMMAN
 
 
 class Reference:
-    def __init__(self, name, directory, compatibility):
+    def __init__(self, name, directory, compatibility, modules="none"):
         self.name = name
         self.directory = directory
         self.hamok_arguments = ["--redis-compatibility", compatibility] if compatibility else []
+        self.hamok_arguments += ["--enabled-modules", modules] if modules else []
 
     def path(self, family):
         return os.path.join(self.directory, family + ".corpus")
@@ -34,9 +35,10 @@ REDIS_7 = Reference("redis-7.0", DIRECTORY, None)
 REDIS_8 = Reference("redis-8", os.path.join(DIRECTORY, "redis-8"), "8")
 VALKEY_9 = Reference("valkey-9", os.path.join(DIRECTORY, "valkey-9"), "8")
 ALL = (REDIS_7, REDIS_8, VALKEY_9)
-# Redis 8.8 with its modules. It is not in ALL, because scripts/record-corpus has no questions for it.
-MODULES = Reference("modules", os.path.join(DIRECTORY, "modules"), "8")
-MODULE_DUMPS = Reference("module dumps", os.path.join(MODULES.directory, "dumps"), "8")
+# Redis 8.8 with its modules, which Hamok has by default. It is not in ALL, because scripts/record-corpus
+# has no questions for it.
+MODULES = Reference("modules", os.path.join(DIRECTORY, "modules"), "8", modules=None)
+MODULE_DUMPS = Reference("module dumps", os.path.join(MODULES.directory, "dumps"), "8", modules=None)
 
 
 def identify(address):

@@ -300,7 +300,7 @@ Test(source, stops_at_what_it_cannot_apply) {
     static const struct {
         const char *stream, *error;
     } cases[] = {
-        {"JSON.SET doc . 1", "cannot apply: JSON.SET doc"},
+        {"TS.ADD series * 1", "cannot apply: TS.ADD series"},
         {"MULTI\r\nINCR after\r\nVADD v\r\nEXEC", "cannot apply: VADD v"},
         {"GET k", "cannot apply: GET k"},
         {"RAFT EVICT x", "cannot apply: RAFT EVICT"},

@@ -247,13 +247,16 @@ Test(settings, keep_their_released_hashes) {
     cr_expect_eq(settings_shard_hash(&settings), 0x6ff610c851fa9067);
 }
 
-Test(settings, differ_between_shards_unless_they_belong_to_raft) {
+/* A group that joins adopts enabled-modules. */
+Test(settings, differ_between_shards_unless_they_belong_to_raft_or_are_adopted) {
     const struct storages_settings defaults = settings_defaults();
     for (uint32_t i = 0; i < SETTING_ROW_COUNT; i++) {
         struct storages_settings changed = defaults;
         (*settings_field(&changed, bytes_of_text(settings_name(i))))++;
         cr_expect_neq(settings_digest(&changed, 1), settings_digest(&defaults, 1));
         cr_expect_eq(settings_shard_hash(&changed) == settings_shard_hash(&defaults),
-                     strncmp(settings_name(i), "raft-", 5) == 0, "%s", settings_name(i));
+                     strncmp(settings_name(i), "raft-", 5) == 0 ||
+                         strcmp(settings_name(i), "enabled-modules") == 0,
+                     "%s", settings_name(i));
     }
 }

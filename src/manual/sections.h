@@ -287,6 +287,9 @@
         "How many seconds a new stream remembers an idempotent ID of XADD. See XCFGSET.")          \
     DIRECTIVE(STREAM_IDMP_MAXSIZE,                                                                 \
         "How many idempotent IDs a new stream remembers for each producer.")                       \
+    DIRECTIVE(ENABLED_MODULES,                                                                     \
+        "The built-in modules whose commands exist: json, bloom, all or none. Without this "       \
+        "directive, a new cluster without data starts with all, and an upgraded one with none.")   \
     DIRECTIVE(BF_ERROR_RATE,                                                                       \
         "The false positive rate of a new Bloom filter, unless its command gives one. A rate "     \
         "above 0.25 is used as 0.25.")                                                             \
@@ -401,6 +404,9 @@
         "An idle replication stream gets a PING after this many seconds.")                         \
     DIRECTIVE(REPL_TIMEOUT,                                                                        \
         "A replication connection is closed after this many seconds without progress.")            \
+    DIRECTIVE(REPLICA_MODULES,                                                                     \
+        "The modules that all Redis replicas of this node have: json, bloom or both. The node "    \
+        "refuses a replica while the data needs a module that is not listed.")                     \
     DIRECTIVE(REPL_CHECK_FEATURES,                                                                 \
         "Whether to refuse a Redis replica that may be too old for the data, such as hash "        \
         "fields with an expiry. Set it to no for Redis 7.4, which cannot be told from 7.0.")       \

@@ -291,6 +291,12 @@ test('maxmemory_clients_long', find_program('test-client-memory'), suite: ['clus
 test('skips', find_program('test-skips'), suite: ['cluster', 'heavy'], timeout: 300, args: [hamok_server])
 test('migrate', find_program('test-migrate'), suite: ['cluster', 'threaded'], timeout: 200, args: [hamok_server])
 
+# JSON, filters and sketches with Hamok's other features.
+foreach name : ['features', 'replicas', 'backups']
+  test('module_' + name, find_program('test-module-' + name), suite: ['cluster', 'once'], timeout: 200,
+    args: [hamok_server])
+endforeach
+
 # Real replicas behind Hamok. HAMOK_REDIS_8 and HAMOK_VALKEY name the newer servers.
 psync = find_program('test-psync')
 psync_data = find_program('test-psync-data')
@@ -319,6 +325,7 @@ foreach kind, suites : {'one': ['heavy'], 'follower': ['full', 'heavy']}
   test('corpus_modules_' + kind, find_program('test-corpus'), args: [hamok_server, kind, '--modules'],
     suite: ['corpus'] + (kind == 'one' ? [] : ['once', 'full']), timeout: 900, priority: 1)
 endforeach
+test('modules', find_program('test-modules'), suite: 'cluster', timeout: 300, args: [hamok_server])
 test('module_dumps', find_program('../migration/test-module-dumps'), suite: 'corpus', timeout: 200,
   args: [hamok_server])
 

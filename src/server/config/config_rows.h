@@ -18,7 +18,8 @@
 #define CONFIG_NOTE_MEMORY "large values are always freed incrementally on the event loop"
 #define CONFIG_NOTE_DEFRAGMENTATION "active defragmentation is not supported"
 #define CONFIG_NOTE_THREADS "with io-threads, the threads always do all reads and writes of clients"
-#define CONFIG_NOTE_MODULES "modules are not supported"
+#define CONFIG_NOTE_MODULES                                                                        \
+    "modules cannot be loaded, and enabled-modules selects the built-in ones"
 #define CONFIG_NOTE_SCRIPTS "every node executes each script, and lua-budget limits it"
 #define CONFIG_NOTE_COMPRESSION "lists are not compressed in memory"
 #define CONFIG_NOTE_TITLE "the process title is the command line without its secrets"
@@ -36,6 +37,7 @@
 #define CONFIG_AS_MEMORY .kind = CONFIG_MEMORY
 #define CONFIG_AS_FRACTION .kind = CONFIG_FRACTION
 #define CONFIG_EVENT_CLASSES .kind = CONFIG_EVENTS
+#define CONFIG_MODULE_NAMES .kind = CONFIG_MODULES
 #define CONFIG_YES_NO .kind = CONFIG_BOOLEAN
 #define CONFIG_ANY_TEXT .kind = CONFIG_TEXT
 #define CONFIG_PERCENT .kind = CONFIG_MEMORY_OR_PERCENT, .minimum = 0, .maximum = INT64_MAX
@@ -177,7 +179,7 @@
     SETTING(STREAM_NODE_MAX_ENTRIES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                \
     SETTING(STREAM_IDMP_DURATION, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                   \
     SETTING(STREAM_IDMP_MAXSIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                    \
-    SETTING(ENABLED_MODULES, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                        \
+    SETTING(ENABLED_MODULES, NULL, NULL, CONFIG_MUTABLE, CONFIG_MODULE_NAMES)                      \
     SETTING(BF_ERROR_RATE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_FRACTION)                         \
     SETTING(BF_INITIAL_SIZE, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                        \
     SETTING(BF_EXPANSION_FACTOR, NULL, NULL, CONFIG_MUTABLE, CONFIG_AS_INTEGER)                    \
@@ -332,6 +334,8 @@
       CONFIG_MUTABLE, NULL, CONFIG_INTEGER_OF(0, INT64_MAX))                                       \
     X(REPL_CHECK_FEATURES, "repl-check-features", NULL, "yes",                                     \
       CONFIG_MUTABLE, NULL, CONFIG_YES_NO)                                                         \
+    X(REPLICA_MODULES, "replica-modules", NULL, "",                                                \
+      CONFIG_MUTABLE, NULL, CONFIG_MODULE_NAMES)                                                   \
     X(REPL_DISKLESS_SYNC, "repl-diskless-sync", NULL, "yes",                                       \
       CONFIG_MUTABLE, CONFIG_NOTE_REPLICATION, CONFIG_YES_NO)                                      \
     X(REPL_DISKLESS_SYNC_DELAY, "repl-diskless-sync-delay", NULL, "5",                             \

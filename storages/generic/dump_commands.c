@@ -3,11 +3,11 @@
 #include "storages/generic/dump_commands.h"
 
 #include "storages/command/module_table.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/generic/restore_effect.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/costs.h"
-#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/expiry.h"
 #include "storages/keyspace/state.h"

@@ -4,6 +4,7 @@ storages_sources += files(
   'effects_commands.c',
   'emitter_commands.c',
   'defragment.c',
+  'enabled_modules.c',
   'eviction.c',
   'feed_commands.c',
   'feed_entries.c',

@@ -7,7 +7,6 @@ storages_sources += files(
   'databases.c',
   'deadlines.c',
   'digest.c',
-  'enabled_modules.c',
   'events.c',
   'field_schedule.c',
   'forecast.c',

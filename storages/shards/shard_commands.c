@@ -2,7 +2,7 @@
 #include "storages/shards/shard_commands.h"
 
 #include "base/hash.h"
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/shards/shard_entries.h"

@@ -3,7 +3,7 @@
 
 #include "base/number.h"
 #include "storages/effects/effects.h"
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/key_change.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"

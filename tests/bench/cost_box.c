@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "src/lua/script_commands.h"
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/work.h"
 
 /* The variables of the cases. A script builds only those that it mentions. Members, positions and

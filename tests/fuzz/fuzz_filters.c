@@ -4,7 +4,7 @@
  * An input starts with 'b' or 'c' for the chunks of a Bloom or Cuckoo filter. Each chunk is two
  * bytes for its cursor, one for its size, and its data. Any other input is a payload without
  * version and checksum. */
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "resp/parse_reply.h"
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/storages.h"
 #include "tests/generator/samples.h"
 #include "tests/generator/templates.h"

@@ -3,7 +3,7 @@
 #include "tests/unit/feed_model.h"
 
 #include "base/memory.h"
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/stream/stream.h"

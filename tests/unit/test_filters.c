@@ -10,7 +10,7 @@
 #include "storages/filter/bloom.h"
 #include "storages/filter/filter_access.h"
 #include "storages/filter/logarithm.h"
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
 #include "storages/rdb/rdb_codec.h"

@@ -10,7 +10,7 @@
 #include "src/replica/session/session_internal.h"
 #include "src/replica/session/slot_checks.h"
 #include "src/replica/state/task.h"
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 
 /* --- a command that is first in the reply queue ----------------------------------------------- */
 

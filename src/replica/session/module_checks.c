@@ -4,7 +4,7 @@
  * from stale state. */
 #include "src/replica/session/module_checks.h"
 
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 
 /* With raft-read-mode local, a node never catches up first. */
 static bool may_refuse(struct replica *replica, const struct session *session,

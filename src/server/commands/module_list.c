@@ -2,7 +2,7 @@
 #include "src/server/commands/module_list.h"
 
 #include "storages/command/module_table.h"
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 
 void module_list_reply(struct command_call *call) {
     struct reply *reply = call->reply;

@@ -34,9 +34,9 @@
 #include "src/server/state/process_memory.h"
 #include "storages/command/module_table.h"
 #include "storages/emitter/emitter.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/compatibility.h"
-#include "storages/keyspace/enabled_modules.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/scripts/scripts.h"
 

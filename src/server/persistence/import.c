@@ -20,7 +20,7 @@
 #include "src/server/persistence/former_role.h"
 #include "src/server/persistence/restore.h"
 #include "storages/generic/cluster_mode.h"
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"

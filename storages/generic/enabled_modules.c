@@ -1,5 +1,5 @@
 /* enabled_modules.c: see enabled_modules.h. */
-#include "storages/keyspace/enabled_modules.h"
+#include "storages/generic/enabled_modules.h"
 
 #include <stdio.h>
 

@@ -142,6 +142,21 @@ static void apply_to_string(struct feed_model *model, const struct entry *entry)
         (void)RUN(model, data, BYTES("del"), key);
 }
 
+static void apply_to_document(struct feed_model *model, const struct entry *entry) {
+    struct storages *data = model->data;
+    struct bytes key = entry->parts[KEY];
+    expect_old(model, entry, RUN(model, data, BYTES("json.get"), key));
+    if (has(entry, NEW))
+        (void)RUN(model, data, BYTES("json.set"), key, BYTES("$"), entry->parts[NEW]);
+    else
+        (void)RUN(model, data, BYTES("del"), key);
+}
+
+static bool is_document(const struct feed_model *model, struct bytes key) {
+    const struct item *item = keyspace_physical(model->data, 0, key);
+    return item != NULL && item_type(item) == ITEM_JSON;
+}
+
 static void apply_to_hash(struct feed_model *model, const struct entry *entry) {
     struct storages *data = model->data;
     struct bytes key = entry->parts[KEY], field = entry->parts[FIELD];
@@ -179,6 +194,9 @@ static bool apply(struct feed_model *model, const struct entry *entry) {
         (void)RUN(model, data, event, key, entry->parts[NEW]);
     else if (is_among(event, "lpop rpop"))
         expect_old(model, entry, RUN(model, data, event, key));
+    else if (bytes_equal(bytes_slice(event, 0, 5), BYTES("json.")) ||
+             (is_among(event, "del expired") && is_document(model, key)))
+        apply_to_document(model, entry);
     else if (has(entry, OLD) || has(entry, NEW) || is_among(event, "del expired"))
         apply_to_string(model, entry);
     else

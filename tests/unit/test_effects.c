@@ -213,6 +213,37 @@ static const struct effect_case stream_cases[] = {
     {"xgroup destroy s g", as_given},
 };
 
+static const struct effect_case json_cases[] = {
+    {"%level 17", NULL},
+    {"json.set k . '[ [1], [], true, \"s\", {} ]'",
+     "SELECT 0; JSON.SET k $ [[1],[],true,\"s\",{}]"},
+    {"json.set k $ 1 nx", ""},
+    {"json.set k [-1].a 1e2 nx", "JSON.SET k $[4][\"a\"] 100.0"},
+    {"json.merge k $[4] '{\"a\":null,\"b\":2}'", "JSON.MERGE k $[4] {\"a\":null,\"b\":2}"},
+    {"json.merge k $[4].b 3", "JSON.SET k $[4][\"b\"] 3"},
+    {"json.numincrby k $..b 1", "JSON.SET k $[4][\"b\"] 4"},
+    {"json.nummultby k $..b 2", "JSON.SET k $[4][\"b\"] 8"},
+    {"json.numpowby k $..b 2", "JSON.SET k $[4][\"b\"] 64"},
+    {"json.set k '$[4][\" c\"]' 1", "JSON.SET k $[4] {\"b\":64,\" c\":1}"},
+    {"json.del k '$[4][\" c\"]'", "JSON.SET k $[4] {\"b\":64}"},
+    {"json.forget k $..b", "JSON.DEL k $[4][\"b\"]"},
+    {"json.toggle k $.*", "JSON.SET k $[2] false"},
+    {"json.strappend k [3] '\"t\"'", "JSON.STRAPPEND k $[3] \"t\""},
+    {"json.arrappend k $[0] 2 3", "JSON.ARRAPPEND k $[0] 2 3"},
+    {"json.arrappend k $[1] 2", "JSON.SET k $[1] [2]"},
+    {"json.arrinsert k $[0] -1 4", "JSON.ARRINSERT k $[0] -1 4"},
+    {"json.arrpop k $[0] 99", "JSON.ARRPOP k $[0] 3"},
+    {"json.arrtrim k $[0] 1 -1", "JSON.ARRTRIM k $[0] 1 -1"},
+    {"json.numincrby k $[0].* 1", "JSON.SET k $[0] [3,5]"},
+    {"json.clear k $[1]", "JSON.SET k $[1] []"},
+    {"json.clear k $[1]", ""},
+    {"json.arrpop k $[1]", ""},
+    {"json.del k $[-1]", "JSON.DEL k $[4]"},
+    {"json.del k $[0,2]", "JSON.SET k $ [[],\"st\"]"},
+    {"json.mset k [0] 1 new . 2", "MULTI; JSON.SET k $[0] 1; JSON.SET new $ 2; EXEC"},
+    {"json.del k $.*", "DEL k"},
+};
+
 static const struct effect_case filter_cases[] = {
     {"%level 17", NULL},
     {"raft set bf-initial-size 7 bf-expansion-factor 3 cf-bucket-size 1 cf-initial-size 9", NULL},
@@ -407,6 +438,7 @@ Test(effects, every_write_emits_what_is_listed) {
     run_cases(list_cases, COUNT_OF(list_cases), has_emitted);
     run_cases(set_cases, COUNT_OF(set_cases), has_emitted);
     run_cases(stream_cases, COUNT_OF(stream_cases), has_emitted);
+    run_cases(json_cases, COUNT_OF(json_cases), has_emitted);
     run_cases(filter_cases, COUNT_OF(filter_cases), has_emitted);
     run_cases(unit_cases, COUNT_OF(unit_cases), has_emitted);
     run_binary_cases(has_emitted);

@@ -27,15 +27,19 @@ enum {
 /* --- errors ----------------------------------------------------------------------------------- */
 
 void json_rewind(struct json_call *json) {
-    reply_rewind(json->call->reply, json->reply_mark);
+    if (!json->has_failed) reply_rewind(json->call->reply, json->reply_mark);
+}
+
+static size_t reply_size(const struct command_call *call) {
+    return call->reply->out == NULL ? 0 : call->reply->out->size;
 }
 
 /* Returns the reply for the error. Only the first error counts. */
 static struct reply *begin_error(struct json_call *json, struct reply *nowhere) {
     *nowhere = (struct reply){.protocol = 2};
     if (json->has_failed || json->is_admitted) return nowhere;
-    json->has_failed = true;
     json_rewind(json);
+    json->has_failed = true;
     return json->call->reply;
 }
 
@@ -62,7 +66,7 @@ static void settle_work(struct json_call *json) {
     json->granted = json->budget.work;
 }
 
-static void raise_path_limit(struct json_call *json, uint64_t units) {
+void json_raise_path_limit(struct json_call *json, uint64_t units) {
     if (json->is_admitted || json->budget.work == 0) return;
     settle_work(json);
     json->path_limit += units;
@@ -76,8 +80,10 @@ void json_admit_rest(struct json_call *json) {
     json->granted = json->budget.work = UINT64_MAX;
 }
 
-/* Ends the evaluation without counting the rest of the budget. */
+/* Ends the evaluation after an error, without counting the rest of the budget. A command may notice
+ * that only after it has written more of its reply. */
 static bool abandon(struct json_call *json) {
+    if (json->error_end == 0) json->error_end = reply_size(json->call);
     settle_work(json);
     json->granted = json->budget.work = 0;
     return false;
@@ -89,7 +95,12 @@ bool json_pay(struct json_call *json, uint64_t units) {
         return true;
     }
     if (json->budget.work == 0) return false;
-    if (work_try(json->call, units)) return true;
+    settle_work(json);
+    if (work_try(json->call, units)) {
+        uint64_t left = work_left(json->call);
+        if (left < json->granted) json->granted = json->budget.work = left;
+        return true;
+    }
     json->has_failed = true;
     return abandon(json);
 }
@@ -118,10 +129,14 @@ static bool permits(struct json_budget *budget, uint64_t bytes) {
     return json_fail(json, "ERR the changes of the document exceed 1 GiB") || abandon(json);
 }
 
+/* Another server has run the command already, so it must have the same result here. */
+static bool is_copied(const struct command_call *call) {
+    return call->is_imported || command_is_from_source(call);
+}
+
 size_t json_size_max(const struct json_call *json) {
     int64_t size = storages_settings(json->call->storages)->proto_max_bulk_len;
-    bool is_copied = json->call->is_imported || command_is_from_source(json->call);
-    return size > JSON_SIZE_MAX || is_copied ? JSON_SIZE_MAX : (size_t)size;
+    return size > JSON_SIZE_MAX || is_copied(json->call) ? JSON_SIZE_MAX : (size_t)size;
 }
 
 static void report_exhaustion(struct json_call *json) {
@@ -134,17 +149,17 @@ static void report_exhaustion(struct json_call *json) {
 }
 
 void json_call_run(struct command_call *call, void (*run)(struct json_call *json)) {
-    const struct buffer *out = call->reply->out;
     struct json_call json = {.budget = {1, permits},
                              .granted = 1,
                              .call = call,
-                             .reply_mark = out == NULL ? 0 : out->size,
+                             .reply_mark = reply_size(call),
                              .match_capacity = 1};
     json.matches = &json.first_match;
     json.edits.budget = &json.budget;
-    raise_path_limit(&json, PATH_LIMIT_BASE);
+    json_raise_path_limit(&json, is_copied(call) ? UINT64_MAX / 2 : PATH_LIMIT_BASE);
     if (json.budget.work > 0) run(&json);
     settle_work(&json);
+    if (UNLIKELY(json.error_end > 0)) reply_rewind(call->reply, json.error_end);
     if (json.budget.work == 0 && !json.has_failed) report_exhaustion(&json);
     if (json.matches != &json.first_match) memory_release(json.matches);
     if (json.path.nodes.data != NULL || json.path.texts.data != NULL) json_path_clear(&json.path);
@@ -161,7 +176,7 @@ void json_use_item(struct json_call *json, struct bytes key, struct item *item) 
     json->match_count = 0;
     json->edits.list.size = json->edits.made.size = 0;
     json->is_touched = false;
-    raise_path_limit(json, (uint64_t)json->root.size * PATH_LIMIT_PER_BYTE);
+    json_raise_path_limit(json, (uint64_t)json->root.size * PATH_LIMIT_PER_BYTE);
 }
 
 bool json_open(struct json_call *json, struct bytes key) {
@@ -180,7 +195,6 @@ bool json_integer_argument(struct json_call *json, uint32_t at, int64_t *value) 
            json_fail(json, "Couldn't parse as integer");
 }
 
-/* Building a tree scans the text once for each level. */
 bool json_parse_value(struct json_call *json, struct bytes text, struct json_given *value) {
     size_t at = json->values.size, size_max = json_size_max(json);
     struct json_parse_options options = {at < size_max ? size_max - at : 0,
@@ -193,7 +207,7 @@ bool json_parse_value(struct json_call *json, struct bytes text, struct json_giv
     }
     struct json_parsed parsed = json_parse(text, options, &json->values);
     size_t size = json->values.size - at;
-    if (!json_pay(json, parsed.work + size / 8 * parsed.depth)) return false;
+    if (!json_pay(json, parsed.work)) return false;
     if (parsed.status == JSON_NOT_UTF8) return json_fail(json, "Couldn't parse as UTF-8 string");
     if (parsed.status == JSON_TOO_LARGE && at + options.size_max < size_max)
         return json_require(json, allowance_require_scratch, at + options.size_max + 1);
@@ -206,7 +220,7 @@ bool json_parse_value(struct json_call *json, struct bytes text, struct json_giv
     }
     *value = (struct json_given){{(uint32_t)at, (uint32_t)size}, parsed.depth};
     json->edits.given = buffer_bytes(&json->values);
-    raise_path_limit(json, (uint64_t)size * PATH_LIMIT_PER_BYTE);
+    json_raise_path_limit(json, (uint64_t)size * PATH_LIMIT_PER_BYTE);
     return true;
 }
 
@@ -258,9 +272,7 @@ static bool collect(struct json_visitor *visitor, const struct json_match *match
 
 /* Returns the number of matches, which may be more than were stored. */
 static uint64_t evaluate(struct json_call *json, uint64_t count_max) {
-    struct command_call *call = json->call;
-    struct json_query query = {&json->path, json->root, &json->budget,
-                               call->is_imported || command_is_from_source(call)};
+    struct json_query query = {&json->path, json->root, &json->budget, is_copied(json->call)};
     struct collector collector = {{collect}, json, json->match_count, count_max};
     json_select(&query, &collector.visitor);
     return collector.count;
@@ -276,7 +288,7 @@ bool json_add_matches(struct json_call *json, bool only_first) {
         uint64_t capacity = count + json->match_count;
         if (!permits(&json->budget, capacity * sizeof(*json->matches))) return false;
         set_capacity(json, (uint32_t)capacity);
-        raise_path_limit(json, before - json->budget.work);
+        json_raise_path_limit(json, before - json->budget.work);
         (void)evaluate(json, count);
     }
     json->match_count = (uint32_t)count;

@@ -22,6 +22,7 @@ struct json_call {
     uint64_t path_limit;       /* what is left of the limit for paths, as of then */
     struct command_call *call;
     size_t reply_mark;
+    size_t error_end; /* in the reply, if a limit has ended the plan; otherwise 0 */
     bool has_failed;
     bool is_admitted; /* the command has been checked as a whole, so no limit applies any more */
 
@@ -61,6 +62,8 @@ void json_rewind(struct json_call *json);
 
 /* For work that is proportional to an argument or to the document. */
 bool json_pay(struct json_call *json, uint64_t units) MUST_USE;
+/* For linear work that is spent from the budget, and that the limit for paths may not cover. */
+void json_raise_path_limit(struct json_call *json, uint64_t units);
 /* allowance_require() or allowance_require_scratch(). */
 bool json_require(struct json_call *json, bool (*require)(struct command_call *, uint64_t),
                   uint64_t bytes) MUST_USE;

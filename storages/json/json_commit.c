@@ -8,50 +8,13 @@
 #include "storages/keyspace/costs.h"
 #include "storages/keyspace/item.h"
 #include "storages/keyspace/storages.h"
+#include "storages/keyspace/work.h"
 
 void json_touch(struct json_call *json, struct json_value value) {
     if (!json->is_touched || value.offset < json->touched_from) json->touched_from = value.offset;
     if (!json->is_touched || json_end_of(value) > json->touched_to)
         json->touched_to = json_end_of(value);
     json->is_touched = true;
-}
-
-/* --- admitting -------------------------------------------------------------------------------- */
-
-static uint64_t size_after(const struct json_call *json, struct json_totals totals) {
-    return json->root.size - totals.removed + totals.inserted;
-}
-
-/* Whether building a new document takes less time than splicing the old one. A snapshot then keeps
- * the old one, and need not copy what is removed. */
-static bool prefers_rebuild(const struct json_call *json, struct json_totals totals) {
-    enum { BYTES_PER_SPLICE = 256 };
-    size_t count = json_edits_count(&json->edits);
-    return count > 0 && (json->root.size - totals.removed <= totals.removed ||
-                         (count > 1 && count * BYTES_PER_SPLICE > size_after(json, totals)));
-}
-
-bool json_admit(struct json_call *json, uint64_t *size) {
-    json_edits_settle(&json->edits, 0);
-    if (json->budget.work == 0) return false;
-    struct json_totals totals = json_edits_totals(&json->edits);
-    *size = size_after(json, totals);
-    if (*size > json->root.size && *size > json_size_max(json))
-        return json_fail(json, JSON_TOO_LARGE_ERROR);
-    bool rebuilds = prefers_rebuild(json, totals);
-    uint64_t built = rebuilds ? *size : totals.inserted;
-    uint64_t splices = rebuilds ? 0 : json_edits_count(&json->edits);
-    if (!json_pay(json, built / 2 + cost_of_bytes(totals.removed) +
-                            splices * json_cost_of_lookup(json->root.size)))
-        return false;
-    uint64_t before = json->item == NULL ? 0 : json_logical_size(json->root.size);
-    uint64_t after = json_logical_size(*size), growth = after > before ? after - before : 0;
-    if (growth > 0 && !json_require(json, allowance_require, growth)) return false;
-    /* The new text, and the pages that are built from it before the old ones are freed. */
-    uint64_t scratch = built + (rebuilds ? *size - totals.inserted : 0);
-    if (effects_are_on(json->call->storages) && json->is_touched)
-        scratch += *size - json->root.size + json->touched_to - json->touched_from;
-    return json->budget.permits(&json->budget, scratch);
 }
 
 /* --- effects ---------------------------------------------------------------------------------- */
@@ -84,14 +47,36 @@ static struct json_value descend(struct json_value value, uint32_t from, uint32_
     return value;
 }
 
+static bool repeats_command(const struct json_effect *effect, struct json_value value,
+                            uint32_t from, uint32_t to) {
+    return effect != NULL && effect->name != NULL && value.offset == from &&
+           json_end_of(value) == to;
+}
+
+/* The old text that the effect will contain, beyond what the edits insert. That can be far more
+ * than was touched. A new member has no old text, unless its name has no selector. */
+static uint64_t old_text_in_effect(const struct json_call *json, const struct json_effect *effect,
+                                   uint64_t removed) {
+    if (json->root.size <= ALLOWANCE_MINIMUM_BYTES) return json->root.size;
+    bool is_new_member = json->touched_from > json->touched_to;
+    uint32_t to = json->touched_to + is_new_member;
+    uint32_t from = is_new_member ? json->touched_to : json->touched_from;
+    struct buffer path = {0};
+    struct json_value value = descend(json->root, from, to, &path);
+    buffer_clear(&path);
+    bool is_left_out =
+        is_new_member ? json_end_of(value) == to : repeats_command(effect, value, from, to);
+    return is_left_out ? 0 : value.size - removed;
+}
+
 /* json->root still has the size of the old text. */
 static void emit_effect(struct json_call *json, struct json_value root,
                         const struct json_effect *effect) {
     struct buffer path = {0}, scratch = {0};
     uint32_t from = json->touched_from, to = json->touched_to + root.size - json->root.size;
     struct json_value value = descend(root, from, to, &path);
-    bool is_exact = value.offset == from && json_end_of(value) == to;
-    if (effect == NULL || effect->name == NULL || !is_exact) {
+    if (!repeats_command(effect, value, from, to)) {
+        work_add(json->call->storages, 2 * cost_of_new_bytes(value.size));
         EFFECT(json->call, BYTES("JSON.SET"), json->key, buffer_bytes(&path),
                json_whole_text(value, &scratch));
     } else {
@@ -103,6 +88,45 @@ static void emit_effect(struct json_call *json, struct json_value root,
     }
     buffer_clear(&path);
     buffer_clear(&scratch);
+}
+
+/* --- admitting -------------------------------------------------------------------------------- */
+
+static uint64_t size_after(const struct json_call *json, struct json_totals totals) {
+    return json->root.size - totals.removed + totals.inserted;
+}
+
+/* Whether building a new document takes less time than splicing the old one. A snapshot then keeps
+ * the old one, and need not copy what is removed. */
+static bool prefers_rebuild(const struct json_call *json, struct json_totals totals) {
+    enum { BYTES_PER_SPLICE = 256 };
+    size_t count = json_edits_count(&json->edits);
+    return count > 0 && (json->root.size - totals.removed <= totals.removed ||
+                         (count > 1 && count * BYTES_PER_SPLICE > size_after(json, totals)));
+}
+
+bool json_admit(struct json_call *json, const struct json_effect *effect, uint64_t *size) {
+    json_edits_settle(&json->edits, 0);
+    if (json->budget.work == 0) return false;
+    struct json_totals totals = json_edits_totals(&json->edits);
+    *size = size_after(json, totals);
+    if (*size > json->root.size && *size > json_size_max(json))
+        return json_fail(json, JSON_TOO_LARGE_ERROR);
+    bool rebuilds = prefers_rebuild(json, totals);
+    uint64_t built = rebuilds ? *size : totals.inserted;
+    uint64_t splices = rebuilds ? 0 : json_edits_count(&json->edits);
+    uint64_t building = *size > JSON_SCANNED_MAX ? built : built / 2; /* pages or plain text */
+    if (!json_pay(json, building + cost_of_bytes(totals.removed) +
+                            splices * json_cost_of_lookup(json->root.size)))
+        return false;
+    uint64_t before = json->item == NULL ? 0 : json_logical_size(json->root.size);
+    uint64_t after = json_logical_size(*size), growth = after > before ? after - before : 0;
+    if (growth > 0 && !json_require(json, allowance_require, growth)) return false;
+    /* The new text, and the pages that are built from it before the old ones are freed. */
+    uint64_t scratch = built + (rebuilds ? *size - totals.inserted : 0);
+    if (effects_are_on(json->call->storages) && json->is_touched)
+        scratch += totals.inserted + old_text_in_effect(json, effect, totals.removed);
+    return json->budget.permits(&json->budget, scratch);
 }
 
 /* --- applying --------------------------------------------------------------------------------- */
@@ -152,7 +176,7 @@ void json_apply(struct json_call *json, const char *event, const struct json_eff
 
 void json_commit(struct json_call *json, const char *event, const struct json_effect *effect) {
     uint64_t size;
-    if (json_admit(json, &size)) json_apply(json, event, effect);
+    if (json_admit(json, effect, &size)) json_apply(json, event, effect);
 }
 
 uint64_t json_most_growth(const struct storages *storages, const struct item *item,

@@ -10,9 +10,6 @@
 /* Notes a value that the command counts as changed, whether or not an edit alters it. */
 void json_touch(struct json_call *json, struct json_value value);
 
-/* Completes the plan, and checks the limits for it. *size is that of the new text. */
-bool json_admit(struct json_call *json, uint64_t *size) MUST_USE;
-
 /* A command that repeats the change of the one touched value on a replica. */
 struct json_effect {
     const char *name;         /* NULL: use JSON.SET */
@@ -20,6 +17,9 @@ struct json_effect {
     const struct bytes *args; /* follow the path */
     uint32_t count;
 };
+
+/* Completes the plan, and checks the limits for it. *size is that of the new text. */
+bool json_admit(struct json_call *json, const struct json_effect *effect, uint64_t *size) MUST_USE;
 
 /* Applies an admitted plan, if it has touched anything. An absent key is created. */
 void json_apply(struct json_call *json, const char *event, const struct json_effect *effect);

@@ -6,7 +6,7 @@
 #include "storages/json/json_text.h"
 #include "storages/keyspace/costs.h"
 
-enum { COST_OF_EDIT = 8 };
+enum { COST_OF_EDIT = 8, COST_OF_SEEK = 30 };
 
 void json_edits_clear(struct json_edits *edits) {
     buffer_clear(&edits->made);
@@ -163,7 +163,7 @@ void json_edits_write_item(struct json_edits *edits, size_t first, struct json_v
     }
     struct json_totals totals = totals_of(renderer.next, renderer.end);
     uint64_t size = end - item->offset - totals.removed + totals.inserted;
-    if (!json_spend(edits->budget, json_cost_of_lookup(container.size) + totals.removed / 64))
+    if (!json_spend(edits->budget, COST_OF_SEEK + (container.size >> 18) + totals.removed / 64))
         return;
     renderer.out = reserve(edits, &edits->made, size);
     if (renderer.out == NULL) return;

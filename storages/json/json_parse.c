@@ -13,7 +13,7 @@
 enum { SLACK = JSON_NUMBER_TEXT_MAX + JSON_VECTOR_SIZE };
 
 /* Beyond one unit for each byte. */
-enum { COST_OF_CONVERSION = 30, COST_OF_HASHED_NAME = 12 };
+enum { COST_OF_CONVERSION = 30, COST_OF_ESCAPE = 2, COST_OF_HASHED_NAME = 12 };
 
 /* A member of an object that is still open. Its text ends before the next one's comma. */
 struct member {
@@ -94,6 +94,7 @@ static bool copy_special(struct parser *parser) {
         size_t size = json_read_escape(parser->at, parser->end, &character);
         if (size == 0) return fail(parser, "invalid escape");
         parser->at += size;
+        parser->result.work += COST_OF_ESCAPE;
         parser->put += json_put_character(parser->put, character);
         return true;
     }

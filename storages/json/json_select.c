@@ -60,6 +60,12 @@ static struct counter count_values(struct selection *selection, uint32_t id,
     return counter;
 }
 
+/* A large string is copied, and a pattern may be copied twice. */
+static bool pay_contents(struct selection *selection, struct json_value string, uint64_t units) {
+    struct json_budget *budget = selection->budget;
+    return json_spend(budget, units) && budget->permits(budget, 2 * (uint64_t)string.size);
+}
+
 static bool visit_value(struct json_value value, struct json_visitor *visitor) {
     return visitor->visit(visitor, &(struct json_match){.value = value});
 }
@@ -77,7 +83,7 @@ static bool visit_length(struct selection *selection, struct json_value value,
         return json_spend(selection->budget, json_cost_of_lookup(value.size)) &&
                visit_number(json_length(value), visitor);
     if (kind != JSON_STRING) return true;
-    if (!json_spend(selection->budget, value.size)) return false;
+    if (!pay_contents(selection, value, value.size)) return false;
     struct bytes text = json_string_contents(value, &selection->text);
     uint64_t length = 0;
     for (size_t i = 0; i < text.size; i++)
@@ -120,7 +126,7 @@ static bool visit_operand(struct selection *selection, uint32_t id, struct json_
 
 static struct json_regex *compile(struct selection *selection, const struct json_path_node *test,
                                   struct json_value pattern) {
-    if (!json_spend(selection->budget, pattern.size)) return NULL;
+    if (!pay_contents(selection, pattern, pattern.size)) return NULL;
     struct bytes text = json_string_contents(pattern, &selection->text);
     if (test->kind == PATH_MATCH) {
         selection->pattern.size = 0;
@@ -143,7 +149,7 @@ static bool matches_pattern(struct selection *selection, const struct json_path_
         *memo = (struct memo){.is_known = true, .regex = regex};
         selection->kept_patterns++;
     }
-    bool matches = regex != NULL && json_spend(selection->budget, text.size / 4) &&
+    bool matches = regex != NULL && pay_contents(selection, text, text.size / 4) &&
                    json_regex_search(regex, json_string_contents(text, &selection->text),
                                      &selection->budget->work);
     if (!memo->is_known) json_regex_destroy(regex);
@@ -313,6 +319,7 @@ static bool select_from(struct selection *selection, uint32_t segment,
 void json_select(const struct json_query *query, struct json_visitor *visitor) {
     struct selection selection = {query->path, query->root, query->budget, query->clamps_indexes};
     uint32_t memo_count = query->path->memo_count;
+    if (!json_spend(query->budget, 2 * (uint64_t)memo_count)) return;
     if (memo_count > 0) selection.memos = memory_allocate_zeroed(memo_count * sizeof(struct memo));
     (void)select_from(&selection, query->path->first, &(struct json_match){.value = query->root},
                       visitor);

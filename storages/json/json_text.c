@@ -76,6 +76,25 @@ uint32_t json_count_items(struct bytes list) {
     return UINT32_MAX - scan.commas_left + 1;
 }
 
+void json_find_large_containers(struct bytes text, size_t size_max, struct buffer *found) {
+    size_t places[JSON_DEPTH_MAX]; /* in `found`, of the containers that are open */
+    uint32_t depth = 0;
+    for (const char *at = text.data, *end = at + text.size; at < end;) {
+        char byte = *at;
+        if (byte == '[' || byte == '{') {
+            CHECK(depth < JSON_DEPTH_MAX);
+            places[depth++] = found->size;
+            buffer_append(found, &(struct bytes){at}, sizeof(struct bytes));
+        }
+        at = byte == '"' ? json_skip_string(at) : at + 1;
+        if (byte != ']' && byte != '}') continue;
+        CHECK(depth > 0);
+        struct bytes *container = (struct bytes *)(void *)(found->data + places[--depth]);
+        container->size = (size_t)(at - container->data);
+        if (container->size <= size_max) found->size = places[depth];
+    }
+}
+
 const char *json_skip_string(const char *at) {
     for (at++; *at != '"'; at++)
         if (*at == '\\') at++;
@@ -88,7 +107,11 @@ const char *json_skip_string(const char *at) {
 static const char escaped_characters[] = "\"\\\b\f\n\r\t", escape_letters[] = "\"\\bfnrt";
 enum { SHORT_ESCAPES = sizeof(escape_letters) - 1 };
 
+/* Escapes often come in runs, for which memchr() is slow. */
 static const char *next_escape(const char *at, const char *end) {
+    enum { NEARBY = 4 };
+    for (unsigned i = 0; i < NEARBY && at < end; i++, at++)
+        if (*at == '\\') return at;
     const char *escape = at == end ? NULL : memchr(at, '\\', (size_t)(end - at));
     return escape == NULL ? end : escape;
 }

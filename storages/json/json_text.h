@@ -20,6 +20,9 @@ enum {
  * the end of the list, which is `end` or a closing bracket. `at` may also be a member's value. */
 const char *json_skip_items(const char *at, const char *end, uint32_t count);
 uint32_t json_count_items(struct bytes list);
+/* Appends a struct bytes for each array and object above `size_max`, in the order of their starts.
+ */
+void json_find_large_containers(struct bytes text, size_t size_max, struct buffer *found);
 
 /* From an opening quote to the byte after the closing one. */
 const char *json_skip_string(const char *at);

@@ -197,70 +197,104 @@ static struct json_node *create_node(struct json_tree *tree, char opener, uint32
     return node;
 }
 
-static struct json_node *build_node(struct json_tree *tree, struct bytes text, uint64_t hash_seed);
+/* Finding the end of an item scans its text, so each level of nesting would scan it again. From
+ * this level on, one pass lists the large containers beforehand. */
+enum { LISTED_LEVEL = 2 };
+
+struct builder {
+    struct json_tree *tree;
+    uint32_t level;       /* the nodes that are being built */
+    struct buffer listed; /* see json_find_large_containers() */
+    size_t next;          /* in `listed`: the first container that has no node yet */
+};
+
+static struct json_node *build_node(struct builder *builder, struct bytes text, uint64_t hash_seed);
 
 static struct bytes between(const char *start, const char *end) {
     return bytes_of(start, (size_t)(end - start));
 }
 
-/* Inserts an item that does not share its page. */
-static void insert_long_item(struct json_tree *tree, struct json_node *node, struct json_spot *spot,
-                             struct bytes item) {
-    const char *start = node->opener == '{' ? json_skip_string(item.data) + 1 : item.data;
-    struct bytes value = between(start, item.data + item.size);
-    if (value.size <= JSON_PAGE_MAX)
-        insert_page(tree, node, spot, item, NULL);
-    else
-        insert_page(tree, node, spot, between(item.data, start),
-                    build_node(tree, value, node->hash_seed));
+static const char *value_of_item(const struct json_node *node, const char *item) {
+    return node->opener == '{' ? json_skip_string(item) + 1 : item;
 }
 
-static void insert_list(struct json_tree *tree, struct json_node *node, struct json_spot *spot,
+static const char *end_of_item(const struct builder *builder, const struct json_node *node,
+                               const char *item, const char *end) {
+    const struct bytes *listed = (const struct bytes *)(const void *)builder->listed.data;
+    if (builder->next < builder->listed.size / sizeof(*listed) &&
+        listed[builder->next].data == value_of_item(node, item))
+        return listed[builder->next].data + listed[builder->next].size;
+    return json_skip_items(item, end, 1);
+}
+
+/* Inserts an item that does not share its page. */
+static void insert_long_item(struct builder *builder, struct json_node *node,
+                             struct json_spot *spot, struct bytes item) {
+    struct bytes value = between(value_of_item(node, item.data), item.data + item.size);
+    if (value.size <= JSON_PAGE_MAX)
+        insert_page(builder->tree, node, spot, item, NULL);
+    else
+        insert_page(builder->tree, node, spot, between(item.data, value.data),
+                    build_node(builder, value, node->hash_seed));
+}
+
+static void insert_list(struct builder *builder, struct json_node *node, struct json_spot *spot,
                         struct bytes list) {
     const char *end = list.data + list.size, *page = list.data; /* its items end before `item` */
     for (const char *item = page, *stop = item; stop < end; item = stop + 1) {
-        stop = json_skip_items(item, end, 1);
+        stop = end_of_item(builder, node, item, end);
         if (stop - page <= JSON_PAGE_FILL && stop < end) continue;
         if (stop - page > JSON_PAGE_FILL && page < item) {
-            insert_page(tree, node, spot, between(page, item - 1), NULL);
+            insert_page(builder->tree, node, spot, between(page, item - 1), NULL);
             page = item;
         }
         if (stop - page > JSON_PAGE_FILL) {
-            insert_long_item(tree, node, spot, between(item, stop));
+            insert_long_item(builder, node, spot, between(item, stop));
             page = stop + 1;
         } else if (stop == end) {
-            insert_page(tree, node, spot, between(page, stop), NULL);
+            insert_page(builder->tree, node, spot, between(page, stop), NULL);
         }
     }
 }
 
 /* Inserts a list, or a part of a string. */
-static void insert_text(struct json_tree *tree, struct json_node *node, struct json_spot *spot,
+static void insert_text(struct builder *builder, struct json_node *node, struct json_spot *spot,
                         struct bytes text) {
     if (node->opener != '"') {
-        insert_list(tree, node, spot, text);
+        insert_list(builder, node, spot, text);
         return;
     }
     for (size_t size; text.size > 0; text = bytes_slice(text, size, SIZE_MAX)) {
         size = json_escaped_prefix(text, JSON_PAGE_FILL);
-        insert_page(tree, node, spot, bytes_slice(text, 0, size), NULL);
+        insert_page(builder->tree, node, spot, bytes_slice(text, 0, size), NULL);
     }
 }
 
-static struct json_node *build_node(struct json_tree *tree, struct bytes text, uint64_t hash_seed) {
+static struct json_node *build_node(struct builder *builder, struct bytes text,
+                                    uint64_t hash_seed) {
+    char opener = text.data[0];
+    bool lists = builder->level == LISTED_LEVEL && opener != '"';
+    if (lists) json_find_large_containers(text, JSON_PAGE_MAX, &builder->listed);
+    if (builder->level >= LISTED_LEVEL && opener != '"') builder->next++;
     struct bytes inner = bytes_slice(text, 1, text.size - 2);
-    uint32_t names = text.data[0] == '{' ? json_count_items(inner) : 0;
-    struct json_node *node = create_node(tree, text.data[0], names, hash_seed);
+    bool counts = opener == '{' && builder->level < LISTED_LEVEL;
+    struct json_node *node =
+        create_node(builder->tree, opener, counts ? json_count_items(inner) : 0, hash_seed);
     struct json_spot spot = json_first_spot;
-    insert_text(tree, node, &spot, inner);
+    builder->level++;
+    insert_text(builder, node, &spot, inner);
+    builder->level--;
     CHECK(node->size == text.size);
+    if (!lists) return node;
+    buffer_clear(&builder->listed);
+    builder->next = 0;
     return node;
 }
 
 void json_tree_init(struct json_tree *tree, struct bytes text, uint64_t hash_seed) {
     CHECK(text.size > JSON_NODE_MIN);
     *tree = (struct json_tree){0};
-    tree->root = build_node(tree, text, hash_seed);
+    tree->root = build_node(&(struct builder){tree}, text, hash_seed);
 }
 
 static struct json_node *copy_node(struct json_tree *tree, const struct json_node *original) {
@@ -329,14 +363,32 @@ static bool is_long(const struct json_node *node, struct json_spot spot) {
     return end_of(node, spot) - spot.offset > JSON_PAGE_MAX;
 }
 
+static bool is_short(const struct json_node *node, struct json_spot spot) {
+    return !json_spot_is_end(node, spot) && json_slot_at(node, spot)->span <= JSON_NODE_MIN;
+}
+
+static struct json_spot with_short_predecessor(const struct json_node *node,
+                                               struct json_spot spot) {
+    struct json_spot previous = json_node_seek_offset(node, spot.offset - 1);
+    return is_short(node, previous) ? previous : spot;
+}
+
+static struct json_spot with_short_successor(const struct json_node *node, struct json_spot spot) {
+    struct json_spot next = spot;
+    json_spot_advance(node, &next);
+    return is_short(node, next) ? next : spot;
+}
+
 /* Builds new pages in place of those that the splice reaches. A long page that only borders on it
- * stays, so that it is not copied. */
+ * stays, so that it is not copied. Short neighbors are included, so that pages stay well filled. */
 static void splice_pages(struct json_tree *tree, struct json_node *node, struct json_spot first,
                          struct json_splice splice) {
     uint32_t end = splice.offset + splice.removed;
     struct json_spot last = json_node_seek_offset(node, end);
     bool keeps_first = is_long(node, first) && splice.offset == end_of(node, first);
     bool keeps_last = is_long(node, last) && end == last.offset;
+    if (!keeps_first) first = with_short_predecessor(node, first);
+    if (!keeps_last) last = with_short_successor(node, last);
     uint32_t from = keeps_first ? splice.offset : first.offset;
     uint32_t to = keeps_last ? end : end_of(node, last);
 
@@ -351,7 +403,8 @@ static void splice_pages(struct json_tree *tree, struct json_node *node, struct 
         at += json_slot_at(node, first)->span;
         remove_page(tree, node, &first);
     }
-    insert_text(tree, node, &first, without_outer_commas(node, between(text, put)));
+    insert_text(&(struct builder){tree, .level = 1}, node, &first,
+                without_outer_commas(node, between(text, put)));
     memory_release(text);
 }
 
@@ -361,13 +414,14 @@ static void splice_node(struct json_tree *tree, struct json_node *node, struct j
     struct json_node *child = slot.page->child;
     uint32_t text_end = spot.offset + slot.page->size, end = splice.offset + splice.removed;
     uint32_t growth = (uint32_t)splice.text.size - splice.removed; /* may wrap around */
+    uint32_t least_size = splice.removed > splice.text.size ? JSON_PAGE_FILL / 8 : 0;
     if (child != NULL && splice.offset > text_end && end < text_end + child->size &&
         child->size + growth > JSON_NODE_MIN) {
         splice.offset -= text_end;
         if (splice.container != JSON_NO_CONTAINER) splice.container -= text_end;
         splice_node(tree, child, splice);
         json_node_update(node, spot, (struct json_slot){slot.page, slot.span + growth, 1});
-    } else if (child == NULL && end <= text_end && slot.page->size + growth > 0 &&
+    } else if (child == NULL && end <= text_end && slot.page->size + growth > least_size &&
                slot.page->size + growth <= JSON_PAGE_MAX) {
         splice_in_page(tree, node, spot, splice);
     } else {

@@ -52,7 +52,11 @@ static bool plan_new_member(struct json_call *json, struct json_given value) {
 }
 
 static bool plan_matches(struct json_call *json, const struct assignment *assignment) {
+    enum { SHORT_MEMBER = 8 }; /* bytes; each member of a patch is looked up */
     if (json->match_count > 1 && !json_keep_outermost(json)) return false;
+    if (assignment->merges)
+        json_raise_path_limit(json, assignment->value.text.size / SHORT_MEMBER *
+                                        json_cost_of_lookup(json->root.size));
     for (uint32_t i = 0; i < json->match_count && json->budget.work > 0; i++) {
         const struct json_match *match = &json->matches[i];
         if (!check_depth(json, match->depth, assignment->value)) return false;
@@ -222,7 +226,7 @@ static bool try_on_copy(struct json_call *json, struct target *target,
     }
     json_use_item(json, json->key, json->item);
     json->root = json_document_root(target->trial);
-    if (!plan_assignment(json, assignment) || !json_admit(json, size)) return false;
+    if (!plan_assignment(json, assignment) || !json_admit(json, NULL, size)) return false;
     target->trial = json_apply_to(json, target->trial);
     return true;
 }
@@ -233,7 +237,7 @@ static bool check_assignment(struct batch *batch, uint32_t number, uint64_t *cop
     struct target *target = table_get(batch->by_key, key_at(batch, number));
     uint64_t size;
     if (!json_open(json, target->key) || !plan_assignment(json, assignment) ||
-        !json_admit(json, &size))
+        !json_admit(json, NULL, &size))
         return false;
     if (json->item != NULL)
         assignment->condition = json->is_touched && json->match_count == 0 ? IF_ABSENT : IF_PRESENT;
@@ -244,7 +248,9 @@ static bool check_assignment(struct batch *batch, uint32_t number, uint64_t *cop
             !try_on_copy(json, target, assignment, &size))
             return false;
     } else if (target->uses > 1) {
-        size = target->size + json_edits_totals(&json->edits).inserted;
+        /* An earlier assignment may create the value that this one replaces. */
+        size = target->size + (json->is_touched ? json_edits_totals(&json->edits).inserted
+                                                : assignment->value.text.size);
     }
     if (size <= target->size) return true;
     if (size > json_size_max(json)) return json_fail(json, JSON_TOO_LARGE_ERROR);

@@ -21,6 +21,8 @@ fuzz_targets = {
   'hyperloglog': [storages, ['storages/record/hyperloglog.c']],
   'identity': [founding, ['src/server/peer/identity.c']],
   'joining': [founding, ['src/server/peer/joining.c']],
+  'json': [storages, ['storages/json/json_parse.c', 'storages/json/json_path.c', 'storages/json/json_select.c',
+    'storages/json/json_compare.c', 'storages/json/rdb_json.c']],
   'json_cbor': [storages, ['storages/json/json_cbor.c']],
   'json_regex': [storages, ['storages/json/json_regex.c', 'storages/json/json_regex_characters.c',
     'storages/json/json_regex_program.c']],

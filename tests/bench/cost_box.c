@@ -19,6 +19,14 @@ static const struct {
     {"array", "{} for i = 1, size do array[i] = i end"},
     {"few", "{1, 2, 3, 4, 5, 6, 7, 8}"},
     {"text", "('member:1234567, '):rep(size)"},
+    /* JSON texts. */
+    {"tinies", "'[' .. ('0,'):rep(size) .. '0]'"},
+    {"reals", "'[' .. ('0.12345678901234567,1e-7,'):rep(size / 2) .. '0]'"},
+    {"records", "'[' .. ('{\"n\":1,\"s\":\"member:12\",\"b\":true,\"a\":[]},'):rep(size) .. '0]'"},
+    {"escapes", "'\"' .. ('\\\\n\\\\\"'):rep(4 * size) .. '\"'"},
+    {"nested", "('['):rep(120) .. '\"' .. ('\\\\n'):rep(8 * size) .. '\"' .. (']'):rep(120)"},
+    {"fields", "{} for i = 1, size do fields[i] = '\"k' .. i .. '\":1' end "
+               "fields = '{' .. table.concat(fields, ',') .. '}'"},
     {"bytes", "tostring(16 * size)"},
     {"half", "tostring(size / 2)"},
 };
@@ -36,6 +44,8 @@ static const char fill[] =
     "call('bf.reserve', 'bloom', 0.01, 16 * size) call('cf.reserve', 'cuckoo', 16 * size) "
     "call('cms.initbydim', 'sketch', size, 4) call('cms.initbydim', 'sum', size, 4) "
     "call('bf.add', 'small', 'v') "
+    "call('json.mset', 'j0', '$', tinies, 'jreal', '$', reals, 'jrec', '$', records, "
+    "'jesc', '$', escapes, 'jdeep', '$', nested, 'jobj', '$', fields) "
     "call('set', 'str', 'v') call('set', 'text', text) call('setrange', 'zeros', #text, '\\0') "
     "call('set', 'lcs1', text:sub(1, 1000)) call('set', 'lcs2', text:sub(1, 900):reverse())";
 
@@ -154,8 +164,10 @@ static void append_word(struct buffer *text, struct bytes word) {
         buffer_append_bytes(text, bytes_of_text(forms[i][1]));
         return;
     }
-    if (word.data[0] == '$')
-        buffer_append(text, word.data + 1, word.size - 1);
+    bool is_variable = word.data[0] == '$' && word.data[1] != '$';
+    if (word.data[0] == '$') word = bytes_slice(word, 1, SIZE_MAX);
+    if (is_variable)
+        buffer_append_bytes(text, word);
     else
         buffer_append_format(text, "'%.*s'", (int)word.size, word.data);
 }

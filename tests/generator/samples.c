@@ -24,6 +24,14 @@ enum { ELEMENTS_MIN = 4 };
               "hpexpireat {key} {milliseconds} fields 2 3 5",                                      \
     .deletion = "hdel {key} 0|hgetdel {key} fields 2 1 3|hpexpire {key} 0 fields 1 0",             \
     .overwrite = "hset {key} 0 {binary}|hsetex {key} px {n} fields 2 0 {n} 1 {d}"
+/* The paths in values.c lead to these members. */
+#define JSON_DOCUMENT                                                                              \
+    "json.set {key} $ {\"a\":[{d}],\"o\":{\"a\":[],\"n\":1.5},\"n\":{d},\"s\":\"x\",\"b\":true}"
+#define JSON_CHANGES                                                                               \
+    .deletion = "json.del {key} $.a[0]|json.del {key} $.o.k{d}|json.del {key} $..[?@.n<{d}]|"      \
+                "json.arrtrim {key} $.a 1 -2|json.clear {key} $.o",                                \
+    .overwrite = "json.set {key} $.a[{d}] \"{hugetext}\"|json.numincrby {key} $..n 1|"             \
+                 "json.merge {key} $.o {\"k0\":null,\"k1\":[{n}]}|" JSON_DOCUMENT
 
 const struct sample samples[] = {
     {.name = "missing key",
@@ -174,6 +182,23 @@ const struct sample samples[] = {
      .deletion = "cms.merge {key} 1 {key} weights 0",
      .overwrite = "cms.incrby {key} {d} {n}|cms.merge {key} 2 {key} {key}",
      .enlargement = "del {key};cms.initbydim {key} 50000 3;cms.incrby {key} {d} {n} {n} 1"},
+    {.name = "JSON document with an array",
+     .type = "ReJSON-RL",
+     .encoding = "raw",
+     .groups = "json",
+     .create = JSON_DOCUMENT ";json.arrappend {key} $.a",
+     .element = "{i}|{\"n\":{i},\"s\":\"{long}\",\"b\":false}|[{d},\"\\n\"]",
+     .finish = "||json.strappend {key} $.s \"{hugetext}\"",
+     JSON_CHANGES,
+     .elements_max = 1500},
+    {.name = "JSON document with an object",
+     .type = "ReJSON-RL",
+     .encoding = "raw",
+     .groups = "json",
+     .create = JSON_DOCUMENT ";json.mset",
+     .element = "{key} $.o.k{i} {n}|{key} $.o.k{i} {\"n\":{d},\"a\":[\"{long}\"]}",
+     JSON_CHANGES,
+     .elements_max = 600},
 };
 const uint32_t sample_count = COUNT_OF(samples);
 

@@ -88,10 +88,18 @@ static void put_long(struct generator *generator, struct buffer *out) {
 }
 
 /* Around the sizes at which the representation of a string or of its length changes. */
-static void put_huge(struct generator *generator, struct buffer *out) {
+static size_t huge_size(struct generator *generator) {
     static const uint32_t sizes[] = {44, 64, 128, 256, 4096, 4096, 8192, 16384, 65536};
     size_t size = sizes[generator_below(generator, COUNT_OF(sizes))];
-    size += generator_below(generator, 5) - (size_t)2;
+    return size + generator_below(generator, 5) - 2;
+}
+
+static void put_huge_text(struct generator *generator, struct buffer *out) {
+    put_run(out, 'a', huge_size(generator));
+}
+
+static void put_huge(struct generator *generator, struct buffer *out) {
+    size_t size = huge_size(generator);
     if (generator_one_in(generator, 2))
         put_run(out, 'a', size);
     else
@@ -193,6 +201,7 @@ static const struct placeholder {
     {"{binary}", put_binary},
     {"{long}", put_long},
     {"{huge}", put_huge},
+    {"{hugetext}", put_huge_text},
     {"{command}", put_command},
     {"{category}", put_category},
     {"{setting}", put_setting},
@@ -231,7 +240,9 @@ static const struct placeholder *find_placeholder(struct bytes text) {
 
 static void expand_word(struct generator *generator, struct bytes word, struct buffer *out) {
     for (size_t at = 0; at < word.size;) {
-        if (word.data[at] != '{') {
+        bool has_letter =
+            at + 1 < word.size && word.data[at + 1] >= 'a' && word.data[at + 1] <= 'z';
+        if (word.data[at] != '{' || !has_letter) {
             buffer_append_byte(out, word.data[at++]);
             continue;
         }

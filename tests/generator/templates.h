@@ -1,7 +1,8 @@
 /* templates.h: expands text with placeholders into arguments and commands.
  *
  * In a template ';' separates commands, ' ' separates arguments and '|' separates alternatives, of
- * which one is chosen at random. The placeholders, such as {key}, are listed in templates.c. */
+ * which one is chosen at random. The placeholders, such as {key}, are listed in templates.c. A
+ * brace that no letter follows is plain text, as in JSON. */
 #pragma once
 
 #include "tests/generator/generator.h"

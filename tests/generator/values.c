@@ -27,6 +27,19 @@
     "(0-0|(-|1-|-1|{empty}|18446744073709551616|{milliseconds}"
 #define LEX_RANGES "-|+|[{d}|({d}|[a"
 #define SCORE_RANGES "-inf|+inf|{d}|({d}|{n}"
+#define JSON_PATHS                                                                                 \
+    "$|.|$.a|.a|$.a[{d}]|$.a[-1]|$.a[{d}:{n}:2]|$.o|$.o.k{d}|$.o.k{n}|$.n|n|$.s|$.b|$.*|$.*|$..a|" \
+    "$..n|$..s|$..b|$.a[0,0]|$.a[?@.n>{d}]|$..[?@.s=~\"^x+\"].n"
+#define EXTREME_JSON_PATHS                                                                         \
+    "{empty}|{binary}|$[|$..*|$..*..*..*|$.{hugetext}|$.a[{max}]|$.a[-{max}:{max}:{max}]|"         \
+    "$.a[::-1]|$[\"\\u0000\"]|$.o[\"{space}\"]|$..[?@==$.o]|$..[?count(@.*)>length($.s)]"
+#define JSON_VALUES                                                                                \
+    "{d}|{d}.5|true|null|\"{long}\"|[]|{}|[{n},[{d}]]|{\"a\":[{d}],\"n\":{d},\"s\":\"\",\"b\":"    \
+    "true}|"                                                                                       \
+    "{\"n\":null,\"k{d}\":null,\"k{n}\":{}}"
+#define EXTREME_JSON_VALUES                                                                        \
+    "\"{hugetext}\"|\"{huge}\"|{\"{hugetext}\":[\"{hugetext}\",1]}|{\"a\":1,\"a\":2}|{umax}|-0|"   \
+    "1e308|1e309|\"\\ud800\"|[|{empty}|{binary}"
 
 /* The first row that matches applies. NULL matches everything. */
 static const struct values {
@@ -73,6 +86,12 @@ static const struct values {
     {NULL, " iterator ", "0|1|{d}|1{d}", EXTREME_INTEGERS},
     {"cms", " width depth ", "1|3|20", EXTREME_INTEGERS},
     {"cms", " increment weight ", "{d}|{n}", EXTREME_INTEGERS},
+    {"json", " path ", JSON_PATHS, EXTREME_JSON_PATHS},
+    {"json.strappend", " value ", "\"{d}\"|\"\\n{long}\"", EXTREME_JSON_VALUES},
+    {"json.numincrby", " value ", DOUBLES, EXTREME_DOUBLES},
+    {"json.nummultby", " value ", DOUBLES, EXTREME_DOUBLES},
+    {"json.numpowby", " value ", DOUBLES, EXTREME_DOUBLES},
+    {"json", " value ", JSON_VALUES, EXTREME_JSON_VALUES},
     {"sort", " pattern ", "k*|k*->{d}|#|nosort", EXTREME_PATTERNS "|k*->|->*|*->*"},
     {"sort_ro", " pattern ", "k*|k*->{d}|#|nosort", EXTREME_PATTERNS "|k*->|->*|*->*"},
     {"function|restore", " serialized-value ", "{functions}", "{functions}{corrupt}|{payload}"},

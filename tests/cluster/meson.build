@@ -319,6 +319,7 @@ foreach kind, suites : {'one': ['heavy'], 'follower': ['full', 'heavy']}
   test('corpus_modules_' + kind, find_program('test-corpus'), args: [hamok_server, kind, '--modules'],
     suite: ['corpus'] + (kind == 'one' ? [] : ['once', 'full']), timeout: 900, priority: 1)
 endforeach
+test('json_suites', find_program('test-json-suites'), suite: ['corpus', 'once'], timeout: 200, args: [hamok_server])
 test('module_dumps', find_program('../migration/test-module-dumps'), suite: 'corpus', timeout: 200,
   args: [hamok_server])
 

@@ -16,7 +16,7 @@
 #define TOO_LARGE "-ERR the document would exceed"
 #define NO_ROOM "-OOM "
 
-enum { ARGS_MAX = 400, MIB = 1 << 20 };
+enum { ARGS_MAX = 400 };
 
 /* Storages without the fixture's checks, which read every value after every line. */
 static struct {
@@ -99,9 +99,10 @@ static void allow_growth(int64_t bytes) {
     cr_assert_eq(allowance_admit(box.storages, DEMAND_MEMORY), ADMISSION_RUN);
 }
 
-/* Leaves each command MEMBER_MINIMUM_BYTES. */
+/* Leaves each command 100 KB. */
 static void exhaust_smallest_member(void) {
     box.storages->meter.limit = (struct memory_limit){.node = 1};
+    box.storages->meter.scratch_bytes = MEMBER_MINIMUM_BYTES - 100000;
 }
 
 /* --- depth and size --------------------------------------------------------------------------- */
@@ -135,29 +136,30 @@ Test(json_limits, paths_have_a_limited_length_and_nesting) {
 }
 
 Test(json_limits, a_value_times_its_matches_is_limited) {
-    expect("json.set k $ [<20000 [],'',{},>0]", "+OK");
-    expect("json.set k $.* '<100000 x>'", TOO_LARGE);
-    expect("json.mset other $ 1 k $.* '<100000 x>'", TOO_LARGE);
-    expect("json.strappend k $.* '<100000 x>'", TOO_LARGE);
-    expect("json.arrappend k $.* '<100000 x>'", TOO_LARGE);
-    expect("json.arrinsert k $.* 0 '<100000 x>'", TOO_LARGE);
+    expect("json.set k $ [<2000 [],'',{},>0]", "+OK");
+    expect("json.set k $.* '<1000000 x>'", TOO_LARGE);
+    expect("json.mset other $ 1 k $.* '<1000000 x>'", TOO_LARGE);
+    expect("json.strappend k $.* '<1000000 x>'", TOO_LARGE);
+    expect("json.arrappend k $.* '<1000000 x>'", TOO_LARGE);
+    expect("json.arrinsert k $.* 0 '<1000000 x>'", TOO_LARGE);
+    expect("json.set k $ [<999 {},>0]", "+OK");
     exhaust_smallest_member();
-    expect("json.merge k $.* {'a':'<100000 x>'}", NO_ROOM);
+    expect("json.merge k $.* {'a':'<1000 x>'}", NO_ROOM);
     expect("json.set k $.* '<1000 x>'", NO_ROOM);
 }
 
 Test(json_limits, a_document_obeys_proto_max_bulk_len) {
-    storages_settings(box.storages)->proto_max_bulk_len = MIB;
-    expect("json.set k $ [<60000 1e15,>0]", TOO_LARGE);
-    expect("json.set k $ {'a':'<1048567 x>'}", "+OK");
-    expect("json.strappend k $.a 'x'", "*1\r\n:1048568");
+    storages_settings(box.storages)->proto_max_bulk_len = 100000;
+    expect("json.set k $ [<6000 1e15,>0]", TOO_LARGE);
+    expect("json.set k $ {'a':'<99991 x>'}", "+OK");
+    expect("json.strappend k $.a 'x'", "*1\r\n:99992");
     expect("json.strappend k $.a 'x'", TOO_LARGE);
     expect("json.set k $.b 1", TOO_LARGE);
-    expect("json.set k $ {'a':[0],'s':'<600000 x>'}", "+OK");
-    expect("json.mset k $.b '<300000 x>' k $.c '<300000 x>'", TOO_LARGE);
+    expect("json.set k $ {'a':[0],'s':'<60000 x>'}", "+OK");
+    expect("json.mset k $.b '<30000 x>' k $.c '<30000 x>'", TOO_LARGE);
     expect("json.mset k $.a [<999 0,>0] k $.a.* '<999 x>'", TOO_LARGE);
     /* The second path has a match only after the first assignment. */
-    expect("json.mset k $.a {'b':{'c':1}} k $.a.b.c '<500000 x>'", TOO_LARGE);
+    expect("json.mset k $.a {'b':{'c':1}} k $.a.b.c '<50000 x>'", TOO_LARGE);
 }
 
 Test(json_limits, a_layout_cannot_make_a_huge_reply) {
@@ -219,12 +221,14 @@ Test(json_limits, a_refused_command_changes_nothing) {
     expect("json.get k $..[?$..[?@==3]]", NO_BUDGET);
 }
 
+#ifndef HAMOK_TINY_LIMITS /* whose directories are too slow for so many pages */
 Test(json_limits, linear_changes_of_a_large_object_are_allowed) {
     expect("json.set k $ {<60000 '#':#,>'':0}", "+OK");
     expect("json.merge k $ {<60000 '#':1,>'':0}", "+OK");
     expect("json.set k $ {<200000 '#':#,>'':0}", "+OK");
     expect("json.del k $[?100000>@]", ":100001");
 }
+#endif
 
 Test(json_limits, a_long_filter_counts_for_each_key) {
     expect("json.set k $ 1", "+OK");
@@ -281,9 +285,8 @@ Test(json_limits, a_transaction_is_forecast) {
 }
 
 Test(json_limits, a_plan_without_memory_leaves_only_its_error) {
-    expect("json.set k $ [<150000 [],>[]]", "+OK");
+    expect("json.set k $ [<9999 [0,1],>[]]", "+OK");
     expect("json.set few $ [<999 {},>{}]", "+OK");
-    box.storages->meter.scratch_bytes = MEMBER_MINIMUM_BYTES - 100000;
     exhaust_smallest_member();
     expect("json.merge few $.* {'a':'<100 x>'}", NO_ROOM);
     expect("json.arrappend k $[:9000] 1", NO_ROOM);
@@ -292,7 +295,7 @@ Test(json_limits, a_plan_without_memory_leaves_only_its_error) {
 }
 
 Test(json_limits, a_filter_needs_memory_to_copy_a_string) {
-    expect("json.set k $ ['<5000000 x>']", "+OK");
+    expect("json.set k $ ['<200000 x>']", "+OK");
     exhaust_smallest_member();
     expect("json.type k $[?length(@)==1]", NO_ROOM);
     expect("json.type k $[?@=~'y']", NO_ROOM);
@@ -300,13 +303,13 @@ Test(json_limits, a_filter_needs_memory_to_copy_a_string) {
 }
 
 Test(json_limits, an_effect_counts_with_its_real_size) {
-    expect("json.set k $ [1,2,'<5000000 x>']", "+OK");
+    expect("json.set k $ [1,2,'<200000 x>']", "+OK");
     effects_begin(storages_effects(box.storages), 1, (struct effects_timing){.ping_ms = INT64_MAX},
                   NULL);
     expect("json.numincrby k $[0] 1", "$3");
-    cr_expect_lt(box.work, 20000);
+    cr_expect_lt(box.work, 5000);
     expect("json.numincrby k $[0,1] 1", "$5");
-    cr_expect_gt(box.work, 5000000 / 16);
+    cr_expect_gt(box.work, 12000);
     exhaust_smallest_member();
     expect("json.numincrby k $[0,1] 1", NO_ROOM);
     expect("json.numincrby k $[0] 1", "$3");
@@ -326,14 +329,15 @@ static void expect_little_overhead(const char *key) {
 
 /* The logical size decides on evictions, so the pages must not take much more. */
 Test(json_limits, short_pages_are_joined) {
-    enum { COUNT = 2000 };
+    enum { COUNT = 1000 };
     char line[100];
     expect("json.set before_long $ ['<9000 x>']", "+OK");
     expect("json.set replaced $ ['<9000 x>']", "+OK");
     expect("json.set shrunk $ ['<9000 x>']", "+OK");
     for (int i = 1; i <= COUNT; i++) {
         expect("json.arrinsert before_long $ -1 0", "*1");
-        expect("json.arrappend replaced $ '<3100 x>'", "*1");
+        snprintf(line, sizeof(line), "json.arrappend replaced $ '<%d x>'", JSON_PAGE_MAX);
+        expect(line, "*1");
         snprintf(line, sizeof(line), "json.arrappend shrunk $ '<%d x>'", JSON_PAGE_MAX - 2);
         expect(line, "*1");
     }

@@ -116,6 +116,9 @@ static bool visit_operand(struct selection *selection, uint32_t id, struct json_
     if (node->kind == PATH_COUNT)
         return visit_number(count_values(selection, node->first, current, UINT64_MAX).count,
                             visitor);
+    /* The text of a computed number would not outlive its visit. The parser refuses that. */
+    const struct json_path_node *inner = node_of(selection, node->first);
+    CHECK(inner->kind != PATH_LENGTH && inner->kind != PATH_COUNT);
     struct counter argument = count_values(selection, node->first, current, 2);
     if (argument.count != 1) return true;
     return node->kind == PATH_VALUE ? visit_value(argument.last, visitor)

@@ -216,6 +216,7 @@ void model_merge(struct model *model, struct model_value *target, const struct m
         if (index == target->length)
             model_insert(model, target, index,
                          (struct model_item){change.name, model_create(model, MODEL_NULL)});
+        CHECK(target->items != NULL);
         model_merge(model, target->items[index].value, change.value);
     }
 }

@@ -31,8 +31,3 @@ void storages_need_modules(struct storages *storages, uint8_t modules) {
     if (storages_disabled_modules(storages, modules) != 0)
         storages_set_modules(storages, MODULES_ALL);
 }
-
-bool module_error_is_expected(const struct command *command, struct bytes reply) {
-    if (command->module != MODULE_BLOOM || reply.size == 0) return false;
-    return reply.data[0] == '*' || bytes_equal(reply, BYTES("-ERR non scaling filter is full\r\n"));
-}

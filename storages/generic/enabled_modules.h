@@ -25,7 +25,3 @@ void storages_set_modules(struct storages *storages, uint8_t modules);
 /* For data from another server. If it needs a module that is off, all modules are turned on,
  * because servers have them together. */
 void storages_need_modules(struct storages *storages, uint8_t modules);
-
-/* Whether the server that logged or replicated this command gave the same error reply. A filter
- * accepts the items for which it has room, and returns an error for each of the others. */
-bool module_error_is_expected(const struct command *command, struct bytes reply);

@@ -203,8 +203,7 @@ static bool run(struct aof_reader *reader, struct logged_command *logged) {
     if (has_set_ttl(&call, earliest_ms))
         return fail_command(reader, logged, BYTES("it sets a TTL whose start was not logged"));
     reader->statistics.commands += 1;
-    if (reply.errors == 0 || module_error_is_expected(command, buffer_bytes(&reader->reply)))
-        return true;
+    if (reply.errors == 0) return true;
     if (!may_have_failed_in_redis(command, last_error(reader)))
         return fail_command(reader, logged, last_error(reader));
     reader->statistics.failed_scripts += 1;

@@ -343,8 +343,7 @@ bool source_run(struct command_call *call, struct buffer *scratch) {
     if (call->command->module != 0) storages_need_modules(call->storages, call->command->module);
     run_as_on_source(call);
     call->reply = NULL;
-    if (LIKELY(reply.errors == 0) || module_error_is_expected(call->command, buffer_bytes(scratch)))
-        return true;
+    if (LIKELY(reply.errors == 0)) return true;
     stop_at_error(call, buffer_bytes(scratch));
     return false;
 }

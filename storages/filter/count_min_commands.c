@@ -194,9 +194,10 @@ static bool merge(struct command_call *call, struct filter *sketch,
 }
 
 static void run_merge(struct command_call *call) {
-    struct filter *sketch = open_sketch(call, call->args[1]);
     uint32_t count = 0;
-    if (sketch == NULL || !parse_source_count(call, &count)) return;
+    if (!parse_source_count(call, &count)) return; /* first: ACLs find no keys without a count */
+    struct filter *sketch = open_sketch(call, call->args[1]);
+    if (sketch == NULL) return;
     struct count_min_source *sources = memory_allocate(count * sizeof(*sources));
     if (open_sources(call, sketch, sources, count) && merge(call, sketch, sources, count)) {
         keyspace_changed(call, call->args[1], EVENT_NONE, sketch->sketch.total);

@@ -118,7 +118,8 @@ static uint64_t most_added(uint64_t last_size, uint16_t expansion, uint16_t buck
 }
 
 /* Each argument of the transaction may be an item. The transaction may delete the key first, so the
- * command may create it even if it exists. */
+ * command may create it even if it exists. A large filter is not forecast: any few items may add a
+ * layer, so most transactions would copy it for a dry run. Its command may fail alone instead. */
 static uint64_t growth_of(const struct request *request, const struct item *item,
                           uint64_t all_arguments) {
     const struct cuckoo_options *options = &request->options;
@@ -127,7 +128,7 @@ static uint64_t growth_of(const struct request *request, const struct item *item
         growth = filter_logical_size_of(1, size) +
                  most_added(size, cuckoo_expansion(options), options->bucket_size, all_arguments);
     const struct filter *filter = filter_of_item(item, ITEM_CUCKOO);
-    if (filter == NULL) return growth;
+    if (filter == NULL || filter_size(filter) > FILTER_LARGE_SIZE) return growth;
     size = filter_cells(filter, filter_layer_count(filter) - 1).size;
     return growth + most_added(size, filter->expansion, filter->cuckoo.bucket_size, all_arguments);
 }

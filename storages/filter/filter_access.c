@@ -47,7 +47,10 @@ const struct filter *filter_of_item(const struct item *item, enum item_type type
 }
 
 bool filter_afford(struct command_call *call, uint64_t bytes) {
-    return work_try(call, COST_INSERT + cost_of_new_bytes(bytes)) && allowance_require(call, bytes);
+    if (!work_try(call, COST_INSERT + cost_of_new_bytes(bytes)) || !allowance_require(call, bytes))
+        return false;
+    if (bytes > FILTER_LARGE_SIZE) allowance_note_reserved(call, bytes);
+    return true;
 }
 
 bool filter_try_work(struct command_call *call, uint64_t count, uint64_t units) {

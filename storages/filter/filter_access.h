@@ -7,6 +7,8 @@
 #define REPLY_FILTER_EXISTS "ERR item exists"
 #define REPLY_FILTER_TOO_LARGE "ERR the value would exceed the size limit of filters and sketches"
 
+enum { FILTER_LARGE_SIZE = 1 << 20 }; /* bytes */
+
 /* The fields that all rows have. `name` is the group in COMMAND DOCS. */
 #define FILTER_ROW(name, category)                                                                 \
     .level = LEVEL_OF_MODULES, .module = MODULE_BLOOM, .group = (name), .categories = (category),  \

@@ -24,7 +24,8 @@ struct json_call {
     size_t reply_mark;
     size_t error_end; /* in the reply, if a limit has ended the plan; otherwise 0 */
     bool has_failed;
-    bool is_admitted; /* the command has been checked as a whole, so no limit applies any more */
+    bool is_admitted;  /* the command has been checked as a whole, so no limit applies any more */
+    uint64_t overhead; /* the most that the plans so far add (json_document.h) */
 
     struct bytes key;
     struct item *item;      /* NULL: the key is absent */

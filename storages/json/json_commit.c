@@ -105,6 +105,45 @@ static bool prefers_rebuild(const struct json_call *json, struct json_totals tot
                          (count > 1 && count * BYTES_PER_SPLICE > size_after(json, totals)));
 }
 
+/* The caller releases *rendered. */
+static struct bytes new_text(const struct json_call *json, size_t size, char **rendered) {
+    struct json_splice first = json_edits_splice(&json->edits, 0);
+    *rendered = NULL;
+    if (first.offset == 0) return first.text;
+    *rendered = memory_allocate(size);
+    json_edits_render(&json->edits, json->root, *rendered);
+    return bytes_of(*rendered, size);
+}
+
+/* Adds the overhead of the plan's new nodes to json->overhead. An upper bound serves if it leaves
+ * most of the room. Otherwise the new text is scanned. */
+static bool count_overhead(struct json_call *json, struct json_totals totals, uint64_t old) {
+    uint64_t size = size_after(json, totals), count = json_edits_count(&json->edits);
+    uint64_t added = json_most_overhead(json->root.size, size, count, totals.inserted);
+    if (added == 0 || json->is_admitted || !(json->call->command->flags & COMMAND_DENYOOM))
+        return true;
+    if (json->overhead + added + totals.inserted > allowance_room(json->call) / 2) {
+        if (!json_pay(json, size) || !json->budget.permits(&json->budget, size)) return false;
+        char *rendered;
+        uint64_t overhead = json_overhead_of(new_text(json, size, &rendered));
+        memory_release(rendered);
+        added = overhead > old ? overhead - old : 0;
+    }
+    json->overhead += added;
+    return true;
+}
+
+/* `old` is the overhead of the document. */
+static bool admit_growth(struct json_call *json, struct json_totals totals, uint64_t old) {
+    uint64_t before = json->item == NULL ? 0 : json_logical_size(json->root.size);
+    uint64_t after = json_logical_size(size_after(json, totals)), earlier = json->overhead;
+    if (after > before && !json_require(json, allowance_require, after - before)) return false;
+    if (!count_overhead(json, totals, old)) return false;
+    after += json->overhead;
+    return json->overhead == earlier || after <= before ||
+           json_require(json, allowance_accept, after - before);
+}
+
 bool json_admit(struct json_call *json, const struct json_effect *effect, uint64_t *size) {
     json_edits_settle(&json->edits, 0);
     if (json->budget.work == 0) return false;
@@ -119,11 +158,11 @@ bool json_admit(struct json_call *json, const struct json_effect *effect, uint64
     if (!json_pay(json, building + cost_of_bytes(totals.removed) +
                             splices * json_cost_of_lookup(json->root.size)))
         return false;
-    uint64_t before = json->item == NULL ? 0 : json_logical_size(json->root.size);
-    uint64_t after = json_logical_size(*size), growth = after > before ? after - before : 0;
-    if (growth > 0 && !json_require(json, allowance_require, growth)) return false;
+    uint64_t overhead = json->item == NULL ? 0 : json_document_overhead(item_value(json->item));
+    if (!admit_growth(json, totals, overhead)) return false;
     /* The new text, and the pages that are built from it before the old ones are freed. */
     uint64_t scratch = built + (rebuilds ? *size - totals.inserted : 0);
+    if (rebuilds && overhead > 0) scratch += overhead * (*size - totals.inserted) / json->root.size;
     if (effects_are_on(json->call->storages) && json->is_touched)
         scratch += totals.inserted + old_text_in_effect(json, effect, totals.removed);
     return json->budget.permits(&json->budget, scratch);
@@ -132,13 +171,10 @@ bool json_admit(struct json_call *json, const struct json_effect *effect, uint64
 /* --- applying --------------------------------------------------------------------------------- */
 
 static struct json_document *rebuild(const struct json_call *json, size_t size) {
-    uint64_t hash_seed = storages_hash_seed(json->call->storages);
-    struct json_splice first = json_edits_splice(&json->edits, 0);
-    if (first.offset == 0) return json_document_create(first.text, hash_seed);
-    char *text = memory_allocate(size);
-    json_edits_render(&json->edits, json->root, text);
-    struct json_document *document = json_document_create(bytes_of(text, size), hash_seed);
-    memory_release(text);
+    char *rendered;
+    struct json_document *document = json_document_create(new_text(json, size, &rendered),
+                                                          storages_hash_seed(json->call->storages));
+    memory_release(rendered);
     return document;
 }
 

@@ -9,7 +9,7 @@
 #include "storages/json/json_text.h"
 #include "storages/keyspace/costs.h"
 
-/* Bytes. A tree that shrinks to half of this becomes plain text again. */
+/* Bytes. Exactly the larger documents are trees, so that the overhead depends on the text alone. */
 enum { PLAIN_MAX = 4 * JSON_PAGE_FILL };
 
 /* A sized block (memory_sized.h). */
@@ -56,8 +56,28 @@ uint64_t json_logical_size(uint64_t text_size) {
     return 8 + text_size + text_size / 16;
 }
 
+uint64_t json_document_overhead(const struct json_document *document) {
+    return tree_of(document) == NULL ? 0 : tree_of(document)->overhead;
+}
+
+uint64_t json_overhead_of(struct bytes text) {
+    return text.size > PLAIN_MAX ? json_tree_overhead_of(text) : 0;
+}
+
+/* Besides its own text, a splice can turn the values around it into nodes. Those fitted a page. */
+uint64_t json_most_overhead(uint64_t old_size, uint64_t size, uint64_t splices, uint64_t inserted) {
+    enum {
+        SHORTEST_MEMBER = 5,
+        PER_BYTE = (JSON_DEPTH_MAX + 1) * JSON_NODE_OVERHEAD / JSON_PAGE_MAX + 1 +
+                   JSON_NAME_OVERHEAD / SHORTEST_MEMBER,
+    };
+    if (size <= PLAIN_MAX) return 0;
+    uint64_t reached = inserted + splices * JSON_PAGE_MAX;
+    return PER_BYTE * (old_size <= PLAIN_MAX || reached > size ? size : reached);
+}
+
 bool json_document_takes_splices(const struct json_document *document, size_t count, size_t size) {
-    return tree_of(document) == NULL ? count == 1 && size <= PLAIN_MAX : size > PLAIN_MAX / 2;
+    return tree_of(document) == NULL ? count == 1 && size <= PLAIN_MAX : size > PLAIN_MAX;
 }
 
 struct json_document *json_document_splice(struct json_document *document,
@@ -145,7 +165,7 @@ static size_t memory(const void *document) {
 }
 
 static uint64_t logical_size(const void *document) {
-    return json_logical_size(text_size(document));
+    return json_logical_size(text_size(document)) + json_document_overhead(document);
 }
 
 /* This is at most 5 for plain text, so a snapshot opens views of trees only. */
@@ -176,6 +196,7 @@ static void check(const void *document) {
     struct json_parse_options options = {.size_max = JSON_SIZE_MAX};
     CHECK(json_parse(text, options, &canonical).status == JSON_PARSED);
     CHECK(bytes_equal(text, buffer_bytes(&canonical)));
+    CHECK(json_document_overhead(document) == json_overhead_of(text));
     buffer_clear(&scratch);
     buffer_clear(&canonical);
 }

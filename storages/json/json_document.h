@@ -1,7 +1,6 @@
 /* json_document.h: the value of a JSON key.
  *
- * A small document is its canonical text in one block, and a large one is a tree (json_tree.h).
- * Which of the two a document of medium size is depends on its history, so that must not show. */
+ * A small document is its canonical text in one block, and a large one is a tree (json_tree.h). */
 #pragma once
 
 #include "storages/json/json_value.h"
@@ -17,8 +16,13 @@ extern const struct rdb_codec json_codec;
 struct json_document *json_document_create(struct bytes text, uint64_t hash_seed);
 struct json_value json_document_root(const struct json_document *document);
 
-/* See item_class.logical_size. */
+/* The logical size (item_class.logical_size) is this, plus the *overhead* of a tree's nodes. */
 uint64_t json_logical_size(uint64_t text_size);
+uint64_t json_document_overhead(const struct json_document *document);
+/* The overhead of a document with this canonical text. It takes linear time. */
+uint64_t json_overhead_of(struct bytes text);
+/* The most overhead that a number of splices add, if they insert so many bytes in total. */
+uint64_t json_most_overhead(uint64_t old_size, uint64_t size, uint64_t splices, uint64_t inserted);
 
 /* Whether `count` splices that lead to this size can change the document in place. */
 bool json_document_takes_splices(const struct json_document *document, size_t count, size_t size);

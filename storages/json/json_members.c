@@ -164,6 +164,14 @@ static void write_without_nulls(struct json_edits *edits, struct json_value patc
     json_edits_write(edits, BYTES("}"));
 }
 
+uint32_t json_least_merged_size(struct json_edits *edits, struct bytes patch) {
+    struct json_piece text = json_edits_begin(edits);
+    write_without_nulls(edits, json_value_of(patch));
+    text = json_edits_end(edits, text);
+    edits->made.size -= text.size;
+    return text.size;
+}
+
 /* Plans one member of a patch. True if the object itself changes. */
 static bool merge_member(struct json_edits *edits, struct json_value object,
                          const struct json_item *patch, struct json_member_change *change) {

@@ -20,5 +20,8 @@ void json_plan_member_changes(struct json_edits *edits, struct json_value object
                               const struct json_member_change *changes, uint32_t count,
                               size_t first_inner);
 
+/* The size of the patch without its null members. No result of merging it is smaller. */
+uint32_t json_least_merged_size(struct json_edits *edits, struct bytes patch);
+
 /* `patch` must be a part of edits->given. */
 void json_plan_merge(struct json_edits *edits, struct json_value target, struct bytes patch);

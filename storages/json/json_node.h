@@ -14,14 +14,13 @@
 #include "storages/json/json_names.h"
 
 /* Bytes of text. A new page is filled up to JSON_PAGE_FILL, which makes its allocation a size class
- * of the allocator. It can then grow in place. A value above JSON_PAGE_MAX is always a node, and
- * one of at most JSON_NODE_MIN never is. */
+ * of the allocator. It can then grow in place. The nodes of a tree are exactly its values above
+ * JSON_PAGE_MAX. Logical sizes depend on that, so changing it requires a feature level. */
 #ifdef HAMOK_TINY_LIMITS
 enum { JSON_PAGE_FILL = 48, JSON_PAGE_MAX = 72, JSON_GROUP_MAX = 4 };
 #else
 enum { JSON_PAGE_FILL = 2024, JSON_PAGE_MAX = 3048, JSON_GROUP_MAX = 64 };
 #endif
-enum { JSON_NODE_MIN = JSON_PAGE_FILL / 2 };
 
 struct json_page {
     struct json_node *child;

@@ -400,7 +400,9 @@ JSON_COMMAND(array_index)
 /* An estimate from the text, so that scripts get the same number on every node. */
 static bool reply_memory(struct json_call *json, struct json_value value, const void *context) {
     (void)context;
-    reply_integer(json->call->reply, (int64_t)json_logical_size(value.size));
+    uint64_t overhead =
+        json_document_overhead(item_value(json->item)) * value.size / json->root.size;
+    reply_integer(json->call->reply, (int64_t)(json_logical_size(value.size) + overhead));
     return json_spend(&json->budget, 4);
 }
 

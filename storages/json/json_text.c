@@ -95,6 +95,33 @@ void json_find_large_containers(struct bytes text, size_t size_max, struct buffe
     }
 }
 
+struct json_census json_count_large_values(struct bytes text, size_t size_max) {
+    struct open_container {
+        const char *start;
+        uint64_t members;
+    } open[JSON_DEPTH_MAX + 1] = {{0}}, *inner = open;
+    struct json_census census = {0};
+    for (const char *at = text.data, *end = at + text.size; at < end;) {
+        const char *start = at;
+        at = *at == '"' ? json_skip_string(at) : at + 1;
+        if (*start == '"') {
+            bool is_name = at < end && *at == ':';
+            inner->members += is_name;
+            census.values += !is_name && (size_t)(at - start) > size_max;
+        } else if (*start == '[' || *start == '{') {
+            CHECK(inner < open + JSON_DEPTH_MAX);
+            *++inner = (struct open_container){start};
+        } else if (*start == ']' || *start == '}') {
+            CHECK(inner > open);
+            bool is_large = (size_t)(at - inner->start) > size_max;
+            census.values += is_large;
+            census.members += is_large ? inner->members : 0;
+            inner--;
+        }
+    }
+    return census;
+}
+
 const char *json_skip_string(const char *at) {
     for (at++; *at != '"'; at++)
         if (*at == '\\') at++;

@@ -24,6 +24,12 @@ uint32_t json_count_items(struct bytes list);
  */
 void json_find_large_containers(struct bytes text, size_t size_max, struct buffer *found);
 
+/* The arrays, objects and strings above `size_max`, and the members of those objects. */
+struct json_census {
+    uint64_t values, members;
+};
+struct json_census json_count_large_values(struct bytes text, size_t size_max);
+
 /* From an opening quote to the byte after the closing one. */
 const char *json_skip_string(const char *at);
 

@@ -112,6 +112,27 @@ static size_t node_memory(const struct json_node *node) {
            (node->names == NULL ? 0 : json_names_memory(node->names));
 }
 
+static uint64_t node_overhead(const struct json_node *node) {
+    return JSON_NODE_OVERHEAD +
+           (node->opener == '{' ? (uint64_t)node->count * JSON_NAME_OVERHEAD : 0);
+}
+
+uint64_t json_tree_overhead_of(struct bytes text) {
+    struct json_census large = json_count_large_values(text, JSON_PAGE_MAX);
+    return large.values * JSON_NODE_OVERHEAD + large.members * JSON_NAME_OVERHEAD;
+}
+
+/* A change of a node is enclosed by these two calls. */
+static void subtract_node(struct json_tree *tree, const struct json_node *node) {
+    tree->memory -= node_memory(node);
+    tree->overhead -= node_overhead(node);
+}
+
+static void add_node(struct json_tree *tree, const struct json_node *node) {
+    tree->memory += node_memory(node);
+    tree->overhead += node_overhead(node);
+}
+
 static uint32_t count_of(const struct json_node *node, struct bytes text) {
     return node->opener == '"' ? (uint32_t)json_unescaped_size(text) : json_count_items(text);
 }
@@ -133,13 +154,14 @@ static void insert_page(struct json_tree *tree, struct json_node *node, struct j
     struct json_page *page = memory_allocate(sizeof(*page) + text.size);
     *page = (struct json_page){.child = child, .size = (uint32_t)text.size};
     memcpy(page->text, text.data, text.size);
-    tree->memory += page_memory(page) - node_memory(node);
+    tree->memory += page_memory(page);
+    subtract_node(tree, node);
     if (node->names != NULL) page->id = json_names_add_page(node->names, page);
     index_names(node, page->id, text, json_names_add);
     uint32_t span = page->size + (child == NULL ? 0 : child->size) + json_node_separator(node);
     json_node_insert(node, spot,
                      (struct json_slot){page, span, child == NULL ? count_of(node, text) : 1});
-    tree->memory += node_memory(node);
+    add_node(tree, node);
 }
 
 static bool free_node_some(struct json_tree *tree, struct json_node *node, uint64_t *budget);
@@ -163,7 +185,7 @@ static bool free_node_some(struct json_tree *tree, struct json_node *node, uint6
         memory_release(group->slots);
         tree->memory -= sizeof(*group);
     }
-    tree->memory -= node_memory(node);
+    subtract_node(tree, node);
     json_names_destroy(node->names);
     memory_release(node->groups);
     memory_release(node);
@@ -176,11 +198,11 @@ bool json_tree_clear_some(struct json_tree *tree, uint64_t *budget) {
 
 static void remove_page(struct json_tree *tree, struct json_node *node, struct json_spot *spot) {
     struct json_page *page = json_slot_at(node, *spot)->page;
-    tree->memory -= node_memory(node);
+    subtract_node(tree, node);
     index_names(node, page->id, text_of(page), json_names_remove);
     if (node->names != NULL) json_names_remove_page(node->names, page->id);
     json_node_remove(node, spot);
-    tree->memory += node_memory(node);
+    add_node(tree, node);
     (void)free_page_some(tree, page, &(uint64_t){UINT64_MAX});
 }
 
@@ -193,7 +215,7 @@ static struct json_node *create_node(struct json_tree *tree, char opener, uint32
     node->size = 2 - json_node_separator(node);
     node->hash_seed = hash_seed;
     if (opener == '{') node->names = json_names_create(names);
-    tree->memory += node_memory(node);
+    add_node(tree, node);
     return node;
 }
 
@@ -292,7 +314,7 @@ static struct json_node *build_node(struct builder *builder, struct bytes text,
 }
 
 void json_tree_init(struct json_tree *tree, struct bytes text, uint64_t hash_seed) {
-    CHECK(text.size > JSON_NODE_MIN);
+    CHECK(text.size > JSON_PAGE_MAX);
     *tree = (struct json_tree){0};
     tree->root = build_node(&(struct builder){tree}, text, hash_seed);
 }
@@ -332,7 +354,8 @@ static void splice_in_page(struct json_tree *tree, struct json_node *node, struc
     struct json_slot slot = *json_slot_at(node, spot);
     struct json_page *page = slot.page;
     block_touch(tree->view, page, &page->place);
-    tree->memory -= page_memory(page) + node_memory(node);
+    tree->memory -= page_memory(page);
+    subtract_node(tree, node);
     uint32_t at = splice.offset - spot.offset, added = (uint32_t)splice.text.size;
     if (splice.container == 0) {
         struct bytes old = without_outer_commas(node, bytes_of(page->text + at, splice.removed));
@@ -351,7 +374,8 @@ static void splice_in_page(struct json_tree *tree, struct json_node *node, struc
     if (node->names != NULL) json_names_move_page(node->names, page->id, page);
     json_node_update(node, spot,
                      (struct json_slot){page, size + json_node_separator(node), slot.count});
-    tree->memory += page_memory(page) + node_memory(node);
+    tree->memory += page_memory(page);
+    add_node(tree, node);
 }
 
 /* Where the page's text or child ends. */
@@ -364,7 +388,7 @@ static bool is_long(const struct json_node *node, struct json_spot spot) {
 }
 
 static bool is_short(const struct json_node *node, struct json_spot spot) {
-    return !json_spot_is_end(node, spot) && json_slot_at(node, spot)->span <= JSON_NODE_MIN;
+    return !json_spot_is_end(node, spot) && json_slot_at(node, spot)->span <= JSON_PAGE_FILL / 2;
 }
 
 static struct json_spot with_short_predecessor(const struct json_node *node,
@@ -416,7 +440,7 @@ static void splice_node(struct json_tree *tree, struct json_node *node, struct j
     uint32_t growth = (uint32_t)splice.text.size - splice.removed; /* may wrap around */
     uint32_t least_size = splice.removed > splice.text.size ? JSON_PAGE_FILL / 8 : 0;
     if (child != NULL && splice.offset > text_end && end < text_end + child->size &&
-        child->size + growth > JSON_NODE_MIN) {
+        child->size + growth > JSON_PAGE_MAX) {
         splice.offset -= text_end;
         if (splice.container != JSON_NO_CONTAINER) splice.container -= text_end;
         splice_node(tree, child, splice);
@@ -450,7 +474,7 @@ static void check_name(struct json_names *names, struct json_name name) {
 /* Returns its memory. */
 static size_t check_node(struct json_node *node) {
     size_t memory = node_memory(node);
-    CHECK(node->size > JSON_NODE_MIN);
+    CHECK(node->size > JSON_PAGE_MAX);
     struct json_spot spot = json_first_spot;
     for (; !json_spot_is_end(node, spot); json_spot_advance(node, &spot)) {
         const struct json_slot *slot = json_slot_at(node, spot);

@@ -11,9 +11,15 @@ struct json_tree {
     struct json_node *root;
     struct block_view *view; /* NULL unless a snapshot is reading the document */
     size_t memory;           /* bytes, approximately; node-local */
+    uint64_t overhead;       /* json_tree_overhead_of() its text */
 };
 
-/* Requires the canonical text of an array, object or string, above JSON_NODE_MIN. */
+/* Bytes of logical size for each node, and for each member of an object that is a node. */
+enum { JSON_NODE_OVERHEAD = 200, JSON_NAME_OVERHEAD = 10 };
+/* Their sum for the tree of this canonical text. It takes linear time. */
+uint64_t json_tree_overhead_of(struct bytes text);
+
+/* Requires the canonical text of an array, object or string, above JSON_PAGE_MAX. */
 void json_tree_init(struct json_tree *tree, struct bytes text, uint64_t hash_seed);
 void json_tree_init_copy(struct json_tree *tree, const struct json_tree *original);
 /* Frees at most *budget pages, and subtracts their number. True when nothing is left. */

@@ -51,9 +51,21 @@ static bool plan_new_member(struct json_call *json, struct json_given value) {
     return true;
 }
 
+/* Each match will contain the patch without its nulls. A plan holds a copy of that for each match,
+ * so a result that is surely too large is refused before the planning. */
+static bool check_merges(struct json_call *json, struct json_given patch) {
+    uint64_t each = json_least_merged_size(&json->edits, json_given_text(json, patch));
+    uint64_t size = each * json->match_count;
+    if (size <= json->root.size) return true;
+    if (size > json_size_max(json)) return json_fail(json, JSON_TOO_LARGE_ERROR);
+    return json_require(json, allowance_accept, size - json->root.size);
+}
+
 static bool plan_matches(struct json_call *json, const struct assignment *assignment) {
     enum { SHORT_MEMBER = 8 }; /* bytes; each member of a patch is looked up */
     if (json->match_count > 1 && !json_keep_outermost(json)) return false;
+    if (assignment->merges && json->match_count > 1 && !check_merges(json, assignment->value))
+        return false;
     if (assignment->merges)
         json_raise_path_limit(json, assignment->value.text.size / SHORT_MEMBER *
                                         json_cost_of_lookup(json->root.size));
@@ -243,7 +255,7 @@ static bool check_assignment(struct batch *batch, uint32_t number, uint64_t *cop
         assignment->condition = json->is_touched && json->match_count == 0 ? IF_ABSENT : IF_PRESENT;
     if (target->size == 0) target->size = json->root.size;
     if (target->uses > 1 && target->has_wide_path && json->item != NULL) {
-        *copied += target->trial == NULL ? json->root.size : 0;
+        *copied += target->trial == NULL ? json_class.logical_size(item_value(json->item)) : 0;
         if (!json->budget.permits(&json->budget, *copied + batch->growth) ||
             !try_on_copy(json, target, assignment, &size))
             return false;
@@ -251,12 +263,14 @@ static bool check_assignment(struct batch *batch, uint32_t number, uint64_t *cop
         /* An earlier assignment may create the value that this one replaces. */
         size = target->size + (json->is_touched ? json_edits_totals(&json->edits).inserted
                                                 : assignment->value.text.size);
+        if (!json->is_touched)
+            json->overhead += json_most_overhead(target->size, size, 1, size - target->size);
     }
     if (size <= target->size) return true;
     if (size > json_size_max(json)) return json_fail(json, JSON_TOO_LARGE_ERROR);
     batch->growth += json_logical_size(size - target->size);
     target->size = size;
-    return json_require(json, allowance_accept, batch->growth);
+    return json_require(json, allowance_accept, batch->growth + json->overhead);
 }
 
 static bool check_batch(struct batch *batch) {

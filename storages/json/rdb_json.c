@@ -29,6 +29,12 @@ static enum rdb_progress fail_by_size(struct rdb_input *input, size_t size_max) 
     return progress;
 }
 
+static bool has_room_for_nodes(const struct rdb_input *input, struct bytes text) {
+    return !input->is_limited ||
+           json_most_overhead(0, text.size, 1, text.size) <= input->unpack_room ||
+           json_overhead_of(text) <= input->unpack_room;
+}
+
 static enum rdb_progress load_text(struct rdb_loader *loader, struct bytes text, size_t size_max) {
     struct json_parse_options options = {size_max, storages_hash_seed(loader->storages)};
     struct buffer *canonical = &loader->name;
@@ -36,6 +42,8 @@ static enum rdb_progress load_text(struct rdb_loader *loader, struct bytes text,
     enum json_parse_status status = json_parse(text, options, canonical).status;
     if (status == JSON_TOO_LARGE) return fail_by_size(loader->input, size_max);
     if (status != JSON_PARSED) return rdb_malformed(loader->input, is_corrupt);
+    if (!has_room_for_nodes(loader->input, buffer_bytes(canonical)))
+        return fail_by_size(loader->input, 0);
     loader->value = json_document_create(buffer_bytes(canonical), options.hash_seed);
     rdb_trim(canonical);
     return RDB_GO_ON;

@@ -138,6 +138,13 @@ bool allowance_permits_conversion(struct command_call *call) MUST_USE;
 /* Adds memory outside the keyspace to the growth. `bytes` must be equal on all nodes. */
 void allowance_charge(struct command_call *call, uint64_t bytes);
 
+/* For a write that reserves memory which later writes allocate unchecked. Without an allowance,
+ * this takes it from the smallest member's room until the log names a newer limit. */
+static inline void allowance_note_reserved(struct command_call *call, uint64_t bytes) {
+    struct meter *meter = storages_meter(call->storages);
+    if (!meter->is_active && meter->limit.node != 0) meter->growth += (int64_t)bytes;
+}
+
 /* Like storages_run(), for a command that a script calls. False if the script has to be stopped
  * because of its limit; the command may or may not have run then. */
 bool allowance_run_in_script(struct command_call *call) MUST_USE;

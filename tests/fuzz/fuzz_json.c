@@ -3,6 +3,8 @@
  *
  * An input that starts with the RDB type of module values is a payload without version and
  * checksum. In any other, the first line is the document and each further line a path. */
+#include "storages/command/module_table.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/json/json_document.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -76,6 +78,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct storages *storages = storages_create(0);
     struct bytes rest = bytes_of(data, size);
     storages_raise_level(storages, LEVEL_NEWEST);
+    storages_set_modules(storages, MODULES_ALL);
     storages_settings(storages)->command_budget = 300000;
     if (data[0] == RDB_MODULE_2) {
         struct buffer dump = {0};

@@ -245,7 +245,27 @@ Test(filters, a_forecast_is_small_unless_a_layer_may_be_added) {
     box_destroy(&box);
 }
 
+Test(filters, a_transaction_does_not_copy_a_large_cuckoo_filter) {
+    struct box box = box_create();
+    run(&box, "cf.reserve c 30000000");
+    const struct bytes args[] = {BYTES("cf.add"), BYTES("c"), BYTES("a")};
+    const struct command *row = command_lookup(box.registry, args, 3);
+    cr_expect_lt(row->most_growth(box.storages, item_of(&box, "c"), args, 3, 30), 100000);
+    box_destroy(&box);
+}
+
 /* --- memory and snapshots --------------------------------------------------------------------- */
+
+Test(filters, reserved_memory_counts_without_maxmemory) {
+    struct box box = box_create();
+    box.storages->meter.limit = (struct memory_limit){.node = 1, .growth = 30 << 20};
+    run(&box, "bf.reserve a 0.01 10000000");
+    run(&box, "cf.reserve b 10000000");
+    run(&box, "cms.initbydim c 1000000 3");
+    cr_expect(item_of(&box, "a") != NULL && item_of(&box, "b") != NULL);
+    cr_expect_null(item_of(&box, "c"));
+    box_destroy(&box);
+}
 
 Test(filters, missing_blocks_are_reserved_and_freed_in_pieces) {
     struct box box = box_create();

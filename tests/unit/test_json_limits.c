@@ -142,6 +142,8 @@ Test(json_limits, a_value_times_its_matches_is_limited) {
     expect("json.strappend k $.* '<1000000 x>'", TOO_LARGE);
     expect("json.arrappend k $.* '<1000000 x>'", TOO_LARGE);
     expect("json.arrinsert k $.* 0 '<1000000 x>'", TOO_LARGE);
+    expect("json.merge k $.* {'a':'<1000000 x>'}", TOO_LARGE);
+    cr_expect_lt(box.work, 10000000);
     expect("json.set k $ [<999 {},>0]", "+OK");
     exhaust_smallest_member();
     expect("json.merge k $.* {'a':'<1000 x>'}", NO_ROOM);
@@ -258,6 +260,37 @@ Test(json_limits, growth_needs_an_allowance) {
     expect("json.mset k $.* [<9 0,>0] k $.*.* '<9 x>'", NO_ROOM);
     expect("json.arrappend k $.* 1", "*1000");
     allowance_end(box.storages);
+}
+
+#define DEEP(size) "<120 {'a':>'<" size " x>'<120 }>"
+
+/* The text alone would fit in each case. */
+Test(json_limits, nodes_and_names_need_an_allowance) {
+    expect("json.set k $ [<19 0,>0]", "+OK");
+    allow_growth(200000);
+    expect("json.set k $.* " DEEP("3100"), NO_ROOM);
+    expect("json.mset a $ 1 k $.* " DEEP("3100"), NO_ROOM);
+    expect("json.set wide $ {<12000 '#':0,>'':0}", NO_ROOM);
+    expect("json.set k $.* '<3100 x>'", "+OK");
+    allowance_end(box.storages);
+
+    expect("json.set k $.* " DEEP("9"), "+OK");
+    allow_growth(200000);
+    expect("json.strappend k $..a '<3100 x>'", JSON_PAGE_MAX > 1000 ? NO_ROOM : "*");
+    allowance_end(box.storages);
+}
+
+Test(json_limits, the_logical_size_covers_nodes_and_names) {
+    static const char *const lines[] = {"json.set k $.* " DEEP("3100"), "json.set k $..a.a 0",
+                                        "json.set k $.* {<999 '#':0,>'':0}", "json.del k $.*.*"};
+    expect("json.set k $ ['<9000 x>',<19 0,>0]", "+OK");
+    for (size_t i = 0; i < COUNT_OF(lines); i++) {
+        expect(lines[i], "");
+        const void *document = document_of("k");
+        json_class.check(document);
+        cr_expect_leq(json_class.memory(document), json_class.logical_size(document) * 3 / 2, "%s",
+                      lines[i]);
+    }
 }
 
 static enum forecast forecast_of(const char *line, uint32_t times) {

@@ -7,6 +7,8 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
+#include "storages/command/module_table.h"
+#include "storages/generic/enabled_modules.h"
 #include "storages/json/json_document.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/work.h"
@@ -519,6 +521,7 @@ static void run_step(struct trial *trial) {
 static struct storages *create_storages(uint64_t hash_seed) {
     struct storages *storages = storages_create(hash_seed);
     storages_raise_level(storages, LEVEL_NEWEST);
+    storages_set_modules(storages, MODULES_ALL);
     effects_begin(storages_effects(storages), 1, (struct effects_timing){.ping_ms = INT64_MAX},
                   NULL);
     return storages;

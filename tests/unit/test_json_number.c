@@ -13,6 +13,10 @@
 #define ROUNDS 30000
 #endif
 
+/* For loops in which an assertion for each case would take too long. */
+static char mismatch[200];
+#define NOTE_MISMATCH(...) (void)(snprintf(mismatch, sizeof(mismatch), __VA_ARGS__) < 0)
+
 struct text {
     char data[JSON_NUMBER_TEXT_MAX + 1];
 };
@@ -222,7 +226,7 @@ static void check_shortest(const char *text, double value, enum json_float_width
     struct json_decimal closest = decimal_of(rounded);
     if (reads_as(closest.digits, closest.exponent, value, width))
         is_right &= closest.digits == ours.digits && closest.exponent == ours.exponent;
-    if (!is_right) cr_assert_fail("%a: %s", value, text);
+    if (!is_right) NOTE_MISMATCH("%a: %s", value, text);
 }
 
 static void check_double(uint64_t bits) {
@@ -232,7 +236,7 @@ static void check_double(uint64_t bits) {
     check_shortest(text.data, value, JSON_FP64);
     if (json_number_of(bytes_of_text(text.data)).real != value ||
         strcmp(canonical(bytes_of_text(text.data)).data, text.data) != 0)
-        cr_assert_fail("%a: %s", value, text.data);
+        NOTE_MISMATCH("%a: %s", value, text.data);
 }
 
 Test(json_number, doubles_have_the_shortest_closest_digits) {
@@ -248,6 +252,7 @@ Test(json_number, doubles_have_the_shortest_closest_digits) {
         if (i % 2 == 0) bits = bits >> 11 | (1000 + random_below(&random, 100)) << 52;
         check_double(i % 3 == 0 ? bits & UINT64_MAX << random_below(&random, 52) : bits);
     }
+    cr_expect_str_eq(mismatch, "");
 }
 
 static void check_parse(const char *input) {
@@ -255,7 +260,7 @@ static void check_parse(const char *input) {
     struct text expected = isinf(value) ? (struct text){""} : printed_double(value);
     struct text text = canonical(bytes_of_text(input));
     if (strcmp(text.data, expected.data) != 0)
-        cr_assert_fail("%s: %s, not %s", input, text.data, expected.data);
+        NOTE_MISMATCH("%s: %s, not %s", input, text.data, expected.data);
 }
 
 static char *put_digits(char *at, struct random *random, uint64_t count) {
@@ -284,6 +289,7 @@ Test(json_number, random_texts_are_read_like_strtod) {
             snprintf(at, 8, "e%d", (int)random_below(&random, 2 * (uint64_t)range) - range);
         check_parse(input);
     }
+    cr_expect_str_eq(mismatch, "");
 }
 
 Test(json_number, middles_between_doubles_are_read_like_strtod) {
@@ -303,6 +309,7 @@ Test(json_number, middles_between_doubles_are_read_like_strtod) {
         input[800] = '1';
         check_parse(input);
     }
+    cr_expect_str_eq(mismatch, "");
 }
 
 Test(json_number, narrow_floats) {
@@ -343,6 +350,7 @@ Test(json_number, single_precision_agrees_with_strtof) {
         double value = double_of(fraction | (1023 - 149 + random_below(&random, 276)) << 52);
         check_shortest(narrow(value, JSON_FP32).data, (float)value, JSON_FP32);
     }
+    cr_expect_str_eq(mismatch, "");
 }
 
 /* The positive value of 16 bits, as if the format had no infinity. */
@@ -360,8 +368,9 @@ Test(json_number, every_value_of_16_bits_reads_back) {
             bool is_nearest = 2 * read > value + value_of_16_bits(bits - 1, width) &&
                               2 * read < value + value_of_16_bits(bits + 1, width);
             if (value == floor(value) ? read != value : !is_nearest)
-                cr_assert_fail("%a: %a", value, read);
+                NOTE_MISMATCH("%a: %a", value, read);
         }
+    cr_expect_str_eq(mismatch, "");
 }
 
 Test(json_number, comparisons_are_exact) {

@@ -4,10 +4,9 @@
  * have a limit of their own, which grows with the documents that the command opens. */
 #include "storages/json/json_call.h"
 
-#include <stdlib.h>
-
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/sort.h"
 #include "storages/json/json_parse.h"
 #include "storages/json/json_text.h"
 #include "storages/keyspace/allowance.h"
@@ -314,7 +313,7 @@ bool json_keep_outermost(struct json_call *json) {
         is_sorted &= i == 0 || matches[i - 1].value.offset <= matches[i].value.offset;
     }
     if (!json_spend(&json->budget, is_sorted ? count : cost_of_sorting(count, count))) return false;
-    if (!is_sorted) qsort(matches, count, sizeof(*matches), compare_offsets);
+    if (!is_sorted) sort_least(matches, count, sizeof(*matches), count, compare_offsets);
     for (uint32_t i = 0; i < count; i++)
         if (kept == 0 || matches[i].value.offset >= json_end_of(matches[kept - 1].value))
             matches[kept++] = matches[i];

@@ -1,8 +1,7 @@
 /* json_edits.c: see json_edits.h. */
 #include "storages/json/json_edits.h"
 
-#include <stdlib.h>
-
+#include "base/sort.h"
 #include "storages/json/json_text.h"
 #include "storages/keyspace/costs.h"
 
@@ -64,11 +63,14 @@ struct json_piece json_edits_end(const struct json_edits *edits, struct json_pie
     return (struct json_piece){begun.at, json_edits_begin(edits).at - begun.at};
 }
 
-/* Edits that compare as equal are repetitions, so their order does not matter. */
+/* Only identical edits compare as equal, so every sorting algorithm gives the same result. */
 static int compare_edits(const void *one, const void *other) {
     const struct json_edit *a = one, *b = other;
     if (a->offset != b->offset) return a->offset < b->offset ? -1 : 1;
-    return (a->removed < b->removed) - (a->removed > b->removed);
+    if (a->removed != b->removed) return a->removed > b->removed ? -1 : 1;
+    if (a->text.at != b->text.at) return a->text.at < b->text.at ? -1 : 1;
+    if (a->text.size != b->text.size) return a->text.size < b->text.size ? -1 : 1;
+    return (a->container > b->container) - (a->container < b->container);
 }
 
 static bool are_sorted(const struct json_edit *at, size_t count) {
@@ -83,7 +85,7 @@ void json_edits_settle(struct json_edits *edits, size_t first) {
     struct json_edit *at = all_of(edits) + first;
     if (!are_sorted(at, count)) {
         if (!json_spend(edits->budget, cost_of_sorting(count, count) / 2)) return;
-        qsort(at, count, sizeof(*at), compare_edits);
+        sort_least(at, count, sizeof(*at), count, compare_edits);
     }
     for (size_t i = 1; i < count; i++) {
         const struct json_edit *last = &at[kept - 1];

@@ -183,7 +183,7 @@ static void get_with(struct json_call *json, const struct get_options *options) 
 }
 
 static void get(struct json_call *json) {
-    struct bytes few[4];
+    struct bytes few[4] = {{0}};
     uint32_t count = json->call->count;
     struct get_options options = {
         .paths = count <= COUNT_OF(few) ? few : memory_allocate(count * sizeof(struct bytes))};

@@ -74,6 +74,7 @@ static struct json_cursor cursor_in_page(struct json_value container, struct jso
                                  .offset = container.offset + spot.offset,
                                  .index = spot.index,
                                  .has_names = json_kind_of(container) == JSON_OBJECT};
+    CHECK(cursor.node != NULL);
     enter_next_page(&cursor);
     return cursor;
 }

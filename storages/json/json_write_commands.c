@@ -1,7 +1,6 @@
 /* json_write_commands.c: the JSON commands that set, merge, delete or clear whole values. */
-#include <stdlib.h>
-
 #include "base/memory.h"
+#include "base/sort.h"
 #include "base/table.h"
 #include "storages/json/json_commit.h"
 #include "storages/json/json_members.h"
@@ -366,7 +365,7 @@ static void plan_removals(struct json_call *json) {
     if (!is_sorted) {
         if (!json_spend(&json->budget, cost_of_sorting(json->match_count, json->match_count) / 2))
             return;
-        qsort(first, json->match_count, sizeof(*first), compare_removals);
+        sort_least(first, json->match_count, sizeof(*first), json->match_count, compare_removals);
     }
     for (struct json_match *next = first; first < end && json->budget.work > 0; first = next) {
         while (next < end && next->parent.offset == first->parent.offset)

@@ -7,7 +7,6 @@
 #include "storages/keyspace/work.h"
 
 enum {
-    LEVEL_OF_LEX_RANGES = LEVEL_OF_MODULES,
     /* Up to this size, a tree is scanned like a packed list. It is the default of
      * zset-max-listpack-entries, so the encoding matters only if that setting is raised. */
     SCANNED_MEMBERS_MAX = 128,
@@ -52,8 +51,7 @@ uint32_t lex_bound_rank(struct command_call *call, const struct sorted_set *set,
     CHECK(bound->by == SCORE_BOUND_MEMBER);
     /* Older logs and nodes need the tree's search. It gives the same result on every node whose
      * tree has the same shape, as it has if members were only added. */
-    if (!command_has_level(call, (enum storages_level)LEVEL_OF_LEX_RANGES) ||
-        !sorted_set_is_tree_of_unequal_scores(set))
+    if (!command_has_level(call, LEVEL_OF_LEX_RANGES) || !sorted_set_is_tree_of_unequal_scores(set))
         return sorted_set_count_before(set, bound);
     return sorted_set_size(set) <= SCANNED_MEMBERS_MAX ? scan_ranks(call, set, bound)
                                                        : bisect_ranks(call, set, bound);

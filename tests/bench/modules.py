@@ -134,8 +134,15 @@ def cpu_row(options, report, cluster, case):
     return judged(report, case.name, case.goal, figures, Summary([b / a for a, b in pairs]).median)
 
 
+def is_idle(node):
+    return (node.info("persistence")["rdb_bgsave_in_progress"] == "0"
+            and node.info("memory")["lazyfree_pending_objects"] == "0")
+
+
 def bytes_per_key(cluster, count, *command):
     def data_bytes():
+        # A snapshot holds flushed keys, and their size is only estimated.
+        cluster.await_true(lambda: is_idle(cluster.nodes[0]), 60, "the snapshot does not end")
         memory = cluster.nodes[0].info("memory")
         return int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])
 

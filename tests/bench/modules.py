@@ -134,40 +134,48 @@ def cpu_row(options, report, cluster, case):
     return judged(report, case.name, case.goal, figures, Summary([b / a for a, b in pairs]).median)
 
 
-def is_idle(node):
-    return (node.info("persistence")["rdb_bgsave_in_progress"] == "0"
-            and node.info("memory")["lazyfree_pending_objects"] == "0")
+def start_node(options):
+    return servers.start_hamok(options.server, 1, [*options.directive, "--raft-snapshot-replay-time", "0"])
 
 
-def bytes_per_key(cluster, count, *command):
-    def data_bytes():
-        # A snapshot holds flushed keys, and their size is only estimated.
-        cluster.await_true(lambda: is_idle(cluster.nodes[0]), 60, "the snapshot does not end")
-        memory = cluster.nodes[0].info("memory")
-        return int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])
-
-    reload(cluster, lambda _: None)
-    before = data_bytes()
-    reload(cluster, repeated(count, *command))
-    expect("DBSIZE", cluster.nodes[0].ask("DBSIZE"), count)
-    return (data_bytes() - before) / count
+def data_bytes(cluster):
+    node = cluster.nodes[0]
+    cluster.await_true(lambda: node.info("persistence")["rdb_bgsave_in_progress"] == "0", 60, "a snapshot does not end")
+    memory = node.info("memory")
+    return int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])
 
 
-def memory_rows(options, report, cluster):
+def bytes_per_key(options, count, *command):
+    """On a new node, because flushed values are freed only gradually."""
+    cluster = start_node(options)
+    try:
+        before = data_bytes(cluster)
+        with cluster.nodes[0].connect() as connection:
+            repeated(count, *command)(connection)
+        expect("DBSIZE", cluster.nodes[0].ask("DBSIZE"), count)
+        # A large string is not counted while it shares its memory with the log.
+        cluster.await_true(lambda: data_bytes(cluster) - before >= count * len(command[-1]), 30,
+                           "the values are not counted")
+        return (data_bytes(cluster) - before) / count
+    finally:
+        cluster.stop()
+
+
+def memory_rows(options, report):
     for name, text in {**DOCUMENTS, "10 MB of records": large_document(10_000_000)[0]}.items():
         if not options.cases.search(f"Memory of {name}"):
             continue
         count = min(100_000, MEMORY_BYTES // len(text))
-        sizes = [bytes_per_key(cluster, count, "SET", KEY, text),
-                 bytes_per_key(cluster, count, "JSON.SET", KEY, "$", text)]
+        sizes = [bytes_per_key(options, count, "SET", KEY, text),
+                 bytes_per_key(options, count, "JSON.SET", KEY, "$", text)]
         yield judged(report, f"Memory of {name}, against a string", 1.1, [f"{size:,.0f} bytes" for size in sizes],
                      sizes[1] / sizes[0])
 
 
 def measure_modules(options, report):
-    cluster = servers.start_hamok(options.server, 1, [*options.directive, "--raft-snapshot-replay-time", "0"])
+    rows = list(memory_rows(options, report))
+    cluster = start_node(options)
     try:
-        rows = list(memory_rows(options, report, cluster))
         for case in (case for case in all_cases() if options.cases.search(case.name)):
             try:
                 rows.append(cpu_row(options, report, cluster, case))

@@ -29,8 +29,10 @@ static enum rdb_progress fail_by_size(struct rdb_input *input, size_t size_max) 
     return progress;
 }
 
-static bool has_room_for_nodes(const struct rdb_input *input, struct bytes text) {
-    return !input->is_limited ||
+/* A moving slot is read literally. Its memory has been checked, and it has no room to unpack. */
+static bool has_room_for_nodes(const struct rdb_loader *loader, struct bytes text) {
+    const struct rdb_input *input = loader->input;
+    return !input->is_limited || loader->literal ||
            json_most_overhead(0, text.size, 1, text.size) <= input->unpack_room ||
            json_overhead_of(text) <= input->unpack_room;
 }
@@ -42,8 +44,7 @@ static enum rdb_progress load_text(struct rdb_loader *loader, struct bytes text,
     enum json_parse_status status = json_parse(text, options, canonical).status;
     if (status == JSON_TOO_LARGE) return fail_by_size(loader->input, size_max);
     if (status != JSON_PARSED) return rdb_malformed(loader->input, is_corrupt);
-    if (!has_room_for_nodes(loader->input, buffer_bytes(canonical)))
-        return fail_by_size(loader->input, 0);
+    if (!has_room_for_nodes(loader, buffer_bytes(canonical))) return fail_by_size(loader->input, 0);
     loader->value = json_document_create(buffer_bytes(canonical), options.hash_seed);
     rdb_trim(canonical);
     return RDB_GO_ON;

@@ -10,6 +10,7 @@ lua_sources = files(
   'lib/library_json_encode.c',
   'lib/library_math.c',
   'lib/library_pattern.c',
+  'lib/library_power.c',
   'lib/library_string.c',
   'lib/library_struct.c',
   'lib/library_table.c',

@@ -238,12 +238,3 @@ void library_open_math(lua_State *lua) {
     lua_setfield(lua, -2, "huge");
     lua_setfield(lua, LUA_GLOBALSINDEX, "math");
 }
-
-/* The linker redirects the interpreter's calls of pow here (--wrap, meson.build). */
-// NOLINTBEGIN(bugprone-reserved-identifier): the linker's name
-double __wrap_pow(double x, double y);
-
-double __wrap_pow(double x, double y) {
-    return power(x, y);
-}
-// NOLINTEND(bugprone-reserved-identifier)

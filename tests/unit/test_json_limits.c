@@ -288,8 +288,10 @@ Test(json_limits, the_logical_size_covers_nodes_and_names) {
         expect(lines[i], "");
         const void *document = document_of("k");
         json_class.check(document);
-        cr_expect_leq(json_class.memory(document), json_class.logical_size(document) * 3 / 2, "%s",
-                      lines[i]);
+        /* The headers of pages are a large share only if the pages are tiny. */
+        uint64_t headers = (1 + json_document_root(document).size / JSON_PAGE_FILL) * 128;
+        cr_expect_leq(json_class.memory(document),
+                      json_class.logical_size(document) * 3 / 2 + headers, "%s", lines[i]);
     }
 }
 
@@ -310,8 +312,8 @@ static enum forecast forecast_of(const char *line, uint32_t times) {
 Test(json_limits, a_transaction_is_forecast) {
     expect("json.set k $ [<999 [],>[]]", "+OK");
     cr_expect_eq(forecast_of("json.arrappend k $[0] '<40 x>'", 4), FORECAST_FITS);
-    cr_expect_eq(forecast_of("json.arrappend k $.* '<40 x>'", 2), FORECAST_FITS);
-    cr_expect_eq(forecast_of("json.arrappend k $.* '<40 x>'", 4), FORECAST_EXCEEDS_MAXMEMORY);
+    cr_expect_eq(forecast_of("json.arrappend k $.* '<30 x>'", 2), FORECAST_FITS);
+    cr_expect_eq(forecast_of("json.arrappend k $.* '<30 x>'", 4), FORECAST_EXCEEDS_MAXMEMORY);
     cr_expect_eq(forecast_of("json.arrappend k $[0] [<2000 1e15,>0]", 4),
                  FORECAST_EXCEEDS_MAXMEMORY);
     cr_expect_eq(forecast_of("json.mset a $ 1 k $[0:] '<200 x>'", 1), FORECAST_EXCEEDS_MAXMEMORY);

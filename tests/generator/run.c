@@ -516,7 +516,8 @@ static uint64_t key_count(struct run *run) {
     return count;
 }
 
-/* After FLUSHALL only the feeds are left, each with an entry for every database. */
+/* After FLUSHALL only the feeds are left, each with an entry for every database. Cluster mode also
+ * keeps a count for each slot. */
 static void expect_baseline(struct run *run) {
     enum { ROUNDS_MAX = 1000, ROUND_US = 1000, REST_BYTES = 64 << 10 };
     twins_synchronize(&run->twins);
@@ -526,6 +527,8 @@ static void expect_baseline(struct run *run) {
             twins_run(&run->twins, ROUND_US);
         }
         uint64_t bytes = twins_data_bytes(&run->twins, node);
+        bool counts_slots = twins_storages(&run->twins, node)->slot_index != NULL;
+        if (counts_slots) bytes -= SLOT_COUNT * sizeof(uint32_t);
         if (bytes > run->empty_bytes + REST_BYTES)
             fail("node %u has %llu bytes of data after FLUSHALL", node, (unsigned long long)bytes);
     }

@@ -284,6 +284,9 @@ static void apply_batch(struct batch *batch) {
     struct json_call *json = batch->json;
     reply_ok(json->call->reply);
     json_admit_rest(json);
+    /* Each assignment gives a feed the whole document twice, so they are limited like a MULTI. */
+    struct feeds *feeds = &json->call->storages->feeds;
+    if (feeds->count > 0) feeds_limit_values(feeds, allowance_room(json->call));
     for (uint32_t i = 0; i < batch->count; i++)
         if (json_open(json, key_at(batch, i)) && plan_assignment(json, &batch->assignments[i]))
             json_commit(json, "json.mset", NULL);

@@ -39,6 +39,12 @@ def finish():
     return 1 if counts[False] else 0
 
 
+def is_listening(path):
+    """A Unix socket's file exists a moment before the socket accepts connections."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        return probe.connect_ex(path) == 0
+
+
 def await_fact(fact, text):
     """An assertion: tests/tally never retries a test that fails here."""
     deadline = time.monotonic() + nodes.PATIENCE_SECONDS

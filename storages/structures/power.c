@@ -2,8 +2,8 @@
  *
  * The C library has one pow for processors with fused multiply-add and one for those without; one
  * result in a thousand differs. This one uses nothing but what IEEE 754 rounds exactly, in a fixed
- * order. It has to be fast as well: `^` is one instruction, and nobody is told what it takes. The
- * linker leads Lua's calls of pow here (src/lua/lib/library_power.c).
+ * order. It must also be fast, because a script is charged one instruction for `^`. The linker
+ * redirects Lua's calls of pow here (src/lua/lib/library_power.c).
  *
  * x^y = 2^(y * log2(x)). The logarithm has to be known to more than 53 bits, since y makes its
  * error greater. So it is the sum of two doubles. */

@@ -1,5 +1,5 @@
 project('hamok', 'c',
-  version: '0.17.0', # The second number is the feature level (src/server/os/version.c).
+  version: '0.18.0', # The second number is the feature level (src/server/os/version.c).
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=gnu17', 'buildtype=release', 'debug=true', 'warning_level=2', 'werror=true',
@@ -45,6 +45,8 @@ gcov_options = get_option('gcov') ? ['optimization=0', 'debug=false'] : []
 
 root = include_directories('.')
 xxhash = dependency('libxxhash')
+stemmer = meson.get_compiler('c').find_library('stemmer', has_headers: 'libstemmer.h')
+utf8proc = dependency('libutf8proc')
 libm = meson.get_compiler('c').find_library('m', required: false)
 
 subdir('base')

@@ -290,6 +290,16 @@
     DIRECTIVE(ENABLED_MODULES,                                                                     \
         "The built-in modules whose commands exist: json, bloom, all or none. Without this "       \
         "directive, a new cluster without data starts with all, and an upgraded one with none.")   \
+    DIRECTIVE(SEARCH_DEFAULT_DIALECT,                                                              \
+        "The syntax of a query that has no DIALECT.")                                              \
+    DIRECTIVE(SEARCH_TIMEOUT,                                                                      \
+        "Milliseconds after which a query fails, unless it has a TIMEOUT. 0 means the maximum.")   \
+    DIRECTIVE(SEARCH_MAX_SEARCH_RESULTS,                                                           \
+        "The most results that the LIMIT of FT.SEARCH may ask for.")                               \
+    DIRECTIVE(SEARCH_MIN_PREFIX,                                                                   \
+        "A shorter prefix in a query matches nothing.")                                            \
+    DIRECTIVE(SEARCH_QUERY_MEMORY,                                                                 \
+        "The temporary memory that one query may use. A query that needs more fails.")             \
     DIRECTIVE(BF_ERROR_RATE,                                                                       \
         "The false positive rate of a new Bloom filter, unless its command gives one. A rate "     \
         "above 0.25 is used as 0.25.")                                                             \

@@ -52,6 +52,7 @@ enum command_flag {
     COMMAND_LOGS_IN = 1u << 31,  /* goes by the users of now: AUTH, HELLO, and what shows users */
     COMMAND_SCRIPTED = 1u << 23, /* calls others: `is_out_of_memory` tells it of them */
     COMMAND_IGNORES_PAUSE = 1u << 20, /* runs during CLIENT PAUSE ALL: see pause.h */
+    COMMAND_READS_INDEX = 1u << 21,   /* reads the node's contents of the search index args[1] */
     COMMAND_SUBSTITUTE = 1u << 22,    /* a node writes it for its clients, who may not send it */
 };
 
@@ -181,8 +182,8 @@ struct command {
     /* Stable for ever: stands in the log. Unique; 0 is none. Strings, bitmaps, HyperLogLog and geo
      * 1-99, keys 100-199, maps 200-299, queues 300-399, sets 400-499, sorted sets 500-599, emitter
      * 600-649, COMMAND 650-669, RAFT 670-689, connection, server and session 700-899, streams
-     * 900-999, JSON 1000-1049, filters and sketches 1050-1099. The ids from 1100 on are free: a new
-     * type takes a multiple of 50 of them. */
+     * 900-999, JSON 1000-1049, filters and sketches 1050-1099, search 1100-1149. The ids from 1150
+     * on are free: a new type takes a multiple of 50 of them. */
     uint16_t id;
     const char *name;      /* lower case; subcommands "client|list" */
     command_function *run; /* NULL: a container, which only the rows of its subcommands run */
@@ -226,6 +227,10 @@ struct command {
      * arguments. */
     uint64_t (*most_growth)(const struct storages *storages, const struct item *item,
                             const struct bytes *args, uint32_t count, uint64_t all_arguments);
+    /* For a command that reaches keys through a search index, or NULL. Appends a struct bytes for
+     * each key prefix that the user's patterns must cover; they borrow from the state or `args`. */
+    void (*key_prefixes)(const struct storages *storages, const struct bytes *args, uint32_t count,
+                         struct buffer *prefixes);
     /* Its client's next commands wait for its reply. LOCAL, SESSION: it may have no answer yet
      * (task.h). LOG: it changes the users or settings by which those commands are admitted. */
     bool waits;

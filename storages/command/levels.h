@@ -46,5 +46,6 @@ enum storages_level {
     LEVEL_OF_SPECULATION = 16,    /* a command that blocks skips its client's next records */
     LEVEL_OF_MODULES = 17,        /* JSON, Bloom and Cuckoo filters, count-min sketches */
     LEVEL_OF_LEX_RANGES = 17,     /* lexicographical ranges do not depend on the tree's shape */
-    LEVEL_NEWEST = LEVEL_OF_MODULES,
+    LEVEL_OF_SEARCH = 18,         /* search indexes and FT.SEARCH */
+    LEVEL_NEWEST = LEVEL_OF_SEARCH,
 };

@@ -4,6 +4,7 @@
 static const struct module_row rows[] = {
     {MODULE_JSON, "json", "ReJSON", 80800, {"rejson", "json", "valkey-json", "valkeyjson"}},
     {MODULE_BLOOM, "bloom", "bf", 80800, {"redisbloom", "rebloom"}},
+    {MODULE_SEARCH, "search", "search", 80002, {"redisearch", "search", "valkey-search"}},
 };
 
 const struct module_row *module_row_at(uint32_t index) {

@@ -15,6 +15,7 @@ enum effects_need {
     EFFECTS_NEED_VALKEY_LIBRARY,  /* Valkey: a library that uses `server` while it loads */
     EFFECTS_NEED_JSON,            /* One for each enum module, in the order of its bits. */
     EFFECTS_NEED_BLOOM,
+    EFFECTS_NEED_SEARCH,
     EFFECTS_NEEDS,
 };
 

@@ -21,6 +21,8 @@ struct storages_catalog {
     const struct command_family *const *families;
     size_t family_count;
     void (*append_to_feeds)(struct storages *storages); /* the changes in storages.feeds */
+    /* Drops all search indexes, because database 0 is flushed. May be NULL. */
+    void (*drop_indexes)(struct storages *storages);
     /* The state outside the keys (structures/state_part.h): all rows, and those with a digest. */
     const struct state_parts *file_order, *digest_order;
 };

@@ -24,6 +24,9 @@
 
 struct key_observer;
 struct rdb_reader;
+struct schema_set;
+struct search_host;
+struct search_indexes;
 struct shard_state;
 struct slot_index;
 
@@ -117,6 +120,11 @@ struct storages {
     struct rdb_reader *source_reader;
     void (*destroy_source_reader)(struct rdb_reader *reader);
     struct module_names source_skipped_modules; /* node-local: for the server log */
+    struct schema_set *schemas; /* the definitions of search indexes, or NULL; owned */
+    /* Node-local: the contents of those indexes, or NULL, and the function that frees them. */
+    struct search_indexes *indexes;
+    void (*destroy_indexes)(struct search_indexes *indexes);
+    struct search_host *search_host; /* node-local; borrowed; may be NULL */
     const struct storages_catalog *catalog;
     const struct view_hooks *view_hooks;   /* set while `view` is not NULL */
     struct storages_statistics statistics; /* node-local */

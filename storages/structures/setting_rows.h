@@ -138,7 +138,16 @@ enum eviction_policy {
     /* A Cuckoo filter with so many sub-filters takes no more items. */                            \
     X(CF_MAX_EXPANSIONS, cf_max_expansions, "cf-max-expansions", 32, 1, 65536, LEVEL_OF_MODULES)\
     /* Bits of enum module. */                                                                     \
-    X(ENABLED_MODULES, enabled_modules, "enabled-modules", 0, 0, MODULES_ALL, LEVEL_OF_MODULES)
+    X(ENABLED_MODULES, enabled_modules, "enabled-modules", 0, 0, MODULES_ALL, LEVEL_OF_MODULES) \
+    /* For queries. */                                                                             \
+    X(SEARCH_DEFAULT_DIALECT, search_default_dialect, "search-default-dialect",                    \
+      1, 1, 4, LEVEL_OF_SEARCH)                                                                    \
+    X(SEARCH_TIMEOUT, search_timeout_ms, "search-timeout", 500, 0, 2000, LEVEL_OF_SEARCH)          \
+    X(SEARCH_MAX_SEARCH_RESULTS, search_max_results, "search-max-search-results",                  \
+      1000000, 0, INT32_MAX, LEVEL_OF_SEARCH)                                                      \
+    X(SEARCH_MIN_PREFIX, search_min_prefix, "search-min-prefix", 2, 1, INT32_MAX, LEVEL_OF_SEARCH) \
+    X(SEARCH_QUERY_MEMORY, search_query_memory, "search-query-memory",                             \
+      256 << 20, 1 << 16, INT64_MAX, LEVEL_OF_SEARCH)
 /* clang-format on */
 
 #define SETTING_ENUMERATOR(symbol, ...) SETTING_##symbol##_ROW,

@@ -1,0 +1,50 @@
+/* indexes.h: keeps a node's search indexes in step with the definitions and the keys.
+ *
+ * The apply only adds the names of changed keys to a backlog. The functions here notice changed
+ * definitions, scan the keys for a new index, and work off the backlog. They may run between any
+ * two commands, also inside a transaction, and never change the replicated state or its counted
+ * work. Work is in the units of guard.h. */
+#pragma once
+
+#include "storages/search_index/index.h"
+
+struct command_call;
+
+/* Borrows the host, which storages_take_followers() passes on together with the indexes. */
+void indexes_set_host(struct storages *storages, struct search_host *host);
+
+/* Indexes, compacts and frees for about so many units. Returns true if more is left to do. */
+bool indexes_work(struct storages *storages, uint64_t units);
+
+/* The estimated units until this index, or with NULL every index, is up to date. An index that is
+ * out of memory or disabled counts as 0. */
+uint64_t indexes_backlog(struct storages *storages, const struct schema *schema);
+
+enum index_state {
+    INDEX_SCANNING,
+    INDEX_READY, /* it may still have a backlog */
+    INDEX_OUT_OF_MEMORY,
+    INDEX_DISABLED,
+};
+
+/* Brings the index up to date within the guard's time, and notes its next expiry in
+ * call->deadline_met_ms. Sets *index only with INDEX_READY. INDEX_SCANNING means that the guard has
+ * stopped it; the progress is kept. */
+enum index_state indexes_open(struct command_call *call, const struct schema *schema,
+                              struct search_guard *guard, const struct search_index **index);
+
+struct index_report {
+    enum index_state state;
+    uint64_t documents, terms, records;
+    uint64_t invalid_documents; /* the keys that are excluded now, because of a value */
+    struct bytes last_invalid_key;
+    const char *last_problem; /* or NULL */
+    uint64_t backlog_keys;    /* marked, or not yet scanned */
+    uint64_t memory, vector_memory;
+    uint64_t reclaimable_memory; /* the part that compaction will free */
+    uint64_t backlog_memory;     /* an estimate of what the backlog will add */
+    uint64_t indexing_units;
+};
+
+/* For one index, or with NULL the sums of all, with the memory of dropped indexes. */
+struct index_report indexes_report(struct storages *storages, const struct schema *schema);

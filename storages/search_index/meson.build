@@ -1,0 +1,2 @@
+storages_sources += files(
+)

@@ -6,13 +6,20 @@
 
 #include "storages/search_schema/schema.h"
 
+/* All other bytes separate words, unless a backslash precedes them. */
+static inline bool text_is_word_byte(char byte) {
+    uint8_t code = (uint8_t)byte;
+    return (uint8_t)((code | 0x20) - 'a') < 26 || (uint8_t)(code - '0') < 10 || code == '_' ||
+           code >= 0x80;
+}
+
 /* Appends the text in lower case. */
 void text_fold(struct bytes text, struct buffer *out);
 
 /* These take the next word or tag from *rest, and replace the contents of `out` with it. They
- * return false at the end. A word is unescaped, folded and not empty. A tag is trimmed, and folded
- * unless the field is case-sensitive. It is empty only with SCHEMA_INDEXEMPTY. The caller sets
- * *rest to the whole value, whose `data` is not NULL. */
+ * return false at the end. A word is unescaped, folded and not empty. A tag is trimmed if the field
+ * has a separator, and folded unless it is case-sensitive. It is empty only with SCHEMA_INDEXEMPTY.
+ * The caller sets *rest to the whole value, whose `data` is not NULL. */
 bool text_next_word(struct bytes *rest, struct buffer *out);
 bool text_next_tag(struct bytes *rest, const struct schema_field *field, struct buffer *out);
 

@@ -12,6 +12,7 @@
 #include "base/number.h"
 #include "src/lua/script_info.h"
 #include "storages/acl/users.h"
+#include "storages/command/module_table.h"
 #include "storages/command/wait_arguments.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/generic/slot_keys.h"
@@ -262,7 +263,8 @@ static const char *unknown_error(const struct caller *caller, const struct comma
                                  char room[ACL_VERDICT_TEXT_SIZE]) {
     const struct command_call *outer = caller->outer;
     char text[MODULE_REFUSAL_SIZE];
-    if (command == NULL || command->module == 0 || !command_has_level(outer, LEVEL_OF_MODULES))
+    if (command == NULL || command->module == 0 ||
+        !command_has_level(outer, module_level(command->module)))
         return "ERR Unknown Redis command called from script";
     (void)snprintf(room, ACL_VERDICT_TEXT_SIZE, "%s (Unknown Redis command called from script)",
                    command_disabled_error(outer->storages, command, text));

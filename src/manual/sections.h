@@ -288,8 +288,8 @@
     DIRECTIVE(STREAM_IDMP_MAXSIZE,                                                                 \
         "How many idempotent IDs a new stream remembers for each producer.")                       \
     DIRECTIVE(ENABLED_MODULES,                                                                     \
-        "The built-in modules whose commands exist: json, bloom, all or none. Without this "       \
-        "directive, a new cluster without data starts with all, and an upgraded one with none.")   \
+        "The built-in modules whose commands exist: json, bloom, search, all or none. Without "    \
+        "this directive, a new cluster without data starts with all. An upgrade adds none.")       \
     DIRECTIVE(SEARCH_DEFAULT_DIALECT,                                                              \
         "The syntax of a query that has no DIALECT.")                                              \
     DIRECTIVE(SEARCH_TIMEOUT,                                                                      \
@@ -415,8 +415,8 @@
     DIRECTIVE(REPL_TIMEOUT,                                                                        \
         "A replication connection is closed after this many seconds without progress.")            \
     DIRECTIVE(REPLICA_MODULES,                                                                     \
-        "The modules that all Redis replicas of this node have: json, bloom or both. The node "    \
-        "refuses a replica while the data needs a module that is not listed.")                     \
+        "The modules that all Redis replicas of this node have: json, bloom, search or all. The "  \
+        "node refuses a replica while the data needs a module that is not listed.")                \
     DIRECTIVE(REPL_CHECK_FEATURES,                                                                 \
         "Whether to refuse a Redis replica that may be too old for the data, such as hash "        \
         "fields with an expiry. Set it to no for Redis 7.4, which cannot be told from 7.0.")       \

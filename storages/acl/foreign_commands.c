@@ -242,13 +242,34 @@ uint32_t foreign_category(struct bytes name, uint32_t level) {
     return 0;
 }
 
+/* Returns the text for a command of the query engine or of vector sets that is left out. */
+static const char *missing_search_feature(struct bytes name) {
+    static const struct {
+        const char *feature, *names[14];
+    } rows[] = {
+        {"aggregation queries", {"ft.aggregate", "ft.cursor"}},
+        {"hybrid queries", {"ft.hybrid"}},
+        {"explaining or profiling queries", {"ft.explain", "ft.explaincli", "ft.profile"}},
+        {"synonyms", {"ft.synadd", "ft.syndump", "ft.synupdate"}},
+        {"suggestions", {"ft.sugadd", "ft.sugdel", "ft.sugget", "ft.suglen"}},
+        {"dictionaries or spelling correction",
+         {"ft.dictadd", "ft.dictdel", "ft.dictdump", "ft.spellcheck"}},
+        {"the document commands of RediSearch 1", {"ft.add", "ft.del", "ft.get", "ft.mget"}},
+        {"vector sets",
+         {"vadd", "vcard", "vdim", "vemb", "vgetattr", "vinfo", "vismember", "vlinks",
+          "vrandmember", "vrange", "vrem", "vsetattr", "vsim"}},
+    };
+    for (size_t i = 0; i < COUNT_OF(rows); i++)
+        for (const char *const *known = rows[i].names; *known != NULL; known++)
+            if (bytes_equal_ignoring_case(name, bytes_of_text(*known))) return rows[i].feature;
+    return NULL;
+}
+
 const char *foreign_command_type(struct bytes name) {
     static const struct {
         const char *prefix, *type;
-    } types[] = {{"ts.", "time series"},
-                 {"topk.", "top-k sketches"},
-                 {"tdigest.", "t-digest sketches"},
-                 {"ft.", "search indexes"}};
+    } types[] = {
+        {"ts.", "time series"}, {"topk.", "top-k sketches"}, {"tdigest.", "t-digest sketches"}};
     for (size_t i = 0; i < COUNT_OF(types); i++) {
         struct bytes prefix = bytes_of_text(types[i].prefix);
         if (bytes_equal_ignoring_case(bytes_slice(name, 0, prefix.size), prefix))
@@ -258,5 +279,5 @@ const char *foreign_command_type(struct bytes name) {
         if (bytes_equal_ignoring_case(name, bytes_of_text(of_redis_8[i].name)) &&
             strstr(of_redis_8[i].categories, "array") != NULL)
             return "arrays";
-    return NULL;
+    return missing_search_feature(name);
 }

@@ -20,5 +20,5 @@ const struct foreign_command *foreign_command_at(uint32_t index);
 /* The bit of a category, given without its "@". 0 if the level does not know it. */
 uint32_t foreign_category(struct bytes name, uint32_t level);
 
-/* The data type that Hamok lacks for a command of this name, in plain words; or NULL. */
+/* The data type or feature that Hamok lacks for a command of this name, in plain words; or NULL. */
 const char *foreign_command_type(struct bytes name);

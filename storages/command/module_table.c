@@ -1,6 +1,8 @@
 /* module_table.c: see module_table.h. */
 #include "storages/command/module_table.h"
 
+#include "storages/command/levels.h"
+
 static const struct module_row rows[] = {
     {MODULE_JSON, "json", "ReJSON", 80800, {"rejson", "json", "valkey-json", "valkeyjson"}},
     {MODULE_BLOOM, "bloom", "bf", 80800, {"redisbloom", "rebloom"}},
@@ -16,6 +18,14 @@ const char *module_name(enum module module) {
         if (rows[i].bit == module) return rows[i].name;
     CHECK(!"every module has a row");
     return NULL;
+}
+
+uint8_t modules_of_level(uint32_t level) {
+    return level >= LEVEL_OF_SEARCH ? MODULES_ALL : MODULES_OF_LEVEL_17;
+}
+
+uint32_t module_level(enum module module) {
+    return (module & MODULES_OF_LEVEL_17) != 0 ? LEVEL_OF_MODULES : LEVEL_OF_SEARCH;
 }
 
 static bool is_word(struct bytes text, const char *word) {
@@ -42,23 +52,30 @@ enum module module_of_file(struct bytes path) {
     return 0;
 }
 
-static bool add_name(struct bytes name, int64_t *modules) {
-    int64_t named = is_word(name, "all") ? MODULES_ALL : 0;
+static bool add_name(struct bytes name, uint8_t known, int64_t *modules) {
+    int64_t named = is_word(name, "all") ? known : 0;
     for (size_t i = 0; i < COUNT_OF(rows); i++)
         if (is_word(name, rows[i].name) || is_word(name, rows[i].listed_name)) named = rows[i].bit;
+    named &= known;
     *modules |= named;
     return named != 0 || name.size == 0 || is_word(name, "none");
 }
 
 bool modules_parse(struct bytes text, int64_t *modules, struct buffer *error) {
+    return modules_parse_at_level(text, LEVEL_NEWEST, modules, error);
+}
+
+bool modules_parse_at_level(struct bytes text, uint32_t level, int64_t *modules,
+                            struct buffer *error) {
+    uint8_t known = modules_of_level(level);
     *modules = 0;
     for (size_t at = 0, end; at < text.size; at = end + 1) {
         for (end = at; end < text.size && text.data[end] != ' ' && text.data[end] != ',';)
             end++;
-        if (add_name(bytes_slice(text, at, end - at), modules)) continue;
+        if (add_name(bytes_slice(text, at, end - at), known, modules)) continue;
         buffer_append_format(error, "argument(s) must be one of the following: ");
         for (size_t i = 0; i < COUNT_OF(rows); i++)
-            buffer_append_format(error, "%s, ", rows[i].name);
+            if ((rows[i].bit & known) != 0) buffer_append_format(error, "%s, ", rows[i].name);
         buffer_append_format(error, "all, none");
         return false;
     }

@@ -2,8 +2,9 @@
  *
  *     id id2 offset offset2 hash needed_until... db last_ms until_ms ping_ms [needed_until...]
  *
- * An id2 of "-" stands for none. The offsets at the end are those of the modules. They are omitted
- * while all are 0, so that the field and its digest are those of levels without modules. */
+ * An id2 of "-" stands for none. The offsets at the end are those of JSON, filters and search. The
+ * last one is omitted while it is 0, and the others while all three are, so that the field and its
+ * digest are those of the levels without these modules. */
 #include "storages/effects/effects_state.h"
 
 #include "base/hash.h"
@@ -47,7 +48,9 @@ void effects_state_print(const struct effects_state *state, struct buffer *out) 
     buffer_append_format(out, " %d %lld %lld %lld", state->db, (long long)state->last_ms,
                          (long long)state->until_ms, (long long)state->ping_ms);
     if (effects_modules_of_needs(effects_needs_after(state, 0)) == 0) return;
-    for (unsigned need = EFFECTS_NEED_JSON; need < EFFECTS_NEEDS; need++)
+    unsigned end =
+        state->needed_until[EFFECTS_NEED_SEARCH] == 0 ? EFFECTS_NEED_SEARCH : EFFECTS_NEEDS;
+    for (unsigned need = EFFECTS_NEED_JSON; need < end; need++)
         buffer_append_format(out, " %llu", (unsigned long long)state->needed_until[need]);
 }
 
@@ -82,8 +85,10 @@ bool effects_state_parse(struct bytes text, struct effects_state *state) {
            number_parse_i64(take_word(&text), &state->until_ms) &&
            number_parse_i64(take_word(&text), &state->ping_ms);
     bool has_modules = text.size > 0;
-    for (unsigned need = EFFECTS_NEED_JSON; has_modules && need < EFFECTS_NEEDS; need++)
+    for (unsigned need = EFFECTS_NEED_JSON; has_modules && need < EFFECTS_NEED_SEARCH; need++)
         good = good && number_parse_u64(take_word(&text), &state->needed_until[need]);
+    if (good && text.size > 0)
+        good = number_parse_u64(take_word(&text), &state->needed_until[EFFECTS_NEED_SEARCH]);
     if (!good || text.size > 0 || db < -1 || db >= STORAGES_DATABASES_MAX) return false;
     state->db = (int32_t)db;
     return state->ping_ms > 0;

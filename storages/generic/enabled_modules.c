@@ -17,7 +17,7 @@ const char *command_disabled_error(const struct storages *storages, const struct
              "ERR unknown command '%s': the module %s is off: %sadd it with CONFIG SET "
              "enabled-modules",
              command->name, module_name(command->module),
-             storages->level < LEVEL_OF_MODULES ? "upgrade all nodes, then " : "");
+             storages->level < module_level(command->module) ? "upgrade all nodes, then " : "");
     return room;
 }
 
@@ -29,5 +29,5 @@ void storages_set_modules(struct storages *storages, uint8_t modules) {
 
 void storages_need_modules(struct storages *storages, uint8_t modules) {
     if (storages_disabled_modules(storages, modules) != 0)
-        storages_set_modules(storages, MODULES_ALL);
+        storages_set_modules(storages, modules | modules_of_level(storages->level));
 }

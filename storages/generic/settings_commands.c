@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "storages/command/module_table.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/keyspace/events.h"
 #include "storages/keyspace/storages.h"
@@ -18,6 +19,11 @@ static bool is_databases(const struct setting *setting) {
 
 static bool is_event_classes(const struct setting *setting) {
     return setting->offset == offsetof(struct storages_settings, notify_keyspace_events);
+}
+
+static int64_t maximum_of(const struct storages *storages, const struct setting *setting) {
+    bool is_modules = setting->offset == offsetof(struct storages_settings, enabled_modules);
+    return is_modules ? modules_of_level(storages_level(storages)) : setting->maximum;
 }
 
 /* Databases that hold keys can't be taken away. */
@@ -41,10 +47,10 @@ static bool read_pair(struct command_call *call, uint32_t at, const struct setti
         return false;
     }
     if (!command_integer(call, at + 1, value)) return false;
-    if (*value < (*setting)->minimum || *value > (*setting)->maximum) {
+    int64_t maximum = maximum_of(call->storages, *setting);
+    if (*value < (*setting)->minimum || *value > maximum) {
         reply_error_format(call->reply, "ERR %s must be between %lld and %lld inclusive",
-                           (*setting)->name, (long long)(*setting)->minimum,
-                           (long long)(*setting)->maximum);
+                           (*setting)->name, (long long)(*setting)->minimum, (long long)maximum);
         return false;
     }
     if (is_databases(*setting) &&

@@ -2,6 +2,7 @@
 #include "storages/shards/shard_commands.h"
 
 #include "base/hash.h"
+#include "storages/command/module_table.h"
 #include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -51,7 +52,7 @@ static bool begin_as_shard(struct command_call *call, const struct shard_id *clu
 static void adopt_modules(struct command_call *call, const struct shard_report *report) {
     if (!command_has_level(call, LEVEL_OF_MODULES)) return;
     uint8_t modules = report->rest.size < 2 ? 0 : (uint8_t)report->rest.data[1];
-    storages_set_modules(call->storages, modules & MODULES_ALL);
+    storages_set_modules(call->storages, modules & modules_of_level(call->storages->level));
 }
 
 /* A shard that was forgotten may join its cluster again. */

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "storages/command/module_table.h"
 #include "storages/emitter/emitter.h"
 #include "storages/generic/defragment.h"
 #include "storages/generic/enabled_modules.h"
@@ -535,7 +536,8 @@ static const char *run_instruction(struct fixture *fixture, const char *line) {
     } else if (strncmp(line, "%level", word) == 0) {
         for (unsigned i = 0; i < STORAGES_COUNT; i++) {
             storages_raise_level(fixture->storages[i], (uint32_t)number);
-            if (number >= LEVEL_OF_MODULES) storages_set_modules(fixture->storages[i], MODULES_ALL);
+            if (number >= LEVEL_OF_MODULES)
+                storages_set_modules(fixture->storages[i], modules_of_level((uint32_t)number));
         }
     } else if (strncmp(line, "%room", word) == 0) {
         for (unsigned i = 0; i < STORAGES_COUNT; i++) {

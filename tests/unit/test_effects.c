@@ -510,8 +510,8 @@ Test(effects, modules_are_noted_for_effects_and_counted_for_keys) {
         {"json.del missing", 0, 0},
         {"json.set j $ [1]", MODULE_JSON, MODULE_JSON},
         {"json.numincrby j $[0] 1", MODULE_JSON, MODULE_JSON},
-        {"bf.add b x", MODULE_BLOOM, MODULES_ALL},
-        {"copy b b2 db 1", MODULE_BLOOM, MODULES_ALL},
+        {"bf.add b x", MODULE_BLOOM, MODULE_JSON | MODULE_BLOOM},
+        {"copy b b2 db 1", MODULE_BLOOM, MODULE_JSON | MODULE_BLOOM},
         {"rename b j", 0, MODULE_BLOOM},
         {"set j text", 0, MODULE_BLOOM},
         {"swapdb 0 1", 0, MODULE_BLOOM},
@@ -532,7 +532,14 @@ Test(effects, modules_are_noted_for_effects_and_counted_for_keys) {
         cr_expect_eq(storages_stored_modules(fixture_leader(fixture)), steps[i].stored, "%s",
                      steps[i].line);
     }
-    cr_expect_eq(stored_words(state), 12 + MODULE_COUNT);
+    cr_expect_eq(stored_words(state), 14, "as at level 17");
+    struct effects_state with_search = *state, parsed;
+    with_search.needed_until[EFFECTS_NEED_SEARCH] = state->offset;
+    struct buffer text = {0};
+    effects_state_print(&with_search, &text);
+    cr_assert(effects_state_parse(buffer_bytes(&text), &parsed));
+    cr_expect_arr_eq(parsed.needed_until, with_search.needed_until, sizeof(parsed.needed_until));
+    buffer_clear(&text);
     fixture_destroy(fixture);
 }
 

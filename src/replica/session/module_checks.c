@@ -4,6 +4,7 @@
  * from stale state. */
 #include "src/replica/session/module_checks.h"
 
+#include "storages/command/module_table.h"
 #include "storages/generic/enabled_modules.h"
 
 /* With raft-read-mode local, a node never catches up first. */
@@ -11,7 +12,7 @@ static bool may_refuse(struct replica *replica, const struct session *session,
                        const struct command *command) {
     bool log_decides = replica->config.read_mode == REPLICA_READ_LOCAL &&
                        command->place == COMMAND_LOG && !session->in_multi &&
-                       storages_level(replica->storages) >= LEVEL_OF_MODULES;
+                       storages_level(replica->storages) >= module_level(command->module);
     return !log_decides && session_is_current(replica, session);
 }
 
@@ -21,7 +22,7 @@ struct verdict check_module(struct replica *replica, struct session *session,
     if (!command_is_disabled(replica->storages, command) || replica->state != REPLICA_RUNNING)
         return verdict_run();
     if (session_is_outdated(replica, session)) return verdict_wait(REASON_STALE_STATE);
-    bool has_level = storages_level(replica->storages) >= LEVEL_OF_MODULES;
+    bool has_level = storages_level(replica->storages) >= module_level(command->module);
     if (may_refuse(replica, session, command) || (!has_level && !replica_level_may_rise(replica)))
         return verdict_refuse(
             REASON_FEATURE_LEVEL,

@@ -14,6 +14,7 @@
 #include "src/server/net/bind_names.h"
 #include "src/server/os/memory_usage.h"
 #include "storages/acl/users.h"
+#include "storages/command/module_table.h"
 #include "storages/generic/settings_commands.h"
 
 static void run_config(struct command_call *call) {
@@ -121,6 +122,19 @@ static void refuse_set(struct command_call *call, struct bytes name, struct byte
                        (int)name.size, name.data, (int)reason.size, reason.data);
 }
 
+/* The names of modules, including "all", are those of the cluster's feature level. */
+static bool take_value(const struct command_call *call, struct config *wanted, enum config_id id,
+                       struct bytes value, struct buffer *error) {
+    int64_t modules = 0;
+    bool is_modules = id == CONFIG_ENABLED_MODULES_ROW;
+    if (is_modules &&
+        !modules_parse_at_level(value, storages_level(call->storages), &modules, error))
+        return false;
+    if (!config_assign(wanted, id, CONFIG_FROM_CLIENT, &value, 1, error)) return false;
+    if (is_modules) wanted->values[id].number = modules;
+    return true;
+}
+
 /* Puts all pairs into `wanted`; false after an error reply. */
 static bool take_pairs(struct command_call *call, struct config *wanted) {
     bool seen[CONFIG_ROW_COUNT] = {false};
@@ -144,7 +158,7 @@ static bool take_pairs(struct command_call *call, struct config *wanted) {
         seen[id] = true;
         if (locked != NULL)
             buffer_append_bytes(&error, bytes_of_text(locked));
-        else if (!config_assign(wanted, id, CONFIG_FROM_CLIENT, &call->args[i + 1], 1, &error))
+        else if (!take_value(call, wanted, id, call->args[i + 1], &error))
             CHECK(error.size > 0);
         if (error.size > 0) refuse_set(call, call->args[i], buffer_bytes(&error));
         wanted->names_contents |= (config_rows[id].flags & CONFIG_CONTENTS) != 0;

@@ -4,7 +4,8 @@
  *   users SOURCE HASH NODE RESTRICTS_DEFAULT DIFFER RESTORES
  *   NAME SOURCE VALUE NODE
  *
- * A witness's plan has the line of a setting named "witness", which older versions skip. */
+ * A witness's plan has the line of a setting named "witness", which older versions skip. Release
+ * 0.17 also skips an `enabled-modules` with search, so a line without search comes before that. */
 #include "src/server/config/bootstrap_plan.h"
 
 #include "base/number.h"
@@ -93,6 +94,12 @@ bool bootstrap_plan_merge(const struct bootstrap_plan *plans, uint32_t count,
 
 /* --- encoding --------------------------------------------------------------------------------- */
 
+static void encode_setting(enum config_id id, const struct planned_setting *setting, int64_t value,
+                           struct buffer *out) {
+    buffer_append_format(out, "%s %d %lld %u\n", config_rows[id].name, (int)setting->source,
+                         (long long)value, setting->node);
+}
+
 void bootstrap_plan_encode(const struct bootstrap_plan *plan, struct buffer *out) {
     buffer_append_format(out, "users %d %lld %u %d %d %d\n", (int)plan->users,
                          (long long)plan->users_hash, plan->users_node, plan->restricts_default,
@@ -101,8 +108,9 @@ void bootstrap_plan_encode(const struct bootstrap_plan *plan, struct buffer *out
     for (enum config_id id = 0; id < CONFIG_ROW_COUNT; id++) {
         const struct planned_setting *setting = &plan->settings[id];
         if (setting->source == SETTING_DEFAULT) continue;
-        buffer_append_format(out, "%s %d %lld %u\n", config_rows[id].name, (int)setting->source,
-                             (long long)setting->value, setting->node);
+        if (id == CONFIG_ENABLED_MODULES_ROW && (setting->value & MODULE_SEARCH) != 0)
+            encode_setting(id, setting, setting->value & MODULES_OF_LEVEL_17, out);
+        encode_setting(id, setting, setting->value, out);
     }
 }
 

@@ -8,8 +8,8 @@
 static const struct {
     const char *name, *error;
 } refused_directives[] = {
-    {"loadmodule",
-     "only the JSON and Bloom modules are built in, and others cannot be loaded: remove it"},
+    {"loadmodule", "only the JSON, Bloom and search modules are built in, and others cannot be "
+                   "loaded: remove it"},
     {"sentinel",
      "the nodes need no separate Sentinel: remove it, and set sentinel-port for Sentinel clients"},
 };
@@ -57,7 +57,7 @@ static enum config_line note_module(struct config *config, const struct config_w
         return refuse_unknown(words->at[0], error);
     if (words->count > 2) {
         buffer_append_format(error, "a built-in module takes no arguments: remove them, and use "
-                                    "the bf- and cf- directives");
+                                    "the bf-, cf- and search- directives");
         return CONFIG_LINE_WRONG;
     }
     config->loads_module = true;

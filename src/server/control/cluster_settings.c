@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "src/server/acl/log_arguments.h"
 #include "src/server/config/bootstrap_plan.h"
+#include "storages/command/module_table.h"
 #include "storages/generic/cluster_mode.h"
 #include "storages/generic/settings_commands.h"
 #include "storages/keyspace/storages.h"
@@ -176,9 +177,16 @@ static bool starts_with_modules(const struct server *server) {
     return is_new && !is_chosen && !has_data;
 }
 
+/* The file's value, without the modules that a member does not know. */
+static int64_t file_value(const struct server *server, enum config_id id) {
+    int64_t value = server->cluster_settings->of_file[id];
+    return id == CONFIG_ENABLED_MODULES_ROW ? value & modules_of_level(level_of(server)) : value;
+}
+
 static int64_t initial_value(const struct server *server, enum config_id id) {
-    if (id == CONFIG_ENABLED_MODULES_ROW && starts_with_modules(server)) return MODULES_ALL;
-    return server->cluster_settings->of_file[id];
+    if (id == CONFIG_ENABLED_MODULES_ROW && starts_with_modules(server))
+        return modules_of_level(level_of(server));
+    return file_value(server, id);
 }
 
 static bool is_wanted(struct server *server, enum config_id id) {

@@ -7,6 +7,7 @@
 
 #include "storages/search_index/guard.h"
 #include "storages/search_index/text.h"
+#include "storages/search_index/tree.h"
 #include "storages/search_schema/document.h"
 #include "storages/vector/vector_store.h"
 
@@ -49,9 +50,8 @@ struct term_visitor {
 void index_walk_terms(const struct search_index *index, uint32_t dictionary, struct bytes prefix,
                       struct term_visitor *visitor);
 
-/* At least the number of documents, in constant time. */
+/* Both are the exact number of documents, and take constant time. NULL is an empty list. */
 uint64_t postings_estimate(const struct postings *postings);
-/* The exact number, for scores. */
 uint64_t postings_count(const struct search_index *index, const struct postings *postings,
                         struct search_guard *guard);
 
@@ -64,8 +64,11 @@ struct postings_cursor {
     /* The remaining members are private. */
     const struct search_index *index;
     const struct postings *postings;
+    struct tree_position block;
+    const uint8_t *occurrences, *at, *end; /* in the block; `at` is the next document */
 };
 
+/* `postings` may be NULL. A cursor owns no memory, and may be copied. */
 void postings_open(struct postings_cursor *cursor, const struct search_index *index,
                    const struct postings *postings);
 /* Moves to the first document from `from` on, and returns it. It never moves back. Returns
@@ -73,7 +76,9 @@ void postings_open(struct postings_cursor *cursor, const struct search_index *in
 document_id postings_seek(struct postings_cursor *cursor, document_id from,
                           struct search_guard *guard);
 
-/* Positions count the words of a document, and leave a gap between its values. */
+/* Positions count the words of a document without its stop words, and leave a gap between its
+ * values. */
+enum { POSITION_GAP = 100 };
 struct occurrence {
     uint32_t position;
     uint32_t text_number; /* of the field */

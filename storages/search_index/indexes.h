@@ -10,10 +10,12 @@
 
 struct command_call;
 
-/* Borrows the host, which storages_take_followers() passes on together with the indexes. */
+/* Borrows the host, which storages_take_followers() passes on. That function, storages_unload() and
+ * a new host turn the indexes into garbage for storages_free_some(); they are then built anew. */
 void indexes_set_host(struct storages *storages, struct search_host *host);
 
-/* Indexes, compacts and frees for about so many units. Returns true if more is left to do. */
+/* Indexes and frees for about so many units. Returns true if more is left to do. An index that is
+ * out of memory does not count, but each call asks the host whether it fits now. */
 bool indexes_work(struct storages *storages, uint64_t units);
 
 /* The estimated units until this index, or with NULL every index, is up to date. An index that is
@@ -41,10 +43,13 @@ struct index_report {
     const char *last_problem; /* or NULL */
     uint64_t backlog_keys;    /* marked, or not yet scanned */
     uint64_t memory, vector_memory;
-    uint64_t reclaimable_memory; /* the part that compaction will free */
-    uint64_t backlog_memory;     /* an estimate of what the backlog will add */
+    uint64_t reclaimable_memory; /* the part that indexes_work() will probably free */
+    uint64_t backlog_memory;     /* an estimate of what the marked keys will add */
     uint64_t indexing_units;
 };
 
 /* For one index, or with NULL the sums of all, with the memory of dropped indexes. */
 struct index_report indexes_report(struct storages *storages, const struct schema *schema);
+
+/* Walks all invariants: in tests. */
+void indexes_check(struct storages *storages);

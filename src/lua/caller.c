@@ -134,7 +134,7 @@ static void run_info(struct caller *caller, const struct bytes *args, uint32_t c
                      struct reply *reply) {
     enum { COST_NODE_INFO = 100 * 1000 };
     struct command_call call = local_call(caller, args, count, reply);
-    if (caller->outer->only_reads) {
+    if (caller->outer->only_reads && !caller->has_left_log) {
         work_add(call.storages, COST_NODE_INFO + (uint64_t)count * COST_KEY);
         call.command->run(&call);
     } else {
@@ -360,6 +360,9 @@ static const char *why_refused(struct caller *caller, const struct command *comm
     if (UNLIKELY(verdict != VERDICT_ALLOWED)) return denial_text(caller, command, verdict, room);
     if (caller->is_read_only && may_write(command))
         return "ERR Write commands are not allowed from read-only scripts.";
+    if (UNLIKELY((command->flags & COMMAND_READS_INDEX) != 0) && !caller->is_read_only)
+        return "ERR search queries are not allowed from scripts that may write: use EVAL_RO, "
+               "FCALL_RO or the flag no-writes";
     /* What has begun to write may end it. */
     bool lacks_memory = outer->is_out_of_memory && !caller->may_take_memory && !caller->has_written;
     if (UNLIKELY(lacks_memory) && (command->flags & COMMAND_DENYOOM) != 0) return caller_no_memory;
@@ -457,6 +460,18 @@ static void run_command(struct caller *caller, const struct command *command,
     if (UNLIKELY(outer->notes_reads)) storages_note_reads(outer, command);
     outer->letters += call.letters;
     note_deadline_met(outer, &call);
+    if (UNLIKELY(call.has_failed)) caller->host.gives_up = outer->has_failed = true;
+}
+
+/* The result of a query is node-local, so nothing after it may affect the replicated state. Returns
+ * false on a node that has no client to answer. */
+static bool leave_log(struct caller *caller) {
+    CHECK(caller->is_read_only);
+    caller->has_left_log = caller->outer->only_reads = true;
+    caller->logged_budget_left = caller->host.budget_left;
+    caller->logged_message_bytes = caller_message_bytes(caller);
+    caller->host.gives_up = reply_is_discarded(caller->outer->reply);
+    return !caller->host.gives_up;
 }
 
 static void tell_witness(const struct caller *caller, const struct command *command,
@@ -491,6 +506,8 @@ static void call_if_allowed(struct caller *caller, const struct bytes *args, uin
         caller->host.gives_up = caller->outer->has_failed = true;
         return;
     }
+    bool is_query = UNLIKELY((command->flags & COMMAND_READS_INDEX) != 0);
+    if (is_query && !caller->outer->only_reads && !leave_log(caller)) return;
     caller->has_written |= (command->flags & COMMAND_WRITE) != 0;
     if (UNLIKELY(caller->outer->is_imported) && caller->has_written)
         storages_need_modules(caller->outer->storages, command->module);

@@ -22,6 +22,11 @@ struct caller {
     bool has_time;                /* it has called TIME, from LEVEL_OF_PARITY on */
     int64_t time_us;              /* what TIME returns for the rest of the run */
     uint32_t calls, errors; /* errors: that commands have answered, or why they were refused */
+
+    /* A read-only program in the log has reached a search query, and so its replicated part has
+     * ended. Only its client's node continues it, as a read. These values are of that moment. */
+    bool has_left_log;
+    uint64_t logged_budget_left, logged_message_bytes;
 };
 
 extern const char caller_no_memory[];

@@ -67,6 +67,25 @@ static uint64_t write_budget_of(const struct storages_settings *settings) {
     return (uint64_t)settings->lua_budget * LUA_WRITE_BUDGET_FACTOR;
 }
 
+/* Any difference between the nodes' runs shows in the digest. */
+static void record_run(const struct caller *caller, const struct engine_run *run) {
+    struct storages *storages = caller->outer->storages;
+    storages_work(storages)->unit_messages += caller_message_bytes(caller);
+    storages_mix_digest(storages, hash_chain(run->budget_left, run->memory_reached));
+    if (caller->has_time) storages_mix_digest(storages, (uint64_t)caller->time_us);
+}
+
+/* The rest has run on one node at most, so it is not recorded: see caller.has_left_log. */
+static void record_run_until_query(const struct caller *caller, const struct engine_run *run,
+                                   uint64_t work_before) {
+    struct storages *storages = caller->outer->storages;
+    struct work *work = storages_work(storages);
+    caller->outer->only_reads = false;
+    work->done = work_before + (run->budget - caller->logged_budget_left);
+    work->unit_messages += caller->logged_message_bytes;
+    storages_mix_digest(storages, caller->logged_budget_left);
+}
+
 bool runner_run(struct command_call *call, const struct engine_program *program,
                 struct bytes function, uint32_t key_count, const struct shebang *shebang) {
     bool writes_nothing = (shebang->flags & SHEBANG_NO_WRITES) != 0;
@@ -121,14 +140,12 @@ bool runner_run(struct command_call *call, const struct engine_program *program,
         reply_error(call->reply, "OOM the script was stopped: its keys far exceed 'maxmemory'; "
                                  "what it wrote stays");
     work->done = began + run.spent; /* which includes the work of its calls */
-    if (!call->only_reads) work->unit_messages += caller_message_bytes(&caller);
     call->only_ran = storages_rolling_digest(call->storages) == caller.first_digest;
     if (caller.errors > run.repeated_errors) call->caught = caller.errors - run.repeated_errors;
-    /* Whatever could differ between nodes would show here. */
-    if (!call->only_reads)
-        storages_mix_digest(call->storages, hash_chain(run.budget_left, run.memory_reached));
-    if (!call->only_reads && caller.has_time)
-        storages_mix_digest(call->storages, (uint64_t)caller.time_us);
+    if (UNLIKELY(caller.has_left_log))
+        record_run_until_query(&caller, &run, began);
+    else if (!call->only_reads)
+        record_run(&caller, &run);
     return caller.may_have_written;
 }
 

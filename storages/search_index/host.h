@@ -3,7 +3,21 @@
 
 #include "storages/vector/vector.h"
 
+struct schema;
 struct storages;
+
+/* What the node allows a query that is about to begin (search_query/query_access.h). */
+struct query_grant {
+    uint64_t limit_us; /* for its backlog and its evaluation together; 0: it must not begin */
+    bool may_defer;    /* the node can run it again later */
+};
+
+enum query_result { QUERY_ANSWERED, QUERY_TIMED_OUT, QUERY_DEFERRED };
+struct query_outcome {
+    enum query_result result; /* other errors count as answers */
+    const struct schema *schema;
+    uint64_t elapsed_us;
+};
 
 /* Any member may be NULL. */
 struct search_host {
@@ -19,4 +33,7 @@ struct search_host {
     void (*note_indexing)(struct search_host *host, const struct bytes *name);
     /* Whether this node must not build the index, because that has crashed it. */
     bool (*is_disabled)(struct search_host *host, struct bytes name);
+    /* Called in pairs. Without them, a query is never deferred and has only its own limit. */
+    struct query_grant (*begin_query)(struct search_host *host);
+    void (*end_query)(struct search_host *host, const struct query_outcome *outcome);
 };

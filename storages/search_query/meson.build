@@ -1,2 +1,3 @@
 storages_sources += files(
+  'query_access.c',
 )

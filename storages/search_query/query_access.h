@@ -6,18 +6,32 @@
 #include "storages/command/command.h"
 #include "storages/search_index/indexes.h"
 
+enum { QUERY_TIMEOUT_MAX_MS = 2000 };
+
+/* A query that may be deferred works off a backlog only up to this estimate. */
+enum { QUERY_BACKLOG_MAX_UNITS = 10 * 1000 * GUARD_UNITS_PER_US };
+
 struct query_access {
     const struct schema *schema;
-    const struct search_index *index; /* up to date */
-    struct search_guard guard;        /* with the limits of the cluster's settings */
-    struct reply_extent reply_before;
+    const struct search_index *index; /* up to date; NULL unless `state` is INDEX_READY */
+    enum index_state state;
+    struct search_guard guard; /* with the limits of the cluster's settings */
+
+    /* The remaining members are private. */
+    struct query_grant grant;
+    uint64_t timeout_us, catch_up_us, work_before;
+    size_t reply_mark;
+    uint32_t errors_before;
 };
 
-/* Opens the index args[1]. Returns false if the command is finished: it has got an error, or its
- * client is on another node. `missing_error` says which error an unknown name gets. */
+/* Opens the index args[1]. Returns false if the command is finished: it has got an error, its reply
+ * would be discarded, or it is deferred (call->has_failed, without a reply). After true, the caller
+ * must call query_end(). `missing_error` says which error an unknown name gets. */
 enum missing_index_error { MISSING_NO_SUCH_INDEX, MISSING_UNKNOWN_INDEX_NAME };
 bool query_begin(struct query_access *access, struct command_call *call,
                  enum missing_index_error missing_error) MUST_USE;
+/* For FT.INFO: it also returns true for an index that is out of memory or disabled. */
+bool query_begin_describing(struct query_access *access, struct command_call *call) MUST_USE;
 /* Applies a query's TIMEOUT, as far as the largest `search-timeout` allows. */
 void query_set_timeout(struct query_access *access, int64_t timeout_ms);
 /* If the guard has stopped the query, replaces its reply with the error. */

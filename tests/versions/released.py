@@ -28,6 +28,7 @@ RELEASES = (
     ("b842c5bc5e14ce1129375c9fd41931e2e246d065", 15),
     ("69c0d659a50e2627e45c339723eeca19ec70eff6", 15),
     ("0ad7c742d990ade640aeee548157847edaa79a59", 16),
+    ("54bfd935932473c5ec8c0088260ef65ad95ad35a", 17),
 )
 LEVELS = {commit[:7]: level for commit, level in RELEASES}
 NAMES = tuple(LEVELS)

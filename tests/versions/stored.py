@@ -40,7 +40,8 @@ SETTINGS = {3: ("databases", "proto-max-bulk-len", "hash-max-listpack-entries",
             "zset-max-listpack-entries", "zset-max-listpack-value", "raft-heartbeat-interval",
             "raft-election-timeout"),
             4: ("stream-node-max-entries", "hll-sparse-max-bytes", "notify-keyspace-events",
-                "maxmemory-policy")}
+                "maxmemory-policy"),
+            17: ("enabled-modules", "bf-error-rate", "cf-bucket-size")}
 
 
 def level_of(name):
@@ -233,6 +234,18 @@ def flatten(reply):
         yield reply if isinstance(reply, bytes) else str(reply).encode()
 
 
+def filter_elements(prefix):
+    """A Bloom or Cuckoo filter, with all its bits."""
+    def read(node, key):
+        elements, cursor = list(flatten(node.do(prefix + ".INFO", key))), 0
+        while True:
+            cursor, chunk = node.do(prefix + ".SCANDUMP", key, cursor)
+            if cursor == 0:
+                return elements
+            elements.append(chunk)
+    return read
+
+
 READERS = {
     b"string": lambda node, key: [node.do("GET", key)],
     b"list": lambda node, key: node.do("LRANGE", key, 0, -1),
@@ -240,6 +253,10 @@ READERS = {
     b"hash": lambda node, key: pairs(node.do("HGETALL", key)),
     b"zset": lambda node, key: node.do("ZRANGE", key, 0, -1, "WITHSCORES"),
     b"stream": stream_elements,
+    b"ReJSON-RL": lambda node, key: [node.do("JSON.GET", key)],
+    b"MBbloom--": filter_elements("BF"),
+    b"MBbloomCF": filter_elements("CF"),
+    b"CMSk-TYPE": lambda node, key: list(flatten([node.do("CMS.INFO", key), node.do("CMS.QUERY", key, *range(100))])),
 }
 
 

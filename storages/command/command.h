@@ -228,8 +228,9 @@ struct command {
     uint64_t (*most_growth)(const struct storages *storages, const struct item *item,
                             const struct bytes *args, uint32_t count, uint64_t all_arguments);
     /* For a command that reaches keys through a search index, or NULL. Appends a struct bytes for
-     * each key prefix that the user's patterns must cover; they borrow from the state or `args`. */
-    void (*key_prefixes)(const struct storages *storages, const struct bytes *args, uint32_t count,
+     * each key prefix that the user's patterns must cover; they borrow from the state or `args`.
+     * Returns true if the command deletes such keys. */
+    bool (*key_prefixes)(const struct storages *storages, const struct bytes *args, uint32_t count,
                          struct buffer *prefixes);
     /* Its client's next commands wait for its reply. LOCAL, SESSION: it may have no answer yet
      * (task.h). LOG: it changes the users or settings by which those commands are admitted. */

@@ -27,8 +27,9 @@ const char *vector_type_name(enum vector_type type);       /* "FLOAT32" */
 const char *vector_metric_name(enum vector_metric metric); /* "L2" */
 /* The bytes of a vector as clients send it. */
 size_t vector_size(struct vector_shape shape);
-/* Appends a number as one element. Returns false if the type cannot hold it. The apply uses this,
- * so the result is the same on every machine. */
+/* Appends a number as one element, rounded to the nearest. Returns false if it is beyond the type's
+ * range, or a fraction for an integer type. The apply uses this, so the result is the same on every
+ * machine. */
 bool vector_append_element(enum vector_type type, double number, struct buffer *out) MUST_USE;
 
 /* The functions that compute distances. All tables give the same bits. */
@@ -39,7 +40,7 @@ const struct vector_kernels *vector_kernels_avx2(void);
 
 /* The vector of a query, prepared for many comparisons. */
 struct vector_probe;
-/* Copies the vector, which has vector_size() bytes at any alignment. */
+/* Copies the vector, which has vector_size() bytes at any alignment. NULL kernels: the baseline. */
 struct vector_probe *vector_probe_create(const struct vector_kernels *kernels,
                                          struct vector_shape shape, struct bytes vector);
 void vector_probe_destroy(struct vector_probe *probe); /* NULL is allowed. */

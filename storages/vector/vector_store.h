@@ -24,6 +24,7 @@ void vector_store_set_owner(struct vector_store *store, uint32_t slot, uint64_t 
 uint32_t vector_store_span(const struct vector_store *store);
 uint64_t vector_store_owner(const struct vector_store *store, uint32_t slot);
 
-/* L2 is squared; IP and COSINE are 1 minus the product. The result may be NaN or infinite. */
+/* L2 is squared; IP and COSINE are 1 minus the product. The result may be infinite, or a NaN
+ * without a sign. COSINE is from 0 to 2, and is 1 if either vector is zero. */
 double vector_store_distance(const struct vector_store *store, uint32_t slot,
                              const struct vector_probe *probe);

@@ -6,6 +6,7 @@
 
 #include "storages/json/json_budget.h"
 #include "storages/search_schema/schema.h"
+#include "storages/search_schema/text_space.h"
 
 struct item;
 struct storages;
@@ -26,7 +27,7 @@ struct document_value {
 
 enum document_status {
     DOCUMENT_FOREIGN, /* another type or prefix, FILTER excludes it, or it is due */
-    DOCUMENT_INVALID, /* a value does not fit its field */
+    DOCUMENT_INVALID, /* a value does not fit its field, or the key exceeds its own limits */
     DOCUMENT_VALID,
     DOCUMENT_EXHAUSTED, /* the budget has run out */
 };
@@ -49,10 +50,13 @@ struct document {
      * in log time and in wall time; INT64_MAX if there is none. The status may change then. */
     int64_t span_ms, date_ms;
 
-    struct buffer value_space, text_space, scratch;
+    /* The remaining members are private. */
+    struct buffer value_space, scratch;
+    struct text_space text_space;
 };
 
-/* The key and its fields count as absent if they are due at this log time. Changes nothing. */
+/* The key and its fields count as absent if they are due at this log time. Changes nothing. The
+ * work and memory for one key are limited in proportion to its size, even if the budget is not. */
 enum document_status document_read(struct document *document, const struct schema *schema,
                                    const struct storages *storages, const struct item *item,
                                    int64_t now_ms, struct json_budget *budget);

@@ -1,12 +1,72 @@
 /* expression.h: parses and evaluates the FILTER of an index, such as `@n > 1 && exists(@t)`.
  *
- * The apply evaluates these, so their operations are exact and their work is counted. */
+ * The apply evaluates these, so their results are equal on all nodes and their work is counted.
+ * The syntax, the results and the costs can change only with a new feature level. */
 #pragma once
 
 #include "storages/json/json_budget.h"
+#include "storages/search_schema/text_space.h"
+
+enum {
+    EXPRESSION_SIZE_MAX = 64 << 10,
+    EXPRESSION_DEPTH_MAX = 64, /* of parentheses, calls, `^` and unary operators */
+    EXPRESSION_ARGUMENTS_MAX = 32,
+    EXPRESSION_BUILT_MAX = 1 << 20, /* bytes of all strings that one evaluation builds */
+};
 
 struct expression;
 
-/* Returns NULL after appending the error reply's text. Its time, memory and depth are limited. */
+/* Returns NULL after appending the error reply's text. Its time and memory are proportional to the
+ * text, which it does not borrow. */
 struct expression *expression_parse(struct bytes text, struct buffer *error);
 void expression_destroy(struct expression *expression); /* NULL is allowed. */
+
+/* An undefined value comes from an absent property or an unsuitable operand. Whatever is computed
+ * from it is undefined too, unless the result does not depend on it, as in `1 || @absent`. */
+enum expression_kind {
+    EXPRESSION_UNDEFINED,
+    EXPRESSION_NULL,
+    EXPRESSION_NUMBER,
+    EXPRESSION_STRING
+};
+
+struct expression_value {
+    enum expression_kind kind;
+    union {
+        const char *problem; /* a constant */
+        double number;
+        struct bytes text; /* its `data` is not NULL */
+    };
+};
+
+struct expression_context {
+    /* Gets a name without its `@`, and spends its own work. A string must outlive the evaluation.
+     */
+    struct expression_value (*property)(struct expression_context *context, struct bytes name);
+    struct json_budget *budget;
+    struct text_space *space; /* for the strings that functions build */
+    size_t built_size;        /* private */
+};
+
+/* A string borrows from the expression, a property or the space. The result is void if the budget
+ * is exhausted. */
+struct expression_value expression_evaluate(const struct expression *expression,
+                                            struct expression_context *context);
+
+/* True for a string that is not empty, and for a number other than 0 and NaN. */
+bool expression_is_true(struct expression_value value);
+
+static inline struct expression_value expression_undefined(const char *problem) {
+    return (struct expression_value){EXPRESSION_UNDEFINED, .problem = problem};
+}
+
+static inline struct expression_value expression_number(double number) {
+    return (struct expression_value){EXPRESSION_NUMBER, .number = number};
+}
+
+static inline struct expression_value expression_string(struct bytes text) {
+    return (struct expression_value){EXPRESSION_STRING, .text = text};
+}
+
+/* Parses a string that is used as a number, here or in a NUMERIC field, and spends the work. */
+bool expression_parse_number(struct json_budget *budget, struct bytes text, double *number);

@@ -34,6 +34,7 @@ if get_option('tests') and not get_option('fuzzing')
     'gather': [replica],
     'glob': [base],
     'printable': [base],
+    'query_syntax': [storages],
     'psync': [replica],
     'handshake': [handshake],
     'geo': [storages, libm],

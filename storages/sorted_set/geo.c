@@ -86,6 +86,16 @@ struct place geo_place(double score) {
                           clamp((low.latitude + high.latitude) / 2, GEO_LATITUDE_MAX)};
 }
 
+double geo_metres_per_unit(struct bytes name) {
+    static const struct {
+        const char *name;
+        double metres;
+    } units[] = {{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}};
+    for (size_t i = 0; i < COUNT_OF(units); i++)
+        if (bytes_equal_ignoring_case(name, bytes_of_text(units[i].name))) return units[i].metres;
+    return 0;
+}
+
 /* geohash.org counts latitudes up to the poles, and five bits a letter. Of the last letter's Redis
  * has none. */
 void geo_hash(struct place place, char hash[static GEO_HASH_SIZE]) {

@@ -27,6 +27,8 @@ uint64_t geo_score(struct place place);
 /* The middle of the smallest cell; any score gives a place. */
 struct place geo_place(double score);
 double geo_distance(struct place a, struct place b);
+/* For M, KM, FT and MI in any case; 0 for another name. */
+double geo_metres_per_unit(struct bytes name);
 
 /* The letters of geohash.org for a place. */
 enum { GEO_HASH_SIZE = 11 };

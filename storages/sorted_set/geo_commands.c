@@ -28,13 +28,9 @@ bool geo_read_place(struct command_call *call, uint32_t at, struct place *place)
 }
 
 bool geo_read_unit(struct command_call *call, uint32_t at, double *metres) {
-    static const struct {
-        const char *name;
-        double metres;
-    } units[] = {{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}};
-    for (size_t i = 0; i < COUNT_OF(units); i++) {
-        if (!command_option(call, at, units[i].name)) continue;
-        *metres = units[i].metres;
+    double unit = geo_metres_per_unit(call->args[at]);
+    if (unit != 0) {
+        *metres = unit;
         return true;
     }
     reply_error(call->reply, "ERR unsupported unit provided. please use M, KM, FT, MI");

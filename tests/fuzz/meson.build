@@ -14,6 +14,8 @@ fuzz_targets = {
     'storages/sorted_set/sorted_set_commands.c', 'storages/sorted_set/sorted_set_ranges.c']],
   'journal': [raft, ['raft/journal/sector_stamps.c', 'raft/journal/journal_reader.c', 'raft/journal/journal_recovery.c', 'raft/journal/record.c',
     'raft/journal/segment.c']],
+  'expression': [storages, ['storages/search_schema/expression.c', 'storages/search_schema/expression_functions.c',
+    'storages/search_schema/expression_parse.c']],
   'filters': [storages, ['storages/filter/rdb_filter.c', 'storages/filter/filter_format.c',
     'storages/filter/filter_chunks.c']],
   'founding_answer': [founding, ['src/server/peer/founding.c']],

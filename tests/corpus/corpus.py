@@ -25,6 +25,10 @@ NAMED_ESCAPES = {"\\": 92, '"': 34, "r": 13, "n": 10, "t": 9}
 ESCAPE_OF = {byte: "\\" + name for name, byte in NAMED_ESCAPES.items()}
 PLAIN_WORD = re.compile(r"[!-~]+\Z")
 CLOSED = b"<closed>"
+NUMBER = re.compile(rb"-?\d+(\.\d+)?(e[-+]?\d+)?")
+FLOAT_TOLERANCE = 1e-5
+DEFINITION_NAMES = (b"index_name", b"index_options", b"index_definition", b"attributes", b"stopwords_list",
+                    b"num_docs", b"hash_indexing_failures", b"indexing", b"percent_indexed")
 JSON_TOKEN = re.compile(rb'"(?:[^"\\]|\\.)*"|[][{},]|\w+')
 
 
@@ -274,6 +278,10 @@ class Client:
 #     integers        integers (also within texts) are not compared
 #     shape           types and counts only
 #     members         a string with a JSON object: its members in any order
+#     floats          doubles, and strings that are numbers, may differ by 1e-5 of the larger of 1 and the number
+#     error           any error
+#     syntax-error    an error that begins with "Syntax error"
+#     definition      FT.INFO: all names in their order, but only the values that are not statistics
 
 def sort_key(value):
     return repr(value)
@@ -351,6 +359,30 @@ def is_near(expected, got, distance):
     return expected == got
 
 
+def has_near_floats(expected, got):
+    if expected[0] != got[0] or isinstance(expected[1], list) != isinstance(got[1], list):
+        return False
+    if isinstance(expected[1], list):
+        return len(expected[1]) == len(got[1]) and all(map(has_near_floats, expected[1], got[1]))
+    if expected[0] in b"$," and NUMBER.fullmatch(expected[1]) and NUMBER.fullmatch(got[1]):
+        number = float(expected[1])
+        return abs(number - float(got[1])) <= FLOAT_TOLERANCE * max(1, abs(number))
+    return expected == got
+
+
+def error_start(value, size):
+    kind, contents = value
+    return (kind, contents[:size]) if kind == b"-" else value
+
+
+def without_statistics(value):
+    kind, contents = value
+    if not isinstance(contents, list):
+        return value
+    return kind, [element if at % 2 == 0 or contents[at - 1][1] in DEFINITION_NAMES else None
+                  for at, element in enumerate(contents)]
+
+
 NORMAL_FORMS = {
     "sorted": lambda value: sort_elements(value, False),
     "sorted pairs": lambda value: sort_elements(value, True),
@@ -359,6 +391,9 @@ NORMAL_FORMS = {
     "integers": blur_integers,
     "shape": shape,
     "members": sort_members,
+    "error": lambda value: error_start(value, 0),
+    "syntax-error": lambda value: error_start(value, len("Syntax error")),
+    "definition": without_statistics,
 }
 
 
@@ -382,6 +417,8 @@ def equal(comparison, expected, got):
     if how.startswith("without "):
         key = how.split()[1].encode()
         return [without(value, key) for value in one] == [without(value, key) for value in other]
+    if how == "floats":
+        return all(map(has_near_floats, one, other))
     if how.startswith("near "):
         return all(is_near(*pair, int(how.split()[1])) for pair in zip(one, other))
     return [NORMAL_FORMS[how](value) for value in one] == [NORMAL_FORMS[how](value)

@@ -102,6 +102,18 @@ bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case) {
     return glob_match_within(pattern, text, ignore_case, &(uint64_t){UINT64_MAX});
 }
 
+bool glob_covers_prefix(struct bytes pattern, struct bytes prefix) {
+    if (prefix.size == 0) return bytes_equal(pattern, BYTES("*"));
+    bool ends_with_star = false;
+    for (size_t at = 0; at < pattern.size;) {
+        char element = pattern.data[at++];
+        ends_with_star = element == '*';
+        if (element == '[') (void)match_class(pattern, &at, 0, false);
+        if (element == '\\') at++;
+    }
+    return ends_with_star && glob_match(pattern, prefix, false);
+}
+
 bool glob_match_within(struct bytes pattern, struct bytes text, bool ignore_case, uint64_t *steps) {
     uint64_t taken = 0;
     bool matches = match(pattern, text, ignore_case, *steps, &taken) && taken <= *steps;

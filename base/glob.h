@@ -9,6 +9,10 @@
 /* ignore_case: of ASCII letters. */
 bool glob_match(struct bytes pattern, struct bytes text, bool ignore_case);
 
-/* The same in at most *steps steps, each of which looks at about one byte of the pattern. They are
- * subtracted from *steps. If they do not suffice, *steps is 0 and the result is false. */
+/* True if the pattern surely matches every text that begins with the prefix: it matches the prefix,
+ * and its last element is a star. */
+bool glob_covers_prefix(struct bytes pattern, struct bytes prefix);
+
+/* glob_match() in at most *steps steps, each of which looks at about one byte of the pattern. They
+ * are subtracted from *steps. If they do not suffice, *steps is 0 and the result is false. */
 bool glob_match_within(struct bytes pattern, struct bytes text, bool ignore_case, uint64_t *steps);

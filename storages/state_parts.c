@@ -17,6 +17,7 @@
 #include "storages/rdb/rdb_format.h"
 #include "storages/rdb/rdb_input.h"
 #include "storages/rdb/rdb_output.h"
+#include "storages/search_schema/schema_set.h"
 
 enum { PIECE_BYTES = 16 << 10 }; /* of a part that is saved in several fields */
 
@@ -479,6 +480,23 @@ static void clear_libraries(struct storages *storages) {
 static const struct state_part libraries_part = {
     .save = save_libraries, .digest = digest_libraries, .clear = clear_libraries};
 
+/* --- the definitions of search indexes -------------------------------------------------------- */
+
+static void save_indexes(const struct storages *storages, struct part_writer *writer) {
+    schemas_save(storages, &writer->value);
+}
+
+static bool load_indexes(struct storages *storages, struct aux_field field) {
+    return schemas_load(storages, field.value);
+}
+
+static const struct state_part indexes_part = {.name = RDB_AUX_INDEXES,
+                                               .flags = PART_HAS_INDEXES,
+                                               .save = save_indexes,
+                                               .load = load_indexes,
+                                               .digest = schemas_digest,
+                                               .clear = schemas_destroy};
+
 /* --- the two orders: both are released formats, so add new rows at the end -------------------- */
 
 /* clang-format off */
@@ -504,6 +522,7 @@ static const struct state_part *const file_order[] = {
     &scripts_part,
     &eval_scripts_part,
     &libraries_part,
+    &indexes_part,
 };
 
 static const struct state_part *const digest_order[] = {
@@ -522,6 +541,7 @@ static const struct state_part *const digest_order[] = {
     &scripts_part,
     &libraries_part,
     &time_part,
+    &indexes_part,
 };
 /* clang-format on */
 

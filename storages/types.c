@@ -22,6 +22,8 @@
 #include "storages/record/hyperloglog_commands.h"
 #include "storages/record/increx.h"
 #include "storages/record/record.h"
+#include "storages/search_query/definition_commands.h"
+#include "storages/search_schema/schema_set.h"
 #include "storages/set/set.h"
 #include "storages/shards/shard_commands.h"
 #include "storages/sorted_set/geo_commands.h"
@@ -90,6 +92,8 @@ static const struct command_family *const families[] = {
     &json_read_family,
     &json_write_family,
     &json_update_family,
+    &definition_family,
+    &search_config_family,
     &user_family, /* after its container */
 };
 /* clang-format on */
@@ -100,6 +104,7 @@ static const struct storages_catalog catalog = {
     .families = families,
     .family_count = COUNT_OF(families),
     .append_to_feeds = feed_append_changes,
+    .drop_indexes = schemas_remove_all,
     .file_order = &parts_in_file_order,
     .digest_order = &parts_in_digest_order,
 };

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/glob.h"
 #include "base/number.h"
 #include "storages/command/command_docs.h"
 #include "storages/command/exec_condition.h"
@@ -159,6 +160,30 @@ static bool allows_every_key(const struct selector *selector, enum key_access ac
     return selector->all_keys;
 }
 
+static bool covers_prefix(const struct selector *selector, uint8_t access, struct bytes prefix) {
+    struct bytes rest = buffer_bytes(&selector->keys);
+    for (struct pattern pattern; pattern_next(&rest, &pattern);)
+        if ((pattern.access & access) == access && glob_covers_prefix(pattern.text, prefix))
+            return true;
+    return false;
+}
+
+/* A search index reaches any key with one of its prefixes, also keys that do not exist yet. */
+static bool allows_prefixes(const struct selector *selector, const struct acl_request *judged,
+                            uint32_t *at) {
+    *at = judged->count > 1;
+    if (judged->storages == NULL) return false;
+    struct buffer prefixes = {0};
+    bool deletes =
+        judged->command->key_prefixes(judged->storages, judged->args, judged->count, &prefixes);
+    const struct bytes *prefix = (const struct bytes *)(const void *)prefixes.data;
+    bool allows = true;
+    for (size_t i = 0; allows && i < prefixes.size / sizeof(*prefix); i++)
+        allows = covers_prefix(selector, deletes ? KEY_ALL : KEY_READ, prefix[i]);
+    buffer_clear(&prefixes);
+    return allows;
+}
+
 static bool allows_keys(const struct selector *selector, const struct rights *rights,
                         const struct acl_request *judged, uint32_t *at) {
     const struct command_rights *row = &rights->of[judged->command->id];
@@ -166,6 +191,8 @@ static bool allows_keys(const struct selector *selector, const struct rights *ri
     if (selector->all_keys) return true;
     if (UNLIKELY(judged->command->takes_conditions) && rights->level >= LEVEL_OF_REDIS_8)
         return allows_conditions(selector, judged, at);
+    if (UNLIKELY(judged->command->key_prefixes != NULL) && rights->level >= LEVEL_OF_SEARCH)
+        return allows_prefixes(selector, judged, at);
     if (!row->has_keys) return !row->writes_any_key || allows_every_key(selector, KEY_WRITE);
     bool is_plain = keys->numkeys_at == 0 && keys->behind == NULL && keys->list_behind == NULL &&
                     keys->all_behind == NULL;

@@ -25,10 +25,12 @@ struct acl_request {
     uint32_t count;
     uint8_t db;         /* the selected database */
     uint32_t databases; /* how many there are; storages_judge() sets it */
+    /* For command.key_prefixes; storages_judge() sets it. Without it, all keys are required. */
+    const struct storages *storages;
 };
 
 /* `at`, if not NULL: the argument that a key, channel or database was refused for; 0 if no argument
- * names the database. */
+ * names the database. For the keys of a search index it is 1. */
 enum acl_verdict acl_check(const struct user *user, const struct rights *rights,
                            const struct acl_request *judged, uint32_t *at);
 

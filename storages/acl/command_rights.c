@@ -99,6 +99,8 @@ static enum command_databases databases_of(const struct command_rights *row,
     };
     for (size_t i = 0; i < COUNT_OF(special); i++)
         if (strcmp(special[i].name, command->name) == 0) return special[i].databases;
+    if (command->module == MODULE_SEARCH)
+        return command->flags & COMMAND_ADMIN ? DATABASES_NONE : DATABASES_ZERO;
     uint32_t on_data = rights_category(BYTES("keyspace")) | rights_category(BYTES("read")) |
                        rights_category(BYTES("write"));
     return row->has_keys || (row->categories & on_data) != 0 ? DATABASES_SELECTED : DATABASES_NONE;
@@ -164,6 +166,24 @@ static void note_substitutes(struct rights *rights) {
     }
 }
 
+/* The rules for a search command also decide about the forms in which Redis replicates it, with and
+ * without a leading underscore. */
+static void note_replicated_forms(struct rights *rights) {
+    static const struct {
+        const char *name, *original;
+    } rows[] = {{"_ft._createifnx", "ft.create"},      {"_ft._alterifnx", "ft.alter"},
+                {"_ft._dropindexifx", "ft.dropindex"}, {"_ft._dropifx", "ft.drop"},
+                {"_ft._aliasaddifnx", "ft.aliasadd"},  {"_ft._aliasdelifx", "ft.aliasdel"},
+                {"_ft.aliasupdate", "ft.aliasupdate"}};
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        uint16_t original = rights_find(rights, bytes_of_text(rows[i].original));
+        for (size_t skipped = 0; skipped <= 1; skipped++) {
+            uint16_t number = rights_find(rights, bytes_of_text(rows[i].name + skipped));
+            if (number != 0 && number != original) rights->of[number].counts_as = original;
+        }
+    }
+}
+
 /* Commands that reach keys which their rows do not declare. RAFT FEED checks its keys itself. */
 static void note_indirect_access(struct rights *rights) {
     static const struct {
@@ -207,6 +227,7 @@ struct rights *rights_create(const struct command_registry *registry, uint32_t l
     note_containers(rights);
     note_categories(rights);
     note_substitutes(rights);
+    if (level >= LEVEL_OF_SEARCH) note_replicated_forms(rights);
     if (level >= LEVEL_OF_INDIRECT_ACCESS) note_indirect_access(rights);
     return rights;
 }

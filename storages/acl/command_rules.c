@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "storages/command/levels.h"
+#include "storages/command/module_table.h"
 
 struct rule {
     struct bytes text;
@@ -121,23 +122,29 @@ static void compile_text(struct command_rules *rules, const struct rights *right
     }
 }
 
-static bool names_module_category(struct bytes text) {
-    while (text.size > 0) {
-        struct bytes rule = take_text(&text);
-        if (rule.size < 2 || rule.data[1] != '@') continue;
+static uint8_t module_of_rule(const struct rights *rights, struct bytes rule) {
+    if (rule.size < 2) return 0;
+    if (rule.data[1] == '@') {
         uint32_t category = rights_category(bytes_slice(rule, 2, SIZE_MAX));
-        if (category != 0 && command_category_module((uint32_t)__builtin_ctz(category)) != 0)
-            return true;
+        return category == 0 ? 0 : command_category_module((uint32_t)__builtin_ctz(category));
     }
+    /* Only the commands of search could be named before they existed. */
+    const struct command *command = command_find(rights->registry, bytes_slice(rule, 1, SIZE_MAX));
+    return command == NULL ? 0 : command->module & MODULE_SEARCH;
+}
+
+static bool names_module(const struct rights *rights, struct bytes text) {
+    while (text.size > 0)
+        if (module_of_rule(rights, take_text(&text)) & modules_of_level(rights->level)) return true;
     return false;
 }
 
-/* Below LEVEL_OF_MODULES a rule such as "-@json" covered nothing, so it was stored only among the
- * given rules. From that level on it applies. */
+/* Below its module's level, a rule such as "-@json" or "-ft.search" may have had no effect, and was
+ * then stored only among the given rules. From that level on it applies. */
 void command_rules_compile(struct command_rules *rules, const struct rights *rights) {
     compile_text(rules, rights);
     struct bytes given = buffer_bytes(&rules->given);
-    if (rights->level < LEVEL_OF_MODULES || !names_module_category(given)) return;
+    if (rights->level < LEVEL_OF_MODULES || !names_module(rights, given)) return;
     struct command_rules as_given = {.allows_all = rules->allows_all, .text = rules->given};
     compile_text(&as_given, rights);
     if (memcmp(as_given.allowed, rules->allowed, sizeof(rules->allowed)) == 0) return;

@@ -210,7 +210,7 @@ _Static_assert(COUNT_OF(of_redis_7_0) + COUNT_OF(of_redis_8) + COUNT_OF(of_senti
                "they fit");
 
 /* Arrays, and the other modules that come with Redis 8. */
-static const char *const categories[] = {"array", "search", "tdigest", "timeseries", "topk"};
+static const char *const categories[] = {"array", "tdigest", "timeseries", "topk"};
 
 uint32_t foreign_command_count(uint32_t level) {
     size_t count = COUNT_OF(of_redis_7_0);

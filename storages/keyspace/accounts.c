@@ -54,19 +54,31 @@ const struct user *storages_user(struct storages *storages, const struct command
                                  : rules_of(users->recent, storages_rights(storages, registry));
 }
 
-/* As if each key or channel were compared with half of the user's patterns. Only the text of the
- * rules is equal on all nodes; their parsed form depends on whether it was loaded from the text. */
-static uint64_t cost_of_judging(const struct account *account, const struct acl_request *judged) {
-    enum { FREE_BYTES = 256, BYTES_PER_UNIT = 24 };
-    if (LIKELY(account->text.size <= FREE_BYTES)) return 0;
-    uint64_t names = judged->command->keys.last < 0 ? judged->count - 1 : 1;
-    return names * ((account->text.size - FREE_BYTES) / BYTES_PER_UNIT);
+static uint64_t count_names(const struct storages *storages, const struct acl_request *judged) {
+    const struct command *command = judged->command;
+    if (command->key_prefixes == NULL || storages->level < LEVEL_OF_SEARCH)
+        return command->keys.last < 0 ? judged->count - 1 : 1;
+    struct buffer prefixes = {0};
+    (void)command->key_prefixes(storages, judged->args, judged->count, &prefixes);
+    uint64_t count = prefixes.size / sizeof(struct bytes);
+    buffer_clear(&prefixes);
+    return 4 * count; /* Each is matched as a glob. */
 }
 
-static struct acl_request with_databases(const struct storages *storages,
-                                         const struct acl_request *judged) {
+/* As if each key or channel were compared with half of the user's patterns. Only the text of the
+ * rules is equal on all nodes; their parsed form depends on whether it was loaded from the text. */
+static uint64_t cost_of_judging(const struct storages *storages, const struct account *account,
+                                const struct acl_request *judged) {
+    enum { FREE_BYTES = 256, BYTES_PER_UNIT = 24 };
+    if (LIKELY(account->text.size <= FREE_BYTES)) return 0;
+    return count_names(storages, judged) * ((account->text.size - FREE_BYTES) / BYTES_PER_UNIT);
+}
+
+static struct acl_request with_state(const struct storages *storages,
+                                     const struct acl_request *judged) {
     struct acl_request request = *judged;
     request.databases = (uint32_t)storages->settings.databases;
+    request.storages = storages;
     return request;
 }
 
@@ -76,9 +88,9 @@ enum acl_verdict storages_judge(struct storages *storages, const struct command_
         return VERDICT_ALLOWED;
     const struct user *user = storages_user(storages, registry, number);
     if (user == NULL) return VERDICT_NO_COMMAND;
-    storages->work.done += cost_of_judging(storages->users.recent, judged);
+    storages->work.done += cost_of_judging(storages, storages->users.recent, judged);
     if (user_is_free(user)) return VERDICT_ALLOWED;
-    struct acl_request request = with_databases(storages, judged);
+    struct acl_request request = with_state(storages, judged);
     return acl_check(user, storages->users.rights, &request, at);
 }
 

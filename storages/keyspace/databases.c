@@ -620,6 +620,8 @@ void keyspace_flush(struct command_call *call, uint8_t db) {
         work_add(storages, cost_of_new_bytes(SLOT_COUNT * sizeof(uint32_t)));
     uint64_t keys = table_size(database->table);
     if (database->table != storages->no_keys) detach_database(storages, db);
+    if (db == 0 && storages->catalog->drop_indexes != NULL)
+        storages->catalog->drop_indexes(storages);
     keyspace_announce(
         storages,
         &(struct key_change){.cause = CHANGE_FLUSH, .db = db, .event = "flushdb", .detail = keys});

@@ -126,6 +126,7 @@ void storages_unload(struct storages *storages) {
     storages_drop_source_reader(storages);
     detach_databases(storages, storages);
     storages_reset_slot_index(storages);
+    if (storages->catalog->drop_indexes != NULL) storages->catalog->drop_indexes(storages);
     keyspace_announce_reload(storages);
     storages_set_engine(storages, NULL, NULL);
     scripts_clear(&storages->scripts);

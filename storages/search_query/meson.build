@@ -1,4 +1,8 @@
 storages_sources += files(
+  'config_command.c',
+  'definition_commands.c',
+  'drop_documents.c',
+  'info_command.c',
   'parse_query.c',
   'parse_ranges.c',
   'parse_search.c',

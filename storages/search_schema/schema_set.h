@@ -44,6 +44,8 @@ void schemas_remove_all(struct storages *storages);
 
 /* --- the state part --------------------------------------------------------------------------- */
 
+#define RDB_AUX_INDEXES "hamok-indexes"
+
 /* Appends two RESP arrays for each index: its printed form, and its aliases. */
 void schemas_save(const struct storages *storages, struct buffer *out);
 /* Leaves the rolling digest as it is. False if the text is corrupt, or an index exists already. */

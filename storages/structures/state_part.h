@@ -32,6 +32,8 @@ enum state_part_flag {
     PART_IS_CONFIGURATION = 1 << 2,
     /* rdb_reader_head_is_read() is true from its first field on, because it may be large. */
     PART_ENDS_HEAD = 1 << 3,
+    /* It holds the search indexes, so an import loads it in place of Redis's record of them. */
+    PART_HAS_INDEXES = 1 << 4,
 };
 
 /* Each function may be NULL. While a part is in its initial state, it must save nothing and leave

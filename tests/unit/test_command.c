@@ -563,6 +563,28 @@ static const struct {
     {1088, "cms.query"},
     {1089, "cms.merge"},
     {1090, "cms.info"},
+    {1100, "ft.create"},
+    {1101, "ft.alter"},
+    {1102, "ft.dropindex"},
+    {1103, "ft.drop"},
+    {1104, "ft.aliasadd"},
+    {1105, "ft.aliasupdate"},
+    {1106, "ft.aliasdel"},
+    {1107, "ft._list"},
+    {1109, "ft.config"},
+    {1110, "ft._createifnx"},
+    {1111, "_ft._createifnx"},
+    {1112, "ft._alterifnx"},
+    {1113, "_ft._alterifnx"},
+    {1114, "ft._dropindexifx"},
+    {1115, "_ft._dropindexifx"},
+    {1116, "ft._dropifx"},
+    {1117, "_ft._dropifx"},
+    {1118, "ft._aliasaddifnx"},
+    {1119, "_ft._aliasaddifnx"},
+    {1120, "ft._aliasdelifx"},
+    {1121, "_ft._aliasdelifx"},
+    {1122, "_ft.aliasupdate"},
 };
 
 Test(command, ids_never_change) {
@@ -584,15 +606,15 @@ static const struct {
     const char *group;
     uint16_t first, last;
 } id_ranges[] = {
-    {"string", 1, 99},    {"bitmap", 1, 99},     {"hyperloglog", 1, 99},
-    {"geo", 1, 99},       {"generic", 100, 199}, {"hash", 200, 299},
-    {"list", 300, 399},   {"set", 400, 499},     {"sorted-set", 500, 599},
-    {"pubsub", 600, 649}, {"server", 100, 699},  {"string", 1, 99},
-    {"bitmap", 1, 99},    {"generic", 100, 199}, {"hash", 200, 299},
-    {"list", 300, 399},   {"set", 400, 499},     {"sorted-set", 500, 599},
-    {"pubsub", 600, 649}, {"server", 100, 699},  {"stream", 900, 999},
-    {"bf", 1050, 1099},   {"cf", 1050, 1099},    {"cms", 1050, 1099},
-    {"json", 1000, 1049},
+    {"string", 1, 99},    {"bitmap", 1, 99},      {"hyperloglog", 1, 99},
+    {"geo", 1, 99},       {"generic", 100, 199},  {"hash", 200, 299},
+    {"list", 300, 399},   {"set", 400, 499},      {"sorted-set", 500, 599},
+    {"pubsub", 600, 649}, {"server", 100, 699},   {"string", 1, 99},
+    {"bitmap", 1, 99},    {"generic", 100, 199},  {"hash", 200, 299},
+    {"list", 300, 399},   {"set", 400, 499},      {"sorted-set", 500, 599},
+    {"pubsub", 600, 649}, {"server", 100, 699},   {"stream", 900, 999},
+    {"bf", 1050, 1099},   {"cf", 1050, 1099},     {"cms", 1050, 1099},
+    {"json", 1000, 1049}, {"search", 1100, 1149},
 };
 
 Test(command, rows_are_complete_and_in_their_range) {

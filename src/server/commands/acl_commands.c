@@ -243,6 +243,7 @@ static void run_dryrun(struct command_call *call) {
     struct acl_request judged = {.args = call->args + 3,
                                  .count = call->count - 3,
                                  .db = call->db,
+                                 .storages = call->storages,
                                  .databases =
                                      (uint32_t)storages_settings(call->storages)->databases};
     struct user user;

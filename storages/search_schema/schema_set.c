@@ -113,6 +113,10 @@ static struct schema_set *open_set(struct storages *storages) {
 }
 
 const char *schemas_add(struct storages *storages, const struct schema *schema) {
+    /* Also on the only shard, because a group that it has welcomed may join at any time. */
+    if (storages->shards != NULL)
+        return "ERR search indexes are not available in a cluster of several shards. If this is "
+               "the only shard, CONFIG SET cluster-enabled no and then yes resets it";
     struct schema_set *set = open_set(storages);
     struct bytes printed = schema_printed(schema);
     if (schemas_find_index(storages, schema->name) != NULL) return REPLY_INDEX_EXISTS;

@@ -4,15 +4,18 @@
 #include "base/hash.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/search_schema/schema_set.h"
 #include "storages/shards/shard_recovery.h"
 #include "storages/shards/shard_report.h"
 #include "storages/shards/shard_steps.h"
 
-/* A feed's stream is a key of one slot, but records the changes of all slots. */
+/* A feed's stream is a key of one slot, but records the changes of all slots. A query needs the
+ * keys of all slots. */
 const char *shards_obstacle(const struct storages *storages) {
     if (storages->level < LEVEL_OF_SHARDS) return "has a node that is older than 0.12";
     if (storages->settings.cluster_enabled == 0) return "has cluster support disabled";
     if (storages->feeds.count > 0) return "has a change feed: remove it with RAFT FEED DROP";
+    if (schemas_count(storages) > 0) return "has a search index: remove it with FT.DROPINDEX";
     return NULL;
 }
 

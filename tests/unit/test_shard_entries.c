@@ -44,6 +44,15 @@ Test(shard_entries, do_nothing_in_a_group_that_has_met_nobody) {
         {"B CANCEL", "-ERR No migrations ongoing"}, {"B FORGET A", "-ERR Unknown node"});
 }
 
+Test(shard_entries, an_index_and_shards_exclude_each_other) {
+    RUN(NULL, {"A upgrade", ""}, {"B upgrade", ""}, {"A ft.create i schema t tag", ""},
+        {"A found", "unchanged"}, {"B found", ""},
+        {"B ft.create i schema t tag", "-ERR search indexes are not available"},
+        {"A JOIN B", "-ERR this group has a search index"}, {"A ft.dropindex i", ""},
+        {"A JOIN B", "0-16383:B@1"},
+        {"A ft.create i schema t tag", "-ERR search indexes are not available"});
+}
+
 Test(shard_entries, found_needs_cluster_mode) {
     RUN(NULL, {"A raft set cluster-enabled 0", ""}, {"A found", "unchanged"}, {"B found", ""},
         {"A JOIN B", "-ERR this group has cluster support disabled"});

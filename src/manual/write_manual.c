@@ -171,8 +171,9 @@ static bool write_server_page(const char *path) {
              "Convert the RDB file IN for another server and write it to OUT. A dump needs this if "
              "it has hash fields with an expiry. --for valkey keeps their expiry in the format of "
              "Valkey 9. --for redis-7.0 drops it, for Redis 7.0 and 7.2 and Valkey 7 and 8. "
-             "--keep-modules json, bloom or all names the modules that the server has, and "
-             "--drop-modules leaves out the keys of all others.");
+             "--keep-modules json, bloom, search or all names the modules that the server has, and "
+             "--drop-modules leaves out the keys of all others. Without search, the indexes are "
+             "left out, and the commands that create them are printed.");
     put_section("Signals");
     put_item("SIGTERM, SIGINT",
              "Shut down gracefully: a leader transfers leadership, and clients receive their "

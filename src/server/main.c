@@ -46,7 +46,7 @@ static int print_help(void) {
            "       hamok-server --dir DIR --list\n"
            "       hamok-server --dir DIR --recover [--confirm INDEX] [--skip INDEX[:RECORD],...]\n"
            "       hamok-server --convert-dump IN OUT --for valkey|redis-7.0\n"
-           "                    [--keep-modules json|bloom|all] [--drop-modules]\n"
+           "                    [--keep-modules json|bloom|search|all] [--drop-modules]\n"
            "                    [--rdb-version-check relaxed]\n"
            "       hamok-server -v or --version\n"
            "       hamok-server -h or --help\n\n"

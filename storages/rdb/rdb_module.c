@@ -123,27 +123,46 @@ enum rdb_progress rdb_module_read_end(struct rdb_input *input) {
     return progress == RDB_GO_ON ? RDB_DONE : progress;
 }
 
+/* Of a string, only its tag. */
+static bool look_at_field(struct rdb_look *look, struct rdb_module_field *field) {
+    uint64_t tag = 0;
+    *field = (struct rdb_module_field){0};
+    if (!rdb_look_length(look, &tag) || tag > RDB_TAG_STRING) return false;
+    field->tag = (enum rdb_module_tag)tag;
+    if (tag == RDB_TAG_FLOAT) field->number = rdb_look_fixed(look, sizeof(float));
+    if (tag == RDB_TAG_DOUBLE) field->number = rdb_look_fixed(look, sizeof(double));
+    return !rdb_module_is_integer(field) || rdb_look_length(look, &field->number);
+}
+
+enum rdb_progress rdb_module_read_field(struct rdb_input *input, struct rdb_module_field *field) {
+    if (!input->has_string_tag) {
+        struct rdb_look look = rdb_look_ahead(input);
+        enum rdb_progress progress = take_field(input, &look, look_at_field(&look, field));
+        if (progress != RDB_GO_ON) return progress;
+        if (field->tag != RDB_TAG_STRING) return field->tag == RDB_TAG_END ? RDB_DONE : RDB_GO_ON;
+        input->has_string_tag = true;
+    }
+    *field = (struct rdb_module_field){.tag = RDB_TAG_STRING};
+    return rdb_module_read_string(input, &field->string);
+}
+
 /* --- skipping --------------------------------------------------------------------------------- */
 
 enum rdb_progress rdb_module_skip(struct rdb_input *input, struct rdb_module_record *record) {
     if (input->has_string_tag) return rdb_module_read_string(input, &(struct bytes){0});
     struct rdb_look look = rdb_look_ahead(input);
-    uint64_t tag = 0, integer = 0;
-    bool is_valid = rdb_look_length(&look, &tag) && tag <= RDB_TAG_STRING;
-    bool is_integer = is_valid && (tag == RDB_TAG_SIGNED || tag == RDB_TAG_UNSIGNED);
-    if (is_integer) is_valid = rdb_look_length(&look, &integer);
-    if (is_valid && tag == RDB_TAG_FLOAT) (void)rdb_look_fixed(&look, sizeof(float));
-    if (is_valid && tag == RDB_TAG_DOUBLE) (void)rdb_look_fixed(&look, sizeof(double));
-    if (record->awaits_position) is_valid = is_valid && tag == RDB_TAG_UNSIGNED;
+    struct rdb_module_field field;
+    bool is_valid = look_at_field(&look, &field);
+    if (record->awaits_position) is_valid = is_valid && field.tag == RDB_TAG_UNSIGNED;
     enum rdb_progress progress = take_field(input, &look, is_valid);
     if (progress != RDB_GO_ON) return progress;
-    if (tag == RDB_TAG_END) return RDB_DONE;
+    if (field.tag == RDB_TAG_END) return RDB_DONE;
     if (record->awaits_position) {
         record->awaits_position = false;
         return RDB_GO_ON;
     }
-    record->has_data |= record->has_values || !is_integer || integer != 0;
+    record->has_data |= record->has_values || !rdb_module_is_integer(&field) || field.number != 0;
     record->has_values = true;
-    input->has_string_tag = tag == RDB_TAG_STRING;
+    input->has_string_tag = field.tag == RDB_TAG_STRING;
     return RDB_GO_ON;
 }

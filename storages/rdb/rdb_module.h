@@ -49,6 +49,18 @@ enum rdb_progress rdb_module_read_string(struct rdb_input *input, struct bytes *
 /* Returns RDB_DONE after the end mark. */
 enum rdb_progress rdb_module_read_end(struct rdb_input *input);
 
+/* A field of any type. */
+struct rdb_module_field {
+    enum rdb_module_tag tag;
+    uint64_t number;     /* an integer, or the bits of a float or double */
+    struct bytes string; /* lent until the next one is read */
+};
+static inline bool rdb_module_is_integer(const struct rdb_module_field *field) {
+    return field->tag == RDB_TAG_SIGNED || field->tag == RDB_TAG_UNSIGNED;
+}
+/* Returns RDB_DONE after the end mark. */
+enum rdb_progress rdb_module_read_field(struct rdb_input *input, struct rdb_module_field *field);
+
 /* --- skipping the data of other modules ------------------------------------------------------- */
 
 struct rdb_module_record { /* zeroed, except for `awaits_position` */

@@ -1,6 +1,8 @@
 storages_sources += files(
   'aof_read.c',
   'aof_rewrite.c',
+  'index_record_read.c',
+  'index_record_write.c',
   'rdb_convert.c',
   'rdb_encoder.c',
   'rdb_file.c',

@@ -8,13 +8,15 @@
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_dump.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/search_schema/schema_set.h"
+#include "storages/snapshot/index_record.h"
 #include "storages/snapshot/rdb_file.h"
 
 struct rdb_converter {
     struct rdb_convert_options options;
     struct rdb_reader *reader;
     struct rdb_output *output;
-    bool has_header;
+    bool has_header, has_indexes;
     int selected_db; /* in the output; -1: none yet */
     struct rdb_convert_statistics statistics;
 };
@@ -23,6 +25,14 @@ struct rdb_converter {
 static void drain(struct rdb_output *output) {
     while (rdb_output_rest(output))
         continue;
+}
+
+/* Once, as soon as the reader has them. That is before the first key, if the input's are. */
+static void put_indexes(struct rdb_converter *converter) {
+    const struct rdb_convert_options *options = &converter->options;
+    if (converter->has_indexes || (options->kept_modules & MODULE_SEARCH) == 0) return;
+    converter->has_indexes = schemas_count(options->storages) > 0;
+    index_record_put(options->storages, converter->output);
 }
 
 /* The key that is being converted. */
@@ -58,6 +68,7 @@ static void convert_key(void *context, uint8_t db, const struct item *item) {
     struct rdb_converter *converter = context;
     const struct rdb_codec *codec = rdb_codec_of(converter->options.storages, item_type_of(item));
     const void *value = rdb_value_of(item);
+    put_indexes(converter);
     struct key_conversion key = {
         .downgrade = {.storages = converter->options.storages,
                       .output = converter->output,
@@ -87,6 +98,11 @@ static void drop_module_data(void *context, const char *module, uint8_t db,
     converter->options.drop(converter->options.context, module, db, key);
 }
 
+static void drop_index(void *context, struct bytes name, struct bytes problem) {
+    const struct rdb_convert_options *options = &((struct rdb_converter *)context)->options;
+    if (options->drop_index != NULL) options->drop_index(options->context, name, problem);
+}
+
 struct rdb_converter *rdb_converter_create(const struct rdb_convert_options *options) {
     struct rdb_converter *converter = memory_allocate_zeroed(sizeof(*converter));
     converter->options = *options;
@@ -100,6 +116,7 @@ struct rdb_converter *rdb_converter_create(const struct rdb_convert_options *opt
                                    .excluded_modules = MODULES_ALL & ~options->kept_modules,
                                    .visit = convert_key,
                                    .drop = options->drop == NULL ? NULL : drop_module_data,
+                                   .drop_index = drop_index,
                                    .context = converter});
     return converter;
 }
@@ -133,6 +150,7 @@ bool rdb_converter_end(struct rdb_converter *converter, struct buffer *out) {
     converter->statistics.skipped_modules =
         rdb_reader_statistics(converter->reader).skipped_modules;
     rdb_begin_piece(converter->output, out);
+    put_indexes(converter);
     dump_write_libraries(&converter->options.storages->libraries, out);
     rdb_put_byte(converter->output, RDB_EOF);
     rdb_end_piece(converter->output);

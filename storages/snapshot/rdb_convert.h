@@ -2,7 +2,8 @@
  *
  * Valkey refuses Redis's type for hashes with field expiry, and Redis 7.0 has no field expiry. The
  * input is converted key by key, so memory depends on the largest value and not on the file. Keys,
- * their expiry and function libraries are kept. Users, settings and eviction data are not.
+ * their expiry and function libraries are kept, and search indexes on request. Users, settings and
+ * eviction data are not.
  *
  * Pure. */
 #pragma once
@@ -16,12 +17,15 @@ enum rdb_target { RDB_FOR_VALKEY, RDB_FOR_REDIS_7_0 };
 
 struct rdb_convert_options {
     enum rdb_target target;
-    int64_t now_ms;            /* wall time: keys and fields that expired by then are left out */
-    struct storages *storages; /* empty; scratch space, lent until rdb_converter_destroy() */
-    unsigned kept_modules;     /* enum module; the keys of the others are refused or dropped */
+    int64_t now_ms; /* wall time: keys and fields that expired by then are left out */
+    /* Empty; lent until rdb_converter_destroy(). At the end it has the input's search indexes. */
+    struct storages *storages;
+    /* enum module. The keys of the others are refused or dropped; indexes are left out. */
+    unsigned kept_modules;
     /* As in struct rdb_read_options. */
     bool is_relaxed;
     void (*drop)(void *context, const char *module, uint8_t db, const struct bytes *key);
+    void (*drop_index)(void *context, struct bytes name, struct bytes problem);
     void *context;
 };
 

@@ -1,6 +1,6 @@
 /* rdb_head.c: the head of our files, which holds all replicated state outside the databases: the
- * header, the leading parts (state_part.h), the caller's AUX fields, and then the other parts.
- * Declared in rdb_file.h. */
+ * header, the leading parts (state_part.h), the caller's AUX fields, the other parts, and the
+ * search indexes in Redis's format. Declared in rdb_file.h. */
 #include <stdio.h>
 
 #include "base/memory.h"
@@ -8,13 +8,14 @@
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/snapshot/index_record.h"
 #include "storages/snapshot/rdb_file.h"
 #include "storages/structures/state_part.h"
 
 struct rdb_head {
     const struct storages *storages;
     struct rdb_write_options options;
-    bool has_begun;
+    bool has_begun, has_ended;
     uint32_t pair; /* the next of the caller's fields */
     size_t part;   /* the row being saved, in file order */
     struct part_writer writer;
@@ -93,16 +94,19 @@ void rdb_head_destroy(struct rdb_head *head) {
 
 bool rdb_head_next(struct rdb_head *head, struct rdb_output *output) {
     const struct state_parts *parts = head->storages->catalog->file_order;
-    if (head->part == parts->count) return false;
+    if (head->has_ended) return false;
     if (!head->has_begun) {
         put_beginning(head, output);
         head->has_begun = true;
     } else if (head->pair < head->options.pair_count) {
         const struct rdb_pair *pair = &head->options.pairs[head->pair++];
         rdb_put_aux(output, pair->name, pair->value);
-    } else {
+    } else if (head->part < parts->count) {
         const struct state_part *part = parts->rows[head->part];
         if ((part->flags & PART_LEADS) != 0 || save_step(head, part, output)) head->part++;
+    } else {
+        index_record_put(head->storages, output);
+        head->has_ended = true;
     }
     return true;
 }

@@ -15,6 +15,8 @@
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
 #include "storages/rdb/rdb_module.h"
+#include "storages/search_schema/schema_set.h"
+#include "storages/snapshot/index_record.h"
 #include "storages/stream/stream.h"
 #include "storages/stream/stream_groups.h"
 #include "storages/structures/state_part.h"
@@ -73,6 +75,8 @@ struct rdb_reader {
     unsigned waiting_first, waiting_count;
     struct buffer name; /* of an AUX field */
     struct rdb_module_record module;
+    struct index_record indexes;
+    bool has_own_indexes; /* they came from our AUX field, of which Redis's record is a copy */
 
     struct buffer pairs, pair_offsets; /* struct stored_pair with bytes; uint64_t */
     enum error error;
@@ -396,11 +400,61 @@ static enum rdb_progress state_module_data(struct rdb_reader *reader) {
     return RDB_GO_ON;
 }
 
+static bool refuse_index(void *context, struct bytes name, struct bytes problem) {
+    struct rdb_reader *reader = context;
+    const struct rdb_read_options *options = &reader->options;
+    if (options->drop != NULL) {
+        if (options->drop_index != NULL) options->drop_index(options->context, name, problem);
+        return true;
+    }
+    struct buffer shown = {0};
+    buffer_append_byte(&shown, '"');
+    append_key(&shown, name);
+    reader->remedy = RDB_REMEDY_DROP_MODULES;
+    fail(reader, ERROR_VERSION, "the search index %.*s\" %.*s", (int)shown.size, shown.data,
+         (int)problem.size, problem.data);
+    buffer_clear(&shown);
+    return false;
+}
+
+static enum rdb_progress state_indexes(struct rdb_reader *reader) {
+    enum rdb_progress progress = index_record_read(&reader->indexes, &reader->input);
+    if (progress != RDB_DONE) return progress;
+    if (index_record_is_empty(&reader->indexes))
+        module_names_add(&reader->statistics.skipped_modules, reader->module.id.name);
+    else if (schemas_count(reader->storages) > 0)
+        return malformed(reader, "duplicate record of search indexes");
+    else if (!index_record_load(&reader->indexes, reader->module.id.encoding, reader->storages,
+                                refuse_index, reader))
+        return RDB_FAILED;
+    index_record_clear(&reader->indexes);
+    rdb_input_trim(&reader->input);
+    reader->state = state_opcode;
+    return RDB_GO_ON;
+}
+
+static enum rdb_progress state_copy_of_indexes(struct rdb_reader *reader) {
+    enum rdb_progress progress = rdb_module_skip(&reader->input, &reader->module);
+    if (progress != RDB_DONE) return progress;
+    reader->state = state_opcode;
+    return RDB_GO_ON;
+}
+
+static bool is_record_of_indexes(const struct rdb_reader *reader) {
+    if (reader->has_key || !index_record_is_readable(&reader->module.id)) return false;
+    if (reader->options.mode == RDB_LITERAL) return reader->has_own_indexes;
+    return reader->loader.source.level >= LEVEL_OF_SEARCH;
+}
+
 /* After a module's key, or at the start of its AUX record. */
 static enum rdb_progress state_module(struct rdb_reader *reader) {
     reader->module = (struct rdb_module_record){.awaits_position = !reader->has_key};
     enum rdb_progress progress = rdb_module_read_id(&reader->input, &reader->module.id);
     if (progress != RDB_GO_ON) return progress;
+    if (is_record_of_indexes(reader)) {
+        reader->state = reader->has_own_indexes ? state_copy_of_indexes : state_indexes;
+        return RDB_GO_ON;
+    }
     if (reader->has_key) {
         reader->codec = rdb_codec_reading(reader->storages, reader->loader.source, reader->type,
                                           &reader->module.id, &reader->form);
@@ -490,7 +544,7 @@ static const struct state_part *find_part(const struct rdb_reader *reader, struc
     return NULL;
 }
 
-/* RDB_LITERAL: a field whose name is for us alone. */
+/* A field whose name is for us alone. */
 static enum rdb_progress take_our_field(struct rdb_reader *reader, struct bytes name,
                                         struct bytes value) {
     static const char *const wrong = "a Hamok AUX field is corrupt";
@@ -512,6 +566,7 @@ static enum rdb_progress take_our_field(struct rdb_reader *reader, struct bytes 
         return fail(reader, ERROR_VERSION, "AUX field %.*s was written by a newer version",
                     (int)(name.size < 64 ? name.size : 64), name.data);
     reader->head_is_read |= (part->flags & PART_ENDS_HEAD) != 0;
+    reader->has_own_indexes |= (part->flags & PART_HAS_INDEXES) != 0;
     bool good = part->load(reader->storages, (struct aux_field){name, value});
     if (reader->storages->level > LEVEL_NEWEST)
         return fail(reader, ERROR_VERSION, "written by a newer version");
@@ -531,9 +586,10 @@ static enum rdb_progress store_pair(struct rdb_reader *reader, struct bytes name
     return RDB_GO_ON;
 }
 
-static bool is_configuration(const struct rdb_reader *reader, struct bytes name) {
+static bool part_has_flag(const struct rdb_reader *reader, struct bytes name,
+                          enum state_part_flag flag) {
     const struct state_part *part = find_part(reader, name);
-    return part != NULL && (part->flags & PART_IS_CONFIGURATION) != 0;
+    return part != NULL && (part->flags & flag) != 0;
 }
 
 static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
@@ -542,10 +598,14 @@ static enum rdb_progress state_aux_value(struct rdb_reader *reader) {
     if (progress != RDB_GO_ON) return progress;
     reader->state = state_opcode;
     struct bytes name = buffer_bytes(&reader->name);
-    bool is_kept = reader->options.keeps_configuration && is_configuration(reader, name);
+    bool is_kept =
+        reader->options.keeps_configuration && part_has_flag(reader, name, PART_IS_CONFIGURATION);
     if (is_kept || !begins_with(name, BYTES(RDB_OUR_PREFIX)))
         return store_pair(reader, name, value);
-    if (reader->options.mode == RDB_LITERAL) return take_our_field(reader, name, value);
+    bool is_imported = reader->loader.source.level >= LEVEL_OF_SEARCH &&
+                       part_has_flag(reader, name, PART_HAS_INDEXES);
+    if (reader->options.mode == RDB_LITERAL || is_imported)
+        return take_our_field(reader, name, value);
     reader->is_ours |= bytes_equal(name, BYTES(RDB_AUX_FORMAT));
     return RDB_GO_ON;
 }
@@ -662,6 +722,7 @@ static enum rdb_progress state_sum(struct rdb_reader *reader) {
         enum rdb_progress progress = check_digest(reader);
         if (progress != RDB_GO_ON) return progress;
     }
+    if (schemas_count(reader->storages) > 0) reader->statistics.modules |= MODULE_SEARCH;
     reader->complete = true;
     reader->state = state_behind;
     return RDB_GO_ON;
@@ -822,6 +883,7 @@ void rdb_reader_destroy(struct rdb_reader *reader) {
         reader->waiting_first = (reader->waiting_first + 1) % WAITING_MAX;
     }
     rdb_loader_clear(&reader->loader);
+    index_record_clear(&reader->indexes);
     rdb_input_clear(&reader->input);
     struct buffer *buffers[] = {&reader->carry, &reader->key, &reader->name, &reader->pairs,
                                 &reader->pair_offsets};

@@ -12,8 +12,9 @@
  * Nothing in the file is trusted: each length, count, back-link and order is checked, a key or
  * member that comes twice is an error, and so is what this version has no type for (arrays,
  * the keys and data of a module that no codec names). RDB_IMPORT skips a module's AUX record that
- * has no data. Memory is bounded by what has been fed, whatever a length in the file claims: a
- * reader holds one string or packed list at a time beside the storages.
+ * has no data. It loads the definitions of search indexes (index_record.h). Memory is bounded by
+ * what has been fed, whatever a length in the file claims: a reader holds one string or packed list
+ * at a time beside the storages.
  *
  * Pure. The reader fills storages that the caller created and that are empty; while it does, and
  * after an error, they are good for storages_destroy() only. */
@@ -48,6 +49,8 @@ struct rdb_read_options {
     /* RDB_IMPORT, optional: the keys and data of modules are reported here and left out, instead of
      * being refused. `key` is NULL for an AUX record. */
     void (*drop)(void *context, const char *module, uint8_t db, const struct bytes *key);
+    /* With `drop`, optional: gets each search index that is left out; see index_refusal. */
+    void (*drop_index)(void *context, struct bytes name, struct bytes problem);
     void *context;
 };
 
@@ -108,6 +111,6 @@ struct rdb_read_statistics {
     uint64_t keys_expired;               /* left out by RDB_IMPORT */
     uint64_t keys_empty;                 /* likewise */
     struct module_names skipped_modules; /* whose AUX records had no data */
-    uint8_t modules;                     /* bits of enum module: the file has keys of these */
+    uint8_t modules;                     /* bits of enum module: the file has data of these */
 };
 struct rdb_read_statistics rdb_reader_statistics(const struct rdb_reader *reader);

@@ -244,6 +244,9 @@ static bool pass_next(struct transcoder *coder) {
     case RDB_FUNCTION_LIBRARY:
         pass_string(coder);
         break;
+    case RDB_MODULE_AUX:
+        pass_module_value(coder);
+        break;
     case RDB_SELECT:
         pass_length(coder);
         break;

@@ -56,7 +56,7 @@ struct source_sync {
     struct bytes id; /* source_id_is_valid() */
     uint64_t offset, total_bytes;
 };
-/* Any phase but NONE and LOADING: deletes all keys and functions. */
+/* Any phase but NONE and LOADING: deletes all keys, functions and search indexes. */
 void source_begin_sync(struct storages *storages, const struct source_sync *sync);
 /* LOADING, all three. The first two may stop the following. */
 void source_load(struct storages *storages, struct bytes piece);

@@ -7,6 +7,7 @@
 #include "storages/generic/enabled_modules.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
+#include "storages/search_schema/schema_set.h"
 
 static const char *parse_address(const struct bytes *args, struct source_address *address) {
     int64_t port;
@@ -58,8 +59,8 @@ static bool has_own_data(const struct storages *storages) {
     const struct source_state *source = &storages->source;
     bool is_own =
         !source_is_followed(source) || source_is_changing_roles(source) || source->is_only_copy;
-    return is_own &&
-           (storages_has_keys_from(storages, 0) || libraries_count(&storages->libraries) > 0);
+    return is_own && (storages_has_keys_from(storages, 0) ||
+                      libraries_count(&storages->libraries) > 0 || schemas_count(storages) > 0);
 }
 
 static bool already_follows(const struct source_state *source, struct source_address address) {

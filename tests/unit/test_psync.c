@@ -44,6 +44,9 @@ Test(psync, handshakes_tell_what_a_replica_supports) {
          FIELD_EXPIRY | REDIS_8_STREAMS},
         {"Hamok", "listening-port 1 capa psync2 capa hamok-json-bloom version 9.0.0",
          FIELD_EXPIRY | VALKEY_LIBRARY | MODULES},
+        {"Hamok with search",
+         "listening-port 1 capa psync2 capa hamok-json-bloom capa hamok-search",
+         MODULES | 1U << EFFECTS_NEED_SEARCH},
         {"Valkey 8", "listening-port 1 capa eof version 8.1.0", VALKEY_LIBRARY},
         {"Valkey 9", "listening-port 1 capa eof version 9.1.0", FIELD_EXPIRY | VALKEY_LIBRARY},
     };

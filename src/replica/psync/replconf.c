@@ -60,6 +60,7 @@ static bool add_capability(struct replconf *replconf, struct bytes name, struct 
     replconf->accepts_new_id |= is_word(name, "psync2");
     replconf->is_redis_8 |= is_word(name, "rdb-channel-repl");
     replconf->has_modules |= is_word(name, REPLCONF_CAPA_MODULES);
+    replconf->has_search |= is_word(name, REPLCONF_CAPA_SEARCH);
     return true;
 }
 
@@ -145,6 +146,7 @@ unsigned replconf_supported_needs(const struct replconf *replconf) {
     bool is_tool =
         !replconf_is_server(replconf) && replconf->valkey_major < VALKEY_MAJOR_OF_FIELD_EXPIRY;
     if (is_tool) return (1U << EFFECTS_NEEDS) - 1;
-    return needs_of_version(replconf) |
-           effects_needs_of_modules(replconf->has_modules ? MODULE_JSON | MODULE_BLOOM : 0);
+    unsigned modules = (replconf->has_modules ? MODULE_JSON | MODULE_BLOOM : 0) |
+                       (replconf->has_search ? MODULE_SEARCH : 0);
+    return needs_of_version(replconf) | effects_needs_of_modules(modules);
 }

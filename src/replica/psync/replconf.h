@@ -7,6 +7,8 @@ enum { REPLCONF_HOST_SIZE = 256 };
 
 /* A Hamok that follows a source declares with this capability that it has JSON and the filters. */
 #define REPLCONF_CAPA_MODULES "hamok-json-bloom"
+/* With this one, it declares that it has search indexes. */
+#define REPLCONF_CAPA_SEARCH "hamok-search"
 
 /* The contents of the RDB file (rdb-filter-only). */
 enum replconf_filter { FILTER_NONE, FILTER_FUNCTIONS, FILTER_EMPTY };
@@ -19,6 +21,7 @@ struct replconf {                  /* zeroed: nothing was declared */
     bool accepts_new_id;           /* capa psync2 */
     bool is_redis_8;               /* capa rdb-channel-repl */
     bool has_modules;              /* capa REPLCONF_CAPA_MODULES */
+    bool has_search;               /* capa REPLCONF_CAPA_SEARCH */
     uint32_t valkey_major;         /* version, which only Valkey sends; otherwise 0 */
     bool is_rdb_only;
     enum replconf_filter filter;

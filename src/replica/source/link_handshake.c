@@ -37,10 +37,16 @@ void source_link_connect(struct source_link *link) {
     if (settings->announced_host.size > 0)
         send_option(link, "ip-address", settings->announced_host);
     send_option(link, "capa", BYTES("eof"));
-    struct bytes capabilities[] = {BYTES("REPLCONF"), BYTES("capa"), BYTES("psync2"), BYTES("capa"),
-                                   BYTES(REPLCONF_CAPA_MODULES)};
-    bool has_modules = storages_level(link->replica->storages) >= LEVEL_OF_MODULES;
-    send_greeting(link, capabilities, COUNT_OF(capabilities) - (has_modules ? 0 : 2));
+    struct bytes capabilities[] = {BYTES("REPLCONF"),
+                                   BYTES("capa"),
+                                   BYTES("psync2"),
+                                   BYTES("capa"),
+                                   BYTES(REPLCONF_CAPA_MODULES),
+                                   BYTES("capa"),
+                                   BYTES(REPLCONF_CAPA_SEARCH)};
+    uint32_t level = storages_level(link->replica->storages);
+    uint32_t omitted = level < LEVEL_OF_MODULES ? 4 : level < LEVEL_OF_SEARCH ? 2 : 0;
+    send_greeting(link, capabilities, COUNT_OF(capabilities) - omitted);
     /* Without this, Valkey 9 refuses a full sync if a hash field has an expiry. */
     send_option(link, "version", BYTES("9.0.0"));
 }

@@ -16,6 +16,8 @@
 #include "src/server/persistence/import.h"
 #include "storages/command/module_table.h"
 #include "storages/keyspace/storages.h"
+#include "storages/search_schema/schema_set.h"
+#include "storages/search_schema/word_list.h"
 #include "storages/snapshot/rdb_convert.h"
 
 #define OPTION "--convert-dump"
@@ -84,7 +86,7 @@ static bool parse(struct conversion *conversion, int count, char **arguments,
         return true;
     }
     buffer_append_format(error, "usage: hamok-server " OPTION " IN OUT --for valkey|redis-7.0 "
-                                "[--keep-modules json|bloom|all] [--drop-modules] "
+                                "[--keep-modules json|bloom|search|all] [--drop-modules] "
                                 "[--rdb-version-check relaxed]");
     return false;
 }
@@ -132,6 +134,12 @@ static bool produce(int fd, const void *conversion, struct buffer *error) {
     return is_good;
 }
 
+/* Prints a line, and clears the buffer. */
+static void print_line(struct buffer *line) {
+    printf("%.*s\n", (int)line->size, line->data);
+    buffer_clear(line);
+}
+
 static void print_dropped(void *context, const char *module, uint8_t db, const struct bytes *key) {
     (void)context;
     struct buffer line = {0};
@@ -142,8 +150,50 @@ static void print_dropped(void *context, const char *module, uint8_t db, const s
         buffer_append_format(&line, "Dropped a key of the module %s in database %u: ", module, db);
         config_print_quoted(&line, *key);
     }
-    printf("%.*s\n", (int)line.size, line.data);
-    buffer_clear(&line);
+    print_line(&line);
+}
+
+static void print_dropped_index(void *context, struct bytes name, struct bytes problem) {
+    (void)context;
+    struct buffer line = {0};
+    buffer_append_format(&line, "Dropped the search index ");
+    config_print_quoted(&line, name);
+    buffer_append_format(&line, ": it %.*s.", (int)problem.size, problem.data);
+    print_line(&line);
+}
+
+/* As redis-cli reads it. */
+static void print_command(const char *name, const struct bytes *args, uint32_t count) {
+    struct buffer line = {0};
+    buffer_append_format(&line, "%s", name);
+    for (uint32_t i = 0; i < count; i++) {
+        buffer_append_byte(&line, ' ');
+        config_quote(&line, args[i]);
+    }
+    print_line(&line);
+}
+
+static void print_index_commands(const struct storages *storages, const struct schema *schema) {
+    struct buffer aliases = {0};
+    print_command("FT.CREATE", schema->arguments, schema->argument_count);
+    schemas_aliases_of(storages, schema, &aliases);
+    for (uint32_t i = 0; i < words_count(&aliases); i++)
+        print_command("FT.ALIASADD", (struct bytes[]){words_of(&aliases)[i], schema->name}, 2);
+    buffer_clear(&aliases);
+}
+
+static void print_indexes(const struct conversion *conversion) {
+    uint32_t count = schemas_count(conversion->storages);
+    if (count == 0) return;
+    if (conversion->kept_modules & MODULE_SEARCH) {
+        printf("Kept %u search indexes.\n", count);
+        return;
+    }
+    printf("Dropped %u search indexes, because --keep-modules lacks search. These commands create "
+           "them again:\n",
+           count);
+    for (uint32_t i = 0; i < count; i++)
+        print_index_commands(conversion->storages, schemas_at(conversion->storages, i));
 }
 
 static bool run(struct conversion *conversion, struct buffer *error) {
@@ -165,7 +215,8 @@ static bool run(struct conversion *conversion, struct buffer *error) {
                                       .storages = conversion->storages,
                                       .kept_modules = (unsigned)conversion->kept_modules,
                                       .is_relaxed = conversion->is_relaxed,
-                                      .drop = conversion->drops_modules ? print_dropped : NULL});
+                                      .drop = conversion->drops_modules ? print_dropped : NULL,
+                                      .drop_index = print_dropped_index});
     return export_file_replace(&file, produce, conversion, error);
 }
 
@@ -186,6 +237,7 @@ static void print_result(const struct conversion *conversion) {
         printf("%llu streams use idempotent XADD or XNACK, which %s lacks: it ignores their IDMP "
                "records, and shows NACKed entries under a consumer with an empty name.\n",
                (unsigned long long)statistics.reduced_streams, server);
+    print_indexes(conversion);
 }
 
 int convert_dump_main(int count, char **arguments) {

@@ -24,6 +24,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/search_schema/schema_set.h"
 #include "storages/snapshot/aof_read.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/structures/settings.h"
@@ -168,9 +169,24 @@ static bool fail_for_level(struct import *import) {
     return true;
 }
 
+/* True if it has failed. */
+static bool lacks_level_of_indexes(struct import *import) {
+    if (schemas_count(import->storages) == 0 ||
+        CONFIG_NUMBER(&import->server->config, RAFT_PEER_PROTOCOL) >= LEVEL_OF_SEARCH)
+        return false;
+    import->failed = true;
+    buffer_append_format(import->error,
+                         "%s/%s has search indexes, which need feature level %d: remove "
+                         "raft-peer-protocol, or drop them with hamok-server --convert-dump "
+                         "(see " IMPORT_MANUAL_PAGE ")",
+                         import->server->directory, import->name, LEVEL_OF_SEARCH);
+    return true;
+}
+
 /* True if it has failed. The readers have turned the modules on if the data uses one. The first
  * snapshot must not have that setting, which enters the log with the others. */
 static bool take_modules(struct import *import) {
+    if (lacks_level_of_indexes(import)) return true;
     if (storages_settings(import->storages)->enabled_modules == 0) return false;
     storages_set_modules(import->storages, 0);
     bootstrap_need_modules(import->server);

@@ -13,6 +13,7 @@
 #include "src/server/state/process_memory.h"
 #include "storages/command/module_table.h"
 #include "storages/rdb/rdb_codec.h"
+#include "storages/search_schema/schema_set.h"
 
 enum {
     PIECE_SIZE = OUTPUT_LIMIT_MIN_BYTES, /* so that the limits of ordinary clients never apply */
@@ -286,13 +287,16 @@ static bool refuse_libraries(struct psync_link *link) {
     return refuse_unsupported(link, effects_need_text(EFFECTS_NEED_VALKEY_LIBRARY));
 }
 
+static unsigned modules_in_use(const struct storages *storages) {
+    return storages_stored_modules(storages) | (schemas_count(storages) > 0 ? MODULE_SEARCH : 0);
+}
+
 static void request_snapshot(struct psync_link *link) {
     struct server *server = server_of(link);
     unsigned version = rdb_file_version(storages_of(link));
     if (refuse_unsupported(link, resync_unsupported_file(version, supported_needs(link)))) return;
     if (refuse_libraries(link)) return;
-    if (refuse_modules(link, effects_needs_of_modules(storages_stored_modules(storages_of(link)))))
-        return;
+    if (refuse_modules(link, effects_needs_of_modules(modules_in_use(storages_of(link))))) return;
     link->checked_offset = storages_effects_state(storages_of(link))->offset;
     struct replica_snapshot_status status = replica_snapshot_status(server->replica);
     link->snapshot_index = replica_applied_index(server->replica);
@@ -393,7 +397,7 @@ static bool accept_file(struct psync_link *link) {
         return false;
     if (refuse_libraries(link)) return false;
     /* The file may be older than the present state, but not older than the request. So a module's
-     * key in it either existed at the request, or has an effect since. */
+     * key or index in it either existed at the request, or has an effect since. */
     if (refuse_modules(link, effects_needs_after(&outline->effects, link->checked_offset)))
         return false;
     if (link->cursor != NULL) {

@@ -59,7 +59,7 @@ static void reply_unchanged(struct command_call *call, enum form form, const cha
 
 /* The arguments are parsed, printed and parsed again. Larger ones are refused without that. */
 static uint64_t cost_of_definition(const struct bytes *args, uint32_t count) {
-    enum { PER_DEFINITION = 600, PER_ARGUMENT = 200, PER_BYTE = 8 };
+    enum { PER_DEFINITION = 400, PER_ARGUMENT = 100, PER_BYTE = 8 };
     uint64_t units = PER_DEFINITION, size = 0;
     for (uint32_t i = 0; i < count && size <= SCHEMA_SIZE_MAX; i++) {
         size += 1 + args[i].size;

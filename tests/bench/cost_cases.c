@@ -371,6 +371,18 @@ const struct cost_case command_cases[] = {
     {"json.arrappend j0 . 0;json.arrpop j0"},
     {"json.arrinsert j0 . 0 0;json.arrtrim j0 . 1 -1"},
 
+    {"ft.create i SCHEMA t TEXT;ft.dropindex i"},
+    {"ft.create i PREFIX 3 c b a STOPWORDS 3 c b a SCHEMA t TEXT WEIGHT 0.3;ft.drop i KEEPDOCS"},
+    {"ft.create i ON JSON SCHEMA $$.a[?@.b>1] AS a TAG;ft.alter i SCHEMA ADD $$.n NUMERIC;"
+     "ft._list;ft.dropindex i"},
+    {"ft.create i PREFIX 1 w SCHEMA n NUMERIC;hset w n 1;ft.dropindex i DD"},
+    {"ft.create i FILTER @none>1 SCHEMA n NUMERIC;ft.dropindex i DD"},
+    {"ft.create i SCHEMA t TAG;ft.aliasadd a i;ft.aliasupdate a i;ft.aliasdel a;ft.dropindex i"},
+    {"ft._createifnx i SCHEMA t TAG;ft._alterifnx i SCHEMA ADD n GEO;ft._aliasaddifnx a i;"
+     "ft._aliasdelifx a;ft._dropindexifx i;ft._dropifx i"},
+    {"_ft._createifnx i SCHEMA t TAG;_ft._alterifnx i SCHEMA ADD n GEO;_ft._aliasaddifnx a i;"
+     "_ft.aliasupdate a i;_ft._aliasdelifx a;_ft._dropindexifx i;_ft._dropifx i"},
+
     {"publish nobody v"},
     {"publish channel v"},
     {"publish channel $text"},

@@ -48,6 +48,8 @@ fuzz_targets = {
   'rdb_transcode': [storages, ['storages/snapshot/rdb_transcode.c']],
   'reply': [resp, ['resp/parse_reply.c']],
   'request': [resp, ['resp/request.c']],
+  'schema': [storages, ['storages/search_schema/schema.c', 'storages/search_schema/schema_parse.c',
+    'storages/search_schema/schema_print.c', 'storages/search_schema/word_list.c']],
   'script': [engine, ['src/lua/engine.c', 'src/lua/loading.c', 'src/lua/vm/current_run.c',
     'src/lua/vm/values.c']],
   'sentinel': [sentinel, ['src/sentinel/session.c', 'src/sentinel/connection_commands.c', 'src/sentinel/discovery.c',

@@ -9,6 +9,7 @@
 #include "storages/map/map.h"
 #include "storages/queue/queue.h"
 #include "storages/record/record.h"
+#include "storages/search_schema/schema_set.h"
 #include "storages/set/set.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
@@ -336,6 +337,8 @@ const char *shadow_follow(struct shadow *shadow, struct storages *leader) {
             compare_database(shadow, leader, (uint8_t)db);
         if (libraries_content(own) != libraries_content(leader))
             fail(shadow, "the replica has other", BYTES("functions"));
+        if (schemas_digest(own, 0) != schemas_digest(leader, 0))
+            fail(shadow, "the replica has other", BYTES("search indexes"));
     }
     shadow->compared_digest = leader->rolling_digest;
     if (shadow->failure.size == 0) return NULL;

@@ -18,7 +18,7 @@ void shadow_destroy(struct shadow *shadow); /* NULL is allowed. */
  * leader may be gone. */
 bool shadow_can_follow(const struct shadow *shadow, const struct storages *leader);
 
-/* Applies the effects since the last call and compares all keys and function libraries. */
+/* Applies the effects since the last call and compares all keys, libraries and indexes. */
 const char *shadow_follow(struct shadow *shadow, struct storages *leader);
 /* Those effects as "SELECT 0; set a b"; long arguments are shortened. */
 const char *shadow_effects(const struct shadow *shadow);

@@ -277,6 +277,39 @@ static const struct effect_case filter_cases[] = {
     {"cms.merge t 1 s weights -3", ""},
 };
 
+static const struct effect_case search_cases[] = {
+    {"%level 18", NULL},
+    {"ft.create a on hash prefix 1 k schema t tag sortable separator ;",
+     "SELECT 0; _FT._CREATEIFNX a PREFIX 1 k SCHEMA t TAG SEPARATOR ; SORTABLE"},
+    {"ft._createifnx a schema t tag", ""},
+    {"ft._createifnx b schema t text weight as w geo",
+     "MULTI; _FT._CREATEIFNX b SCHEMA t TEXT; _FT._ALTERIFNX b SCHEMA ADD weight AS w GEO; EXEC"},
+    {"_ft._createifnx c schema t tag", "_FT._CREATEIFNX c SCHEMA t TAG"},
+    {"ft.aliasadd x a", "_FT._ALIASADDIFNX x a"},
+    {"ft._aliasaddifnx y a", "_FT._ALIASADDIFNX y a"},
+    {"_ft._aliasaddifnx z a", "_FT._ALIASADDIFNX z a"},
+    {"ft.alter x schema add n numeric g geo", "_FT._ALTERIFNX a SCHEMA ADD n NUMERIC g GEO"},
+    {"ft.alter x schema add n numeric", ""},
+    {"ft._alterifnx b schema add n geo", "_FT._ALTERIFNX b SCHEMA ADD n GEO"},
+    {"_ft._alterifnx c schema add n geo", "_FT._ALTERIFNX c SCHEMA ADD n GEO"},
+    {"ft.aliasupdate y b", "_FT.ALIASUPDATE y b"},
+    {"_ft.aliasupdate w b", "_FT.ALIASUPDATE w b"},
+    {"ft.aliasdel w", "_FT._ALIASDELIFX w"},
+    {"ft._aliasdelifx y", "_FT._ALIASDELIFX y"},
+    {"_ft._aliasdelifx z", "_FT._ALIASDELIFX z"},
+    {"ft.config set timeout 9", ""},
+    {"hset k t v", as_given},
+    {"ft.dropindex x dd", "MULTI; DEL k; _FT._DROPINDEXIFX a _FORCEKEEPDOCS; EXEC"},
+    {"ft._dropindexifx b", "_FT._DROPINDEXIFX b _FORCEKEEPDOCS"},
+    {"_ft._dropindexifx c _FORCEKEEPDOCS", "_FT._DROPINDEXIFX c _FORCEKEEPDOCS"},
+    {"ft.create d schema t tag", NULL},
+    {"ft.drop d", "_FT._DROPINDEXIFX d _FORCEKEEPDOCS"},
+    {"ft.create d schema t tag", NULL},
+    {"ft._dropifx d", "_FT._DROPINDEXIFX d _FORCEKEEPDOCS"},
+    {"ft.create d schema t tag", NULL},
+    {"_ft._dropifx d", "_FT._DROPINDEXIFX d _FORCEKEEPDOCS"},
+};
+
 static const struct effect_case unit_cases[] = {
     {"%group", NULL},
     {"set a 1", NULL},
@@ -440,6 +473,7 @@ Test(effects, every_write_emits_what_is_listed) {
     run_cases(stream_cases, COUNT_OF(stream_cases), has_emitted);
     run_cases(json_cases, COUNT_OF(json_cases), has_emitted);
     run_cases(filter_cases, COUNT_OF(filter_cases), has_emitted);
+    run_cases(search_cases, COUNT_OF(search_cases), has_emitted);
     run_cases(unit_cases, COUNT_OF(unit_cases), has_emitted);
     run_binary_cases(has_emitted);
 

@@ -85,6 +85,11 @@ struct occurrence {
 };
 /* Appends the occurrences in the cursor's document, in rising order. */
 void postings_occurrences(const struct postings_cursor *cursor, struct buffer *out);
+/* At least their number, in constant time. */
+static inline uint64_t postings_most_occurrences(const struct postings_cursor *cursor) {
+    uint64_t size = cursor->occurrences == NULL ? 0 : (uint64_t)(cursor->at - cursor->occurrences);
+    return size < cursor->frequency ? size : cursor->frequency;
+}
 
 /* --- numbers, positions and vectors ----------------------------------------------------------- */
 

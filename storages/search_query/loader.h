@@ -1,0 +1,56 @@
+/* loader.h: reads the fields of a query's results from their keys.
+ *
+ * Inside a transaction only one node evaluates a query. So this counts no work, sends no event and
+ * changes nothing that is replicated. It skips due hash fields, and notes the next expiry of the
+ * others in call->deadline_met_ms. */
+#pragma once
+
+#include "base/number.h"
+#include "storages/search_query/distances.h"
+#include "storages/search_query/ranking.h"
+
+struct map;
+
+/* What a name in RETURN or SORTBY stands for. At most one of `distance` and `path` is set. With
+ * neither, it is a hash's field, or nothing in an index of JSON. */
+struct field_source {
+    struct distance *distance;
+    const struct json_path *path;
+    struct bytes hash_field;
+    const struct schema_field *field; /* NULL if it is not in the schema */
+};
+
+enum loaded_kind { LOADED_NOTHING, LOADED_NULL, LOADED_TEXT };
+struct loaded_value {
+    enum loaded_kind kind;
+    struct bytes text; /* valid until the loader next reads */
+};
+
+struct loader { /* Set the first two members, and zero the others. */
+    struct evaluation *evaluation;
+    const struct distances *distances;
+
+    document_id document;
+    struct item *item; /* of that document */
+    struct parsed_path *paths;
+    struct buffer text, folded;
+    char digits[NUMBER_DOUBLE_TEXT_MAX];
+    uint64_t units_left, units_left_at_us; /* see units_left() */
+};
+
+void loader_clear(struct loader *loader);
+
+/* A name is that of a distance, a field of the schema, a hash's field or a JSONPath. */
+struct field_source loader_resolve(struct loader *loader, struct bytes name);
+
+/* A JSON value is the first match of its path, or with `as_array` a JSON array of all matches. */
+struct loaded_value loader_read(struct loader *loader, const struct field_source *source,
+                                document_id document, bool as_array);
+/* Its text is valid until the loader next reads. */
+struct sort_value loader_read_sort_value(struct loader *loader, const struct field_source *source,
+                                         document_id document);
+
+/* NULL if the document is not a hash. */
+const struct map *loader_open_hash(struct loader *loader, document_id document);
+/* Counts the key as used, for this node's choice of what to evict. */
+void loader_touch(struct loader *loader, document_id document);

@@ -55,6 +55,7 @@ if get_option('tests') and not get_option('fuzzing')
     'json_number': [storages, libm],
     'json_regex': [storages],
     'search_definitions': [storages],
+    'search_contents': [storages],
     'search_documents': [storages, libm],
     'sha1': [base],
     'sort_least': [base],

@@ -83,6 +83,11 @@ void storages_discard_slot_index(struct storages *storages, struct storages *fro
     from->slot_index = NULL;
 }
 
+void storages_discard_indexes(struct storages *storages) {
+    if (storages->indexes != NULL) storages->destroy_indexes(storages->indexes);
+    storages->indexes = NULL;
+}
+
 /* Of states whose maps were taken over as garbage. */
 static void free_other_names(struct storages *storages) {
     struct field_names_pool *pool;
@@ -127,6 +132,7 @@ void storages_unload(struct storages *storages) {
     detach_databases(storages, storages);
     storages_reset_slot_index(storages);
     if (storages->catalog->drop_indexes != NULL) storages->catalog->drop_indexes(storages);
+    storages_discard_indexes(storages);
     keyspace_announce_reload(storages);
     storages_set_engine(storages, NULL, NULL);
     scripts_clear(&storages->scripts);
@@ -135,6 +141,7 @@ void storages_unload(struct storages *storages) {
 
 void storages_take_garbage(struct storages *storages, struct storages *old) {
     storages_drop_source_reader(old);
+    storages_discard_indexes(old);
     if (old->view != NULL) old->view_hooks->lose(old->view);
     buffer_append_bytes(&storages->garbage, buffer_bytes(&old->garbage));
     old->garbage.size = 0;

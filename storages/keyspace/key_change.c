@@ -267,12 +267,13 @@ SPECIALIZED void notify_digest(struct storages *storages, const struct key_chang
 }
 
 SPECIALIZED void notify_observer(struct storages *storages, const struct key_change *change) {
-    struct key_observer *observer = storages->observer;
-    if (is_of_one_key(change))
-        observer->key_changed(observer, change->db, key_of(change));
-    else
-        observer->database_changed(observer, change->db);
-    if (change->cause == CHANGE_SWAP) observer->database_changed(observer, change->other_db);
+    for (struct key_observer *each = storages->observer; each != NULL; each = each->next) {
+        if (is_of_one_key(change))
+            each->key_changed(each, change->db, key_of(change));
+        else
+            each->database_changed(each, change->db);
+        if (change->cause == CHANGE_SWAP) each->database_changed(each, change->other_db);
+    }
 }
 
 /* --- announcing ------------------------------------------------------------------------------- */
@@ -378,8 +379,24 @@ void keyspace_changed_within(struct command_call *call, struct bytes key, const 
 
 /* --- the observer ----------------------------------------------------------------------------- */
 
+/* The link that points to the observer, or the NULL at the end of the chain. */
+static struct key_observer **link_to(struct storages *storages,
+                                     const struct key_observer *observer) {
+    struct key_observer **link = &storages->observer;
+    while (*link != NULL && *link != observer)
+        link = &(*link)->next;
+    return link;
+}
+
 void keyspace_observe(struct storages *storages, struct key_observer *observer) {
+    if (*link_to(storages, observer) != NULL) return;
+    observer->next = storages->observer;
     storages->observer = observer;
+}
+
+void keyspace_stop_observing(struct storages *storages, struct key_observer *observer) {
+    struct key_observer **link = link_to(storages, observer);
+    if (*link != NULL) *link = observer->next;
 }
 
 void keyspace_announce_reload(struct storages *storages) {

@@ -28,7 +28,7 @@ enum change_cause {
     /* Whole databases. These all set `db`. */
     CHANGE_FLUSH,  /* event, detail (the number of keys that it had) */
     CHANGE_SWAP,   /* event, other_db */
-    CHANGE_RELOAD, /* the node has dropped its keys, or has replaced them with a snapshot's */
+    CHANGE_RELOAD, /* the node has dropped or replaced its keys, or due keys are visible again */
 
     /* Summaries, which change no key by themselves. */
     CHANGE_FLUSH_END,      /* after CHANGE_FLUSH of one or several databases: call */
@@ -64,11 +64,17 @@ struct key_observer {
     void (*key_changed)(struct key_observer *observer, uint8_t db, struct bytes key);
     /* Any key of the database may have been added, changed or deleted. */
     void (*database_changed)(struct key_observer *observer, uint8_t db);
+    struct key_observer *next; /* private */
 };
 
-/* Replaces the observer, which is borrowed; NULL removes it. Existing keys are not announced.
- * storages_take_followers() passes the observer on to the state that replaces this one. */
+/* Adds the observer unless it is there already. It is borrowed, and observes one state at a time.
+ * Existing keys are not announced. storages_take_followers() passes the observers on to the state
+ * that replaces this one. */
 void keyspace_observe(struct storages *storages, struct key_observer *observer);
+/* Does nothing if the observer is not there. */
+void keyspace_stop_observing(struct storages *storages, struct key_observer *observer);
+/* Turns the contents of the search indexes, if there are any, into garbage. */
+void storages_discard_indexes(struct storages *storages);
 /* Announces CHANGE_RELOAD for every database. */
 void keyspace_announce_reload(struct storages *storages);
 

@@ -119,6 +119,7 @@ void storages_drop_source_reader(struct storages *storages) {
 void storages_destroy(struct storages *storages) {
     if (storages == NULL) return;
     storages_drop_source_reader(storages);
+    storages_discard_indexes(storages);
     if (storages->view != NULL) storages->view_hooks->lose(storages->view);
     for (unsigned db = 0; db < storages->databases_allocated; db++) {
         struct database *database = &storages->databases[db];
@@ -187,8 +188,16 @@ void storages_take_followers(struct storages *storages, struct storages *old) {
     old->followers = empty;
     waiters_move(old->followers, old);
     waiters_move(storages->followers, storages);
-    keyspace_observe(storages, old->observer);
-    keyspace_observe(old, NULL);
+    storages_discard_indexes(old);
+    if (old->search_host != NULL && old->search_host != storages->search_host) {
+        storages_discard_indexes(storages);
+        storages->search_host = old->search_host;
+    }
+    while (old->observer != NULL) {
+        struct key_observer *observer = old->observer;
+        keyspace_stop_observing(old, observer);
+        keyspace_observe(storages, observer);
+    }
     keyspace_announce_reload(storages);
 }
 

@@ -2,6 +2,7 @@
 #include "storages/cluster/shard_state.h"
 #include "storages/keyspace/changes.h"
 #include "storages/keyspace/field_schedule.h"
+#include "storages/keyspace/key_change.h"
 #include "storages/keyspace/script_clock.h"
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/storages.h"
@@ -33,12 +34,29 @@ int64_t storages_log_ms(const struct storages *storages, struct deadline deadlin
     return deadline.is_date ? add_saturating(deadline.at_ms, -storages->offset_ms) : deadline.at_ms;
 }
 
+/* While a source is followed, keys and fields stay after they are due. They are visible again if
+ * wall time falls below their expiry, which observers cannot notice by themselves. */
+static void announce_revived_keys(struct storages *storages, int64_t wall_before_ms) {
+    for (unsigned db = 0; db < storages->databases_allocated; db++) {
+        const struct database *database = &storages->databases[db];
+        const struct item *key = deadlines_first(&database->dates);
+        const struct deadline_heap *fields = &database->fields.heaps[true];
+        if ((key != NULL && item_expiry(key)->deadline_ms <= wall_before_ms) ||
+            (fields->count > 0 &&
+             deadline_of_rank(deadline_heap_at(fields, 0).rank) <= wall_before_ms))
+            keyspace_announce(storages,
+                              &(struct key_change){.cause = CHANGE_RELOAD, .db = (uint8_t)db});
+    }
+}
+
 bool storages_set_offset(struct storages *storages, int64_t offset_ms, uint64_t max) {
     (void)storages_expire(storages, max);
     bool may_fall = storages->pause.mode == PAUSE_NONE &&
                     storages_next_deadline_ms(storages) > storages->now_ms;
     bool falls = offset_ms < storages->offset_ms;
     if (falls && !may_fall) return false;
+    if (falls)
+        announce_revived_keys(storages, add_saturating(storages->now_ms, storages->offset_ms));
     storages->offset_changes += offset_ms != storages->offset_ms;
     storages->offset_ms = offset_ms;
     if (falls) script_clock_follow_step_back(storages);

@@ -65,7 +65,8 @@ struct postings_cursor {
     const struct search_index *index;
     const struct postings *postings;
     struct tree_position block;
-    const uint8_t *occurrences, *at, *end; /* in the block; `at` is the next document */
+    document_id last_in_block;
+    const uint8_t *occurrences, *at; /* in the block; `at` is the next document */
 };
 
 /* `postings` may be NULL. A cursor owns no memory, and may be copied. */

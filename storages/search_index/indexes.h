@@ -48,7 +48,8 @@ struct index_report {
     uint64_t indexing_units;
 };
 
-/* For one index, or with NULL the sums of all, with the memory of dropped indexes. */
+/* For one index, or with NULL the sums of all, with the memory of dropped indexes. It takes
+ * constant time. The backlog of one index may include some changed keys of others. */
 struct index_report indexes_report(struct storages *storages, const struct schema *schema);
 
 /* Walks all invariants: in tests. */

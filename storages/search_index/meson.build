@@ -1,3 +1,15 @@
 storages_sources += files(
+  'analysis.c',
+  'contents.c',
+  'contents_check.c',
+  'dictionary.c',
+  'dropped.c',
+  'indexer.c',
+  'indexes.c',
+  'lookup.c',
+  'marks.c',
+  'postings.c',
+  'prefix_map.c',
   'text.c',
+  'tree.c',
 )

@@ -51,18 +51,18 @@ bool tree_insert(struct tree *tree, const struct tree_probe *probe, uint64_t *me
 bool tree_remove(struct tree *tree, const struct tree_probe *probe, uint64_t *memory);
 
 struct tree_position {
-    struct tree_node *leaf; /* NULL: no entry */
+    struct tree_node *node; /* NULL: no entry */
     uint32_t index;
 };
 
 /* NULL without an entry. Where keys are unique, the caller may change the number or pointer. */
 static inline struct tree_entry *tree_at(struct tree_position position) {
-    return position.leaf == NULL ? NULL : &position.leaf->entries[position.index];
+    return position.node == NULL ? NULL : &position.node->entries[position.index];
 }
 
 static inline struct tree_position tree_next(struct tree_position position) {
-    if (++position.index < position.leaf->count) return position;
-    return (struct tree_position){position.leaf->next, 0};
+    if (++position.index < position.node->count) return position;
+    return (struct tree_position){position.node->next, 0};
 }
 
 struct tree_position tree_first(const struct tree *tree);

@@ -23,6 +23,7 @@
 #include "storages/record/increx.h"
 #include "storages/record/record.h"
 #include "storages/search_query/definition_commands.h"
+#include "storages/search_query/search_commands.h"
 #include "storages/search_schema/schema_set.h"
 #include "storages/set/set.h"
 #include "storages/shards/shard_commands.h"
@@ -94,6 +95,7 @@ static const struct command_family *const families[] = {
     &json_update_family,
     &definition_family,
     &search_config_family,
+    &search_family,
     &user_family, /* after its container */
 };
 /* clang-format on */

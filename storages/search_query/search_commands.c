@@ -195,7 +195,7 @@ static const struct command commands[] = {
                   "b:pairs*(s:name s:value)) i:dialect=DIALECT?"},
     {SEARCH_ROW(1131, "ft.tagvals", run_tagvals, 3), .place = COMMAND_READ,
      .flags = COMMAND_READONLY | COMMAND_READS_INDEX, .key_prefixes = prefixes_of_named_index,
-     .categories = "search slow dangerous", .since = "1.0.0",
+     .categories = "search dangerous", .since = "1.0.0",
      .complexity = "O(N) where N is the number of distinct tags",
      .summary = "Get the distinct values of a TAG field", .arguments = "s:index s:field"},
 };

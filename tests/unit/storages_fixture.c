@@ -470,7 +470,9 @@ const char *fixture_run_args(struct fixture *fixture, const struct bytes *args, 
             cr_assert(bytes_equal(buffer_bytes(&as_read), buffer_bytes(&fixture->out)),
                       "%s answers otherwise as a read", command->name);
         buffer_clear(&as_read);
-        cr_assert_eq(reply.errors, nowhere.errors, "errors are counted wherever they go");
+        /* Only the node of its client evaluates a query. */
+        if (!(command->flags & COMMAND_READS_INDEX))
+            cr_assert_eq(reply.errors, nowhere.errors, "errors are counted wherever they go");
         if (fixture->checks) {
             check_unchanged(fixture, command, before);
             check_after(fixture);

@@ -585,6 +585,8 @@ static const struct {
     {1120, "ft._aliasdelifx"},
     {1121, "_ft._aliasdelifx"},
     {1122, "_ft.aliasupdate"},
+    {1130, "ft.search"},
+    {1131, "ft.tagvals"},
 };
 
 Test(command, ids_never_change) {

@@ -94,6 +94,7 @@ static const struct command_family *const families[] = {
     &json_write_family,
     &json_update_family,
     &definition_family,
+    &index_info_family,
     &search_config_family,
     &search_family,
     &user_family, /* after its container */

@@ -31,6 +31,7 @@ struct linked_occurrence {
 static void reject(struct analysis *analysis, const char *problem) {
     analysis->status = DOCUMENT_INVALID;
     analysis->problem = problem;
+    analysis->problem_field = SCHEMA_NO_FIELD;
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -105,6 +106,7 @@ void analysis_read(struct analysis *analysis, const struct search_index *index,
     analysis->status =
         document_read(document, schema, storages, item, storages_now_ms(storages), &budget);
     analysis->problem = document->problem;
+    analysis->problem_field = document->problem_field;
     analysis->units += ANALYSIS_READ_UNITS_MAX - budget.work;
     if (analysis->status != DOCUMENT_FOREIGN || schema->filter != NULL) {
         analysis->expiry_ms[0] = document->span_ms;

@@ -25,6 +25,7 @@ struct analysis {
     struct document document;
     enum document_status status; /* never DOCUMENT_EXHAUSTED */
     const char *problem;         /* with DOCUMENT_INVALID */
+    uint32_t problem_field;      /* likewise; SCHEMA_NO_FIELD if it concerns the whole key */
     int64_t expiry_ms[2];        /* when the key must be read again */
     uint64_t units;              /* the work of both steps */
 

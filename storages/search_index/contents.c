@@ -266,6 +266,7 @@ static struct indexed_key *create_key(struct search_index *index, struct bytes n
                                       const struct analysis *analysis) {
     struct indexed_key head = {.id = ++index->last_id,
                                .problem = analysis->problem,
+                               .problem_field = analysis->problem_field,
                                .expiry_ms = {NO_EXPIRY, NO_EXPIRY},
                                .name_size = (uint32_t)name.size,
                                .status = (uint8_t)analysis->status};
@@ -307,6 +308,10 @@ static uint64_t add_terms(struct search_index *index, struct indexed_key *key,
     return units;
 }
 
+static bool has_invalid_field(const struct search_index *index, const struct indexed_key *key) {
+    return key->status == DOCUMENT_INVALID && key->problem_field < index->field_count;
+}
+
 /* `old` may be NULL. */
 static uint64_t link_key(struct search_index *index, struct indexed_key *key,
                          struct analysis *analysis, const struct indexed_key *old) {
@@ -322,6 +327,7 @@ static uint64_t link_key(struct search_index *index, struct indexed_key *key,
             units += store_numbers(index, key->id, run, analysis_run_at(analysis, i));
         }
     }
+    if (has_invalid_field(index, key)) index->fields[key->problem_field].invalid_keys++;
     index->total_length += key->length;
     index->record_count += key->term_count;
     return units + add_terms(index, key, analysis);
@@ -340,6 +346,7 @@ static uint64_t unlink_key(struct search_index *index, struct indexed_key *key) 
     for (uint32_t i = 0; i < key->term_count; i++)
         units += dictionary_remove(index, indexed_key_term(key, i), key->id) ? UNITS_PER_NEW_TERM
                                                                              : UNITS_PER_TERM;
+    if (has_invalid_field(index, key)) index->fields[key->problem_field].invalid_keys--;
     index->total_length -= key->length;
     index->record_count -= key->term_count;
     return units;

@@ -21,6 +21,8 @@ typedef uint64_t document_id;
 
 uint64_t index_document_count(const struct search_index *index);
 uint64_t index_total_length(const struct search_index *index); /* see index_length() */
+/* The keys that are excluded now, because of their value in this field. */
+uint64_t index_invalid_keys(const struct search_index *index, uint32_t field);
 /* The first document from `from` on, or DOCUMENT_END. */
 document_id index_seek_document(const struct search_index *index, document_id from);
 document_id index_find_key(const struct search_index *index, struct bytes key); /* or the end */

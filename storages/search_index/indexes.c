@@ -311,6 +311,7 @@ static void report_last_problem(const struct search_index *contents, struct inde
     const struct indexed_key *key = last->pointer;
     report->last_invalid_key = indexed_key_name(key);
     report->last_problem = key->problem;
+    report->last_problem_field = key->problem_field;
 }
 
 struct index_report indexes_report(struct storages *storages, const struct schema *schema) {

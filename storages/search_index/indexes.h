@@ -40,8 +40,9 @@ struct index_report {
     uint64_t documents, terms, records;
     uint64_t invalid_documents; /* the keys that are excluded now, because of a value */
     struct bytes last_invalid_key;
-    const char *last_problem; /* or NULL */
-    uint64_t backlog_keys;    /* marked, or not yet scanned */
+    const char *last_problem;    /* or NULL */
+    uint32_t last_problem_field; /* with `last_problem`; or SCHEMA_NO_FIELD */
+    uint64_t backlog_keys;       /* marked, or not yet scanned */
     uint64_t memory, vector_memory;
     uint64_t reclaimable_memory; /* the part that indexes_work() will probably free */
     uint64_t backlog_memory;     /* an estimate of what the marked keys will add */

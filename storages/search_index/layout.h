@@ -27,7 +27,10 @@ struct indexed_key {
         const char *problem;  /* if invalid */
     };
     int64_t expiry_ms[2];
-    float score;
+    union {
+        float score;            /* if valid */
+        uint32_t problem_field; /* if invalid; or SCHEMA_NO_FIELD */
+    };
     uint32_t length;
     uint32_t name_size, word_count, term_count;
     uint16_t run_count;
@@ -40,6 +43,7 @@ enum { RUN_END_BITS = 21, RUN_END_MASK = (1 << RUN_END_BITS) - 1, TERM_ADDRESS_S
 struct indexed_field {
     struct tree tree; /* TAG: its dictionary; NUMERIC and GEO: (number_key(), document) */
     struct vector_store *vectors;
+    uint64_t invalid_keys; /* because of their value in this field */
 };
 
 struct search_index {

@@ -27,6 +27,10 @@ uint64_t index_total_length(const struct search_index *index) {
     return index->total_length;
 }
 
+uint64_t index_invalid_keys(const struct search_index *index, uint32_t field) {
+    return index->fields[field].invalid_keys;
+}
+
 document_id index_seek_document(const struct search_index *index, document_id from) {
     const struct tree_entry *entry = seek(index, from);
     return entry == NULL ? DOCUMENT_END : entry->key;

@@ -235,11 +235,14 @@ static void reply_index_errors(struct reply *reply, const struct index_report *r
 }
 
 static void reply_field_statistics(struct reply *reply, const struct query_access *access,
-                                   uint32_t position) {
+                                   const struct index_report *report, uint32_t position) {
     const struct schema_field *field = &access->schema->fields[position];
     struct map map = open_field(reply, field);
+    struct index_report own = *report;
+    own.invalid_documents = access->index == NULL ? 0 : index_invalid_keys(access->index, position);
+    if (own.last_problem_field != position) own.last_problem = NULL;
     struct map errors = open_map(put(&map, "Index Errors"));
-    put_errors(&errors, &(struct index_report){0});
+    put_errors(&errors, &own);
     close_map(&errors);
     if (field->type == SCHEMA_VECTOR) {
         const struct vector_store *store =
@@ -275,7 +278,7 @@ static void reply_info(struct reply *reply, const struct query_access *access,
     reply_index_errors(put(&map, "Index Errors"), report);
     reply_array(put(&map, "field statistics"), schema->field_count);
     for (uint32_t i = 0; i < schema->field_count; i++)
-        reply_field_statistics(reply, access, i);
+        reply_field_statistics(reply, access, report, i);
     close_map(&map);
 }
 

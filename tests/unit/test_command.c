@@ -571,6 +571,7 @@ static const struct {
     {1105, "ft.aliasupdate"},
     {1106, "ft.aliasdel"},
     {1107, "ft._list"},
+    {1108, "ft.info"},
     {1109, "ft.config"},
     {1110, "ft._createifnx"},
     {1111, "_ft._createifnx"},

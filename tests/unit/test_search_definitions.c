@@ -8,6 +8,7 @@
 #include "storages/acl/users.h"
 #include "storages/keyspace/allowance.h"
 #include "storages/keyspace/state.h"
+#include "storages/search_index/indexes.h"
 #include "storages/search_schema/schema_set.h"
 #include "storages/search_schema/word_list.h"
 #include "storages/snapshot/rdb_read.h"
@@ -284,6 +285,46 @@ Test(definitions, options_are_cluster_settings) {
            "{+TIMEOUT: {+Description: +Milliseconds after which a query fails, +Value: \"70\"}}");
 }
 
+/* --- FT.INFO: the corpus has its layout ------------------------------------------------------- */
+
+static void expect_info(const char *part) {
+    const char *info = fixture_run(fixture, "FT.INFO i");
+    cr_expect_not_null(strstr(info, part), "%s is not in %s", part, info);
+}
+
+Test(definitions, info_counts_the_keys_that_are_invalid_now) {
+    EXPECT("FT.INFO i", "-Unknown index name");
+    OK("FT.CREATE i LANGUAGE_FIELD l STOPWORDS 1 The SCHEMA g GEO n NUMERIC");
+    EXPECT("HSET good n 1", ":1");
+    EXPECT("HSET bad n x", ":1");
+    (void)fixture_run(fixture, "%protocol 3");
+    expect_info("+language_field: +l, +default_score: ,1,");
+    expect_info("+stopwords_list: [\"the\"]");
+    expect_info("+num_docs: :1,");
+    expect_info("+hash_indexing_failures: :1,");
+    expect_info(
+        "+attribute: +g, +Index Errors: {+indexing failures: :0, +last indexing error: +N/A");
+    expect_info("+attribute: +n, +Index Errors: {+indexing failures: :1,");
+    expect_info("+last indexing error key: \"bad\"}}]");
+    EXPECT("HSET bad n 2", ":0");
+    expect_info("+num_docs: :2,");
+    expect_info("+attribute: +n, +Index Errors: {+indexing failures: :0,");
+}
+
+static bool is_disabled(struct search_host *host, struct bytes name) {
+    (void)host;
+    return bytes_equal(name, BYTES("i"));
+}
+
+Test(definitions, info_describes_a_disabled_index) {
+    static struct search_host host = {.is_disabled = is_disabled};
+    indexes_set_host(fixture_storages(fixture), &host);
+    OK("FT.CREATE i SCHEMA v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2");
+    expect_info("+dim, :2,");
+    expect_info("+percent_indexed, \"0\",");
+    expect_info("+background indexing status, +disabled after crashes");
+}
+
 /* --- DD --------------------------------------------------------------------------------------- */
 
 Test(definitions, dd_deletes_only_documents) {
@@ -448,6 +489,8 @@ Test(permissions, patterns_must_cover_every_prefix) {
         enum acl_verdict verdict;
     } cases[] = {
         {"+@search ~a:* ~b*", "FT.ALTER ab SCHEMA ADD n GEO", VERDICT_ALLOWED},
+        {"+@read %R~a:*", "FT.INFO to-a", VERDICT_ALLOWED},
+        {"+@read %R~a:*", "FT.INFO ab", VERDICT_NO_KEY},
         {"+@search ~a:*", "FT.ALTER ab SCHEMA ADD n GEO", VERDICT_NO_KEY},
         {"+@search ~a:* (+@search ~b:*)", "FT.DROPINDEX ab", VERDICT_NO_KEY},
         {"+get ~x (+@search ~[ab]:*)", "FT.DROPINDEX ab", VERDICT_ALLOWED},

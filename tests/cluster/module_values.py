@@ -15,6 +15,24 @@ CREATE = {
     "cuckoo": lambda is_large: ("CF.RESERVE", 200000 if is_large else 1000),
     "cms": lambda is_large: ("CMS.INITBYDIM", 20000 if is_large else 200, 4),
 }
+INDEX = ("FT.CREATE products PREFIX 1 product: STOPWORDS 1 the SCHEMA name AS title TEXT WEIGHT 2 kind TAG SORTABLE "
+         "v VECTOR HNSW 8 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 M 8")
+
+
+def create_index(client):
+    for command in (INDEX, "FT.ALIASADD current products"):
+        expect(client.ask(command), "+OK", command)
+
+
+def indexes(client):
+    return sorted(name[1:] for name in client.ask("FT._LIST"))
+
+
+def definition(client, name="current"):
+    """The part of FT.INFO that does not depend on the node."""
+    reply = client.do("FT.INFO", name)
+    assert isinstance(reply, list), reply
+    return reply[:reply.index("+num_docs") + 2]
 
 
 def keys(prefix=""):

@@ -14,6 +14,7 @@
 #include "storages/keyspace/storages.h"
 #include "storages/rdb/rdb_codec.h"
 #include "storages/rdb/rdb_format.h"
+#include "storages/search_schema/schema_set.h"
 #include "storages/snapshot/rdb_convert.h"
 #include "storages/snapshot/rdb_read.h"
 #include "storages/snapshot/rdb_write.h"
@@ -91,6 +92,7 @@ static void check_converted(struct bytes file, enum rdb_target target, bool is_l
     CHECK(rdb_converter_feed(converter, file, &out) && rdb_converter_end(converter, &out));
     struct outcome again = load(buffer_bytes(&out), RDB_IMPORT, false, out.size);
     CHECK(again.error == ERROR_NONE);
+    CHECK(schemas_count(again.storages) == schemas_count(scratch));
     storages_destroy(again.storages);
     rdb_converter_destroy(converter);
     storages_destroy(scratch);

@@ -92,6 +92,8 @@ Test(costs, every_command_of_scripts_has_a_case) {
         bool is_open = row->place == COMMAND_LOG || row->place == COMMAND_READ;
         if (!is_open || row->flags & COMMAND_NOSCRIPT || command_is_container(box.registry, row))
             continue;
+        /* Only the clock limits a query: its work is not counted (query_access.h). */
+        if (row->flags & COMMAND_READS_INDEX) continue;
         cr_expect(box.called[row->id], "tests/bench/cost_cases.c lacks %s", row->name);
     }
     cost_box_clear(&box);

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/sort.h"
 #include "storages/search_schema/expression.h"
-#include "storages/search_schema/schema_syntax.h"
+#include "storages/search_schema/schema_internal.h"
 #include "storages/search_schema/word_list.h"
 
 /* A text and the position where it was found. */

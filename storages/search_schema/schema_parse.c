@@ -1,10 +1,10 @@
-/* schema_parse.c: reads the arguments of FT.CREATE; see schema_syntax.h. */
+/* schema_parse.c: reads the arguments of FT.CREATE; see schema_internal.h. */
 #include <math.h>
 
 #include "base/number.h"
 #include "base/printable.h"
 #include "base/sort.h"
-#include "storages/search_schema/schema_syntax.h"
+#include "storages/search_schema/schema_internal.h"
 #include "storages/search_schema/word_list.h"
 
 enum {

@@ -1,9 +1,9 @@
-/* schema_print.c: writes the canonical arguments of FT.CREATE; see schema_syntax.h.
+/* schema_print.c: writes the canonical arguments of FT.CREATE; see schema_internal.h.
  *
  * They leave out every default, and are in an order that Redis accepts. Snapshots, digests and the
  * replication stream contain them, so a change needs a feature level. */
 #include "base/shortest_double.h"
-#include "storages/search_schema/schema_syntax.h"
+#include "storages/search_schema/schema_internal.h"
 #include "storages/search_schema/word_list.h"
 
 struct printer {

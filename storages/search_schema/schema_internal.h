@@ -1,4 +1,4 @@
-/* schema_syntax.h: reads and writes the arguments of FT.CREATE, for schema.c. */
+/* schema_internal.h: reads and writes the arguments of FT.CREATE, for schema.c. */
 #pragma once
 
 #include "storages/search_schema/schema.h"

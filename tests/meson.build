@@ -57,7 +57,7 @@ if get_option('tests') and not get_option('fuzzing')
     'search': [storages],
     'search_definitions': [storages],
     'search_contents': [storages],
-    'search_documents': [storages, libm],
+    'search_documents': [engine, libm],
     'sha1': [base],
     'sort_least': [base],
     'simulated_disk': [raft],
@@ -230,7 +230,8 @@ if get_option('tests') and not get_option('fuzzing')
     'search': command_lines,
     'json_model': ['unit/json_model.c', 'unit/json_model_path.c', 'unit/shadow.c', 'unit/view_box.c'],
     'search_definitions': command_lines,
-    'search_documents': command_lines,
+    'search_documents': command_lines + ['unit/search_model.c', 'unit/search_model_changes.c', 'unit/search_model_keys.c',
+      'unit/search_model_match.c', 'unit/search_model_query.c', 'unit/search_pair.c'],
     'malformed': ['unit/replica_box.c', 'simulator/disk.c'],
     'map': command_lines,
     'news': ['torture/news.c'],
@@ -296,6 +297,10 @@ if get_option('tests') and not get_option('fuzzing')
     if name == 'source_simulation'
       test('source_simulation_long', run_criterion, args: [program], suite: ['unit', 'long'], timeout: 900,
         env: {'SOURCE_SEEDS': '3000'})
+    endif
+    if name == 'search_documents'
+      test('search_model_long', run_criterion, args: [program], suite: ['unit', 'long'], timeout: 900,
+        env: {'SEARCH_SEEDS': '1000'})
     endif
     if name == 'journal'
       test('journal_of_cells', run_criterion, args: [program], suite: 'unit', timeout: 300,

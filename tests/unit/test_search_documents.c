@@ -1,12 +1,17 @@
-/* test_search_documents.c: vectors, expressions, and the values that a schema takes from a key. */
+/* test_search_documents.c: vectors, expressions, the values that a schema takes from a key, and the
+ * comparison of queries with a model (search_model.h).
+ *
+ * SEARCH_SEEDS sets the number of the model's seeds, and SEARCH_FIRST_SEED the first one. */
 #include <criterion/criterion.h>
 #include <math.h>
+#include <stdlib.h>
 
 #include "base/random.h"
 #include "storages/keyspace/state.h"
 #include "storages/search_schema/document.h"
 #include "storages/search_schema/expression.h"
 #include "storages/vector/vector_store.h"
+#include "tests/unit/search_model.h"
 #include "tests/unit/storages_fixture.h"
 
 /* --- vectors ---------------------------------------------------------------------------------- */
@@ -580,4 +585,18 @@ Test(document, a_path_with_exponential_work_makes_the_key_invalid) {
     cr_expect_str_eq(read_key("k"), "invalid !x");
     cr_expect_lt(work_spent, 50000000);
     cr_expect_eq(read_within("k", 100000), DOCUMENT_EXHAUSTED);
+}
+
+/* --- the model -------------------------------------------------------------------------------- */
+
+static uint64_t number_from_environment(const char *name, uint64_t otherwise) {
+    return getenv(name) == NULL ? otherwise : strtoull(getenv(name), NULL, 10);
+}
+
+Test(search_model, agrees_with_the_indexes_after_every_kind_of_change) {
+    uint64_t first = number_from_environment("SEARCH_FIRST_SEED", 0);
+    uint64_t count = number_from_environment("SEARCH_SEEDS", 16), with_results = 0;
+    for (uint64_t seed = first; seed < first + count; seed++)
+        with_results += search_model_run(seed);
+    if (count >= 16) cr_expect_gt(with_results, 60 * count, "too few queries have results");
 }

@@ -71,6 +71,11 @@ static bool hold(struct reading *reading, uint64_t bytes) {
     return true;
 }
 
+/* A binary search among a schema's prefixes or field names. */
+static uint64_t cost_of_search(uint32_t count, struct bytes wanted) {
+    return cost_bits_of(count) * (COST_VISIT + cost_of_bytes(wanted.size));
+}
+
 static bool is_live(struct reading *reading, struct deadline deadline) {
     if (deadline.at_ms < 0) return true;
     if (storages_log_ms(reading->storages, deadline) <= reading->now_ms) return false;
@@ -191,8 +196,7 @@ static struct expression_value property_named(struct expression_context *context
     struct reading *reading = ((struct filter_context *)context)->reading;
     const struct schema *schema = reading->schema;
     if (bytes_equal(name, BYTES("__key"))) return expression_string(reading->key);
-    if (!json_spend(&reading->budget, schema->field_count * (1 + cost_of_bytes(name.size))))
-        return absent();
+    if (!json_spend(&reading->budget, cost_of_search(schema->field_count, name))) return absent();
     uint32_t position = schema_find_field(schema, name);
     if (position == SCHEMA_NO_FIELD)
         return schema->is_json ? member_of_root(reading, name) : property_at(reading, name, NULL);
@@ -432,7 +436,7 @@ enum document_status document_read(struct document *document, const struct schem
                               .storages = storages,
                               .now_ms = now_ms,
                               .key = item_key(item)};
-    if (!json_spend(budget, schema->prefix_count * (1 + cost_of_bytes(reading.key.size))))
+    if (!json_spend(budget, cost_of_search(schema->prefix_count, reading.key)))
         return DOCUMENT_EXHAUSTED;
     if (!schema_has_prefix_of(schema, reading.key) || !is_live(&reading, item_deadline(item)))
         return DOCUMENT_FOREIGN;

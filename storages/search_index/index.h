@@ -27,6 +27,8 @@ uint64_t index_invalid_keys(const struct search_index *index, uint32_t field);
 document_id index_seek_document(const struct search_index *index, document_id from);
 document_id index_find_key(const struct search_index *index, struct bytes key); /* or the end */
 
+/* Speeds up the functions below for up to TREE_PREFETCH_MAX documents that are far apart. */
+void index_prefetch(const struct search_index *index, const document_id *documents, uint32_t count);
 struct bytes index_key(const struct search_index *index, document_id document);
 float index_score(const struct search_index *index, document_id document);
 /* Its words, each counted with the weight of its field. */

@@ -41,6 +41,11 @@ document_id index_find_key(const struct search_index *index, struct bytes key) {
     return found != NULL && found->status == DOCUMENT_VALID ? found->id : DOCUMENT_END;
 }
 
+void index_prefetch(const struct search_index *index, const document_id *documents,
+                    uint32_t count) {
+    tree_prefetch(&index->by_id[DOCUMENT_VALID], documents, count);
+}
+
 struct bytes index_key(const struct search_index *index, document_id document) {
     return indexed_key_name(key_of(index, document));
 }

@@ -5,8 +5,9 @@
 #include "storages/search_index/tree.h"
 
 #include "base/memory.h"
+#include "base/prefetch.h"
 
-enum { FILL_MIN = TREE_WIDTH / 3, HEIGHT_MAX = 64 };
+enum { FILL_MIN = TREE_WIDTH / 3, HEIGHT_MAX = 64, LINE_SIZE = 64 };
 _Static_assert(FILL_MIN >= 2, "every child has a sibling");
 
 /* An inner node has these after its entries. */
@@ -194,6 +195,28 @@ struct tree_position tree_ceiling_near(const struct tree *tree, uint64_t key,
     }
     struct tree_probe probe = tree_key(key);
     return tree_ceiling(tree, &probe);
+}
+
+void tree_prefetch(const struct tree *tree, const uint64_t *keys, uint32_t count) {
+    CHECK(count <= TREE_PREFETCH_MAX);
+    if (tree->root == NULL) return;
+    const struct tree_node *nodes[TREE_PREFETCH_MAX];
+    for (uint32_t i = 0; i < count; i++)
+        nodes[i] = tree->root;
+    for (uint8_t height = tree->root->height; height > 0; height--) {
+        for (uint32_t i = 0; i < count; i++) {
+            uint32_t index = count_less(nodes[i], keys[i] + 1);
+            nodes[i] = links_of(nodes[i])[index - (index > 0)].child;
+            for (size_t at = 0; at < node_size(height - 1, TREE_WIDTH); at += LINE_SIZE)
+                prefetch_line((const char *)nodes[i] + at);
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t index = count_less(nodes[i], keys[i]);
+        if (index == nodes[i]->count) continue;
+        prefetch_line(nodes[i]->entries[index].pointer);
+        prefetch_line((const void *)((uintptr_t)nodes[i]->entries[index].pointer + LINE_SIZE));
+    }
 }
 
 uint64_t tree_rank(const struct tree *tree, const struct tree_probe *probe) {

@@ -74,6 +74,9 @@ struct tree_position tree_floor(const struct tree *tree, const struct tree_probe
 /* tree_ceiling() for unique keys. It is faster if the result is close to `near`. */
 struct tree_position tree_ceiling_near(const struct tree *tree, uint64_t key,
                                        struct tree_position near);
+/* Prefetches the paths to some keys side by side, and two cache lines at each entry's pointer. */
+enum { TREE_PREFETCH_MAX = 16 };
+void tree_prefetch(const struct tree *tree, const uint64_t *keys, uint32_t count);
 /* The number of entries that are not greater than the probe. */
 uint64_t tree_rank(const struct tree *tree, const struct tree_probe *probe);
 

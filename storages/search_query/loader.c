@@ -4,9 +4,11 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "base/prefetch.h"
 #include "storages/json/json_document.h"
 #include "storages/json/json_select.h"
 #include "storages/keyspace/state.h"
+#include "storages/keyspace/storages.h"
 #include "storages/map/map_access.h"
 #include "storages/search_schema/expression.h"
 
@@ -69,15 +71,18 @@ struct field_source loader_resolve(struct loader *loader, struct bytes name) {
 /* --- keys ------------------------------------------------------------------------------------- */
 
 /* The index is up to date, so it has only keys of its type that are not due. */
-static struct item *open_key(struct loader *loader, document_id document) {
-    if (loader->document == document) return loader->item;
+static void find_key(struct loader *loader, document_id document, struct bytes key) {
     const struct evaluation *evaluation = loader->evaluation;
-    struct bytes key = index_key(evaluation->index, document);
     (void)guard_spend(evaluation->guard, COST_OF_KEY + evaluation_cost_of_bytes(key.size));
     loader->document = document;
     loader->item = keyspace_physical(evaluation->call->storages, 0, key);
     CHECK(loader->item != NULL);
     CHECK(item_type(loader->item) == (evaluation->schema->is_json ? ITEM_JSON : ITEM_MAP));
+}
+
+static struct item *open_key(struct loader *loader, document_id document) {
+    if (loader->document != document)
+        find_key(loader, document, index_key(loader->evaluation->index, document));
     return loader->item;
 }
 
@@ -85,9 +90,31 @@ const struct map *loader_open_hash(struct loader *loader, document_id document) 
     return loader->evaluation->schema->is_json ? NULL : item_value(open_key(loader, document));
 }
 
-void loader_touch(struct loader *loader, document_id document) {
+void loader_open_result(struct loader *loader, const struct ranked_row *row) {
     struct command_call *call = loader->evaluation->call;
-    if (!call->no_touch) key_usage_note(&call->storages->access, open_key(loader, document));
+    find_key(loader, row->document, row->key);
+    if (!call->no_touch) key_usage_note(&call->storages->access, loader->item);
+}
+
+void loader_prefetch(const struct loader *loader, const struct ranked_row *rows, size_t count) {
+    const struct storages *storages = loader->evaluation->call->storages;
+    uint64_t hashes[PREFETCH_GROUP];
+    if (count > PREFETCH_GROUP) count = PREFETCH_GROUP;
+    for (size_t i = 0; i < count; i++) {
+        if (!guard_spend(loader->evaluation->guard, evaluation_cost_of_bytes(rows[i].key.size)))
+            return;
+        hashes[i] = storages_key_hash(storages, rows[i].key);
+    }
+    for (unsigned stage = 0; stage < 3; stage++)
+        for (size_t i = 0; i < count; i++)
+            storages_prefetch(storages, 0, hashes[i], stage);
+    for (size_t i = 0; i < count; i++)
+        storages_prefetch_value(storages, 0, hashes[i], 0);
+    for (size_t i = 0; i < count; i++) {
+        const struct item *item = table_guess(storages->databases[0].table, hashes[i]);
+        if (item != NULL && item_type(item) == ITEM_MAP)
+            prefetch_line(map_packed(item_value(item)));
+    }
 }
 
 static struct loaded_value loaded_text(struct bytes text) {
@@ -266,9 +293,11 @@ static struct sort_value sort_value_of_text(struct loader *loader, const struct 
             !guard_spend(evaluation->guard, text.size * COST_OF_FOLDED_BYTE))
             return missing;
         text_fold(text, &loader->folded);
-        text = buffer_bytes(&loader->folded);
+        if (!bytes_equal(text, buffer_bytes(&loader->folded))) text = buffer_bytes(&loader->folded);
     }
-    return (struct sort_value){.kind = SORT_TEXT, .text = text};
+    bool is_temporary = text.data == loader->digits || text.data == loader->text.data ||
+                        text.data == loader->folded.data;
+    return (struct sort_value){.kind = SORT_TEXT, .is_temporary = is_temporary, .text = text};
 }
 
 struct sort_value loader_read_sort_value(struct loader *loader, const struct field_source *source,

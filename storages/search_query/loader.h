@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/number.h"
+#include "storages/keyspace/prefetch.h"
 #include "storages/search_query/distances.h"
 #include "storages/search_query/ranking.h"
 
@@ -46,11 +47,14 @@ struct field_source loader_resolve(struct loader *loader, struct bytes name);
 /* A JSON value is the first match of its path, or with `as_array` a JSON array of all matches. */
 struct loaded_value loader_read(struct loader *loader, const struct field_source *source,
                                 document_id document, bool as_array);
-/* Its text is valid until the loader next reads. */
+/* A temporary text is valid until the loader next reads. */
 struct sort_value loader_read_sort_value(struct loader *loader, const struct field_source *source,
                                          document_id document);
 
 /* NULL if the document is not a hash. */
 const struct map *loader_open_hash(struct loader *loader, document_id document);
-/* Counts the key as used, for this node's choice of what to evict. */
-void loader_touch(struct loader *loader, document_id document);
+/* Call it before the content of a result is read. The key counts as used, for this node's choice of
+ * what to evict. */
+void loader_open_result(struct loader *loader, const struct ranked_row *row);
+/* Prefetches the keys of the first PREFETCH_GROUP rows. */
+void loader_prefetch(const struct loader *loader, const struct ranked_row *rows, size_t count);

@@ -12,6 +12,7 @@ enum {
     COST_OF_HEAP_STEP = 2,
     COST_OF_GEO_DISTANCE = 60,
     COST_OF_SCORE = 3,
+    COST_OF_PREFETCH = 60,
 };
 
 static document_id probe(struct matcher *matcher, struct match_node *node, document_id document);
@@ -152,6 +153,20 @@ bool matcher_takes_all(const struct matcher *matcher) {
     return matcher->root.kind == MATCH_ALL;
 }
 
+static void prefetch_lead(struct matcher *matcher) {
+    const struct evaluation *evaluation = matcher->evaluation;
+    struct postings_cursor ahead = *matcher->lead;
+    document_id documents[TREE_PREFETCH_MAX];
+    uint32_t count = 0;
+    while (count < TREE_PREFETCH_MAX && ahead.document != DOCUMENT_END) {
+        documents[count++] = ahead.document;
+        (void)postings_seek(&ahead, ahead.document + 1, evaluation->guard);
+    }
+    matcher->prefetched_until = ahead.document;
+    (void)guard_spend(evaluation->guard, (uint64_t)count * COST_OF_PREFETCH);
+    index_prefetch(evaluation->index, documents, count);
+}
+
 document_id matcher_next(struct matcher *matcher) {
     const struct evaluation *evaluation = matcher->evaluation;
     document_id bound = matcher->document == DOCUMENT_END ? DOCUMENT_END : matcher->document + 1;
@@ -160,6 +175,7 @@ document_id matcher_next(struct matcher *matcher) {
                                    ? postings_seek(matcher->lead, bound, evaluation->guard)
                                    : index_seek_document(evaluation->index, bound);
         if (document == DOCUMENT_END) break;
+        if (document >= matcher->prefetched_until) prefetch_lead(matcher);
         bound = probe(matcher, &matcher->root, document);
         if (bound == document && !evaluation_has_stopped(evaluation))
             return matcher->document = document;
@@ -220,6 +236,7 @@ double matcher_score(struct matcher *matcher) {
 uint64_t matcher_count(struct matcher *matcher) {
     if (matcher_takes_all(matcher)) return index_document_count(matcher->evaluation->index);
     uint64_t count = 0;
+    matcher->prefetched_until = DOCUMENT_END;
     while (matcher_next(matcher) != DOCUMENT_END)
         count++;
     return count;

@@ -76,6 +76,8 @@ struct matcher {
     struct evaluation *evaluation;
     struct match_node root;
     struct postings_cursor *lead; /* of a list that has all matches; or NULL */
+    /* The lead's documents before this one need no prefetch. */
+    document_id prefetched_until;
     document_id document;
     struct bm25 bm25;
     struct match_values *first_with_candidates;

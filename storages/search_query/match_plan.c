@@ -315,12 +315,17 @@ static void plan_root(struct planner *planner, struct match_node *root,
     finish_intersection(planner, root);
 }
 
-static struct postings_cursor *find_lead(struct match_node *node) {
+/* A prefetch pays if the lead's documents are far apart in the index, and most of them match. */
+static void choose_lead(struct matcher *matcher, uint64_t document_count) {
+    struct match_node *node = &matcher->root;
     while (node->kind == MATCH_AND && node->group.count > 0)
         node = &node->group.children[node->group.selected[0]];
     bool is_list =
         node->kind == MATCH_WORD || node->kind == MATCH_TAG || node->kind == MATCH_MISSING;
-    return is_list ? &node->list.cursor : NULL;
+    matcher->lead = is_list ? &node->list.cursor : NULL;
+    bool prefetches = is_list && node->estimate * TREE_WIDTH < document_count &&
+                      (node == &matcher->root || node->estimate <= TREE_PREFETCH_MAX);
+    matcher->prefetched_until = prefetches ? 0 : DOCUMENT_END;
 }
 
 struct matcher *matcher_create(struct evaluation *evaluation, const struct search_request *request,
@@ -341,7 +346,7 @@ struct matcher *matcher_create(struct evaluation *evaluation, const struct searc
         matcher_destroy(matcher);
         return NULL;
     }
-    matcher->lead = find_lead(&matcher->root);
+    choose_lead(matcher, planner.document_count);
     return matcher;
 }
 

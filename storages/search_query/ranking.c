@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 
-enum { COST_OF_COMPARISON = 4, COST_OF_ROW = 20, FIRST_ROWS = 16, TEXT_OVERHEAD = 16 };
+enum { COST_OF_COMPARISON = 6, COST_OF_ROW = 20, FIRST_ROWS = 16, TEXT_OVERHEAD = 16 };
 
 static int compare_texts(const struct ranking *ranking, struct bytes a, struct bytes b) {
     size_t common = a.size < b.size ? a.size : b.size;
@@ -30,15 +30,21 @@ static bool is_worse(const struct ranking *ranking, const struct ranked_row *a,
     return (order != 0 ? order : compare_texts(ranking, a->key, b->key)) > 0;
 }
 
-/* Among the first `count` rows. Even if the guard stops it, each row is still there once. */
-static void sift_down(const struct ranking *ranking, size_t count, size_t at) {
-    struct ranked_row *rows = ranking->rows, row = rows[at];
-    for (size_t child; (child = 2 * at + 1) < count; at = child) {
-        if (!guard_spend(ranking->evaluation->guard, 2 * (uint64_t)COST_OF_COMPARISON)) break;
+/* Among the first `count` rows. A row mostly belongs near the leaves, so it goes all the way down
+ * and then back up, which halves the comparisons. If the guard stops it, no row is lost. */
+static void sift_down(const struct ranking *ranking, size_t count, size_t start) {
+    struct search_guard *guard = ranking->evaluation->guard;
+    struct ranked_row *rows = ranking->rows, row = rows[start];
+    size_t at = start;
+    for (size_t child; (child = 2 * at + 1) < count && guard_spend(guard, COST_OF_COMPARISON);
+         at = child) {
         child += child + 1 < count && is_worse(ranking, &rows[child + 1], &rows[child]);
-        if (!is_worse(ranking, &rows[child], &row)) break;
         rows[at] = rows[child];
     }
+    for (; at > start && guard_spend(guard, COST_OF_COMPARISON) &&
+           is_worse(ranking, &row, &rows[(at - 1) / 2]);
+         at = (at - 1) / 2)
+        rows[at] = rows[(at - 1) / 2];
     rows[at] = row;
 }
 
@@ -71,7 +77,7 @@ static bool copy_text(const struct ranking *ranking, struct bytes *text) {
 }
 
 static void release_text(const struct ranking *ranking, const struct sort_value *value) {
-    if (value->kind != SORT_TEXT) return;
+    if (!value->is_temporary) return;
     guard_unreserve(ranking->evaluation->guard, TEXT_OVERHEAD + value->text.size);
     memory_release((void *)(uintptr_t)value->text.data);
 }
@@ -90,7 +96,7 @@ void ranking_add(struct ranking *ranking, const struct ranked_row *row) {
     struct ranked_row copy = *row;
     if (!guard_spend(ranking->evaluation->guard, COST_OF_ROW) ||
         (!is_full && !make_room(ranking)) ||
-        (copy.value.kind == SORT_TEXT && !copy_text(ranking, &copy.value.text)))
+        (copy.value.is_temporary && !copy_text(ranking, &copy.value.text)))
         return;
     if (is_full) {
         release_text(ranking, &ranking->rows[0].value);

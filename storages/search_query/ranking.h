@@ -11,6 +11,7 @@ enum sort_kind { SORT_NUMBER, SORT_TEXT, SORT_NAN, SORT_MISSING };
 
 struct sort_value {
     enum sort_kind kind;
+    bool is_temporary; /* the text does not outlast the query, so the ranking keeps a copy */
     union {
         double number;
         struct bytes text;
@@ -40,7 +41,7 @@ struct ranking { /* Set the first three members, and zero the others. */
 
 /* Whether the row is among the best so far. */
 bool ranking_admits(const struct ranking *ranking, struct ranked_row *row);
-/* Adds a row that is admitted, and copies its text. The worst row may be dropped. */
+/* Adds a row that is admitted. The worst row may be dropped. */
 void ranking_add(struct ranking *ranking, const struct ranked_row *row);
 /* Sorts `rows`, the best first. No row may be added afterwards. */
 void ranking_finish(struct ranking *ranking);

@@ -10,8 +10,10 @@ enum {
     COST_OF_ROW = 40,
     COST_OF_NUMBER = 100,
     COST_OF_PAIR = 8,
-    ROW_OVERHEAD = 160, /* bytes of a row apart from its strings */
+    /* Upper limits of the bytes in a reply. */
     TEXT_OVERHEAD = 16,
+    NUMBER_SIZE = TEXT_OVERHEAD + NUMBER_DOUBLE_TEXT_MAX,
+    LABELS_SIZE = 64,
 };
 
 #ifdef HAMOK_TINY_LIMITS
@@ -179,9 +181,10 @@ static uint64_t write_hash(struct writer *writer, const struct map *map) {
 
 /* --- rows ------------------------------------------------------------------------------------- */
 
-static void write_content(struct writer *writer, document_id document) {
+static void write_content(struct writer *writer, const struct ranked_row *row) {
+    document_id document = row->document;
     size_t mark = reply_deferred_open(writer->reply);
-    loader_touch(writer->loader, document);
+    loader_open_result(writer->loader, row);
     uint64_t count = write_columns(writer, document);
     if (!writer->request->has_return && !writer->evaluation->schema->is_json)
         count += write_hash(writer, loader_open_hash(writer->loader, document));
@@ -242,9 +245,15 @@ static void write_row(struct writer *writer, const struct ranked_row *row) {
     }
     if (request->has_content) {
         if (has_labels) REPLY_RAW(reply, "+extra_attributes\r\n");
-        write_content(writer, row->document);
+        write_content(writer, row);
     }
     if (has_labels) REPLY_RAW(reply, "+values\r\n*0\r\n");
+}
+
+/* The bytes of a row apart from its strings. */
+static uint64_t row_overhead(const struct search_request *request, const struct reply *reply) {
+    uint64_t numbers = (uint64_t)request->with_scores + request->with_sort_keys;
+    return TEXT_OVERHEAD + numbers * NUMBER_SIZE + (reply->protocol == 3 ? LABELS_SIZE : 0);
 }
 
 void search_reply(struct loader *loader, const struct search_request *request,
@@ -268,7 +277,10 @@ void search_reply(struct loader *loader, const struct search_request *request,
         reply_array(reply, page.count);
     }
     for (size_t i = 0; i < page.count && !reply_is_discarded(reply); i++) {
-        if (!guard_reserve(guard, ROW_OVERHEAD) || !guard_spend(guard, COST_OF_ROW)) return;
+        if (!guard_reserve(guard, row_overhead(request, reply)) || !guard_spend(guard, COST_OF_ROW))
+            return;
+        if (request->has_content && i % PREFETCH_GROUP == 0)
+            loader_prefetch(loader, page.rows + i, page.count - i);
         write_row(&writer, &page.rows[i]);
     }
     if (reply->protocol == 3) {

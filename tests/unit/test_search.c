@@ -334,6 +334,28 @@ Test(search, omits_due_fields) {
     expect("FT.SEARCH i * RETURN 1 note", "[:1, 'a', []]");
 }
 
+Test(search, keeps_sort_values_that_are_not_stored_as_text) {
+    run("FT.CREATE i SCHEMA k TAG");
+    run("FT.CREATE j ON JSON SCHEMA $.k AS k TAG");
+    for (unsigned i = 0; i < 4; i++) {
+        (void)fixture_format(fixture, "HSET h%u k %u", i, 9 - i);
+        (void)fixture_format(fixture, "JSON.SET j%u $ '{\"k\":\"%u\\n\"}'", i, 9 - i);
+    }
+    expect("FT.SEARCH i * NOCONTENT SORTBY k LIMIT 0 3", "[:4, 'h3', 'h2', 'h1']");
+    expect("FT.SEARCH j * NOCONTENT SORTBY k LIMIT 0 3", "[:4, 'j3', 'j2', 'j1']");
+}
+
+/* Few enough of the documents match that they are prefetched, in more than one group. */
+Test(search, finds_a_rare_tag) {
+    fixture_set_checks(fixture, false);
+    run("FT.CREATE i SCHEMA k TAG n NUMERIC");
+    for (unsigned i = 0; i < 800; i++)
+        (void)fixture_format(fixture, "HSET d%u k t%u n %u", i, i % 40, i);
+    expect("FT.SEARCH i @k:{t39} SORTBY n LIMIT 18 9 RETURN 1 n",
+           "[:20, 'd759', ['n', '759'], 'd799', ['n', '799']]");
+    cr_expect_eq(count_results("@k:{t0} @n:[40 799]"), 19);
+}
+
 Test(search, returns_json_values) {
     run("FT.CREATE i ON JSON SCHEMA $.t AS t TAG");
     run("JSON.SET a $ '{\"t\":[\"z\",\"a\"],\"n\":1798305817.658415,\"f\":2.0,\"s\":\"\\u0041\"}'");

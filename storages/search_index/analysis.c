@@ -258,7 +258,12 @@ bool analysis_is_stored(const struct analysis *analysis) {
            analysis->expiry_ms[1] != NO_EXPIRY;
 }
 
-struct analysis_term analysis_term(struct analysis *analysis, uint32_t number) {
+struct analysis_term analysis_term(const struct analysis *analysis, uint32_t number) {
+    const struct term *term = term_at(analysis, number);
+    return (struct analysis_term){term->dictionary, text_of(analysis, term)};
+}
+
+struct bytes analysis_occurrences(struct analysis *analysis, uint32_t number) {
     const struct term *term = term_at(analysis, number);
     analysis->scratch.size = 0;
     struct occurrence previous = {0};
@@ -266,8 +271,7 @@ struct analysis_term analysis_term(struct analysis *analysis, uint32_t number) {
         postings_encode(previous, occurrence_at(analysis, at)->occurrence, &analysis->scratch);
         previous = occurrence_at(analysis, at)->occurrence;
     }
-    return (struct analysis_term){term->dictionary, text_of(analysis, term),
-                                  buffer_bytes(&analysis->scratch)};
+    return buffer_bytes(&analysis->scratch);
 }
 
 uint64_t analysis_growth(const struct analysis *analysis) {

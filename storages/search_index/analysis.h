@@ -57,10 +57,11 @@ bool analysis_is_stored(const struct analysis *analysis);
 struct analysis_term {
     uint32_t dictionary;
     struct bytes text;
-    struct bytes occurrences; /* for postings_add(); valid until the next call */
 };
 /* No two terms are equal. */
-struct analysis_term analysis_term(struct analysis *analysis, uint32_t number);
+struct analysis_term analysis_term(const struct analysis *analysis, uint32_t number);
+/* For postings_add(). They are valid until the next call. */
+struct bytes analysis_occurrences(struct analysis *analysis, uint32_t number);
 
 /* About the most that the document adds to an index, without the key's name. */
 uint64_t analysis_growth(const struct analysis *analysis);

@@ -4,13 +4,15 @@
 #include "base/memory.h"
 #include "storages/search_index/dictionary.h"
 #include "storages/search_index/layout.h"
+#include "storages/search_index/postings.h"
 
 /* The costs are those of an index that is far larger than the processor's caches. */
 enum {
     UNITS_PER_KEY = 120,
-    UNITS_PER_TERM = 90,      /* to add a document to a list, or to remove it */
-    UNITS_PER_NEW_TERM = 200, /* to add the term to its dictionary as well, or to remove it */
-    UNITS_PER_NUMBER = 130,
+    UNITS_PER_TERM = 100,     /* to add a document to a list */
+    UNITS_PER_REMOVAL = 180,  /* to remove it */
+    UNITS_PER_NEW_TERM = 250, /* either one, if the term enters or leaves its dictionary */
+    UNITS_PER_NUMBER = 160,
     UNITS_PER_EXPIRY = 100,
     UNITS_PER_VECTOR = 60,
     VECTOR_BYTES_PER_UNIT = 3, /* mostly for page faults */
@@ -293,17 +295,39 @@ static struct indexed_key *create_key(struct search_index *index, struct bytes n
     return key;
 }
 
+/* For a loop over the key's terms, which is at this one. */
+static void prefetch_terms(const struct indexed_key *key, uint32_t number) {
+    for (unsigned stage = 0; stage < POSTINGS_PREFETCH_STAGES; stage++) {
+        uint32_t ahead = number + POSTINGS_PREFETCH_STAGES - stage;
+        if (ahead < key->term_count) postings_prefetch(indexed_key_term(key, ahead), stage);
+    }
+}
+
 static uint64_t add_terms(struct search_index *index, struct indexed_key *key,
                           struct analysis *analysis) {
-    uint64_t units = 0;
     for (uint32_t i = 0; i < key->term_count; i++) {
         struct analysis_term term = analysis_term(analysis, i);
-        const struct postings *postings =
-            dictionary_add(index, term.dictionary, term.text, key->id, term.occurrences);
-        uintptr_t address = (uintptr_t)postings;
+        uintptr_t address = (uintptr_t)dictionary_open(index, term.dictionary, term.text);
         CHECK(address >> 8 * TERM_ADDRESS_SIZE == 0); /* as in base/table.h */
         memcpy(indexed_key_term_address(key, i), &address, TERM_ADDRESS_SIZE);
-        units += postings_estimate(postings) == 1 ? UNITS_PER_NEW_TERM : UNITS_PER_TERM;
+        postings_prefetch(indexed_key_term(key, i), 0);
+    }
+    uint64_t units = 0;
+    for (uint32_t i = 0; i < key->term_count; i++) {
+        struct postings *postings = indexed_key_term(key, i);
+        prefetch_terms(key, i);
+        units += postings_estimate(postings) == 0 ? UNITS_PER_NEW_TERM : UNITS_PER_TERM;
+        postings_add(postings, key->id, analysis_occurrences(analysis, i), &index->memory);
+    }
+    return units;
+}
+
+static uint64_t remove_terms(struct search_index *index, const struct indexed_key *key) {
+    uint64_t units = 0;
+    for (uint32_t i = 0; i < key->term_count; i++) {
+        prefetch_terms(key, i);
+        bool is_gone = dictionary_remove(index, indexed_key_term(key, i), key->id);
+        units += is_gone ? UNITS_PER_NEW_TERM : UNITS_PER_REMOVAL;
     }
     return units;
 }
@@ -343,13 +367,10 @@ static uint64_t unlink_key(struct search_index *index, struct indexed_key *key) 
                      ? remove_vectors(index, run)
                      : change_numbers(index, key->id, run, tree_remove);
     }
-    for (uint32_t i = 0; i < key->term_count; i++)
-        units += dictionary_remove(index, indexed_key_term(key, i), key->id) ? UNITS_PER_NEW_TERM
-                                                                             : UNITS_PER_TERM;
     if (has_invalid_field(index, key)) index->fields[key->problem_field].invalid_keys--;
     index->total_length -= key->length;
     index->record_count -= key->term_count;
-    return units;
+    return units + remove_terms(index, key);
 }
 
 /* The new version is added first, so that the terms and vectors of both are kept. */

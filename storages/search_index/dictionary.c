@@ -1,9 +1,11 @@
 /* dictionary.c: see dictionary.h. A dictionary is a tree of posting lists. The key is the first
- * eight bytes of the term, so most comparisons need not read the list. */
+ * seven bytes of the term and then its size, up to 8. So only a long term has to be compared. */
 #include "storages/search_index/dictionary.h"
 
 #include "storages/search_index/layout.h"
 #include "storages/search_index/postings.h"
+
+enum { KEY_TERM_SIZE = 7 };
 
 struct term_probe {
     struct tree_probe probe; /* first, so that its address is that of the whole */
@@ -16,9 +18,11 @@ static int compare_terms(const struct tree_probe *probe, const struct tree_entry
 
 static struct term_probe probe_for(struct bytes term) {
     uint64_t key = 0;
-    for (size_t i = 0; i < term.size && i < sizeof(key); i++)
+    for (size_t i = 0; i < term.size && i < KEY_TERM_SIZE; i++)
         key |= (uint64_t)(uint8_t)term.data[i] << (56 - 8 * i);
-    return (struct term_probe){{.entry.key = key, .compare = compare_terms}, term};
+    if (term.size > KEY_TERM_SIZE)
+        return (struct term_probe){{{key | (KEY_TERM_SIZE + 1)}, compare_terms}, term};
+    return (struct term_probe){{{key | term.size}}, term};
 }
 
 static struct tree *terms_of(const struct search_index *index, uint32_t dictionary) {
@@ -29,22 +33,16 @@ static struct tree *terms_of(const struct search_index *index, uint32_t dictiona
     return (struct tree *)(uintptr_t)terms;
 }
 
-struct postings *dictionary_add(struct search_index *index, uint32_t dictionary, struct bytes term,
-                                document_id document, struct bytes occurrences) {
+struct postings *dictionary_open(struct search_index *index, uint32_t dictionary,
+                                 struct bytes term) {
     struct tree *terms = terms_of(index, dictionary);
     struct term_probe wanted = probe_for(term);
     const struct tree_entry *found = tree_find(terms, &wanted.probe);
-    struct postings *postings;
-    if (found != NULL) {
-        postings = found->pointer;
-    } else {
-        postings = postings_create(dictionary, term, &index->memory);
-        wanted.probe.entry.pointer = postings;
-        tree_insert(terms, &wanted.probe, &index->memory);
-        index->term_count += dictionary == DICTIONARY_WORDS || dictionary == DICTIONARY_STEMS;
-    }
-    postings_add(postings, document, occurrences, &index->memory);
-    return postings;
+    if (found != NULL) return found->pointer;
+    wanted.probe.entry.pointer = postings_create(dictionary, term, &index->memory);
+    tree_insert(terms, &wanted.probe, &index->memory);
+    index->term_count += dictionary == DICTIONARY_WORDS || dictionary == DICTIONARY_STEMS;
+    return wanted.probe.entry.pointer;
 }
 
 bool dictionary_remove(struct search_index *index, struct postings *postings,

@@ -5,9 +5,9 @@
 
 #include "storages/search_index/index.h"
 
-/* Adds the document to the term's list, as postings_add() does, and returns the list. */
-struct postings *dictionary_add(struct search_index *index, uint32_t dictionary, struct bytes term,
-                                document_id document, struct bytes occurrences);
+/* Returns the term's list. If that is new, the caller must add a document to it. */
+struct postings *dictionary_open(struct search_index *index, uint32_t dictionary,
+                                 struct bytes term);
 /* Removes the document from the list. Returns true if that has freed the term. */
 bool dictionary_remove(struct search_index *index, struct postings *postings, document_id document);
 

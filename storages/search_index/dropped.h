@@ -11,7 +11,7 @@ struct dropped { /* zeroed: empty */
 };
 
 /* The work of freeing one small allocation, in the units of guard.h. */
-enum { UNITS_PER_RELEASE = 30 };
+enum { UNITS_PER_RELEASE = 80 };
 
 /* Takes the contents, which may be NULL, and empties the marks. */
 void dropped_add(struct dropped *dropped, struct search_index *contents, struct marks *marks);

@@ -7,18 +7,20 @@
  *     occurrence   twice the distance from the previous position, plus 1 if the field changes;
  *                  in that case also the field's text_number
  *
- * A block exceeds BLOCK_SIZE_MAX only if it has a single entry. */
+ * A block exceeds block_size_max() only if it has a single entry. */
 #include "storages/search_index/postings.h"
 
 #include "base/memory.h"
+#include "base/prefetch.h"
 #include "storages/search_index/layout.h"
 
+/* Bytes of entries. A removal decodes the block, so short entries get smaller blocks. */
 #ifdef HAMOK_TINY_LIMITS
-enum { BLOCK_SIZE_MAX = 16 };
+enum { TAG_BLOCK_SIZE = 8, WORD_BLOCK_SIZE = 16 };
 #else
-enum { BLOCK_SIZE_MAX = 244 }; /* 256 with its header */
+enum { TAG_BLOCK_SIZE = 84, WORD_BLOCK_SIZE = 244 }; /* 96 and 256 with the header */
 #endif
-enum { BLOCK_SIZE_LOW = BLOCK_SIZE_MAX / 4, VARINT_SIZE_MAX = 10 };
+enum { VARINT_SIZE_MAX = 10 };
 enum { UNITS_PER_SEEK = 3, UNITS_PER_ENTRY = 1, UNITS_PER_BLOCK = 30 };
 
 /* Its capacity follows from its size. It is never empty. */
@@ -70,6 +72,10 @@ static inline size_t varint_size(uint64_t value) {
 
 static inline bool has_occurrences(const struct postings *postings) {
     return postings->dictionary == DICTIONARY_WORDS || postings->dictionary == DICTIONARY_STEMS;
+}
+
+static inline size_t block_size_max(const struct postings *postings) {
+    return has_occurrences(postings) ? WORD_BLOCK_SIZE : TAG_BLOCK_SIZE;
 }
 
 /* Returns the entry's distance. */
@@ -200,6 +206,15 @@ struct bytes postings_term(const struct postings *postings) {
     return bytes_of(postings->term, postings->term_size);
 }
 
+void postings_prefetch(const struct postings *postings, unsigned stage) {
+    if (stage == 0)
+        prefetch_line(postings);
+    else if (postings->form == FORM_TREE && stage == 2)
+        prefetch_line(postings->blocks->root);
+    else if (postings->form != FORM_INLINE)
+        prefetch_line((const char *)postings->block + (stage == 2 ? 64 : 0));
+}
+
 void postings_encode(struct occurrence previous, struct occurrence occurrence, struct buffer *out) {
     bool is_new_field = occurrence.text_number != previous.text_number;
     uint8_t *start = (uint8_t *)buffer_reserve(out, 2 * VARINT_SIZE_MAX);
@@ -242,7 +257,8 @@ void postings_add(struct postings *postings, document_id document, struct bytes 
         void **place = last_block(postings, memory);
         struct block *block = *place;
         CHECK(document > block->last);
-        if (block->size + entry_size(document - block->last, occurrences) <= BLOCK_SIZE_MAX)
+        if (block->size + entry_size(document - block->last, occurrences) <=
+            block_size_max(postings))
             *place = append_entry(block, document, occurrences, memory);
         else
             add_block(postings, document, occurrences, memory);
@@ -260,13 +276,13 @@ static void remove_from_tree(struct tree *blocks, uint64_t key, uint64_t *memory
 }
 
 /* Either entry may be NULL. */
-static bool try_to_join(struct tree *blocks, struct tree_entry *left, struct tree_entry *right,
-                        uint64_t *memory) {
+static bool try_to_join(struct postings *postings, struct tree_entry *left,
+                        struct tree_entry *right, uint64_t *memory) {
     if (left == NULL || right == NULL) return false;
     struct block *left_block = left->pointer, *right_block = right->pointer;
-    if (left_block->size + right_block->size > BLOCK_SIZE_MAX) return false;
+    if (left_block->size + right_block->size > block_size_max(postings)) return false;
     left->pointer = join_blocks(left_block, right_block, memory);
-    remove_from_tree(blocks, right->key, memory);
+    remove_from_tree(postings->blocks, right->key, memory);
     return true;
 }
 
@@ -280,11 +296,11 @@ static void remove_from_blocks(struct postings *postings, document_id document, 
     entry->pointer = block;
     if (block == NULL) {
         remove_from_tree(blocks, entry->key, memory);
-    } else if (block->size < BLOCK_SIZE_LOW &&
-               !try_to_join(blocks, entry, tree_at(tree_next(position)), memory) &&
+    } else if (block->size < block_size_max(postings) / 4 &&
+               !try_to_join(postings, entry, tree_at(tree_next(position)), memory) &&
                entry->key > 0) {
         probe = tree_key(entry->key - 1);
-        try_to_join(blocks, tree_at(tree_floor(blocks, &probe)), entry, memory);
+        try_to_join(postings, tree_at(tree_floor(blocks, &probe)), entry, memory);
     }
     if (blocks->count > 1) return;
     postings->block = tree_at(tree_last(blocks))->pointer;
@@ -440,7 +456,7 @@ static uint64_t check_block(const struct postings *postings, const struct block 
     }
     CHECK(at == end && count > 0);
     CHECK(document == block->last);
-    CHECK(block->size <= BLOCK_SIZE_MAX || count == 1);
+    CHECK(block->size <= block_size_max(postings) || count == 1);
     return count;
 }
 

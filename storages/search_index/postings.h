@@ -13,6 +13,10 @@ bool postings_destroy_some(struct postings *postings, uint64_t *budget, uint64_t
 uint32_t postings_dictionary(const struct postings *postings);
 struct bytes postings_term(const struct postings *postings);
 
+/* Call with each stage in turn, some work apart, before changing the list. */
+enum { POSTINGS_PREFETCH_STAGES = 3 };
+void postings_prefetch(const struct postings *postings, unsigned stage);
+
 /* Appends an occurrence to the encoded ones of a document. `previous` is zero for the first. */
 void postings_encode(struct occurrence previous, struct occurrence occurrence, struct buffer *out);
 

@@ -7,8 +7,9 @@
 #include "base/memory.h"
 #include "base/prefetch.h"
 
-enum { FILL_MIN = TREE_WIDTH / 3, HEIGHT_MAX = 64, LINE_SIZE = 64 };
+enum { FILL_MIN = TREE_WIDTH / 3, HEIGHT_MAX = 64, CACHE_LINE = 64 };
 _Static_assert(FILL_MIN >= 2, "every child has a sibling");
+_Static_assert((TREE_WIDTH & (TREE_WIDTH + 1)) == 0, "count_less() halves its step");
 
 /* An inner node has these after its entries. */
 struct link {
@@ -104,12 +105,15 @@ struct tree_probe tree_pair(uint64_t key, uint64_t number) {
     return (struct tree_probe){{.key = key, .number = number}, compare_numbers};
 }
 
-/* A linear count has no branches to mispredict, and loads all cache lines in parallel. */
-static uint32_t count_less(const struct tree_node *node, uint64_t key) {
-    uint32_t less = 0;
-#pragma GCC unroll 4
-    for (uint32_t i = 0; i < node->count; i++)
-        less += node->entries[i].key < key;
+/* A binary search with a fixed number of steps, and so without a branch to mispredict. */
+static inline uint32_t count_less(const struct tree_node *node, uint64_t key) {
+    uint32_t less = 0, count = node->count;
+    if (count == 0) return 0;
+#pragma GCC unroll 8
+    for (uint32_t step = (TREE_WIDTH + 1) / 2; step > 0; step /= 2) {
+        uint32_t tried = less + step < count ? less + step : count;
+        less += (tried - less) & -(uint32_t)(node->entries[tried - 1].key < key);
+    }
     return less;
 }
 
@@ -133,6 +137,12 @@ static uint32_t count_not_greater(const struct tree_node *node, const struct tre
     return low;
 }
 
+static inline void prefetch_node(const struct tree_node *node, uint8_t height) {
+#pragma GCC unroll 16
+    for (size_t offset = 0; offset < node_size(height, TREE_WIDTH); offset += CACHE_LINE)
+        prefetch_line((const char *)node + offset);
+}
+
 /* The tree is not empty. Returns the step in the leaf. */
 static struct tree_position descend(const struct tree *tree, const struct tree_probe *probe,
                                     struct path *path) {
@@ -142,7 +152,10 @@ static struct tree_position descend(const struct tree *tree, const struct tree_p
         if (node->height == 0) return path->steps[0] = (struct tree_position){node, index};
         index -= index > 0;
         path->steps[node->height] = (struct tree_position){node, index};
-        node = links_of(node)[index].child;
+        struct tree_node *child = links_of(node)[index].child;
+        if (node->height == 1) prefetch_node(child, 0);
+        if (node->height == 2) prefetch_node(child, 1);
+        node = child;
     }
 }
 
@@ -207,15 +220,14 @@ void tree_prefetch(const struct tree *tree, const uint64_t *keys, uint32_t count
         for (uint32_t i = 0; i < count; i++) {
             uint32_t index = count_less(nodes[i], keys[i] + 1);
             nodes[i] = links_of(nodes[i])[index - (index > 0)].child;
-            for (size_t at = 0; at < node_size(height - 1, TREE_WIDTH); at += LINE_SIZE)
-                prefetch_line((const char *)nodes[i] + at);
+            prefetch_node(nodes[i], height - 1);
         }
     }
     for (uint32_t i = 0; i < count; i++) {
         uint32_t index = count_less(nodes[i], keys[i]);
         if (index == nodes[i]->count) continue;
         prefetch_line(nodes[i]->entries[index].pointer);
-        prefetch_line((const void *)((uintptr_t)nodes[i]->entries[index].pointer + LINE_SIZE));
+        prefetch_line((const void *)((uintptr_t)nodes[i]->entries[index].pointer + CACHE_LINE));
     }
 }
 

@@ -18,10 +18,7 @@ enum {
     VECTOR_BYTES_PER_UNIT = 3, /* mostly for page faults */
 };
 
-/* For freeing, relative to one small allocation. */
-enum { ENTRIES_PER_ALLOCATION = 16, ALLOCATIONS_PER_SEGMENT = 100, ALLOCATIONS_PER_BLOCK = 400 };
-
-enum { WEIGHT_MAX = 1 << 24, NO_SLOT = UINT32_MAX };
+enum { ENTRIES_PER_ALLOCATION = 16, WEIGHT_MAX = 1 << 24, NO_SLOT = UINT32_MAX };
 
 /* --- life ------------------------------------------------------------------------------------- */
 
@@ -55,14 +52,10 @@ static void release_key(struct search_index *index, struct indexed_key *key) {
     memory_release(key);
 }
 
-static void spend(uint64_t *budget, uint64_t amount) {
-    *budget -= amount < *budget ? amount : *budget;
-}
-
 static bool discard_entries(struct tree *tree, uint64_t *budget, uint64_t *memory) {
     while (tree->count > 0 && *budget > 0) {
         tree_discard_last(tree, memory);
-        spend(budget, tree->count % ENTRIES_PER_ALLOCATION == 0);
+        *budget -= tree->count % ENTRIES_PER_ALLOCATION == 0;
     }
     return tree->count == 0;
 }
@@ -75,21 +68,13 @@ static bool discard_keys(struct search_index *index, struct tree *keys, uint64_t
     return keys->count == 0;
 }
 
-static bool discard_table(struct search_index *index, uint64_t *budget) {
-    for (; index->keys != NULL && *budget > 0; spend(budget, ALLOCATIONS_PER_SEGMENT))
-        if (table_destroy_some(index->keys, &(uint64_t){1})) index->keys = NULL;
-    return index->keys == NULL;
-}
-
 static bool discard_field(struct search_index *index, uint32_t position, uint64_t *budget) {
     struct indexed_field *field = &index->fields[position];
-    for (; field->vectors != NULL; spend(budget, ALLOCATIONS_PER_BLOCK)) {
-        if (*budget == 0) return false;
+    if (field->vectors != NULL) {
         index->vector_memory -= vector_store_memory(field->vectors);
-        if (vector_store_destroy_some(field->vectors, &(uint64_t){1}))
-            field->vectors = NULL;
-        else
-            index->vector_memory += vector_store_memory(field->vectors);
+        if (vector_store_destroy_some(field->vectors, budget)) return true;
+        index->vector_memory += vector_store_memory(field->vectors);
+        return false;
     }
     return index->schema->fields[position].type == SCHEMA_TAG
                ? dictionary_destroy_some(&field->tree, budget, &index->memory)
@@ -105,7 +90,7 @@ bool contents_destroy_some(struct search_index *index, uint64_t *budget) {
         if (!discard_entries(&index->expiries[i], budget, &index->memory)) return false;
     for (size_t i = 0; i < COUNT_OF(index->by_id); i++)
         if (!discard_keys(index, &index->by_id[i], budget)) return false;
-    if (!discard_table(index, budget)) return false;
+    if (!table_destroy_some(index->keys, budget)) return false;
     analyzer_destroy(index->analyzer);
     schema_release(index->schema);
     memory_release(index);
@@ -113,8 +98,7 @@ bool contents_destroy_some(struct search_index *index, uint64_t *budget) {
 }
 
 uint64_t contents_memory(const struct search_index *index) {
-    return index->memory + index->vector_memory +
-           (index->keys == NULL ? 0 : table_memory(index->keys));
+    return index->memory + index->vector_memory + table_memory(index->keys);
 }
 
 /* --- expiries --------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 struct tally {
     uint64_t memory, vector_memory;
     uint64_t words_and_stems, postings, vectors;
+    uint32_t invalid_keys[SCHEMA_FIELDS_MAX];
     uint64_t terms_of_keys, vectors_of_keys, length, expiries[2];
 };
 
@@ -43,6 +44,7 @@ static void check_numbers(const struct search_index *index, uint32_t field) {
 static void check_field(const struct search_index *index, uint32_t position, struct tally *tally) {
     const struct indexed_field *field = &index->fields[position];
     enum schema_type type = index->schema->fields[position].type;
+    CHECK(field->invalid_keys == tally->invalid_keys[position]);
     tally->memory += tree_check(&field->tree);
     if (type == SCHEMA_TAG) {
         check_dictionary(index, position, &field->tree, tally);
@@ -91,6 +93,8 @@ static void check_key(const struct search_index *index, const struct indexed_key
         CHECK(postings_seek(&cursor, key->id, &guard) == key->id);
     }
     tally->memory += memory_round_up(indexed_key_size(key));
+    if (key->status == DOCUMENT_INVALID && key->problem_field != SCHEMA_NO_FIELD)
+        tally->invalid_keys[key->problem_field]++;
     tally->terms_of_keys += key->term_count;
     tally->length += key->length;
 }

@@ -4,7 +4,10 @@
 #include "base/memory.h"
 #include "storages/search_index/contents.h"
 
-enum { RELEASES_PER_PART = 50 }; /* the analyzer and other small things */
+enum {
+    RELEASES_PER_STEP = 4,  /* few, because each may be large */
+    RELEASES_PER_PART = 50, /* the analyzer and other small things */
+};
 
 struct dropped_part {
     struct search_index *contents;
@@ -25,24 +28,33 @@ void dropped_add(struct dropped *dropped, struct search_index *contents, struct 
     dropped->memory += memory_of(part);
 }
 
-bool dropped_free_some(struct dropped *dropped, uint64_t *budget) {
-    while (dropped->parts != NULL && *budget > 0) {
-        struct dropped_part *part = dropped->parts;
-        dropped->memory -= memory_of(part);
-        if (!marks_clear_some(&part->marks, budget) ||
-            (part->contents != NULL && !contents_destroy_some(part->contents, budget))) {
-            dropped->memory += memory_of(part);
-            return false;
-        }
+/* Returns its work, as a number of small allocations. */
+static uint64_t free_step(struct dropped *dropped) {
+    struct dropped_part *part = dropped->parts;
+    uint64_t budget = RELEASES_PER_STEP, freed = memory_of(part);
+    bool is_gone = marks_clear_some(&part->marks, &budget) &&
+                   (part->contents == NULL || contents_destroy_some(part->contents, &budget));
+    if (is_gone) {
         dropped->parts = part->next;
         memory_release(part);
-        *budget -= *budget < RELEASES_PER_PART ? *budget : RELEASES_PER_PART;
+    } else {
+        freed -= memory_of(part);
+    }
+    dropped->memory -= freed;
+    return (is_gone ? RELEASES_PER_PART : RELEASES_PER_STEP) + freed / BYTES_PER_RELEASE;
+}
+
+bool dropped_free_some(struct dropped *dropped, uint64_t *budget) {
+    while (dropped->parts != NULL && *budget > 0) {
+        uint64_t done = free_step(dropped);
+        *budget -= done < *budget ? done : *budget;
     }
     return dropped->parts == NULL;
 }
 
 uint64_t dropped_work(struct dropped *dropped, uint64_t units) {
-    uint64_t granted = units / UNITS_PER_RELEASE + 1, budget = granted;
-    dropped_free_some(dropped, &budget);
-    return (granted - budget) * UNITS_PER_RELEASE;
+    uint64_t done = 0;
+    while (dropped->parts != NULL && done <= units)
+        done += free_step(dropped) * UNITS_PER_RELEASE;
+    return done;
 }

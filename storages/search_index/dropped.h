@@ -10,8 +10,9 @@ struct dropped { /* zeroed: empty */
     uint64_t memory;
 };
 
-/* The work of freeing one small allocation, in the units of guard.h. */
-enum { UNITS_PER_RELEASE = 80 };
+/* The work of freeing one small allocation, in the units of guard.h, and the bytes that take the
+ * kernel as long. */
+enum { UNITS_PER_RELEASE = 80, BYTES_PER_RELEASE = 1024 };
 
 /* Takes the contents, which may be NULL, and empties the marks. */
 void dropped_add(struct dropped *dropped, struct search_index *contents, struct marks *marks);

@@ -1,8 +1,8 @@
 /* index.h: reads the contents of one search index.
  *
- * A document is one version of a key. Its number depends on the node's history, so it must not
- * affect a reply. Numbers start at 1 and may be sparse. No function here returns a document that
- * was deleted, and all pointers are valid until the node next indexes or compacts. */
+ * A document is one version of a key's terms. Its number depends on the node's history, so it must
+ * not affect a reply. Numbers start at 1 and may be sparse. No function here returns a document
+ * that was deleted, and all pointers are valid until the node next indexes. */
 #pragma once
 
 #include "storages/search_index/guard.h"
@@ -40,14 +40,14 @@ uint32_t index_length(const struct search_index *index, document_id document);
  * is listed only where it differs from its word. */
 enum { DICTIONARY_WORDS = SCHEMA_FIELDS_MAX, DICTIONARY_STEMS };
 
-/* Both return NULL or an empty list if no document matches. With SCHEMA_INDEXEMPTY, an empty value
+/* Both return NULL if no document matches. With SCHEMA_INDEXEMPTY, an empty value
  * is the empty term. */
 const struct postings *index_find_term(const struct search_index *index, uint32_t dictionary,
                                        struct bytes term);
 const struct postings *index_find_missing(const struct search_index *index, uint32_t field);
 
 struct term_visitor {
-    /* Returns false to end the walk. The list may be empty. */
+    /* Returns false to end the walk. */
     bool (*visit)(struct term_visitor *visitor, struct bytes term, const struct postings *postings);
 };
 /* Visits the terms with this prefix, in the order of their bytes. */

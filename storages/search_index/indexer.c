@@ -412,6 +412,7 @@ static uint64_t index_marks(struct indexer *indexer, uint64_t units) {
         uint64_t before = memory;
         memory = contents_memory(indexer->contents);
         if (memory > before) indexer->credit -= smaller(indexer->credit, memory - before);
+        if (memory < before) done += (before - memory) / BYTES_PER_RELEASE * UNITS_PER_RELEASE;
         update_average(&indexer->key_units, (double)key_units);
         update_average(&indexer->key_growth, (double)memory - (double)before);
     }

@@ -795,6 +795,20 @@ Test(backlog, is_worked_off_in_bounded_slices) {
     box_destroy(box);
 }
 
+Test(backlog, charges_for_freeing_large_terms) {
+    struct box *box = box_create();
+    run(box, "FT.CREATE a SCHEMA t TAG");
+    for (uint32_t i = 0; i < 120; i++)
+        run(box, "HSET %u t %0*u", i, 100000, i);
+    finish_work(box, SLICE);
+    for (uint32_t i = 0; i < 60; i++)
+        run(box, "DEL %u", i);
+    cr_expect_gt(finish_work(box, SLICE / 10), 8);
+    run(box, "FT.DROPINDEX a");
+    cr_expect_gt(finish_work(box, SLICE / 10), 8);
+    box_destroy(box);
+}
+
 Test(backlog, of_many_new_indexes_needs_one_scan) {
     struct box *box = box_create();
     for (uint32_t i = 0; i < 5000; i++)

@@ -300,7 +300,7 @@ static uint64_t add_terms(struct search_index *index, struct indexed_key *key,
     for (uint32_t i = 0; i < key->term_count; i++) {
         struct postings *postings = indexed_key_term(key, i);
         prefetch_terms(key, i);
-        units += postings_estimate(postings) == 0 ? UNITS_PER_NEW_TERM : UNITS_PER_TERM;
+        units += postings_count(postings) == 0 ? UNITS_PER_NEW_TERM : UNITS_PER_TERM;
         postings_add(postings, key->id, analysis_occurrences(analysis, i), &index->memory);
     }
     return units;

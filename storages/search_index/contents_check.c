@@ -21,9 +21,9 @@ static void check_dictionary(const struct search_index *index, uint32_t dictiona
         CHECK(previous == NULL || bytes_compare(postings_term(previous), term) < 0);
         CHECK(postings_dictionary(postings) == dictionary);
         CHECK(index_find_term(index, dictionary, term) == postings);
-        CHECK(postings_estimate(postings) > 0);
+        CHECK(postings_count(postings) > 0);
         tally->memory += postings_check(postings);
-        tally->postings += postings_estimate(postings);
+        tally->postings += postings_count(postings);
         tally->words_and_stems += dictionary == DICTIONARY_WORDS || dictionary == DICTIONARY_STEMS;
         previous = postings;
     }

@@ -48,7 +48,7 @@ struct postings *dictionary_open(struct search_index *index, uint32_t dictionary
 bool dictionary_remove(struct search_index *index, struct postings *postings,
                        document_id document) {
     postings_remove(postings, document, &index->memory);
-    if (postings_estimate(postings) > 0) return false;
+    if (postings_count(postings) > 0) return false;
     uint32_t dictionary = postings_dictionary(postings);
     struct term_probe wanted = probe_for(postings_term(postings));
     CHECK(tree_remove(terms_of(index, dictionary), &wanted.probe, &index->memory));

@@ -54,10 +54,8 @@ struct term_visitor {
 void index_walk_terms(const struct search_index *index, uint32_t dictionary, struct bytes prefix,
                       struct term_visitor *visitor);
 
-/* Both are the exact number of documents, and take constant time. NULL is an empty list. */
-uint64_t postings_estimate(const struct postings *postings);
-uint64_t postings_count(const struct search_index *index, const struct postings *postings,
-                        struct search_guard *guard);
+/* The number of documents, in constant time. NULL is an empty list. */
+uint64_t postings_count(const struct postings *postings);
 
 struct postings_cursor {
     document_id document; /* 0 before the first seek */

@@ -329,15 +329,8 @@ void postings_remove(struct postings *postings, document_id document, uint64_t *
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-uint64_t postings_estimate(const struct postings *postings) {
+uint64_t postings_count(const struct postings *postings) {
     return postings == NULL ? 0 : postings->count;
-}
-
-uint64_t postings_count(const struct search_index *index, const struct postings *postings,
-                        struct search_guard *guard) {
-    (void)index;
-    (void)guard;
-    return postings_estimate(postings);
 }
 
 void postings_open(struct postings_cursor *cursor, const struct search_index *index,
@@ -414,7 +407,7 @@ document_id postings_seek(struct postings_cursor *cursor, document_id from,
     uint64_t units = UNITS_PER_SEEK;
     if (from <= cursor->last_in_block) {
         units += seek_in_block(cursor, from);
-    } else if (postings_estimate(cursor->postings) == 0) {
+    } else if (postings_count(cursor->postings) == 0) {
         cursor->document = DOCUMENT_END;
     } else if (cursor->postings->form == FORM_INLINE) {
         document_id only = cursor->postings->document;

@@ -15,10 +15,8 @@ void bm25_init(struct bm25 *bm25, const struct search_index *index) {
         bm25->average_length = (double)index_total_length(index) / (double)bm25->document_count;
 }
 
-double bm25_idf(struct bm25 *bm25, const struct search_index *index,
-                const struct postings *postings, struct search_guard *guard) {
-    uint64_t count = postings_count(index, postings, guard);
-    if (guard->stop != GUARD_RUNNING) return 1;
+double bm25_idf(struct bm25 *bm25, const struct postings *postings, struct search_guard *guard) {
+    uint64_t count = postings_count(postings);
     CHECK(count > 0 && count <= bm25->document_count);
     size_t slot = count % BM25_CACHED_IDFS;
     if (bm25->cache[slot].count != count) {

@@ -19,8 +19,7 @@ struct bm25 {
 
 void bm25_init(struct bm25 *bm25, const struct search_index *index);
 /* The inverse document frequency of a term that has a document. It is positive. */
-double bm25_idf(struct bm25 *bm25, const struct search_index *index,
-                const struct postings *postings, struct search_guard *guard);
+double bm25_idf(struct bm25 *bm25, const struct postings *postings, struct search_guard *guard);
 /* Selects the document for bm25_score() by its length. */
 void bm25_select(struct bm25 *bm25, uint32_t length);
 double bm25_score(const struct bm25 *bm25, double idf, uint32_t frequency);

@@ -187,8 +187,7 @@ document_id matcher_next(struct matcher *matcher) {
 
 static double score_term(struct matcher *matcher, struct match_list *list, uint32_t frequency) {
     const struct evaluation *evaluation = matcher->evaluation;
-    if (list->idf == 0)
-        list->idf = bm25_idf(&matcher->bm25, evaluation->index, list->postings, evaluation->guard);
+    if (list->idf == 0) list->idf = bm25_idf(&matcher->bm25, list->postings, evaluation->guard);
     return bm25_score(&matcher->bm25, list->idf, frequency);
 }
 

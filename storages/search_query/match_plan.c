@@ -103,7 +103,7 @@ static void plan_list(const struct planner *planner, struct match_node *node, en
                       const struct postings *postings, text_mask fields) {
     if (postings == NULL) return;
     node->kind = kind;
-    node->estimate = least(postings_estimate(postings), planner->document_count);
+    node->estimate = least(postings_count(postings), planner->document_count);
     node->list.postings = postings;
     node->list.fields = fields;
     node->list.idf = 0;

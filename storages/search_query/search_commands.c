@@ -147,8 +147,8 @@ static bool list_tag(struct term_visitor *visitor, struct bytes tag,
                      const struct postings *postings) {
     struct tag_lister *lister = (struct tag_lister *)visitor;
     struct evaluation *evaluation = lister->evaluation;
-    if (postings_count(evaluation->index, postings, evaluation->guard) > 0)
-        lister->count += search_reply_text(evaluation, tag);
+    (void)postings;
+    lister->count += search_reply_text(evaluation, tag);
     return guard_spend(evaluation->guard, COST_OF_TAG) &&
            !reply_is_discarded(evaluation->call->reply);
 }

@@ -165,7 +165,7 @@ static void compare_occurrences(const struct postings_cursor *cursor) {
 static void compare_list(const struct list_model *list, struct random *random, uint32_t stride) {
     static const struct search_index weights = {.text_weights = {[0] = 1, [127] = 5}};
     CHECK(postings_check(list->postings) == list->memory);
-    CHECK(postings_estimate(list->postings) == list->count);
+    CHECK(postings_count(list->postings) == list->count);
     struct search_guard guard = no_limits();
     struct postings_cursor cursor;
     postings_open(&cursor, &weights, list->postings);
@@ -578,7 +578,7 @@ static bool append_term(struct term_visitor *visitor, struct bytes term,
                         const struct postings *postings) {
     char *text = ((struct term_list *)visitor)->text;
     sprintf(text + strlen(text), "%.*s=%u ", (int)term.size, term.size == 0 ? "" : term.data,
-            (unsigned)postings_estimate(postings));
+            (unsigned)postings_count(postings));
     return true;
 }
 

@@ -179,6 +179,15 @@ static void compare_list(const struct list_model *list, struct random *random, u
     CHECK(postings_seek(&cursor, last + 1, &guard) == DOCUMENT_END);
 }
 
+/* A block for each document, in a tree that is a third full. */
+static uint64_t memory_limit(const struct list_model *list) {
+    struct occurrence occurrences[200];
+    uint64_t limit = 96ull * list->count;
+    for (uint32_t i = 0; list->has_occurrences && i < list->count; i++)
+        limit += 4ull * occurrences_of(list->documents[i], occurrences);
+    return limit;
+}
+
 Test(postings, equal_an_array) {
     for (uint64_t seed = 0; seed < 4; seed++) {
         struct random random;
@@ -197,7 +206,7 @@ Test(postings, equal_an_array) {
                 add_to_list(&list, document += 1 + below(&random, seed < 2 ? 3 : 1ull << round));
             compare_list(&list, &random, 1);
             compare_list(&list, &random, 300);
-            cr_assert_leq(list.memory, empty + 64 * list.count + 600 * (list.count / 20 + 1));
+            cr_assert_leq(list.memory, empty + memory_limit(&list));
         }
         uint32_t calls = 1;
         while (!postings_destroy_some(list.postings, &(uint64_t){1}, &list.memory))
@@ -967,16 +976,16 @@ Test(life, a_new_state_gets_the_host_and_the_other_observers) {
         add_keys(box, 0, 2);
         storages_take_followers(box->storages, old);
         storages_take_garbage(box->storages, old);
+        uint32_t slices = 0;
+        while (storages_free_some(box->storages, 100))
+            slices++;
+        cr_expect_gt(slices, 8); /* The keys alone take 3. */
         cr_expect_eq(box->storages->search_host, &box->host);
         cr_expect_eq(count_of(box, "a"), 2);
         add_keys(box, 2, 1);
         cr_expect_eq(count_of(box, "a"), 3);
         cr_expect(counters[0].changes == 301 && counters[1].changes == 301);
         cr_expect_eq(counters[0].reloads, 1 + unloads);
-        uint32_t slices = 0;
-        while (storages_free_some(box->storages, 100))
-            slices++;
-        cr_expect_gt(slices, 8);
         box_destroy(box);
     }
 }

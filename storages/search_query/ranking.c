@@ -24,10 +24,14 @@ static int compare_values(const struct ranking *ranking, const struct sort_value
     return a->kind == SORT_TEXT ? compare_texts(ranking, a->text, b->text) : 0;
 }
 
+static int compare_keys(const struct ranking *ranking, struct bytes a, struct bytes b) {
+    return ranking->reverses_keys ? compare_texts(ranking, b, a) : compare_texts(ranking, a, b);
+}
+
 static bool is_worse(const struct ranking *ranking, const struct ranked_row *a,
                      const struct ranked_row *b) {
     int order = compare_values(ranking, &a->value, &b->value);
-    return (order != 0 ? order : compare_texts(ranking, a->key, b->key)) > 0;
+    return (order != 0 ? order : compare_keys(ranking, a->key, b->key)) > 0;
 }
 
 /* Among the first `count` rows. A row mostly belongs near the leaves, so it goes all the way down
@@ -62,7 +66,7 @@ bool ranking_admits(const struct ranking *ranking, struct ranked_row *row) {
                     : compare_values(ranking, &row->value, &ranking->rows[0].value);
     if (order > 0) return false;
     row->key = index_key(ranking->evaluation->index, row->document);
-    return order < 0 || compare_texts(ranking, row->key, ranking->rows[0].key) < 0;
+    return order < 0 || compare_keys(ranking, row->key, ranking->rows[0].key) < 0;
 }
 
 static bool copy_text(const struct ranking *ranking, struct bytes *text) {

@@ -29,10 +29,11 @@ struct ranked_row {
     struct bytes key; /* set by the ranking */
 };
 
-struct ranking { /* Set the first three members, and zero the others. */
+struct ranking { /* Set the first four members, and zero the others. */
     struct evaluation *evaluation;
     uint64_t capacity;
     bool is_descending;
+    bool reverses_keys; /* among rows with equal values */
 
     struct ranked_row *rows;
     size_t count;

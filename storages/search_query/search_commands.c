@@ -76,6 +76,8 @@ static void rank(struct search *search) {
     if (has_sort_by(search)) {
         search->sort_source = loader_resolve(&search->loader, request->sort_by);
         search->ranking.is_descending = request->is_descending;
+        /* LangGraph sorts by a time in milliseconds, and the names of its keys rise with time. */
+        search->ranking.reverses_keys = request->is_descending;
     }
     if (evaluation_has_stopped(search->evaluation)) return;
 

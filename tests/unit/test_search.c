@@ -193,7 +193,7 @@ Test(search, sorts_by_any_field) {
     expect("FT.SEARCH i * NOCONTENT SORTBY raw", "[:4, 'a', 'b', 'c', 'd']");
     expect("FT.SEARCH i * NOCONTENT SORTBY hidden", "[:4, 'b', 'c', 'a', 'd']");
     expect("FT.SEARCH i * NOCONTENT SORTBY n DESC WITHSORTKEYS",
-           "[:4, 'b', '#2', 'c', '#2', 'a', '#-inf', 'd', nil]");
+           "[:4, 'c', '#2', 'b', '#2', 'a', '#-inf', 'd', nil]");
     expect("FT.SEARCH i * NOCONTENT SORTBY s DESC WITHSORTKEYS LIMIT 1 2",
            "[:4, 'c', '$apple', 'a', '$12']");
 }

@@ -130,6 +130,10 @@ test('bullmq', find_program('test-bullmq'), suite: libraries_too, timeout: 300,
   args: [hamok_server, meson.project_build_root() / 'npm'])
 test('locks', find_program('test-bullmq'), suite: libraries_too, timeout: 300,
   args: [hamok_server, meson.project_build_root() / 'npm', 'locks.mjs'])
+test('search_clients', find_program('test-search-clients'), suite: libraries_too + ['once'], timeout: 300,
+  args: [hamok_server, meson.project_build_root() / 'npm'])
+test('search_frameworks', find_program('test-search-clients'), suite: libraries_too + ['once', 'long'], timeout: 900,
+  args: [hamok_server, meson.project_build_root() / 'npm', '--long'])
 test('jobs', find_program('test-jobs'), suite: libraries_too, timeout: 200, args: [hamok_server])
 test('leader_notice', find_program('test-leader-notice'), suite: ['cluster', 'once'], timeout: 200,
   args: [hamok_server])

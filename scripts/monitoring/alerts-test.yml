@@ -371,6 +371,25 @@ tests:
           - exp_labels: {severity: "warning", instance: "a"}
             exp_annotations: {summary: "a uses over 90 % of maxmemory and does not evict keys."}
 
+  - name: "HamokSearchIndexUnusable: the indexes of c work"
+    interval: 1m
+    input_series:
+      - {series: 'hamok_search_indexes_out_of_memory{instance="a"}', values: '0 1x5'}
+      - {series: 'hamok_search_indexes_disabled{instance="a"}', values: '0x6'}
+      - {series: 'hamok_search_indexes_out_of_memory{instance="b"}', values: '0x6'}
+      - {series: 'hamok_search_indexes_disabled{instance="b"}', values: '0 1x5'}
+      - {series: 'hamok_search_indexes_out_of_memory{instance="c"}', values: '0x6'}
+      - {series: 'hamok_search_indexes_disabled{instance="c"}', values: '0x6'}
+    alert_rule_test:
+      - {alertname: HamokSearchIndexUnusable, eval_time: 1m}
+      - alertname: HamokSearchIndexUnusable
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "a"}
+            exp_annotations: {summary: "A search index on a is out of memory or disabled, so its queries fail."}
+          - exp_labels: {severity: "critical", instance: "b"}
+            exp_annotations: {summary: "A search index on b is out of memory or disabled, so its queries fail."}
+
   - name: "HamokCertificateExpiring: it expires 14 days and 5 minutes after the start"
     interval: 1m
     input_series:

@@ -219,6 +219,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses over 90 % of maxmemory and does not evict keys."
+      - alert: HamokSearchIndexUnusable
+        expr: hamok_search_indexes_out_of_memory + hamok_search_indexes_disabled > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A search index on {{ $labels.instance }} is out of memory or disabled, so its queries fail."
       - alert: HamokCertificateExpiring
         expr: hamok_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

@@ -70,7 +70,8 @@ static bool has_time_to_apply(const struct replica *replica) {
 static bool drain_committed(struct replica *replica, size_t *budget) {
     uint64_t commit = raft_commit_index(replica->raft);
     bool has_to_wait = *budget == 0 || replica->digests.verify_phase == VERIFY_DUE ||
-                       replica->is_held || replica->is_unloaded || !has_time_to_apply(replica);
+                       replica->is_held || replica->is_unloaded || replica->search.holds_apply ||
+                       !has_time_to_apply(replica);
     if (replica->applied_index >= commit || has_to_wait) return false;
     uint64_t applied_before = replica->applied_index;
     replica_look_ahead(replica);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/search/search_internal.h"
 #include "src/replica/shards/relay.h"
 #include "src/replica/state/task.h"
 #include "storages/scripts/scripts.h"
@@ -80,6 +81,8 @@ static const struct replica_callbacks callbacks = {
     .members_changed = replica_note_members,
     .published = relay_published,
     .begin_answer = replica_begin_answer,
+    .admit_query = search_admit,
+    .run_query = search_run,
 };
 
 struct replica *replica_create(const struct replica_config *config, struct replica_moment moment) {
@@ -90,6 +93,7 @@ struct replica *replica_create(const struct replica_config *config, struct repli
     replica->now = replica->first = moment;
     replica->time.wall_ms = moment.wall_ms;
     replica->time.wall_us = moment.now_us;
+    search_create(replica);
     replica_set_storages(replica, storages_create(config->hash_seed));
     replica->sessions = table_create(session_key, config->hash_seed);
     replica->tracking.keys.hash_seed = config->hash_seed;
@@ -159,6 +163,7 @@ void replica_destroy(struct replica *replica) {
     session_list_clear(&replica->readers);
     session_list_clear(&replica->asking);
     session_list_clear(&replica->paused);
+    search_clear_waiters(replica);
     while (table_size(replica->sessions) > 0) {
         struct session *session =
             table_remove(replica->sessions, table_size(replica->sessions) - 1);
@@ -189,6 +194,7 @@ void replica_destroy(struct replica *replica) {
     replica_clear_tracking(replica);
     storages_destroy(replica->storages);
     storages_destroy(replica->early);
+    search_destroy(replica);
     origins_clear(&replica->origins);
     origins_clear(&replica->tail_origins);
     chunk_release(replica->chunk);
@@ -212,6 +218,7 @@ void replica_set_unfit(struct replica *replica, uint32_t unfit, struct replica_m
 void replica_stop(struct replica *replica, struct replica_moment moment) {
     replica_begin_event(replica, moment);
     replica->stopping = true;
+    search_forget_crashes(replica);
     if (replica->state == REPLICA_RUNNING) journal_close(replica->journal);
 }
 

@@ -1,6 +1,7 @@
 /* timers.c: ticks, the end of an event-loop iteration, and the time of the next tick. */
 #include "base/table.h"
 #include "src/replica/node_internal.h"
+#include "src/replica/search/search.h"
 #include "storages/keyspace/field_schedule.h"
 #include "storages/keyspace/waiters.h"
 
@@ -163,6 +164,7 @@ void replica_turn_end(struct replica *replica, struct replica_moment moment) {
         }
         replica_pump_asking(replica, true); /* No tick does it in these states. */
     }
+    if (!replica->config.search.ends_iterations) replica_search_end_iteration(replica);
     replica->more_to_free |= replica_tend_tracking(replica);
     replica_trim_args(replica);
     replica->turn_begun = false;
@@ -192,7 +194,8 @@ uint64_t replica_deadline_us(const struct replica *replica) {
     bool can_apply = !replica->is_held && !replica->is_unloaded && !replica->halt.is_blocked;
     if (can_apply && replica->applied_index < raft_commit_index(replica->raft)) return 0;
     uint64_t seal = replica_seal_deadline_us(replica);
-    if (seal == 0 || replica->more_to_free || replica->turn_was_long) return 0;
+    if (seal == 0 || replica->more_to_free || replica->turn_was_long || replica->search.has_work)
+        return 0;
     uint64_t deadline = raft_deadline_us(replica->raft);
     if (seal < deadline) deadline = seal;
     uint64_t journal = journal_deadline_us(replica->journal);

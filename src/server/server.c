@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "src/replica/search/search.h"
 #include "src/replica/state/availability.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/client/client.h"
@@ -52,6 +53,7 @@
 #include "src/server/psync/psync.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
+#include "src/server/search/search_log.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/state/process_memory.h"
 #include "src/server/state/submission.h"
@@ -89,6 +91,7 @@ struct event_loop {
     struct outage_log outage_log;
     struct clock_warnings clock_warnings;
     struct witness_log witness_log;
+    struct search_log search_log;
     bool witness_is_locked; /* witness_tend_logins() */
 };
 
@@ -312,6 +315,7 @@ static void end_turn(struct server *server) {
         hand_out(server);
         flushed = flush_sessions(server, moment);
     }
+    replica_search_end_iteration(server->replica); /* after the replies, which it would delay */
     if (membership_note_level(server)) saver_tend(server->saver);
     verifier_tend(server->verifier);
     server->ring_bytes =
@@ -453,6 +457,7 @@ static void on_cron(struct ev_loop *loop, struct ev_timer *watcher, int events) 
     credentials_cron(server->credentials);
     login_log_cron(server);
     shard_log_cron(server);
+    search_log_update(&server->event_loop->search_log, server);
     init_process_reap();
 }
 
@@ -533,6 +538,7 @@ void event_loop_start(struct server *server) {
 }
 
 void event_loop_destroy(struct event_loop *event_loop) {
+    if (event_loop != NULL) search_log_clear(&event_loop->search_log);
     memory_release(event_loop);
 }
 

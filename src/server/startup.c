@@ -52,6 +52,7 @@
 #include "src/server/replication/migration.h"
 #include "src/server/replication/promotion.h"
 #include "src/server/replication/source.h"
+#include "src/server/search/search_setup.h"
 #include "src/server/sentinel/sentinel.h"
 #include "src/server/shards/member_list.h"
 #include "src/server/shards/shard_view.h"
@@ -154,6 +155,7 @@ static struct replica_config describe_replica(struct server *server) {
     wanted.driver_memory = client_driver_memory;
     wanted.evicted = client_note_evicted;
     wanted.clients_grew = server_note_client_growth;
+    wanted.search = search_setup(config);
     wanted.driver = server;
     wanted.admit = commands_admit;
     wanted.look_at_memory = commands_look_at_memory;

@@ -8,8 +8,9 @@ struct storages;
 
 /* What the node allows a query that is about to begin (search_query/query_access.h). */
 struct query_grant {
-    uint64_t limit_us; /* for its backlog and its evaluation together; 0: it must not begin */
-    bool may_defer;    /* the node can run it again later */
+    uint64_t limit_us;    /* for its backlog and its evaluation together; 0: it must not begin */
+    uint64_t backlog_max; /* units of guard.h; with a larger backlog it is deferred, if it may be */
+    bool may_defer;       /* the node can run it again later */
 };
 
 enum query_result { QUERY_ANSWERED, QUERY_TIMED_OUT, QUERY_DEFERRED };
@@ -19,9 +20,16 @@ struct query_outcome {
     uint64_t elapsed_us;
 };
 
+/* Injected bugs, which the simulator has to find (docs/internals/simulator.md). */
+enum search_planted {
+    SEARCH_PLANTED_SKIP_BACKLOG = 1 << 0, /* a query does not index the changed keys first */
+    SEARCH_PLANTED_SKIP_RESCAN = 1 << 1,  /* the keys of an installed snapshot are not scanned */
+};
+
 /* Any member may be NULL. */
 struct search_host {
     const struct vector_kernels *kernels;
+    uint32_t planted; /* enum search_planted */
     /* A monotonic clock. Without one, a query's time is estimated from its work. */
     uint64_t (*now_us)(struct search_host *host);
     /* Whether a new index may take so many more bytes. Without it, there is no limit. */
@@ -37,3 +45,7 @@ struct search_host {
     struct query_grant (*begin_query)(struct search_host *host);
     void (*end_query)(struct search_host *host, const struct query_outcome *outcome);
 };
+
+static inline bool search_is_planted(const struct search_host *host, enum search_planted bug) {
+    return host != NULL && UNLIKELY((host->planted & bug) != 0);
+}

@@ -160,6 +160,7 @@ static void join_next_scan(struct indexer *indexer) {
     }
     indexer->scan = indexing->next_scan;
     indexer->scan->references++;
+    indexing->scans_joined++;
     indexer->state = INDEX_SCANNING;
     indexer_review(indexer);
 }
@@ -313,6 +314,8 @@ static uint64_t advance_scan(struct indexer *indexer, uint64_t units) {
     scan->has_begun = indexing->follows_changes = true;
     const struct table *keys = keys_of(indexing);
     scan->left = (uint32_t)smaller(scan->left, table_span(keys));
+    if (search_is_planted(indexing->storages->search_host, SEARCH_PLANTED_SKIP_RESCAN))
+        scan->left = 0;
     uint64_t done = 0;
     while (scan->left > 0 && done < units && marks_count(&indexer->marks) < SCAN_BATCH) {
         uint32_t position = --scan->left;

@@ -43,6 +43,7 @@ struct indexing {
     struct prefix_map prefixes; /* the owners are indexers */
     struct indexer *queues[QUEUE_IDLE];
     struct scan *next_scan; /* has not begun; or NULL */
+    uint64_t scans_joined;
     bool follows_changes;   /* false until a scan begins, and after a change was missed */
     int64_t earliest_ms[2]; /* no expiry in an idle or scanning index is earlier */
     uint64_t totals[FIGURES];

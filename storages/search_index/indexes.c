@@ -256,8 +256,11 @@ enum index_state indexes_open(struct command_call *call, const struct schema *sc
     /* It frees as much as it builds, so that memory is bounded even without indexes_work(). */
     uint64_t done;
     bool may_continue;
+    bool skips_backlog =
+        indexer->state == INDEX_READY &&
+        search_is_planted(call->storages->search_host, SEARCH_PLANTED_SKIP_BACKLOG);
     do {
-        done = step(indexes, indexer, STEP_UNITS);
+        done = skips_backlog ? 0 : step(indexes, indexer, STEP_UNITS);
         uint64_t freed = dropped_work(&indexes->indexing.dropped, done > 0 ? done : STEP_UNITS);
         may_continue = guard_spend(guard, done + freed);
     } while (done > 0 && may_continue);
@@ -303,6 +306,11 @@ static struct figures figures_of(struct search_indexes *indexes, const struct sc
 uint64_t indexes_backlog(struct storages *storages, const struct schema *schema) {
     struct search_indexes *indexes = current_indexes(storages);
     return indexes == NULL ? 0 : figures_of(indexes, schema).at[FIGURE_BACKLOG_UNITS];
+}
+
+uint64_t indexes_scan_count(struct storages *storages) {
+    const struct search_indexes *indexes = current_indexes(storages);
+    return indexes == NULL ? 0 : indexes->indexing.scans_joined;
 }
 
 static void report_last_problem(const struct search_index *contents, struct index_report *report) {

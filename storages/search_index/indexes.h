@@ -22,6 +22,9 @@ bool indexes_work(struct storages *storages, uint64_t units);
  * out of memory or disabled counts as 0. */
 uint64_t indexes_backlog(struct storages *storages, const struct schema *schema);
 
+/* It changes whenever a backlog grows by a new scan, and not by changed keys. */
+uint64_t indexes_scan_count(struct storages *storages);
+
 enum index_state {
     INDEX_SCANNING,
     INDEX_READY, /* it may still have a backlog */

@@ -8,7 +8,7 @@
 enum {
     NAME_SHOWN_BYTES = 128,
     /* The estimate of a backlog can be too low. A query is deferred after this time. */
-    CATCH_UP_MAX_US = 2 * QUERY_BACKLOG_MAX_UNITS / GUARD_UNITS_PER_US,
+    CATCH_UP_MAX_US = 20 * 1000,
 };
 
 static uint64_t smaller(uint64_t one, uint64_t other) {
@@ -80,7 +80,7 @@ static bool refuse(struct query_access *access, struct command_call *call) {
                            shown_size(name), name.data);
     else
         reply_error_format(call->reply,
-                           "TRYAGAIN the index '%.*s' is still being built, and this transaction "
+                           "ERR the index '%.*s' is still being built, and this transaction "
                            "or script cannot wait for it",
                            shown_size(name), name.data);
     finish(access, call, access->state == INDEX_SCANNING ? QUERY_TIMED_OUT : QUERY_ANSWERED);
@@ -112,8 +112,8 @@ static bool open_index(struct query_access *access, struct command_call *call,
     struct query_grant grant = access->grant = ask_host(storages->search_host);
     access->guard = guard_begin(storages->search_host,
                                 grant.may_defer ? CATCH_UP_MAX_US : grant.limit_us, UINT64_MAX);
-    if (grant.may_defer && (grant.limit_us == 0 ||
-                            indexes_backlog(storages, access->schema) > QUERY_BACKLOG_MAX_UNITS))
+    if (grant.may_defer &&
+        (grant.limit_us == 0 || indexes_backlog(storages, access->schema) > grant.backlog_max))
         return defer(access, call);
     if (grant.limit_us == 0) {
         access->guard.stop = GUARD_TIMED_OUT;

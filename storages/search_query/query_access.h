@@ -8,9 +8,6 @@
 
 enum { QUERY_TIMEOUT_MAX_MS = 2000 };
 
-/* A query that may be deferred works off a backlog only up to this estimate. */
-enum { QUERY_BACKLOG_MAX_UNITS = 10 * 1000 * GUARD_UNITS_PER_US };
-
 struct query_access {
     const struct schema *schema;
     const struct search_index *index; /* up to date; NULL unless `state` is INDEX_READY */

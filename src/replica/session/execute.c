@@ -70,9 +70,7 @@ static bool write_substitute(struct replica *replica, struct session *session,
 /* Whether the command saw a key that has expired by the leader's clock, but not yet by log time. */
 static bool saw_due_key(struct replica *replica, const struct command_call *call) {
     if (LIKELY(call->deadline_met_ms == 0)) return false;
-    uint64_t present_ms =
-        replica->leading ? replica_present_ms(replica) : replica->reads.leader_stamp_ms;
-    return call->deadline_met_ms <= (int64_t)present_ms;
+    return call->deadline_met_ms <= replica_read_present_ms(replica);
 }
 
 /* Takes back the reply and the messages of a command that has to run again. */
@@ -124,10 +122,12 @@ bool session_run(struct replica *replica, struct session *session, const struct 
         replica_observe_script(replica, session, &call, request->name_case, began_ns, &observer);
 
     /* Run it, or poll the task that it has left. */
-    if (UNLIKELY(command->waits) && session->task != NULL)
+    if (UNLIKELY(command->waits) && session->task != NULL) {
         session_poll_task(&call);
-    else
-        storages_run(&call);
+    } else if (!run_unless_deferred(replica, session, &call)) {
+        discard_run(replica, session, &call, before);
+        return false;
+    }
 
     /* Check that its reply is final. */
     if (UNLIKELY(command->waits) && session->task != NULL) return false;

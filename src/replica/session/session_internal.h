@@ -8,6 +8,32 @@ static inline bool command_is_node_local(const struct command *command) {
     return command->place == COMMAND_SESSION || command->place == COMMAND_LOCAL;
 }
 
+/* The flags of the commands that are search queries or may call them. */
+enum { COMMAND_MAY_QUERY = COMMAND_READS_INDEX | COMMAND_SCRIPTED };
+
+/* Makes a command wait for a search index: search/query_admission.c. It must be the last check. */
+static inline struct verdict check_queries(struct replica *replica, struct session *session,
+                                           const struct request *request) {
+    if (LIKELY((request->command->flags & COMMAND_MAY_QUERY) == 0 && !session->queries.has_sent))
+        return verdict_run();
+    return replica->callbacks->admit_query(replica, session, request);
+}
+
+/* Runs a command outside the log. Returns false if a search query in it is deferred. */
+static inline bool run_unless_deferred(struct replica *replica, struct session *session,
+                                       struct command_call *call) {
+    if (UNLIKELY((call->command->flags & COMMAND_MAY_QUERY) != 0))
+        return replica->callbacks->run_query(replica, session, call);
+    storages_run(call);
+    return true;
+}
+
+/* The leader's time, as far as a read has to respect it (SAFETY 3). */
+static inline int64_t replica_read_present_ms(struct replica *replica) {
+    return (int64_t)(replica->leading ? replica_present_ms(replica)
+                                      : replica->reads.leader_stamp_ms);
+}
+
 /* --- observe.c -------------------------------------------------------------------------------- */
 
 /* The observer's clock as a command begins; 0 if nobody looks on. */
@@ -183,8 +209,8 @@ void session_clear_pending(struct replica *replica, struct session *session);
 
 /* --- execute.c -------------------------------------------------------------------------------- */
 /* Runs a read or a LOCAL command, and writes its reply to the output. Returns false, without a
- * reply, if the command has to run again: it waits for its task or its login, it is a failed trial,
- * or `may_need_tick` is set and it saw a key that is due (SAFETY 3). */
+ * reply, if the command has to run again: it waits for its task or its login, it is a failed trial
+ * or a deferred query, or `may_need_tick` is set and it saw a key that is due (SAFETY 3). */
 bool session_run(struct replica *replica, struct session *session, const struct request *request,
                  bool may_need_tick, uint64_t waited_us);
 /* Runs a SESSION command, which may leave a task. Returns false if it has done nothing, because it

@@ -4,6 +4,7 @@
 #include "src/replica/snapshot/snapshot_internal.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/scripts/scripts.h"
+#include "storages/search_index/host.h"
 
 bool replica_is_unloaded(const struct replica *replica) {
     return replica->is_unloaded;
@@ -30,6 +31,7 @@ void replica_replace_state(struct replica *replica, struct applied_state state) 
     struct storages *old = replica->storages;
     replica->is_unloaded = false;
     replica->reload.retry_us = 0;
+    replica->search.host->planted = replica->config.search.planted;
     replica_set_storages(replica, state.storages);
     replica->time.present_told_us = 0;
     *storages_statistics(replica->storages) = *storages_statistics(old);

@@ -10,6 +10,9 @@
 
 enum { APPLY_MARKER_CRASHES = 8 };
 
+/* In place of an entry's index: the node is building a search index (search/crashes.c). */
+#define APPLY_MARKER_INDEXING (UINT64_C(1) << 62)
+
 /* A command or transaction in the log. */
 struct apply_position {
     uint64_t index, hash; /* of the entry */

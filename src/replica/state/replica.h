@@ -30,6 +30,7 @@
 #include "storages/structures/source_state.h"
 
 struct command_registry;
+struct vector_kernels;
 
 struct replica_moment {
     uint64_t now_us;
@@ -138,6 +139,21 @@ struct client_memory_limit {
         largest_bytes; /* of the largest client's charge, which do not count toward the total */
 };
 
+/* For search indexes: storages/search_index/host.h. Any member may be NULL or 0. */
+struct search_config {
+    const struct vector_kernels *kernels;
+    bool (*has_room)(void *driver, uint64_t bytes);
+    bool (*may_grow)(void *driver, uint64_t bytes);
+    const char *crashing_index; /* for tests and drills: indexing for it fails an assertion */
+    /* For tests: indexing counts as so many times slower, so that a few keys are a large backlog.
+     * At most 10,000. */
+    uint32_t slowdown;
+    uint32_t planted; /* enum search_planted */
+    /* The driver calls replica_search_end_iteration(), because it ends several turns in one
+     * event-loop iteration. */
+    bool ends_iterations;
+};
+
 struct replica_config {
     struct raft_config raft; /* its members: the founding's configuration */
     uint64_t node_uuid[2];
@@ -192,6 +208,7 @@ struct replica_config {
     uint32_t planted_source;  /* enum source_planted */
     uint32_t planted_witness; /* enum witness_planted */
     struct shard_config shards;
+    struct search_config search;
 
     /* The driver's admission check (session/admission.c). NULL: it admits every command. */
     struct verdict (*admit)(struct session *session, const struct command *command);
@@ -202,8 +219,8 @@ struct replica_config {
      * decides when commands run. NULL: never. */
     bool (*turn_is_long)(const struct session *session);
     /* A monotonic clock that times each entry and the load of a snapshot. It only decides when a
-     * snapshot is due (replica_snapshot_limits.replay_ms), and how many entries one event-loop
-     * iteration applies. NULL: they take no time. */
+     * snapshot is due (replica_snapshot_limits.replay_ms), how much one event-loop iteration
+     * applies and indexes, and when a search query times out. NULL: they take no time. */
     uint64_t (*apply_clock_us)(void);
     /* The bytes that the driver holds for a client. NULL: none. */
     size_t (*driver_memory)(const struct session *session);

@@ -26,6 +26,8 @@
 struct table;
 struct rdb_reader;
 struct replay;
+struct request;
+struct search_host;
 struct shard_links;
 struct shard_relay;
 struct snapshot_skim;
@@ -575,9 +577,17 @@ struct admin_requests {
     uint64_t next_operation;
 };
 
+/* What earlier folders need of search/search_internal.h. */
+struct search_link {
+    struct search_host *host; /* owned */
+    bool has_work;            /* the next iteration should follow at once */
+    bool holds_apply;         /* until indexing has caught up with the writes */
+};
+
 /* Calls into later folders, where the recursion is real: the core's output starts work there, and
  * that work steps the core again. replica_create() sets them. Only `published` is called per
- * command, and only with several shards; `begin_answer` for each blocked client that is served. */
+ * command, and only with several shards; `begin_answer` for each blocked client that is served. The
+ * last two are for search queries, scripts, and the other commands of clients that query. */
 struct replica_callbacks {
     void (*snapshot_installed)(struct replica *replica);
     /* For the core, or for a halted node. */
@@ -586,6 +596,10 @@ struct replica_callbacks {
     void (*members_changed)(struct replica *replica);
     void (*published)(void *replica, struct bytes channel, struct bytes text);
     struct waiter_answer (*begin_answer)(void *replica, const struct waiter_client *client);
+    struct verdict (*admit_query)(struct replica *replica, struct session *session,
+                                  const struct request *request);
+    /* Runs the call. Returns false if it is deferred: its output does not count. */
+    bool (*run_query)(struct replica *replica, struct session *session, struct command_call *call);
 };
 
 struct replica {
@@ -694,6 +708,7 @@ struct replica {
     struct session_list asking;  /* whose LOCAL commands have no answer yet: asked now and then */
 
     struct admin_requests admin;
+    struct search_link search;
 
     /* Other shards: node-local, owned, and NULL until they are needed. */
     struct shard_links *shard_links;

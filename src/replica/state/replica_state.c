@@ -7,6 +7,7 @@
 #include "storages/acl/users.h"
 #include "storages/cluster/shard_planted.h"
 #include "storages/scripts/scripts.h"
+#include "storages/search_index/indexes.h"
 
 enum {
     ARGS_KEPT = 4096, /* room for arguments from one turn to the next */
@@ -141,6 +142,7 @@ void replica_set_storages(struct replica *replica, struct storages *storages) {
     if (replica->config.witness_users.size > 0)
         CHECK(storages_restore_users(storages, replica->config.witness_users));
     storages_lend_region(storages, replica->config.script_region);
+    indexes_set_host(storages, replica->search.host);
     storages_plant_shard_bugs(storages, replica->config.shards.planted);
     emitter_lend_origins(storages_emitter(storages),
                          (struct origin_lookup){node_of_origin, &replica->origins});

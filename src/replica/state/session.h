@@ -91,6 +91,17 @@ struct session_memory {
     bool no_evict;  /* CLIENT NO-EVICT; the driver sets it and calls replica_client_recount() */
 };
 
+/* A client's search queries: search/search_internal.h. A position counts the entries of the reply
+ * queue, like `pending_popped`. */
+struct session_queries {
+    bool has_sent;         /* ever */
+    bool is_deferred;      /* the first entry of the reply queue is a query that runs later */
+    bool awaits_backlog;   /* that is the reason */
+    uint64_t queued_until; /* the position after its last query */
+    uint64_t due_until;    /* a query before this position has waited for a tick */
+    int64_t due_ms;        /* and needs only the expiries up to this log time */
+};
+
 struct session {
     uint64_t id;  /* CLIENT ID: unique on this node while the process lives */
     void *owner;  /* the driver's object */
@@ -137,6 +148,8 @@ struct session {
         watches_open;  /* WATCHes without an answer: if one is refused, nobody can tell either */
     struct buffer own; /* a watched group's commands that are this node's affair, encoded */
     size_t own_consumed;
+
+    struct session_queries queries; /* (replica) */
 
     uint8_t tracking;         /* (replica) bits of enum tracking_flag; 0: off */
     uint64_t tracking_target; /* (replica) the client that hears in its place; 0: it does itself */
@@ -197,6 +210,18 @@ static inline bool session_may_end(const struct session *session) {
 /* Its next command waits for the end of CLIENT PAUSE. */
 static inline bool session_is_stopped(const struct session *session) {
     return session->wait.reason == REASON_CLIENT_PAUSE;
+}
+
+/* Its first unanswered command waits until a search index is up to date. */
+static inline bool session_awaits_index(const struct session *session) {
+    return session->queries.awaits_backlog ||
+           (session->wait.reason == REASON_INDEX_BACKLOG && session->pending_count == 0);
+}
+
+/* Whether it waits for something that may take arbitrarily long: flag `b` of CLIENT LIST. */
+static inline bool session_is_blocked(const struct session *session) {
+    return session->is_parked || session->waits_locally || session_is_stopped(session) ||
+           session_awaits_index(session);
 }
 
 /* Once it is logged in as whoever it is until then. */

@@ -30,6 +30,7 @@ enum verdict_reason {
     REASON_ROUTING,           /* cluster clients act on the error's prefix, such as MOVED */
     REASON_SLOT_MIGRATION,    /* its slot is being handed over */
     REASON_CLIENT_PAUSE,
+    REASON_INDEX_BACKLOG, /* a query of this client waits until its search index is up to date */
 };
 
 /* Small enough to be returned in registers. */

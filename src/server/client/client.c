@@ -216,11 +216,13 @@ void clients_close_all(struct server *server) {
         close_now(server->clients);
 }
 
-/* Nothing is owed to this client any more. One that waits for a key, or for the end of CLIENT
- * PAUSE, is gone when it sends no more, as in Redis. */
+/* Nothing is owed to this client any more. One that waits for a key, a search index or the end of
+ * CLIENT PAUSE is gone when it sends no more, as in Redis. */
 static bool is_answered(struct client *client) {
     const struct session *session = client->session;
     if (session->is_parked) return true;
+    if (session_awaits_index(session))
+        return session->output.size == 0 && !client_is_sending(client);
     bool has_requests = session->paused && !session_is_stopped(session);
     return session->pending_count == 0 && session->output.size == 0 && !has_requests &&
            session->unsealed_writes == 0 && !client_is_sending(client);
@@ -916,7 +918,8 @@ static bool is_timed_out(const struct client *client, uint64_t now_us) {
     uint64_t timeout_s = (uint64_t)CONFIG_NUMBER(config, TIMEOUT);
     uint64_t unauthenticated_s = (uint64_t)CONFIG_NUMBER(config, UNAUTHENTICATED_TIMEOUT);
     bool waits = client->session->monitors || client_class(client) != CONFIG_CLASS_NORMAL ||
-                 client->session->pending_count > 0 || client->session->dirty;
+                 client->session->pending_count > 0 || client->session->dirty ||
+                 session_awaits_index(client->session);
     if (timeout_s != 0 && !waits && idle_s > timeout_s) return true;
     return client->unauthenticated && unauthenticated_s != 0 &&
            (now_us - client->opened_us) / 1000000 >= unauthenticated_s;
@@ -978,8 +981,7 @@ void client_append_flags(const struct client *client, struct buffer *out) {
     if (client->is_replica) buffer_append_byte(out, 'S');
     if (client_class(client) == CONFIG_CLASS_PUBSUB) buffer_append_byte(out, 'P');
     if (session->in_multi) buffer_append_byte(out, 'x');
-    if (session->is_parked || session->waits_locally || session_is_stopped(session))
-        buffer_append_byte(out, 'b');
+    if (session_is_blocked(session)) buffer_append_byte(out, 'b');
     if (session->tracking != 0) buffer_append_byte(out, 't');
     if (session->tracking & TRACKING_BROKEN) buffer_append_byte(out, 'R');
     if (session->tracking & TRACKING_BROADCAST) buffer_append_byte(out, 'B');

@@ -112,6 +112,14 @@ static int64_t room_with_eviction(struct evictor *evictor, int64_t max, int64_t 
     return evictor->tolerated + margin - surplus;
 }
 
+/* The backlog is indexed soon, and its estimate may be too high. So writes wait for that instead of
+ * being refused. */
+static void reserve_for_indexes(const struct server *server, struct replica_memory *memory) {
+    bool had_room = memory->room_bytes >= 0;
+    memory->room_bytes -= (int64_t)server->indexes.expected_bytes;
+    memory->evicts |= had_room && memory->room_bytes < 0;
+}
+
 void evictor_report(struct evictor *evictor) {
     struct server *server = evictor->server;
     int64_t max = config_maxmemory(&server->config);
@@ -128,7 +136,17 @@ void evictor_report(struct evictor *evictor) {
         .has_eviction = evictor->asks != NULL,
     };
     if (memory.evicts) memory.room_bytes = room_with_eviction(evictor, max, -memory.room_bytes);
+    reserve_for_indexes(server, &memory);
     replica_report_memory(server->replica, &memory);
+}
+
+/* Evicting a key also frees its part of the search indexes, which may be far larger than the key.
+ */
+static uint64_t keys_part(const struct server *server, uint64_t surplus, uint64_t used) {
+    uint64_t indexes = server->indexes.bytes - server->indexes.reclaimable_bytes;
+    if (indexes == 0) return surplus;
+    uint64_t keys = used > indexes ? used - indexes : 0;
+    return 1 + (uint64_t)((unsigned __int128)surplus * keys / used);
 }
 
 static void make_room(struct evictor *evictor) {
@@ -140,7 +158,7 @@ static void make_room(struct evictor *evictor) {
     if (!is_full || !server->room_is_made || evictor->asks != NULL) return;
     /* What is deleted and takes long to free comes first: that may be enough. */
     if (!storages_free_some(replica_storages(server->replica), FREE_FIRST) && leads(server))
-        choose(evictor, used - max, now_us);
+        choose(evictor, keys_part(server, used - max, used), now_us);
 }
 
 void evictor_look(struct evictor *evictor) {

@@ -5,6 +5,7 @@
 #include "src/server/cluster/readiness.h"
 
 #include "base/memory.h"
+#include "src/replica/search/search.h"
 #include "src/replica/state/availability.h"
 
 enum { GRACE_ELECTIONS = 2 };
@@ -12,6 +13,7 @@ enum { GRACE_ELECTIONS = 2 };
 struct readiness {
     bool is_watched;   /* it has been evaluated, so the read index is renewed */
     bool has_applied;  /* a read index, since the start */
+    bool has_indexed;  /* the search indexes were current once since the data was loaded */
     uint64_t barrier;  /* the pending read index; 0: none */
     uint64_t began_us; /* when the last one was requested */
     uint64_t waited_us, tended_us;
@@ -46,8 +48,21 @@ static bool has_started(const struct server *server) {
     return replica_is_witness(server->replica) ? server->ready_announced : server->has_served;
 }
 
+/* Later scans do not count: FT.CREATE starts one on all nodes at once. */
+static void await_indexes(const struct server *server, struct readiness *readiness) {
+    if (replica_is_unloaded(server->replica))
+        readiness->has_indexed = false;
+    else if (!readiness->has_indexed && readiness->has_applied)
+        readiness->has_indexed = replica_search_is_current(server->replica);
+}
+
+bool readiness_awaits_indexes(const struct server *server) {
+    return !server->readiness->has_indexed && !replica_search_is_current(server->replica);
+}
+
 void readiness_tend(struct server *server) {
     struct readiness *readiness = server->readiness;
+    await_indexes(server, readiness);
     if (readiness->barrier != 0) await_read_index(server, readiness);
     if (readiness->barrier != 0 || !has_started(server)) return;
     if (readiness->has_applied) {
@@ -98,6 +113,10 @@ static bool can_commit(const struct server *server) {
     return outage != OUTAGE_DISKS && outage != OUTAGE_NO_COMMIT;
 }
 
+static bool has_built_indexes(const struct server *server) {
+    return !readiness_awaits_indexes(server);
+}
+
 static bool is_not_stopping(const struct server *server) {
     return server->stop_phase == STOP_NONE;
 }
@@ -106,13 +125,9 @@ static const struct {
     const char *name;
     bool (*passes)(const struct server *server);
 } checks[] = {
-    {"serving", is_serving},
-    {"disk", has_working_disk},
-    {"voter", is_voter},
-    {"leader", has_leader},
-    {"read_index", has_fresh_read_index},
-    {"commit", can_commit},
-    {"not_stopping", is_not_stopping},
+    {"serving", is_serving},        {"disk", has_working_disk},           {"voter", is_voter},
+    {"leader", has_leader},         {"read_index", has_fresh_read_index}, {"commit", can_commit},
+    {"indexes", has_built_indexes}, {"not_stopping", is_not_stopping},
 };
 _Static_assert(COUNT_OF(checks) == READINESS_CHECK_COUNT, "the report has a place for each check");
 

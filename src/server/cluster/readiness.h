@@ -6,7 +6,7 @@
 
 #include "src/server/state/server_state.h"
 
-enum { READINESS_CHECK_COUNT = 7 };
+enum { READINESS_CHECK_COUNT = 8 };
 
 struct readiness_check {
     const char *name; /* a constant, such as "leader" */
@@ -25,6 +25,9 @@ struct readiness_report {
  * call on, the node requests a read index once per election timeout. An election that takes less
  * than two election timeouts does not change the result. */
 struct readiness_report readiness_evaluate(struct server *server);
+
+/* Whether the node is building its search indexes after a start or a snapshot from the leader. */
+bool readiness_awaits_indexes(const struct server *server);
 
 struct readiness *readiness_create(void);
 void readiness_destroy(struct readiness *readiness); /* NULL is allowed. */

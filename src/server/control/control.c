@@ -1,6 +1,7 @@
 /* control.c: see control.h. */
 #include "src/server/control/control.h"
 
+#include "src/replica/search/search.h"
 #include "src/replica/session/tracking.h"
 #include "src/server/acl/auth_cache.h"
 #include "src/server/client/client.h"
@@ -30,6 +31,7 @@ void server_tell_unfit(struct server *server) {
 
 void server_reset_statistics(struct server *server) {
     server->commands_before += clients_commands_processed(server);
+    *replica_search_statistics(server->replica) = (struct search_statistics){0};
     server->errors_before = replica_statistics(server->replica)->error_replies;
     observer_reset(server->observer);
     disk_reset_sync_times(server->disk);

@@ -231,6 +231,15 @@ static struct health describe_unreachable_shards(const struct health_facts *fact
 
 /* The cluster has a leader, and all members are in order. */
 static struct health assess_resources(const struct health_facts *facts) {
+    if (facts->has_disabled_index)
+        return (struct health){
+            "warning", "A search index is disabled on this node, because indexing crashed twice.",
+            "Read the server log for the cause, then restart the node to try again.",
+            "operate/search-indexes.md"};
+    if (facts->has_oversized_index)
+        return (struct health){"warning", "A search index does not fit in this node's memory.",
+                               "Delete keys, raise the memory limit, or drop the index.",
+                               "operate/search-indexes.md"};
     if (facts->is_disk_low)
         return (struct health){"warning", "This node's disk is almost full.",
                                "Free disk space or enlarge the volume.", "operate/disks.md"};
@@ -405,6 +414,10 @@ struct health health_assess(const struct health_facts *facts) {
         return (struct health){"starting", "This node is a learner and is catching up.",
                                "No action is needed. It becomes a voter automatically.",
                                "operate/membership.md"};
+    if (facts->awaits_indexes)
+        return (struct health){"starting", "This node is building its search indexes.",
+                               "No action is needed. It serves keys, and queries wait.",
+                               "operate/search-indexes.md"};
     if (!facts->is_ready)
         return (struct health){"starting", "This node is catching up with the leader.",
                                "If this lasts, check its disk and its connection to the leader.",

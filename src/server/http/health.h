@@ -34,6 +34,9 @@ struct health_facts {
     uint32_t catching_up, being_replaced;
     bool is_catching_up;             /* this node is one of them, and knows a leader */
     struct catch_up_status catch_up; /* the flags that any of them has */
+    /* Search indexes on this node. */
+    bool awaits_indexes; /* it is not ready before they are built */
+    bool has_disabled_index, has_oversized_index;
     /* With several shards. */
     uint32_t unreachable_shards, unavailable_slots;
     bool is_forgotten, has_unconfirmed_slots, has_failed_migration;

@@ -100,7 +100,8 @@ static void sample_round_trips(struct http *http) {
 
 /* Completes the observation, whose readiness is already set. */
 static void observe(struct http *http) {
-    const struct bytes sections[] = {BYTES("default"), BYTES("commandstats"), BYTES("raft")};
+    const struct bytes sections[] = {BYTES("default"), BYTES("commandstats"), BYTES("raft"),
+                                     BYTES("search")};
     struct observation *now = &http->observation;
     http->info_text.size = 0;
     info_print(http->server, sections, COUNT_OF(sections), &http->info_text);

@@ -184,8 +184,11 @@ static void put_health(const struct observation *now, const struct charts *chart
         .source = source_health(storages_source(replica_storages(server->replica))),
         .lacks_space = replica_lacks_space(server->replica),
         .refuses_writes = server->write_refusal != NULL,
-        .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
-        .is_out_of_memory = server->over_memory,
+        .is_disk_low = now->volume.free_bytes<
+            now->volume.size_bytes / DISK_LOW_DIVISOR, .is_out_of_memory = server->over_memory,
+            .awaits_indexes = readiness_awaits_indexes(server),
+            .has_disabled_index = info_values_number(&now->info, "search_indexes_disabled")> 0,
+        .has_oversized_index = info_values_number(&now->info, "search_indexes_out_of_memory") > 0,
         .has_failed_save =
             bytes_equal(info_values_text(&now->info, "rdb_last_bgsave_status"), BYTES("err")),
         .has_expiring_certificate =
@@ -258,6 +261,25 @@ static void put_witness(const struct server *server, struct buffer *out) {
     put_number(out, "snapshot_source", witness.source);
     put_number(out, "scrubs", witness.scrubs);
     put_number(out, "scrub_errors", witness.scrub_errors);
+    buffer_append_byte(out, '}');
+}
+
+/* Sums only: the page needs no login, so it shows no index's name. */
+static void put_search(const struct info_values *info, struct buffer *out) {
+    static const char *const numbers[][2] = {
+        {"indexes", "search_number_of_indexes"},
+        {"scanning", "search_indexes_scanning"},
+        {"out_of_memory", "search_indexes_out_of_memory"},
+        {"disabled", "search_indexes_disabled"},
+        {"documents", "search_total_num_docs_in_indexes"},
+        {"backlog_keys", "search_backlog_keys"},
+        {"waiting_clients", "search_waiting_clients"},
+        {"memory_bytes", "search_used_memory_indexes"},
+    };
+    if (info_values_number(info, "search_number_of_indexes") == 0) return;
+    put_raw(out, "search", "{");
+    for (size_t i = 0; i < COUNT_OF(numbers); i++)
+        put_number(out, numbers[i][0], info_values_number(info, numbers[i][1]));
     buffer_append_byte(out, '}');
 }
 
@@ -465,6 +487,7 @@ void status_json_write(const struct observation *now, const struct charts *chart
     put_node(now, out);
     put_witness(now->server, out);
     put_source(now->server->replica, out);
+    put_search(&now->info, out);
     put_shards(now, out);
     put_catch_ups(now->server, out);
     put_raw(out, "members", "[");

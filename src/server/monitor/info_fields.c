@@ -31,6 +31,7 @@
 #include "src/server/psync/link.h"
 #include "src/server/psync/psync.h"
 #include "src/server/replication/source.h"
+#include "src/server/search/search_info.h"
 #include "src/server/state/process_memory.h"
 #include "storages/command/module_table.h"
 #include "storages/emitter/emitter.h"
@@ -1110,6 +1111,12 @@ static void print_modules(const struct info_facts *facts, struct buffer *out) {
 
 static const struct info_field module_fields[] = {LINES(print_modules)};
 
+static void print_search(const struct info_facts *facts, struct buffer *out) {
+    search_info_print(facts->server, out);
+}
+
+static const struct info_field search_fields[] = {LINES(print_search)};
+
 static void print_shard_id(const struct info_facts *facts, struct buffer *out) {
     buffer_append_format(out, "%s", facts->shards.id);
 }
@@ -1273,6 +1280,7 @@ const struct info_section info_sections[] = {
     {"Latencystats", FIELDS(latency_fields), .is_default = false},
     {"Cluster", FIELDS(cluster_fields), .is_default = true},
     {"Keyspace", FIELDS(keyspace_fields), .is_default = true},
+    {"Search", FIELDS(search_fields), .is_default = false},
     {"Raft", FIELDS(raft_fields), .is_default = false},
 };
 
@@ -1307,7 +1315,6 @@ void info_gather(struct server *server, struct info_facts *facts) {
     for (const struct client *client = server->clients; client != NULL; client = client->next) {
         facts->pubsub_clients += client_class(client) == CONFIG_CLASS_PUBSUB;
         const struct session *session = client->session;
-        facts->blocked_clients +=
-            session->is_parked || session->waits_locally || session_is_stopped(session);
+        facts->blocked_clients += session_is_blocked(session);
     }
 }

@@ -75,6 +75,10 @@ static uintptr_t instruction_of(const ucontext_t *context) {
 static void describe_command(struct line *line) {
     const struct apply_marker *marker = watched.marker;
     if (marker == NULL || marker->running == 0) return;
+    if (marker->index == APPLY_MARKER_INDEXING) {
+        put(line, ", indexing keys for search");
+        return;
+    }
     const struct command *command = command_by_id(watched.registry, (uint16_t)marker->command);
     put(line, ", applying command '");
     put(line, command == NULL ? "?" : command->name);

@@ -3,6 +3,7 @@
 
 #include "base/chunk.h"
 #include "src/lua/runner.h"
+#include "src/replica/search/search.h"
 #include "src/server/io_threads/io_threads.h"
 #include "src/server/os/memory_usage.h"
 #include "src/server/state/output_limits.h"
@@ -93,10 +94,11 @@ static uint64_t data_memory(const struct server *server) {
 }
 
 uint64_t server_counted_memory(const struct server *server) {
-    return difference(data_memory(server), smaller(images_size(server), image_reserve(server)));
+    uint64_t images = smaller(images_size(server), image_reserve(server));
+    return difference(data_memory(server), images + server->indexes.reclaimable_bytes);
 }
 
-static void measure_memory(struct server *server) {
+void process_memory_measure(struct server *server) {
     struct view_memory view = {0};
     if (server->replica != NULL) {
         view = view_measure_memory(replica_storages(server->replica));
@@ -119,6 +121,16 @@ static void measure_memory(struct server *server) {
     server->transient_memory = memory_transient() + server->ring_bytes + view.copied + view.kept;
     uint64_t kept_max = server_transient_limits(server).snapshot_bytes;
     server->keeps_too_much = view.kept > kept_max && server_is_short_of_memory(server);
+}
+
+/* Not inside a command, unlike the measurement above. */
+static void measure_indexes(struct server *server) {
+    struct index_report report = {0};
+    if (replica_search_has_keys(server->replica))
+        report = indexes_report(replica_storages(server->replica), NULL);
+    server->indexes.bytes = report.memory;
+    server->indexes.reclaimable_bytes = report.reclaimable_memory;
+    server->indexes.expected_bytes = report.backlog_memory;
 }
 
 /* --- releasing -------------------------------------------------------------------------------- */
@@ -165,7 +177,7 @@ static struct client_memory_limit limit_for_clients(struct server *server) {
 
 void server_note_client_growth(void *driver, struct client_memory_limit *limit) {
     struct server *server = driver;
-    measure_memory(server);
+    process_memory_measure(server);
     return_free_pages(server);
     *limit = limit_for_clients(server);
 }
@@ -181,7 +193,7 @@ void server_limit_snapshot(const struct server *server) {
  * What clients and replicas have taken of that memory since then is taken back. */
 static void make_room(void *driver, uint64_t bytes) {
     struct server *server = driver;
-    measure_memory(server);
+    process_memory_measure(server);
     server->footprint += bytes;
     server_limit_snapshot(server);
     struct backlog *backlog = effects_backlog(storages_effects(replica_storages(server->replica)));
@@ -206,14 +218,20 @@ bool process_memory_look_is_due(const struct server *server, uint64_t now_us) {
            growth > server->growth_at_look + ROOM_PER_INTERVAL;
 }
 
+bool process_memory_can_evict(const struct server *server) {
+    const struct storages *storages = replica_storages(server->replica);
+    return eviction_is_enabled(storages) && eviction_has_candidate(storages);
+}
+
 void server_look_at_memory(struct server *server) {
     uint64_t max = maxmemory_of(server);
-    measure_memory(server);
+    process_memory_measure(server);
     if (server->replica == NULL) return;
+    measure_indexes(server);
     server->growth_at_look = storages_meter(replica_storages(server->replica))->growth;
-    if (max != 0 && shorten_tail(server, max)) measure_memory(server);
+    if (max != 0 && shorten_tail(server, max)) process_memory_measure(server);
     if (max != 0 && server_counted_memory(server) > max && shrink_images(server))
-        measure_memory(server);
+        process_memory_measure(server);
     return_free_pages(server);
     bool is_full = max != 0 && server_counted_memory(server) > max;
     const struct storages *storages = replica_storages(server->replica);

@@ -142,6 +142,14 @@ struct cluster_setup {
     bool wants_replica;
 };
 
+/* The search indexes, as of the last look at memory (process_memory.h). */
+struct index_memory {
+    uint64_t bytes;
+    uint64_t reclaimable_bytes; /* of those: they belong to deleted keys and dropped indexes */
+    uint64_t expected_bytes;    /* for written keys that are not indexed yet */
+    uint64_t measured_us;       /* search/search_setup.c */
+};
+
 struct server {
     struct ev_loop *loop;
     struct config config;
@@ -252,6 +260,7 @@ struct server {
     uint64_t clients_memory, threads_memory; /* likewise: sessions, and I/O threads */
     uint64_t arriving_memory; /* in both the log's and the clients': large arguments being read */
     uint64_t clients_memory_max;
+    struct index_memory indexes;
     uint64_t ring_bytes; /* of snapshot threads, as of the end of the last iteration */
     bool keeps_too_much; /* a snapshot keeps deleted data, and the process has no memory for that */
     uint64_t startup_memory;

@@ -278,6 +278,28 @@ function renderShards({ node, shards = [], migrations = [] }) {
   patch(byId("migrations"), migrations.map((job) => migrationRow(job, node)));
 }
 
+// --- search indexes ---
+
+function searchCondition({ disabled, out_of_memory, scanning }) {
+  if (disabled) return ["critical", `${integer(disabled)} disabled`];
+  if (out_of_memory) return ["critical", `${integer(out_of_memory)} out of memory`];
+  return scanning ? ["starting", `Building ${integer(scanning)}`] : ["ok", "Ready"];
+}
+
+function renderSearch({ search }) {
+  byId("search").hidden = !search;
+  if (!search) return;
+  const [tone, condition] = searchCondition(search);
+  const waiting = search.waiting_clients ? ` · ${integer(search.waiting_clients)} waiting` : "";
+  const cell = (label, text) => html("td", { class: "number", "data-label": label }, text);
+  patch(byId("indexes"), [html("tr", {},
+    html("td", {}, html("b", {}, `${integer(search.indexes)} ${search.indexes === 1 ? "index" : "indexes"}`)),
+    html("td", {}, html("span", { class: `pill ${tone}` }, condition)),
+    cell("Documents", exact(search.documents)),
+    cell("Backlog", `${count(search.backlog_keys)} keys${waiting}`),
+    cell("Memory", bytes(search.memory_bytes)))]);
+}
+
 // --- charts ---
 
 const WIDTH = 1000, HEIGHT = 100;
@@ -419,6 +441,7 @@ function render(status) {
   renderFigures(status);
   renderMembers(status);
   renderShards(status);
+  renderSearch(status);
   renderRedisLinks(status);
   renderCharts();
   renderSlowCommands(status);

@@ -1,0 +1,75 @@
+/* background.c: indexes in slices, one in each event-loop iteration.
+ *
+ * Indexing a key can take much longer than writing it, so slices alone may never catch up. While a
+ * client waits, or while the backlog is large, the keys that an iteration marks become a debt. It
+ * is paid in longer slices, and the apply pauses until it is. */
+#include "src/replica/search/search_internal.h"
+#include "storages/search_schema/schema_set.h"
+
+enum {
+    SLICE_US = 1000,
+    SLICE_IN_DEBT_US = 3000,
+    STEP_US = 100, /* between two looks at the clock */
+    LARGE_BACKLOG_US = 200 * 1000,
+    UNAWAITED_DEBT_MAX_US = 100 * 1000, /* for one iteration */
+};
+
+/* A single burst of writes causes no debt, because nothing was behind before it. */
+static void add_debt(struct node_search *search, struct storages *storages) {
+    const struct replica *replica = search->replica;
+    uint64_t backlog = indexes_backlog(storages, NULL), before = search->backlog_left;
+    if (before == 0 || backlog <= before || search->scan_count != indexes_scan_count(storages))
+        return;
+    uint64_t marked = backlog - before, most = search_units(replica, UNAWAITED_DEBT_MAX_US);
+    if (search->is_awaited)
+        search->debt += 2 * marked;
+    else if (before > search_units(replica, LARGE_BACKLOG_US))
+        search->debt += marked < most ? marked : most;
+}
+
+/* Returns true if more is left to do. Without a clock, time is estimated from the backlog. */
+static bool run_slice(struct node_search *search, struct storages *storages, uint64_t began_us) {
+    struct replica *replica = search->replica;
+    uint64_t step = search_units(replica, STEP_US);
+    uint64_t elapsed_us = 0;
+    bool has_more = true;
+    while (has_more && elapsed_us < (search->debt > 0 ? SLICE_IN_DEBT_US : SLICE_US)) {
+        uint64_t before = search->backlog_left;
+        has_more = indexes_work(storages, step);
+        search->backlog_left = indexes_backlog(storages, NULL);
+        /* One key can take longer than a step. */
+        uint64_t done = before > search->backlog_left + step ? before - search->backlog_left : step;
+        search->debt -= search->debt < done ? search->debt : done;
+        elapsed_us = search->host.now_us == NULL ? elapsed_us + STEP_US * done / step
+                                                 : replica_work_clock_us(replica) - began_us;
+    }
+    return has_more;
+}
+
+static bool index_some(struct replica *replica) {
+    struct node_search *search = search_of(replica);
+    struct storages *storages = replica->storages;
+    bool may_work = replica_search_has_keys(replica) && !replica->stopping;
+    if (LIKELY(schemas_count(storages) == 0) || !may_work) {
+        search->backlog_left = 0;
+        /* A dropped index may still have to be freed. */
+        return may_work && indexes_work(storages, search_units(replica, SLICE_US));
+    }
+    add_debt(search, storages);
+    search->backlog_left = indexes_backlog(storages, NULL);
+    bool is_indexing = search->backlog_left > 0;
+    uint64_t began_us = replica_work_clock_us(replica);
+    bool has_more = run_slice(search, storages, began_us);
+    if (is_indexing) search->statistics.indexing_us += replica_work_clock_us(replica) - began_us;
+    search->scan_count = indexes_scan_count(storages);
+    return has_more;
+}
+
+void replica_search_end_iteration(struct replica *replica) {
+    struct node_search *search = search_of(replica);
+    bool has_more = index_some(replica);
+    if (!has_more || search->backlog_left == 0) search->debt = 0;
+    replica->search.holds_apply = search->debt > 0;
+    search_review_crashes(replica);
+    replica->search.has_work = search_resume_queries(replica) || has_more;
+}

@@ -1,0 +1,97 @@
+/* crashes.c: counts crashes while indexing, and keeps them apart from those of the apply.
+ *
+ * While the node indexes, the apply marker names an entry that no log reaches, with the hash of the
+ * index's name. The next process counts a crash at that position like any other. */
+#include "base/hash.h"
+#include "src/replica/search/search_internal.h"
+#include "storages/search_schema/schema_set.h"
+
+static uint64_t hash_of(struct bytes name) {
+    return hash_bytes(name, 0);
+}
+
+static bool is_of_indexing(const struct apply_crash *crash) {
+    return crash->count > 0 && crash->position.index == APPLY_MARKER_INDEXING;
+}
+
+/* --- the marker ------------------------------------------------------------------------------- */
+
+/* The process can end between any two stores, so nothing runs while the position changes. */
+static void move_marker(struct replica *replica, struct apply_position position) {
+    struct apply_marker *marker = replica->halt.marker;
+    replica_mark_running(replica, 0);
+    marker->index = position.index;
+    marker->hash = position.hash;
+    replica_mark_running(replica, position.record);
+}
+
+void search_note_indexing(struct search_host *host, const struct bytes *name) {
+    struct node_search *search = search_of_host(host);
+    struct replica *replica = search->replica;
+    const struct apply_marker *marker = replica->halt.marker;
+    if (!search->is_indexing)
+        search->before_indexing =
+            (struct apply_position){marker->index, marker->hash, marker->running};
+    search->is_indexing = name != NULL;
+    if (name == NULL) {
+        move_marker(replica, search->before_indexing);
+        return;
+    }
+    move_marker(replica, (struct apply_position){APPLY_MARKER_INDEXING, hash_of(*name), 1});
+    const char *crashing_index = replica->config.search.crashing_index;
+    CHECK(crashing_index == NULL || !bytes_equal(*name, bytes_of_text(crashing_index)));
+}
+
+void search_mark_query(struct node_search *search) {
+    search->running_before_query = search->replica->halt.marker->running;
+    if (search->running_before_query != 0) replica_mark_running(search->replica, 0);
+}
+
+void search_unmark_query(struct node_search *search) {
+    if (search->running_before_query != 0)
+        replica_mark_running(search->replica, search->running_before_query);
+}
+
+/* --- earlier crashes -------------------------------------------------------------------------- */
+
+bool search_is_disabled(struct search_host *host, struct bytes name) {
+    const struct apply_marker *marker = search_of_host(host)->replica->halt.marker;
+    for (uint32_t i = 0; i < APPLY_MARKER_CRASHES; i++) {
+        const struct apply_crash *crash = &marker->crashes[i];
+        if (is_of_indexing(crash) && crash->position.hash == hash_of(name))
+            return crash->count >= HALT_AFTER_CRASHES;
+    }
+    return false;
+}
+
+/* A process that is killed from outside is often indexing. Such crashes must not add up over the
+ * months, so a single one is forgotten when the index has been built. */
+static bool is_obsolete(struct storages *storages, const struct apply_crash *crash) {
+    for (uint32_t i = 0; i < schemas_count(storages); i++) {
+        const struct schema *schema = schemas_at(storages, i);
+        if (hash_of(schema->name) == crash->position.hash)
+            return crash->count < HALT_AFTER_CRASHES && indexes_backlog(storages, schema) == 0;
+    }
+    return true;
+}
+
+/* The definition, or the key that caused the crash, may be in an entry that is not applied yet. */
+static bool has_caught_up(struct replica *replica) {
+    struct node_search *search = search_of(replica);
+    if (!replica_search_has_keys(replica) || !replica_serves(replica)) return false;
+    if (search->crash_barrier == 0) search->crash_barrier = replica_barrier_begin(replica);
+    return replica_barrier_is_passed(replica, search->crash_barrier);
+}
+
+void search_review_crashes(struct replica *replica) {
+    for (uint32_t i = 0; i < APPLY_MARKER_CRASHES; i++) {
+        struct apply_crash *crash = &replica->halt.marker->crashes[i];
+        if (UNLIKELY(is_of_indexing(crash)) && has_caught_up(replica) &&
+            is_obsolete(replica->storages, crash))
+            crash->count = 0;
+    }
+}
+
+void search_forget_crashes(struct replica *replica) {
+    apply_marker_forget(replica->halt.marker, APPLY_MARKER_INDEXING);
+}

@@ -1,0 +1,75 @@
+/* host.c: creates the node's struct search_host, and reports on its indexes. */
+#include "base/memory.h"
+#include "base/table.h"
+#include "src/replica/search/search_internal.h"
+#include "storages/search_schema/schema_set.h"
+
+static uint64_t now_us(struct search_host *host) {
+    return replica_work_clock_us(search_of_host(host)->replica);
+}
+
+static bool has_room(struct search_host *host, uint64_t bytes) {
+    const struct replica_config *config = &search_of_host(host)->replica->config;
+    return config->search.has_room(config->driver, bytes);
+}
+
+static bool may_grow(struct search_host *host, uint64_t bytes) {
+    const struct replica_config *config = &search_of_host(host)->replica->config;
+    return config->search.may_grow(config->driver, bytes);
+}
+
+void search_create(struct replica *replica) {
+    const struct replica_config *config = &replica->config;
+    struct node_search *search = memory_allocate_zeroed(sizeof(*search));
+    search->replica = replica;
+    search->host = (struct search_host){
+        .kernels = config->search.kernels,
+        /* That bug begins with the first snapshot that is installed. */
+        .planted = config->search.planted & ~(uint32_t)SEARCH_PLANTED_SKIP_RESCAN,
+        .now_us = config->apply_clock_us == NULL ? NULL : now_us,
+        .has_room = config->search.has_room == NULL ? NULL : has_room,
+        .may_grow = config->search.may_grow == NULL ? NULL : may_grow,
+        .note_indexing = search_note_indexing,
+        .is_disabled = search_is_disabled,
+        .begin_query = search_begin_query,
+        .end_query = search_end_query,
+    };
+    replica->search.host = &search->host;
+}
+
+void search_destroy(struct replica *replica) {
+    memory_release(search_of(replica));
+}
+
+bool replica_search_has_keys(const struct replica *replica) {
+    return replica->state == REPLICA_RUNNING && !replica->is_unloaded &&
+           !replica->config.is_witness && !replica_loads_source(replica);
+}
+
+bool replica_search_is_current(struct replica *replica) {
+    return !replica_search_has_keys(replica) ||
+           !search_backlog_exceeds(replica, NULL, BACKLOG_MAX_US);
+}
+
+struct search_statistics *replica_search_statistics(struct replica *replica) {
+    return &search_of(replica)->statistics;
+}
+
+struct search_status replica_search_status(struct replica *replica) {
+    struct storages *storages = replica->storages;
+    struct search_status status = {.indexes = schemas_count(storages)};
+    if (!replica_search_has_keys(replica)) {
+        status.scanning = status.indexes;
+        return status;
+    }
+    for (uint32_t i = 0; status.indexes > 0 && i < table_size(replica->sessions); i++)
+        status.waiting_clients += session_awaits_index(table_at(replica->sessions, i));
+    status.total = indexes_report(storages, NULL);
+    for (uint32_t i = 0; i < status.indexes; i++) {
+        enum index_state state = indexes_report(storages, schemas_at(storages, i)).state;
+        status.scanning += state == INDEX_SCANNING;
+        status.out_of_memory += state == INDEX_OUT_OF_MEMORY;
+        status.disabled += state == INDEX_DISABLED;
+    }
+    return status;
+}

@@ -1,0 +1,183 @@
+/* queries.c: decides when a query runs, and for how long.
+ *
+ * A read is deferred while its index has a large backlog, and when earlier queries have taken
+ * enough of the iteration. It stays first in its reply queue, and later runs from the beginning.
+ * Queries that cannot be deferred share a limit with all others of their iteration. */
+#include "base/memory.h"
+#include "src/replica/search/search_internal.h"
+#include "src/replica/session/output.h"
+#include "storages/search_query/query_access.h"
+#include "storages/search_schema/schema_set.h"
+
+enum {
+    /* New reads get this much of an iteration, and so do those that were deferred. */
+    SHARE_US = 10 * 1000,
+    /* Half of the time for which the watchdog reports that the node is busy. */
+    ITERATION_MAX_US = 2500 * 1000,
+    /* Until then a read still has its whole time-out. */
+    SHARE_END_MAX_US = ITERATION_MAX_US - QUERY_TIMEOUT_MAX_MS * 1000 - SHARE_US,
+    RESUME_BACKLOG_US = 1000,
+    RENEW_AFTER_US = 100 * 1000,
+};
+
+static struct pending *pending_at(const struct session *session, uint32_t at) {
+    return &session->pending[(session->pending_first + at) & (session->pending_capacity - 1)];
+}
+
+/* A read has to run before its client's next write is applied. */
+static bool may_defer(const struct replica *replica, const struct session *session) {
+    if (replica->state != REPLICA_RUNNING || replica->stopping) return false;
+    if (session->queued_reads == session->pending_count) return true;
+    for (uint32_t i = 0; i < session->pending_count; i++)
+        if (pending_at(session, i)->kind == PENDING_WRITE) return false;
+    return true;
+}
+
+/* --- one query -------------------------------------------------------------------------------- */
+
+struct query_grant search_begin_query(struct search_host *host) {
+    struct node_search *search = search_of_host(host);
+    struct running_read *read = &search->read;
+    search_mark_query(search);
+    struct query_grant grant = {
+        .limit_us = search->spent_us < ITERATION_MAX_US ? ITERATION_MAX_US - search->spent_us : 0,
+        .backlog_max = search_units(search->replica, BACKLOG_MAX_US),
+        .may_defer = read->session != NULL && may_defer(search->replica, read->session)};
+    /* A script that yielded after its first query would never get further. */
+    bool is_first = read->queries++ == 0;
+    if (grant.may_defer && is_first && search->spent_us >= search->share_began_us + SHARE_US) {
+        read->has_yielded = true;
+        grant.limit_us = 0;
+    } else if (grant.limit_us == 0) {
+        grant.may_defer = false;
+    }
+    return grant;
+}
+
+void search_end_query(struct search_host *host, const struct query_outcome *outcome) {
+    struct node_search *search = search_of_host(host);
+    search_unmark_query(search);
+    search->spent_us += outcome->elapsed_us;
+    search->statistics.query_us += outcome->elapsed_us;
+    search->statistics.timeouts += outcome->result == QUERY_TIMED_OUT;
+    if (outcome->result == QUERY_DEFERRED)
+        search->read.deferred_by = outcome->schema;
+    else
+        search->statistics.queries++;
+}
+
+/* --- a read that may query -------------------------------------------------------------------- */
+
+static void add_waiter(struct node_search *search, struct session *session,
+                       const struct running_read *read) {
+    if (search->waiter_count == search->waiter_capacity) {
+        search->waiter_capacity = search->waiter_capacity == 0 ? 16 : 2 * search->waiter_capacity;
+        search->waiters =
+            memory_resize(search->waiters, search->waiter_capacity * sizeof(*search->waiters));
+    }
+    struct query_waiter *waiter = &search->waiters[search->waiter_count++];
+    *waiter = (struct query_waiter){.session = session, .position = session->pending_popped};
+    session_hold(session);
+    session->queries.has_sent = session->queries.is_deferred = true;
+    session->queries.awaits_backlog = !read->has_yielded;
+    if (read->has_yielded) return;
+    buffer_append_bytes(&waiter->index, read->deferred_by->name);
+    search->statistics.waits++;
+}
+
+/* An index may have a key that expires in every millisecond, so that log time never reaches the
+ * present. But a query needs only the expiries from before it arrived. */
+static void ignore_later_expiry(struct replica *replica, struct session *session,
+                                struct command_call *call) {
+    struct session_queries *queries = &session->queries;
+    if (session->pending_popped < queries->due_until) {
+        if (call->deadline_met_ms > queries->due_ms) call->deadline_met_ms = 0;
+        return;
+    }
+    int64_t present_ms = replica_read_present_ms(replica);
+    if (call->deadline_met_ms > present_ms) return;
+    queries->due_ms = present_ms;
+    queries->due_until = session->pending_popped + 1;
+}
+
+bool search_run(struct replica *replica, struct session *session, struct command_call *call) {
+    struct node_search *search = search_of(replica);
+    search->read = (struct running_read){.session = session};
+    storages_run(call);
+    struct running_read read = search->read;
+    search->read = (struct running_read){0};
+    if (read.deferred_by != NULL) {
+        add_waiter(search, session, &read);
+        return false;
+    }
+    if (read.queries > 0 && call->deadline_met_ms != 0) ignore_later_expiry(replica, session, call);
+    return true;
+}
+
+/* --- deferred reads --------------------------------------------------------------------------- */
+
+/* Its client has left, or its read was answered with an error or forced to run. */
+static bool is_over(const struct query_waiter *waiter) {
+    return waiter->session->closed || waiter->session->pending_popped != waiter->position;
+}
+
+static bool awaits_backlog(struct replica *replica, const struct query_waiter *waiter) {
+    if (!waiter->session->queries.awaits_backlog || !replica_search_has_keys(replica) ||
+        replica->stopping)
+        return false;
+    const struct schema *schema = schemas_find(replica->storages, buffer_bytes(&waiter->index));
+    return schema != NULL && search_backlog_exceeds(replica, schema, RESUME_BACKLOG_US);
+}
+
+/* Queued reads time out if they get no read index (reads.c). This wait must not count. */
+static void renew_reads(const struct replica *replica, struct session *session) {
+    const struct pending *first = pending_at(session, 0);
+    bool has_index = first->attached || first->context <= replica->reads.ready_context ||
+                     replica->config.read_mode == REPLICA_READ_LOCAL;
+    if (!has_index || replica->now.now_us - first->since_us < RENEW_AFTER_US) return;
+    for (uint32_t i = 0; i < session->pending_count; i++)
+        if (pending_at(session, i)->kind == PENDING_READ)
+            pending_at(session, i)->since_us = replica->now.now_us;
+}
+
+/* Returns false if it has to wait longer. The session may be deferred again, as a new waiter. */
+static bool resume(struct node_search *search, struct query_waiter waiter) {
+    struct session *session = waiter.session;
+    if (!is_over(&waiter)) {
+        renew_reads(search->replica, session);
+        session->queries.awaits_backlog = awaits_backlog(search->replica, &waiter);
+        search->is_awaited |= session->queries.awaits_backlog;
+        if (session->queries.awaits_backlog ||
+            search->spent_us >= search->share_began_us + SHARE_US)
+            return false;
+    }
+    session->queries.is_deferred = session->queries.awaits_backlog = false;
+    session_pump(search->replica, session);
+    buffer_clear(&waiter.index);
+    session_let_go(session);
+    return true;
+}
+
+bool search_resume_queries(struct replica *replica) {
+    struct node_search *search = search_of(replica);
+    bool has_waiters = search->is_awaited || search->waiter_count > 0;
+    search->is_awaited = false;
+    search->share_began_us =
+        search->spent_us < SHARE_END_MAX_US ? search->spent_us : SHARE_END_MAX_US;
+    uint32_t count = search->waiter_count, kept = 0;
+    for (uint32_t i = 0; i < search->waiter_count; i++)
+        if (i >= count || !resume(search, search->waiters[i]))
+            search->waiters[kept++] = search->waiters[i];
+    search->waiter_count = kept;
+    search->spent_us = search->share_began_us = 0;
+    return has_waiters;
+}
+
+void search_clear_waiters(struct replica *replica) {
+    struct node_search *search = search_of(replica);
+    for (uint32_t i = 0; i < search->waiter_count; i++) {
+        buffer_clear(&search->waiters[i].index);
+        session_let_go(search->waiters[i].session);
+    }
+    memory_release(search->waiters);
+}

@@ -1,0 +1,31 @@
+/* search.h: a node's search indexes, as its driver sees them (docs/internals/search.md). */
+#pragma once
+
+#include "src/replica/state/replica.h"
+#include "storages/search_index/indexes.h"
+
+/* Ends an event-loop iteration: indexes for one slice, and runs the queries that have waited.
+ * replica_turn_end() does this unless search_config.ends_iterations is set. */
+void replica_search_end_iteration(struct replica *replica);
+
+/* False while the node loads its data, and on a witness. Nothing is indexed then. */
+bool replica_search_has_keys(const struct replica *replica);
+/* Whether no index has a backlog for which a query would wait. */
+bool replica_search_is_current(struct replica *replica);
+
+struct search_statistics {
+    uint64_t queries; /* answered, also with an error */
+    uint64_t timeouts;
+    uint64_t waits; /* how often a query has waited for a backlog */
+    uint64_t query_us, indexing_us;
+};
+struct search_statistics *replica_search_statistics(struct replica *replica); /* may be zeroed */
+
+struct search_status {
+    uint32_t indexes;
+    uint32_t scanning, out_of_memory, disabled; /* of those */
+    uint32_t waiting_clients;
+    struct index_report total;
+};
+/* It visits every index and session. All indexes are empty while the node loads its data. */
+struct search_status replica_search_status(struct replica *replica);

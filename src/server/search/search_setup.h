@@ -1,0 +1,7 @@
+/* search_setup.h: what the server provides to the search indexes: vector kernels and memory. */
+#pragma once
+
+#include "src/server/state/server_state.h"
+
+/* Its functions take the server as their driver. */
+struct search_config search_setup(const struct config *config);

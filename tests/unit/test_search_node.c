@@ -1,0 +1,448 @@
+/* Search indexes on the nodes of a cluster: queries that wait, scripts in the log, time, memory and
+ * crashes. Indexing counts as so slow that a node indexes about one key in each iteration. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "src/replica/search/search.h"
+#include "src/replica/state/apply_marker.h"
+#include "src/replica/state/replica_internal.h"
+#include "storages/keyspace/work.h"
+#include "tests/unit/replica_box.h"
+
+#define CREATE "FT.CREATE i PREFIX 1 k: SCHEMA n NUMERIC\r\n"
+#define COUNT "FT.SEARCH i * LIMIT 0 0\r\n"
+#define LUA_COUNT "redis.call('FT.SEARCH','i','*','LIMIT',0,0)[1]"
+
+enum { NODES = 3, STEPS_MAX = 5000 };
+
+static struct replica_box box;
+static struct box_client *clients[NODES + 1]; /* by node */
+static uint32_t leader, follower;
+
+static struct apply_marker markers[NODES + 1];
+static uint32_t slowdown = 10000;
+static bool is_indexing_paused, lacks_memory;
+static uint64_t clock_us, clock_step_us; /* the clock advances whenever it is read */
+static void (*on_marker)(const struct apply_marker *marker);
+
+static uint64_t read_clock(void) {
+    return clock_us += clock_step_us;
+}
+
+static bool has_room(void *driver, uint64_t bytes) {
+    (void)driver;
+    (void)bytes;
+    return !lacks_memory;
+}
+
+static void note_marker(void *marker) {
+    if (on_marker != NULL) on_marker(marker);
+}
+
+static void configure(struct replica_config *config) {
+    config->search =
+        (struct search_config){.has_room = has_room, .slowdown = slowdown, .ends_iterations = true};
+    config->driver = config->apply_marker = &markers[config->raft.id];
+    config->marker_running = config->marker_completed = note_marker;
+    if (clock_step_us != 0) config->apply_clock_us = read_clock;
+}
+
+/* One event-loop iteration on every node. */
+static void step(uint64_t us) {
+    box.now_us += us;
+    replica_box_run(&box, 0);
+    for (uint32_t node = 1; node <= NODES && !is_indexing_paused; node++)
+        if (box.replicas[node] != NULL) replica_search_end_iteration(box.replicas[node]);
+}
+
+static void run_ms(uint32_t ms) {
+    while (ms-- > 0)
+        step(1000);
+}
+
+static bool has_reply(const struct box_client *client, const char *text) {
+    return client->replies.size > 0 &&
+           memmem(client->replies.data, client->replies.size, text, strlen(text)) != NULL;
+}
+
+/* The replies so far are to contain this text. */
+static void await(struct box_client *client, const char *text) {
+    for (int i = 0; i < STEPS_MAX && !has_reply(client, text); i++)
+        step(1000);
+    cr_assert(has_reply(client, text), "expected %s\ngot %.*s", text, (int)client->replies.size,
+              client->replies.data);
+    client->replies.size = 0;
+}
+
+static void ask(struct box_client *client, const char *request, const char *reply) {
+    box_client_send(&box, client, request);
+    await(client, reply);
+}
+
+static void add_keys(uint32_t first, uint32_t count) {
+    char line[160];
+    snprintf(line, sizeof(line),
+             "EVAL \"for n = %u, %u do redis.call('HSET', 'k:' .. n, 'n', n) end return 7\" 0\r\n",
+             first, first + count - 1);
+    ask(clients[leader], line, ":7\r\n");
+}
+
+static void run_nothing(struct command_call *call) {
+    (void)call;
+}
+
+static void begin(uint32_t keys) {
+    /* Scripts have a TIME of their own, but need its row. */
+    static const struct command time = {
+        .id = 990, .name = "time", .run = run_nothing, .arity = 1, .place = COMMAND_LOCAL};
+    static const struct command_family family = {&time, 1};
+    replica_box_init(&box, NODES);
+    command_registry_add(box.registry, &family);
+    box.configure = configure;
+    box.segment_size = 4096;
+    leader = replica_box_start(&box);
+    follower = leader % NODES + 1;
+    for (uint32_t node = 1; node <= NODES; node++)
+        clients[node] = replica_box_client(&box, node);
+    run_ms(500);
+    ask(clients[leader], "RAFT SET enabled-modules 7\r\n", "+OK");
+    add_keys(0, keys);
+}
+
+static void begin_with_backlog(uint32_t keys) {
+    begin(keys);
+    is_indexing_paused = true;
+    ask(clients[leader], CREATE, "+OK");
+    run_ms(100);
+}
+
+static void restart(uint32_t node) {
+    box_client_close(&box, clients[node]);
+    replica_box_kill(&box, node);
+    replica_box_boot(&box, node);
+    clients[node] = replica_box_client(&box, node);
+    for (int i = 0; i < STEPS_MAX && !replica_serves(box.replicas[node]); i++)
+        step(1000);
+}
+
+static void end(void) {
+    is_indexing_paused = false;
+    run_ms(100);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        cr_expect_eq(replica_digest(box.replicas[node]), replica_digest(box.replicas[leader]));
+        cr_expect_eq(replica_full_digest(box.replicas[node]),
+                     replica_full_digest(box.replicas[leader]));
+        indexes_check(replica_storages(box.replicas[node]));
+        box_client_close(&box, clients[node]);
+    }
+    replica_box_clear(&box);
+}
+
+static void expect_waiting(const struct box_client *client) {
+    run_ms(100);
+    cr_expect(session_awaits_index(client->session));
+    cr_expect_not(has_reply(client, "*"));
+}
+
+/* --- waiting ---------------------------------------------------------------------------------- */
+
+Test(search_node, a_query_waits_while_other_clients_are_served) {
+    begin_with_backlog(50);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        box_client_send(&box, clients[node], COUNT "SET after 1\r\n");
+        expect_waiting(clients[node]);
+        struct box_client *other = replica_box_client(&box, node);
+        ask(other, "EXISTS after k:1\r\n", ":1\r\n");
+        box_client_close(&box, other);
+        cr_expect_eq(replica_search_status(box.replicas[node]).waiting_clients, 1);
+    }
+    is_indexing_paused = false;
+    for (uint32_t node = 1; node <= NODES; node++)
+        await(clients[node], "*1\r\n:50\r\n+OK\r\n");
+    end();
+}
+
+Test(search_node, a_wait_may_outlast_the_time_limit_of_reads) {
+    begin_with_backlog(400);
+    box_client_send(&box, clients[follower], COUNT "EXISTS k:1\r\n");
+    is_indexing_paused = false;
+    for (uint64_t waited_us = 0; waited_us < 6000 * 1000; waited_us += 40 * 1000)
+        step(40 * 1000);
+    cr_expect_eq(clients[follower]->replies.size, 0);
+    await(clients[follower], "*1\r\n:400\r\n:1\r\n");
+    end();
+}
+
+Test(search_node, a_backlog_may_appear_after_the_admission) {
+    static const char *const requests[] = {COUNT "DEL k:1\r\n",
+                                           "MULTI\r\n" COUNT "EXEC\r\nDEL k:2\r\n"};
+    begin(50);
+    run_ms(100);
+    is_indexing_paused = box.starved[follower] = true;
+    ask(clients[leader], CREATE, "+OK");
+    struct box_client *waiting[COUNT_OF(requests)];
+    for (size_t i = 0; i < COUNT_OF(requests); i++)
+        box_client_send(&box, waiting[i] = replica_box_client(&box, follower), requests[i]);
+    run_ms(20);
+    box.starved[follower] = false;
+    run_ms(1000);
+    for (size_t i = 0; i < COUNT_OF(requests); i++)
+        expect_waiting(waiting[i]);
+    is_indexing_paused = false;
+    await(waiting[0], "*1\r\n:50\r\n:1\r\n");
+    await(waiting[1], "\r\n:1\r\n");
+    for (size_t i = 0; i < COUNT_OF(requests); i++)
+        box_client_close(&box, waiting[i]);
+    end();
+}
+
+Test(search_node, a_query_behind_its_own_create_waits) {
+    begin(50);
+    is_indexing_paused = true;
+    box_client_send(&box, clients[leader], CREATE COUNT);
+    expect_waiting(clients[leader]);
+    is_indexing_paused = false;
+    await(clients[leader], "+OK\r\n*1\r\n:50\r\n");
+    end();
+}
+
+Test(search_node, transactions_and_scripts_wait_before_they_are_proposed) {
+    static const char *const requests[] = {
+        "MULTI\r\nSET a 1\r\n" COUNT "EXEC\r\n",
+        "EVAL_RO \"return {" LUA_COUNT "}\" 0\r\n",
+        "MULTI\r\nEVAL_RO \"return redis.call(ARGV[1],'i','*','LIMIT',0,0)\" 0 "
+        "ft.search\r\nEXEC\r\n",
+    };
+    begin_with_backlog(50);
+    uint64_t applied = replica_applied_index(box.replicas[leader]);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        box_client_send(&box, clients[node], requests[node - 1]);
+        expect_waiting(clients[node]);
+    }
+    cr_expect_eq(replica_applied_index(box.replicas[leader]), applied);
+    is_indexing_paused = false;
+    for (uint32_t node = 1; node <= NODES; node++)
+        await(clients[node], "*1\r\n:50\r\n");
+    end();
+}
+
+Test(search_node, a_script_that_runs_as_a_read_waits_only_if_it_queries) {
+    begin(50);
+    const char *script =
+        "EVAL_RO \"return {ARGV[1] and redis.call('F'..'T.SEARCH','i','*')[1]}\" 0";
+    char line[160];
+    snprintf(line, sizeof(line), "%s\r\n", script);
+    ask(clients[leader], line, "*0\r\n");
+    is_indexing_paused = true;
+    ask(clients[leader], CREATE, "+OK");
+    ask(clients[leader], line, "*0\r\n");
+    snprintf(line, sizeof(line), "%s yes\r\n", script);
+    box_client_send(&box, clients[leader], line);
+    expect_waiting(clients[leader]);
+    is_indexing_paused = false;
+    await(clients[leader], "*1\r\n:50\r\n");
+    end();
+}
+
+Test(search_node, a_wait_ends_with_the_index_or_the_client) {
+    begin_with_backlog(400);
+    struct box_client *leaving = replica_box_client(&box, follower);
+    box_client_send(&box, leaving, COUNT);
+    box_client_send(&box, clients[follower], COUNT);
+    expect_waiting(leaving);
+    box_client_close(&box, leaving);
+    is_indexing_paused = false;
+    ask(clients[leader], "FT.DROPINDEX i\r\n", "+OK");
+    await(clients[follower], "-i: no such index");
+    cr_expect_not(session_awaits_index(clients[follower]->session));
+    end();
+}
+
+Test(search_node, a_wait_ends_although_writes_outpace_the_slices) {
+    begin_with_backlog(50);
+    box_client_send(&box, clients[follower], COUNT);
+    expect_waiting(clients[follower]);
+    is_indexing_paused = false;
+    for (uint32_t keys = 50; !has_reply(clients[follower], "*1"); keys += 20) {
+        cr_assert_lt(keys, 1000);
+        add_keys(keys, 20);
+    }
+    end();
+}
+
+/* --- consistency ------------------------------------------------------------------------------ */
+
+Test(search_node, a_query_runs_although_keys_expire_all_the_time) {
+    slowdown = 0;
+    begin(1000);
+    ask(clients[leader], CREATE COUNT, ":1000\r\n");
+    ask(clients[leader],
+        "EVAL \"for n = 0, 999 do redis.call('PEXPIRE', 'k:' .. n, 1 + n) end return 7\" 0\r\n",
+        ":7");
+    uint64_t began_us = box.now_us;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        run_ms(20);
+        long due = (long)((box.now_us - began_us) / 1000);
+        box_client_send(&box, clients[node], COUNT);
+        for (int i = 0; i < 200 && !has_reply(clients[node], "*1"); i++)
+            step(1000);
+        cr_assert(has_reply(clients[node], "*1\r\n:"));
+        buffer_append_byte(&clients[node]->replies, '\0');
+        cr_expect_leq(strtol(clients[node]->replies.data + 5, NULL, 10), 1000 - due);
+    }
+    end();
+}
+
+Test(search_node, an_installed_snapshot_replaces_the_contents) {
+    begin(20);
+    ask(clients[follower], CREATE COUNT, ":20\r\n");
+    box.cut[follower] = true;
+    ask(clients[leader], "DEL k:1 k:2 k:3\r\n", ":3");
+    for (uint32_t i = 0; i < 100; i++)
+        add_keys(100 + i, 1);
+    is_indexing_paused = true;
+    cr_assert(replica_box_snapshot(&box, leader));
+    is_indexing_paused = box.cut[follower] = false;
+    for (int i = 0; replica_statistics(box.replicas[follower])->snapshots_installed == 0; i++) {
+        cr_assert_lt(i, STEPS_MAX);
+        step(1000);
+    }
+    ask(clients[follower], COUNT, ":117\r\n");
+    end();
+}
+
+Test(search_node, other_databases_have_no_index) {
+    begin(1);
+    ask(clients[leader], CREATE, "+OK");
+    clients[leader]->session->db = 1;
+    ask(clients[leader], COUNT, "-ERR search indexes exist only in database 0");
+    end();
+}
+
+/* --- scripts ---------------------------------------------------------------------------------- */
+
+Test(search_node, a_script_that_may_write_cannot_query) {
+    begin(3);
+    ask(clients[leader], CREATE, "+OK");
+    /* The later runs are tried as reads. */
+    for (int i = 0; i < 12; i++)
+        ask(clients[leader], "EVAL \"return " LUA_COUNT "\" 0\r\n", "not allowed from scripts");
+    end();
+}
+
+Test(search_node, a_read_only_script_in_the_log_leaves_no_trace_of_its_queries) {
+    begin(3);
+    ask(clients[leader], CREATE, "+OK");
+    run_ms(100);
+    uint64_t work[NODES + 1];
+    for (uint32_t node = 1; node <= NODES; node++)
+        work[node] = work_done(replica_storages(box.replicas[node]));
+    ask(clients[follower],
+        "MULTI\r\nDEL k:0\r\n" COUNT "EVAL_RO \"local n = " LUA_COUNT
+        " redis.call('TIME') return n\" 0\r\nEVAL \"return redis.call('TIME')[1] and 9\" 0\r\n"
+        "EXEC\r\n",
+        "*4\r\n:1\r\n*1\r\n:2\r\n:2\r\n:9\r\n");
+    run_ms(100);
+    for (uint32_t node = 1; node <= NODES; node++)
+        cr_expect_eq(work_done(replica_storages(box.replicas[node])) - work[node],
+                     work_done(replica_storages(box.replicas[leader])) - work[leader]);
+    ask(clients[follower],
+        "DEL k:1\r\nEVAL_RO \"return " LUA_COUNT "\" 0\r\nEVAL_RO \"return " LUA_COUNT "\" 0\r\n"
+        "EVAL \"#!lua flags=no-writes\\nreturn " LUA_COUNT "\" 0\r\n",
+        ":1\r\n:1\r\n:1\r\n:1\r\n");
+    ask(clients[follower],
+        "FUNCTION LOAD \"#!lua name=l\\nredis.register_function{function_name='f',"
+        "flags={'no-writes'},callback=function() return " LUA_COUNT " end}\"\r\n"
+        "FCALL f 0\r\nFCALL_RO f 0\r\n",
+        "l\r\n:1\r\n:1\r\n");
+    restart(follower); /* The replay has no client. */
+    end();
+}
+
+/* --- time ------------------------------------------------------------------------------------- */
+
+Test(search_node, queries_yield_or_share_a_limit) {
+    clock_step_us = 1;
+    begin(3);
+    ask(clients[leader], CREATE COUNT, ":3\r\n");
+    clock_step_us = 50 * 1000;
+    box_client_send(&box, clients[leader], COUNT COUNT);
+    cr_expect_eq(clients[leader]->session->output.size, strlen("*1\r\n:3\r\n"));
+    await(clients[leader], "*1\r\n:3\r\n*1\r\n:3\r\n");
+
+    ask(clients[leader], "EVAL_RO \"while true do local n = " LUA_COUNT " end\" 0\r\n",
+        "share one limit");
+    cr_expect_eq(replica_search_statistics(box.replicas[leader])->timeouts, 1);
+    ask(clients[leader], COUNT, ":3\r\n");
+    clock_step_us = 1;
+    end();
+}
+
+/* --- memory and crashes ----------------------------------------------------------------------- */
+
+Test(search_node, an_index_that_does_not_fit_is_built_later) {
+    begin(20);
+    lacks_memory = true;
+    ask(clients[follower], CREATE COUNT, "-OOM the index 'i'");
+    ask(clients[follower], "FT.INFO i\r\n", "index_name");
+    cr_expect_eq(replica_search_status(box.replicas[follower]).out_of_memory, 1);
+    lacks_memory = false;
+    ask(clients[follower], COUNT, ":20\r\n");
+    end();
+}
+
+static struct apply_marker marker_while_indexing;
+
+static void keep_marker(const struct apply_marker *marker) {
+    if (marker == &markers[follower] && marker->running != 0 &&
+        marker->index == APPLY_MARKER_INDEXING)
+        marker_while_indexing = *marker;
+}
+
+/* The follower's process ends while it indexes for a query in a transaction. */
+static void crash_in_transaction(void) {
+    on_marker = keep_marker;
+    marker_while_indexing.running = 0;
+    is_indexing_paused = true;
+    ask(clients[follower], "MULTI\r\nHINCRBY k:0 n 1\r\n" COUNT "EXEC\r\n", "*1\r\n:1\r\n");
+    cr_assert_neq(marker_while_indexing.running, 0);
+    on_marker = NULL;
+    markers[follower] = marker_while_indexing;
+    restart(follower);
+    is_indexing_paused = false;
+}
+
+Test(search_node, a_single_crash_is_forgotten_when_the_index_is_built) {
+    begin(1);
+    ask(clients[follower], CREATE COUNT, ":1\r\n");
+    for (int i = 0; i < 3; i++) {
+        crash_in_transaction();
+        cr_expect_eq(apply_marker_find(&markers[follower], 0, 1)->position.index,
+                     APPLY_MARKER_INDEXING);
+        run_ms(300);
+        cr_expect_null(apply_marker_find(&markers[follower], 0, 1));
+    }
+    end();
+}
+
+Test(search_node, two_crashes_disable_the_index_until_a_clean_stop) {
+    begin(1);
+    ask(clients[follower], CREATE COUNT, ":1\r\n");
+    crash_in_transaction();
+    markers[follower].index = marker_while_indexing.index;
+    markers[follower].hash = marker_while_indexing.hash;
+    markers[follower].running = 1;
+    restart(follower);
+    run_ms(300);
+    cr_expect_not(replica_is_halted(box.replicas[follower]));
+    ask(clients[follower], COUNT, "is disabled on this node");
+    ask(clients[follower], "FT.INFO i\r\n", "index_name");
+    ask(clients[follower], "HSET k:1 n 1\r\n", ":1\r\n");
+    ask(clients[leader], COUNT, ":2\r\n");
+
+    replica_stop(box.replicas[follower], replica_box_moment(&box, follower));
+    restart(follower);
+    ask(clients[follower], COUNT, ":2\r\n");
+    end();
+}

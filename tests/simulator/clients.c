@@ -43,6 +43,7 @@ enum waiting_for {
     WAITING_SUBSCRIPTION,
     WAITING_RELAY,    /* operation: relay.c's number */
     WAITING_EVICTION, /* operation: a record, in which it is a DEL */
+    WAITING_SEARCH,   /* operation: searching.c's number */
     WAITING_DATE,     /* operation: dates.c's number */
 };
 
@@ -759,6 +760,13 @@ static void pause_or_probe(struct world *world, struct client *client, struct bu
     expect(client, WAITING_PROBE, value);
 }
 
+static void search(struct world *world, struct client *client, struct buffer *out) {
+    uint32_t replies;
+    uint64_t number = searching_ask(world, out, &replies);
+    while (replies-- > 0)
+        expect(client, WAITING_SEARCH, number);
+}
+
 static void ask_something(struct world *world, struct client *client, struct buffer *out) {
     uint32_t index = (uint32_t)(client - world->clients->at);
     if (client->is_guest) {
@@ -774,6 +782,8 @@ static void ask_something(struct world *world, struct client *client, struct buf
         count_on(world, client, out);
     } else if (counting_is_open(world, index)) {
         make_noise(world, client, out);
+    } else if (!client->watches && searching_is_wanted(world)) {
+        search(world, client, out);
     } else if (!client->watches && world_chance(world, world->clients->noise_per_mille)) {
         make_noise(world, client, out);
     } else if (!client->watches && appending_is_wanted(world)) {
@@ -1172,6 +1182,9 @@ static void take_reply(struct world *world, uint32_t index, const struct reply_v
         break;
     case WAITING_DATE:
         fine = dates_take(world, waiting.operation, value);
+        break;
+    case WAITING_SEARCH:
+        fine = searching_take(world, waiting.operation, value);
         break;
     case WAITING_MULTI:
         fine = dialogue_is_status(value, "OK");

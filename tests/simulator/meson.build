@@ -28,6 +28,7 @@ simulate = executable('simulate',
     'publishing.c',
     'replicating.c',
     'roles.c',
+    'searching.c',
     'shards/coordinator.c',
     'shards/dates.c',
     'shards/links.c',
@@ -53,6 +54,8 @@ test('simulate-shards', simulate, suite: 'simulator', timeout: 300,
   args: ['--shards', '--seeds', is_sanitized ? '20' : '250', '--regressions', files('shards/regressions.txt')])
 test('simulate-witness', simulate, suite: is_sanitized ? ['simulator', 'long'] : 'simulator', timeout: 900,
   args: ['--witness', '--first', '101', '--seeds', '60'])
+test('simulate-search', simulate, suite: 'simulator', timeout: 300,
+  args: ['--search', '--seeds', is_sanitized ? '3' : '20'])
 if is_sanitized
   test('simulate-more', simulate, suite: ['simulator', 'long'], timeout: 300, args: ['--first', '11', '--seeds', '190'])
 endif

@@ -72,6 +72,7 @@ void node_start(struct world *world, struct node *node) {
 static void add_statistics(struct world *world, struct node *node) {
     const struct replica_statistics *statistics = replica_statistics(node->replica);
     struct figures *figures = &world->result->figures;
+    searching_note_node(world, node->replica);
     figures->elections += statistics->elections;
     figures->batches_resent += statistics->batches_resent;
     figures->batches_duplicate += statistics->batches_duplicate;

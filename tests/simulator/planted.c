@@ -2,10 +2,12 @@
 #include "tests/simulator/planted.h"
 
 #include "storages/cluster/shard_planted.h"
+#include "storages/search_index/host.h"
 
 #define IN_RAFT(BIT) .raft = RAFT_PLANTED_##BIT
 #define IN_REPLICA(BIT) .replica = REPLICA_PLANTED_##BIT
 #define IN_JOURNAL(BIT) .replica = JOURNAL_PLANTED_##BIT
+#define IN_SEARCH(BIT) .search = SEARCH_PLANTED_##BIT
 #define IN_SHARDS(BIT) .shards = SHARD_PLANTED_##BIT
 #define IN_WITNESS(BIT) .witness = WITNESS_PLANTED_##BIT, .needs_witnesses = true
 #define IN_WITNESS_CORE(BIT) .raft = RAFT_PLANTED_WITNESS_##BIT, .needs_witnesses = true
@@ -63,6 +65,8 @@ const struct planted_bug planted_bugs[] = {
     {"report-to-leader", "stalled disks", IN_REPLICA(REPORT_TO_LEADER), .seeds_max = 300},
     {"serve-stalled", "stalled disks", IN_REPLICA(SERVE_STALLED), .seeds_max = 400},
     {"drop-news", "etcd 17529", IN_REPLICA(DROP_NEWS), .seeds_max = 90},
+    {"skip-backlog", "search", IN_SEARCH(SKIP_BACKLOG), .seeds_max = 20},
+    {"skip-rescan", "search", IN_SEARCH(SKIP_RESCAN), .seeds_max = 60},
     {"witness-unsynced", "rule 13", IN_WITNESS(UNSYNCED), .seeds_max = 20},
     {"witness-older-file", "rule 13", IN_WITNESS(OLDER_FILE), .seeds_max = 20},
     {"witness-drops-suffix", "rule 13", IN_WITNESS(DROPS_SUFFIX), .seeds_max = 20},

@@ -14,6 +14,7 @@ struct planted_bug {
     uint32_t seeds_max;
     uint32_t shards;  /* bits of enum shard_planted; these bugs are sought with several shards */
     uint32_t witness; /* bits of enum witness_planted */
+    uint32_t search;  /* bits of enum search_planted; these bugs are sought with --search */
     bool needs_witnesses; /* the other bugs are sought in seeds without them */
 };
 enum { PLANTED_CHEAP = 100 };

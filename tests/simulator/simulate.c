@@ -42,6 +42,7 @@ static void usage(void) {
             "       simulate --find-planted [--planted NAME | --cheap] [--once] [--max-seeds M]\n"
             "options: --nodes 1|3|5   instead of what the seed says\n"
             "         --shards        two or three Raft groups that move slots between them\n"
+            "         --search        clients also write indexed hashes and query them\n"
             "         --witness       every seed has witnesses, instead of one in eight\n"
             "         --planted NAME  switches a mistake on; NAME is one of:\n");
     for (size_t i = 0; i < planted_bug_count; i++)
@@ -136,6 +137,7 @@ static void add(struct totals *totals, uint64_t seed, const struct world_result 
 static bool is_counted(const struct options *options, const char *name) {
 #define FIGURE_NAME(name) #name,
     static const char *const only_with_shards[] = {SHARD_FIGURES(FIGURE_NAME)};
+    static const char *const only_with_search[] = {SEARCH_FIGURES(FIGURE_NAME)};
 #undef FIGURE_NAME
     static const char *const only_without[] = {
         "slot_refusals",          "rights_changed",      "rights_used",
@@ -146,6 +148,8 @@ static bool is_counted(const struct options *options, const char *name) {
         "tolerances_checked",     "witness_promises",    "successions",
         "successions_priority_0", "successions_halted",  "successions_restarted",
         "witness_copies_loaded",  "digests_diverged"};
+    for (size_t i = 0; i < COUNT_OF(only_with_search); i++)
+        if (strcmp(name, only_with_search[i]) == 0) return options->world.has_search;
     bool has_shards = options->world.has_shards;
     size_t count = has_shards ? COUNT_OF(only_without) : COUNT_OF(only_with_shards);
     for (size_t i = 0; i < count; i++)
@@ -182,12 +186,13 @@ static uint64_t report(const struct options *options, const struct totals *total
     } rows[] = {
 #define FIGURE_ROW(name) {#name, figures->name, true},
         FIGURES(FIGURE_ROW) SHARD_FIGURES(FIGURE_ROW) WITNESS_FIGURES(FIGURE_ROW)
+            SEARCH_FIGURES(FIGURE_ROW)
 #undef FIGURE_ROW
 #define FAULT_ROW(name) {"faults: " #name, figures->faults[FAULT_##name], true},
-            FAULTS(FAULT_ROW)
+                FAULTS(FAULT_ROW)
 #undef FAULT_ROW
 #define AILMENT_ROW(name) {"ails: " #name, figures->ailments[AILMENT_##name], true},
-                AILMENTS(AILMENT_ROW)
+                    AILMENTS(AILMENT_ROW)
 #undef AILMENT_ROW
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
@@ -200,7 +205,9 @@ static uint64_t report(const struct options *options, const struct totals *total
                          strcmp(rows[i].name, "votes_lost_together") == 0;
         bool is_rare = lacks_witness_seeds(totals, rows[i].name) ||
                        (is_seldom && totals->seeds < FEW_SEEDS) ||
-                       (options->world.has_shards && totals->seeds < FEW_SHARD_SEEDS);
+                       (options->world.has_shards && totals->seeds < FEW_SHARD_SEEDS) ||
+                       (options->world.has_search && totals->seeds < FEW_SEEDS &&
+                        strncmp(rows[i].name, "queries_", 8) != 0);
         bool may_be_none = is_rare || strcmp(rows[i].name, "undecided") == 0 ||
                            strcmp(rows[i].name, "shards_reconnected") == 0 ||
                            strcmp(rows[i].name, "ails: none") == 0;
@@ -226,6 +233,7 @@ static void complain(const struct options *options, uint64_t seed,
            (unsigned long long)seed, result->violation, (unsigned long long)seed);
     if (options->world.nodes != 0) printf(" --nodes %u", options->world.nodes);
     if (options->world.has_shards) printf(" --shards");
+    if (options->world.has_search) printf(" --search");
     if (options->world.witnesses == WITNESSES_ALWAYS) printf(" --witness");
     if (options->only != NULL) printf(" --planted %s", options->only);
     printf("\n");
@@ -356,6 +364,7 @@ static int run_one(const struct options *options) {
 /* The kind of seeds in which it is sought. */
 static void choose_seeds_for(struct world_options *world, const struct planted_bug *bug) {
     world->has_shards |= bug->shards != 0;
+    world->has_search |= bug->search != 0;
     if (bug->needs_witnesses) world->witnesses = WITNESSES_ALWAYS;
     if (world->witnesses == WITNESSES_BY_SEED) world->witnesses = WITNESSES_NEVER;
 }
@@ -365,6 +374,7 @@ static void plant(struct world_options *world, const struct planted_bug *bug) {
     world->planted_replica = bug->replica;
     world->planted_shards = bug->shards;
     world->planted_witness = bug->witness;
+    world->planted_search = bug->search;
 }
 
 static uint64_t seeds_max_of(const struct options *options, const struct planted_bug *bug) {
@@ -438,6 +448,7 @@ static int find_planted(const struct options *options) {
         if (options->only != NULL && strcmp(options->only, bug->name) != 0) continue;
         if (options->only_cheap && bug->seeds_max > PLANTED_CHEAP) continue;
         if (options->world.has_shards && bug->shards == 0) continue;
+        if (options->world.has_search && bug->search == 0) continue;
         if (options->only == NULL && options->world.witnesses == WITNESSES_ALWAYS &&
             !bug->needs_witnesses)
             continue;
@@ -500,6 +511,8 @@ static struct options options_of(int count, char **arguments) {
             options.world.witnesses = WITNESSES_ALWAYS;
         } else if (strcmp(name, "--shards") == 0) {
             options.world.has_shards = true;
+        } else if (strcmp(name, "--search") == 0) {
+            options.world.has_search = true;
         } else if (strcmp(name, "--trace") == 0) {
             options.world.trace = true;
         } else if (strcmp(name, "--cheap") == 0) {
@@ -513,6 +526,7 @@ static struct options options_of(int count, char **arguments) {
         }
     }
     if (options.jobs < 1 || options.jobs > JOBS_MAX || options.world.nodes > NODES_MAX) usage();
+    if (options.world.has_search && options.world.has_shards) usage();
     if (options.only == NULL) return options;
     choose_seeds_for(&options.world, planted_of(options.only));
     if (!options.find_planted) plant(&options.world, planted_of(options.only));

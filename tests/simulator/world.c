@@ -369,7 +369,7 @@ void world_set_up(struct world *world, const struct world *first) {
     /* Decided beside the world's own chance. */
     world->peer_protocol = random_mix(world->options->seed ^ 0xce11) % 4 == 0 ? 4 : LEVEL_NEWEST;
     world->witnesses.is_used = roles_seed_has_witnesses(world->options) && world->node_count > 1;
-    if (world->witnesses.is_used) world->peer_protocol = LEVEL_NEWEST;
+    if (world->witnesses.is_used || world->options->has_search) world->peer_protocol = LEVEL_NEWEST;
     world->result->figures.witness_seeds |= world->witnesses.is_used;
     world->checks = checks_create();
     uint64_t uuid_before = world->member_plan.next_uuid;
@@ -379,6 +379,7 @@ void world_set_up(struct world *world, const struct world *first) {
     faults_choose(world);
     if (world->coordinator == NULL) crashing_create(world);
     replicating_create(world);
+    searching_create(world);
     network_calm(world);
     if (world == first) (void)clients_create(world);
     share_clients(world, first);
@@ -402,6 +403,7 @@ void world_tear_down(struct world *world) {
     network_clear(world);
     crashing_destroy(world);
     replicating_destroy(world);
+    searching_destroy(world);
     checks_destroy(world->checks);
     buffer_clear(&world->witnesses.log_bytes);
     if (world->group > 0) return; /* The rest belongs to the first group. */

@@ -12,7 +12,7 @@
  *   members.c  the operator: adds, removes and replaces nodes
  *   clients.c  what clients ask, and the history of what they were told; beside it more
  *              workloads: appending.c, caching.c, counting.c, granting.c, jobs.c, presence.c,
- *              publishing.c, replicating.c, streams.c
+ *              publishing.c, replicating.c, searching.c, streams.c
  *   crashing.c commands that kill the node that applies them
  *   cluster_mode.c  turns cluster-enabled on and off
  *   pausing.c  sends CLIENT PAUSE and CLIENT UNPAUSE
@@ -215,11 +215,14 @@ enum ailment { AILMENTS(AILMENT_ENUMERATOR) AILMENT_COUNT };
     X(successions_restarted)                                                                       \
     X(witness_copies_loaded)                                                                       \
     X(digests_diverged)
+/* The same for runs with --search. */
+#define SEARCH_FIGURES(X) X(queries_checked) X(queries_in_transactions) X(queries_waited)
 struct figures {
 #define FIGURE(name) uint64_t name;
     FIGURES(FIGURE)
     SHARD_FIGURES(FIGURE)
     WITNESS_FIGURES(FIGURE)
+    SEARCH_FIGURES(FIGURE)
 #undef FIGURE
     uint64_t faults[FAULT_COUNT];
     uint64_t ailments[AILMENT_COUNT];
@@ -233,7 +236,9 @@ struct world_options {
     uint32_t planted_raft, planted_replica; /* for the replicas only */
     uint32_t planted_shards;                /* enum shard_planted */
     uint32_t planted_witness;               /* enum witness_planted */
+    uint32_t planted_search;                /* enum search_planted */
     enum witness_choice witnesses;
+    bool has_search; /* searching.c */
     bool has_shards; /* several Raft groups */
     bool trace;      /* a line an event on standard output */
 };
@@ -501,6 +506,7 @@ struct world {
     struct publishing *publishing;
     struct presence *presence;
     struct replicating *replicating; /* NULL: not in this seed */
+    struct searching *searching;     /* NULL without --search */
     struct witnesses witnesses;
     struct checks *checks;
     uint64_t log_ms; /* the latest stamp of an entry that any node has ever applied */
@@ -756,6 +762,15 @@ bool cluster_mode_is_used(const struct world *world); /* in this seed */
 bool cluster_mode_wants_switch(struct world *world);  /* now, at random */
 void cluster_mode_write_switch(struct buffer *out, bool is_on);
 void cluster_mode_check(struct world *world, const struct node *node); /* at a turn's beginning */
+
+/* searching.c */
+void searching_create(struct world *world);
+void searching_destroy(struct world *world);
+bool searching_is_wanted(struct world *world); /* now, at random */
+/* Returns the request's number, which each of its replies is taken with. */
+uint64_t searching_ask(struct world *world, struct buffer *out, uint32_t *replies);
+bool searching_take(struct world *world, uint64_t number, const struct reply_value *value);
+void searching_note_node(struct world *world, struct replica *replica); /* before it is destroyed */
 
 /* pausing.c */
 extern const struct command_family pausing_family;

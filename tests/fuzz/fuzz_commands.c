@@ -11,10 +11,12 @@
 #include "resp/request.h"
 #include "storages/emitter/emitter.h"
 #include "storages/keyspace/storages.h"
+#include "storages/search_index/indexes.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { STORAGES_COUNT = 2, ARGS_MAX = 16, MORE_ARGS = 5, COMMANDS_MAX = 400, CHECKED_EVERY = 50 };
+enum { BACKGROUND_UNITS_MAX = 2000 };
 
 struct input {
     const uint8_t *at, *end;
@@ -141,8 +143,8 @@ static void make_argument(struct box *box, const struct command *command, struct
  */
 
 static uint32_t run_on(struct box *box, unsigned number, const struct command *command,
-                       const struct bytes *args, uint32_t count) {
-    struct reply reply = {.out = number == 0 ? &box->out : NULL, .protocol = box->seed % 2 ? 3 : 2};
+                       const struct bytes *args, uint32_t count, struct buffer *out) {
+    struct reply reply = {.out = out, .protocol = box->seed % 2 ? 3 : 2};
     struct command_call call = {
         .command = command,
         .storages = box->storages[number],
@@ -167,14 +169,37 @@ static uint32_t run_on(struct box *box, unsigned number, const struct command *c
     return reply.errors;
 }
 
+/* The time and the memory of a query depend on the node. */
+static bool has_met_limit(const struct buffer *reply) {
+    struct bytes start = bytes_slice(buffer_bytes(reply), 0, 4);
+    return bytes_equal(start, BYTES("-OOM")) || bytes_equal(start, BYTES("-Tim"));
+}
+
+/* A node without the client does not run a query, so it cannot know of its errors. It must answer
+ * alike when it has a client, although it indexes at other times. */
+static void compare_query(struct box *box, const struct command *command, const struct bytes *args,
+                          uint32_t count, uint32_t errors) {
+    CHECK(run_on(box, 1, command, args, count, NULL) <= errors);
+    struct buffer out = {0};
+    run_on(box, 1, command, args, count, &out);
+    if (!command->is_of_node && !has_met_limit(&out) && !has_met_limit(&box->out))
+        CHECK(bytes_equal(buffer_bytes(&out), buffer_bytes(&box->out)));
+    buffer_clear(&out);
+}
+
 /* On both, whose replies and digests must not differ. */
 static void run_on_both(struct box *box, const struct command *command, const struct bytes *args,
                         uint32_t count) {
     box->seed = random_mix(box->seed);
     box->out.size = 0;
     uint64_t before = storages_rolling_digest(box->storages[0]);
-    uint32_t errors = run_on(box, 0, command, args, count);
-    CHECK(errors == run_on(box, 1, command, args, count));
+    uint32_t errors = run_on(box, 0, command, args, count, &box->out);
+    if ((command->flags & COMMAND_READS_INDEX) != 0)
+        compare_query(box, command, args, count, errors);
+    else
+        CHECK(errors == run_on(box, 1, command, args, count, NULL));
+    /* Only the second indexes in the background. */
+    indexes_work(box->storages[1], box->seed % BACKGROUND_UNITS_MAX);
     CHECK(storages_rolling_digest(box->storages[0]) == storages_rolling_digest(box->storages[1]));
     bool changed = storages_rolling_digest(box->storages[0]) != before;
     CHECK(command->place == COMMAND_LOG || !changed);

@@ -35,6 +35,21 @@ static const struct {
     {"geosearchstore", "k:destination k:source " TRIANGLE "t:storedist=STOREDIST?"},
 };
 
+/* Rows whose trees seldom produce a valid call. Three of four calls have this form. */
+#define NEW_INDEX "s:new-index s:definition"
+#define NEW_FIELD "s:index t:schema=SCHEMA t:add=ADD s:new-field"
+static const struct {
+    const char *name, *arguments;
+} usual_forms[] = {
+    {"ft.search", "s:index s:query s:search-option?* s:parameters"},
+    {"ft.create", NEW_INDEX},
+    {"ft._createifnx", NEW_INDEX},
+    {"_ft._createifnx", NEW_INDEX},
+    {"ft.alter", NEW_FIELD},
+    {"ft._alterifnx", NEW_FIELD},
+    {"_ft._alterifnx", NEW_FIELD},
+};
+
 struct argument {
     char type;
     struct bytes name, token;
@@ -57,6 +72,9 @@ static const char *arguments_of(struct generator *generator, const struct comman
     for (size_t i = 0; i < COUNT_OF(other_forms); i++)
         if (strcmp(command->name, other_forms[i].name) == 0 && generator_one_in(generator, 3))
             return other_forms[i].arguments;
+    for (size_t i = 0; i < COUNT_OF(usual_forms); i++)
+        if (strcmp(command->name, usual_forms[i].name) == 0 && !generator_one_in(generator, 4))
+            return usual_forms[i].arguments;
     for (size_t i = 0; command->arguments == NULL && i < COUNT_OF(undocumented); i++)
         if (strcmp(command->name, undocumented[i].name) == 0) return undocumented[i].arguments;
     return command->arguments;

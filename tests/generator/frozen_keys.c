@@ -24,6 +24,7 @@
 #include "tests/generator/history.h"
 #include "tests/generator/mirror.h"
 #include "tests/generator/samples.h"
+#include "tests/generator/searches.h"
 #include "tests/unit/whole_slots.h"
 
 enum { ROUNDS_PER_COMMAND = 15, CALLS_PER_ROUND = 6, SAMPLES_PER_ROUND = 3 };
@@ -320,6 +321,7 @@ static void test_many_keys(struct test *test) {
     for (generator->sample = 0; generator->sample < sample_count; generator->sample++)
         sample_build(generator, false, &commands);
     generator->sample = 0;
+    search_build(generator, false, &commands);
     run_all(test, &commands);
     test_migration(test);
     run_template(test, "move {anykey} 1;copy {anykey} {anykey} db 2");
@@ -328,6 +330,7 @@ static void test_many_keys(struct test *test) {
     run_template(test, "swapdb 0 1|swapdb 2 0|swapdb 0 3");
     test_eviction(test);
     pass_time(test);
+    run_template(test, "ft.dropindex h dd|ft.drop j");
     run_template(test, "flushdb|flushall");
     destroy_storages(test);
 }

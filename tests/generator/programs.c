@@ -32,6 +32,7 @@ const char *const program_runners[] = {
     RUNNER("for _ = 1, 3 do " CALL " end"),
 };
 const uint32_t program_runner_count = COUNT_OF(program_runners);
+const char program_reading_runner[] = "#!lua flags=no-writes\n" RUNNER(CALL);
 
 /* clang-format off */
 const char program_endless_runner[] =

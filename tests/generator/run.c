@@ -11,9 +11,12 @@
 #include "storages/keyspace/state.h"
 #include "storages/keyspace/waiters.h"
 #include "storages/keyspace/work.h"
+#include "storages/search_schema/schema_set.h"
 #include "tests/generator/coverage.h"
+#include "tests/generator/index_checks.h"
 #include "tests/generator/mirror.h"
 #include "tests/generator/samples.h"
+#include "tests/generator/searches.h"
 #include "tests/generator/twins.h"
 #include "tests/unit/shadow.h"
 
@@ -39,7 +42,8 @@ static const char setup_commands[] =
     "lua-memory 4000000 proto-max-bulk-len 1200000 hash-max-listpack-entries 512 "
     "hash-max-listpack-value 64 set-max-intset-entries 512 zset-max-listpack-entries 128 "
     "zset-max-listpack-value 64 hll-sparse-max-bytes 3000 maxmemory-policy {d} "
-    "notify-keyspace-events {n}{d} enabled-modules 3;"
+    "notify-keyspace-events {n}{d} enabled-modules 7 search-timeout 20 "
+    "search-max-search-results 1000000 search-min-prefix 2 search-query-memory 8000000;"
     "raft user default allchannels reset on nopass ~* &* +@all;"
     "raft user u0 allchannels reset on nopass ~* &* +@all -debug;"
     "raft user u1 resetchannels reset on nopass ~k? %R~k1* &c0 +@all -@{category}";
@@ -86,8 +90,9 @@ struct run {
     struct shadow *shadow; /* of node 1; NULL while effects are off */
     struct mirror *mirror; /* of node 2 */
     uint64_t steps, followed_steps, cluster_steps;
-    uint64_t evictions_awaited; /* by writes to a cache with a feed and a shadow */
-    uint64_t empty_bytes;       /* twins_data_bytes() at the start */
+    uint64_t evictions_awaited;  /* by writes to a cache with a feed and a shadow */
+    uint64_t empty_bytes;        /* twins_data_bytes() at the start */
+    uint64_t compared_documents; /* by index_checks_compare() */
     uint64_t random_units;
     uint32_t episode_sample;
     bool needs_setup;
@@ -490,6 +495,12 @@ static bool step(struct run *run) {
     run->generator->wall_ms = (int64_t)replica_box_moment(&run->twins.boxes[0], run->node).wall_ms;
     for (; count < wanted && next_plan(run, &plans[count], &conditions[count]); count++)
         prepare(run, &plans[count], conditions[count]);
+    if (count > 0 && count < STEP_UNITS_MAX && generator_one_in(run->generator, 4)) {
+        /* Queries have far more cases than their share of the rows covers. */
+        const struct bytes name = BYTES("ft.search");
+        plans[count] = unit_plan_random(run->generator, command_lookup(run->registry, &name, 1));
+        conditions[count++] = 0;
+    }
     bool is_greedy = false;
     for (uint32_t i = 0; i < count; i++)
         is_greedy |= plans[i].is_greedy;
@@ -526,6 +537,7 @@ static void expect_baseline(struct run *run) {
             if (round == ROUNDS_MAX) fail("node %u does not free the flushed keys", node);
             twins_run(&run->twins, ROUND_US);
         }
+        index_checks_await_release(&run->twins, node);
         uint64_t bytes = twins_data_bytes(&run->twins, node);
         bool counts_slots = twins_storages(&run->twins, node)->slot_index != NULL;
         if (counts_slots) bytes -= SLOT_COUNT * sizeof(uint32_t);
@@ -553,6 +565,21 @@ static void switch_tracking(struct run *run) {
     struct unit unit = unit_of_template(run->generator, trackings);
     send_as_operator(run, &unit);
     finish_requests(run);
+}
+
+/* Flushes and generated commands drop them. Most steps should have them, but not all. */
+static void restore_indexes(struct run *run) {
+    const struct storages *storages = twins_storages(&run->twins, 1);
+    if (schemas_find(storages, BYTES("h")) != NULL && schemas_find(storages, BYTES("j")) != NULL)
+        return;
+    struct unit unit = unit_of_template(run->generator, search_indexes);
+    send_as_operator(run, &unit);
+    finish_requests(run);
+}
+
+static void compare_nodes(struct run *run) {
+    twins_compare_states(&run->twins);
+    run->compared_documents += index_checks_compare(&run->twins, run->registry);
 }
 
 static bool is_in_cluster_mode(struct run *run) {
@@ -597,7 +624,8 @@ static void between_steps(struct run *run) {
     if (generator_one_in(generator, 40)) evict(run);
     if (generator_one_in(generator, 60)) switch_compatibility(run);
     switch_cluster_mode(run);
-    if (generator_one_in(generator, 16)) twins_compare_states(&run->twins);
+    if (generator_one_in(generator, 4)) restore_indexes(run);
+    if (generator_one_in(generator, 16)) compare_nodes(run);
     size_t bytes = (size_t)1 << generator_below(generator, 12);
     run->report->snapshots += twins_continue_snapshot(&run->twins, bytes);
     if (generator_one_in(generator, 30)) finish_snapshot(run);
@@ -654,6 +682,7 @@ void run_seed(const struct run_options *options, struct run_report *report) {
         fail("no step has run in cluster mode");
     if (run->random_units >= 5 * EPISODE_UNITS && run->evictions_awaited == 0)
         fail("no write has waited for eviction");
+    if (run->compared_documents == 0) fail("no compared search index has had a document");
     shadow_destroy(run->shadow);
     twins_stop(&run->twins);
     mirror_destroy(run->mirror);

@@ -214,6 +214,8 @@ static const struct placeholder {
     {"{victim}", put_victim},
     {"{empty}", NULL, ""},
     {"{space}", NULL, " "},
+    {"{bar}", NULL, "|"},
+    {"{semicolon}", NULL, ";"},
     {"{max}", NULL, "9223372036854775807"},
     {"{umax}", NULL, "18446744073709551615"},
 };

@@ -3,6 +3,7 @@
 
 #include "tests/generator/programs.h"
 #include "tests/generator/samples.h"
+#include "tests/generator/searches.h"
 
 enum { GREEDY_REPEATS = 30 };
 
@@ -12,8 +13,10 @@ static const struct command *any_row(struct generator *generator) {
 
 struct unit_plan unit_plan_random(struct generator *generator, const struct command *command) {
     struct unit_plan plan = {.command = command != NULL ? command : any_row(generator)};
+    const char *group = plan.command->group;
+    if (is_search_command(plan.command)) group = generator_one_in(generator, 2) ? "hash" : "json";
     plan.sample = generator_one_in(generator, 5) ? generator_below(generator, sample_count)
-                                                 : sample_for_group(generator, plan.command->group);
+                                                 : sample_for_group(generator, group);
     plan.style = call_choose_style(generator);
     plan.mode = generator_below(generator, UNIT_MODES);
     plan.prelude = generator_below(generator, UNIT_PRELUDES);
@@ -28,6 +31,9 @@ static const struct command *choose_data_command(struct generator *generator, ui
         const struct command *command = any_row(generator);
         if ((command->flags & (COMMAND_WRITE | COMMAND_READONLY)) == 0) continue;
         if (sample_suits_group(&samples[sample], command->group)) return command;
+        bool is_indexed = sample_suits_group(&samples[sample], "hash") ||
+                          sample_suits_group(&samples[sample], "json");
+        if (is_indexed && (command->flags & COMMAND_READS_INDEX) != 0) return command;
         bool is_generic = strcmp(command->group, "generic") == 0;
         if (generator_one_in(generator, is_generic ? 5 : 40)) return command;
     }
@@ -111,8 +117,15 @@ static void wrap_in_script(struct words call, struct commands *commands) {
     *commands_add(commands) = call;
 }
 
-static struct words choose_runner(struct generator *generator) {
+static struct words choose_runner(struct generator *generator, const struct command *command) {
     struct words call = {0};
+    /* A script that may write cannot run a query. */
+    if ((command->flags & COMMAND_READS_INDEX) != 0 && generator_one_in(generator, 2)) {
+        words_add_text(&call, "eval");
+        words_add_text(&call, program_reading_runner);
+        words_add_text(&call, "0");
+        return call;
+    }
     if (generator_one_in(generator, 4)) {
         template_words(generator, "fcall run 0", &call);
         return call;
@@ -155,18 +168,21 @@ static void make_greedy(struct generator *generator, enum unit_mode mode,
     wrap_in_script(call, commands);
 }
 
-static void add_sequel(struct generator *generator, enum unit_mode mode, struct commands *commands,
-                       struct unit *unit) {
+static void add_sequel(struct generator *generator, const struct unit_plan *plan,
+                       struct commands *commands, struct unit *unit) {
     add_neighbors(generator, commands, unit);
     if (generator_one_in(generator, 30))
         template_commands(generator, "swapdb 0 1|swapdb 0 1|flushdb|move {key} 1", commands);
-    if (mode == UNIT_SCRIPT) wrap_in_script(choose_runner(generator), commands);
+    if (plan->mode == UNIT_SCRIPT)
+        wrap_in_script(choose_runner(generator, plan->command), commands);
 }
 
 struct unit unit_generate(struct generator *generator, const struct unit_plan *plan) {
     struct unit unit = {0};
     struct commands commands = {0};
     generator->sample = plan->sample;
+    if (plan->rebuilds && is_search_command(plan->command))
+        search_build(generator, plan->is_large, &commands);
     if (plan->rebuilds) sample_build(generator, plan->is_large, &commands);
     if (!generator_one_in(generator, 4)) flush(&commands, &unit);
     if (!plan->rebuilds) add_neighbors(generator, &commands, &unit);
@@ -178,7 +194,7 @@ struct unit unit_generate(struct generator *generator, const struct unit_plan *p
     if (plan->is_greedy)
         make_greedy(generator, plan->mode, &commands);
     else
-        add_sequel(generator, plan->mode, &commands, &unit);
+        add_sequel(generator, plan, &commands, &unit);
     if (plan->mode == UNIT_MULTI || (plan->mode == UNIT_SCRIPT && generator_one_in(generator, 6)))
         flush_as_transaction(generator, &commands, &unit);
     else

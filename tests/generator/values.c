@@ -1,7 +1,7 @@
 /* values.c: see values.h. The values are templates (templates.h). */
 #include "tests/generator/values.h"
 
-#include "tests/generator/templates.h"
+#include "tests/generator/searches.h"
 
 #define INTEGERS "{d}|{d}|{d}|1|2|-1|-{d}|{n}"
 #define EXTREME_INTEGERS                                                                           \
@@ -40,6 +40,31 @@
 #define EXTREME_JSON_VALUES                                                                        \
     "\"{hugetext}\"|\"{huge}\"|{\"{hugetext}\":[\"{hugetext}\",1]}|{\"a\":1,\"a\":2}|{umax}|-0|"   \
     "1e308|1e309|\"\\ud800\"|[|{empty}|{binary}"
+#define QUERIES                                                                                    \
+    "*|*|red|run{space}-{d}|shoe{bar}{d}|\"red{space}running\"|@t:(sho*{bar}*ing)|%shoo%|xx*|"     \
+    "w'r?d'|~red{space}@n:[{d}{space}+inf]|@g:{{d}{bar}true}|-@g:{$p}|ismissing(@g)|@n!={d}|"      \
+    "@p:[13.5{space}38.5{space}{n}{space}km]|(red{space}shoe)=>{$slop:{d}{semicolon}$weight:2}|"   \
+    "*=>[KNN{space}{d}{space}@v{space}$p]|(-@g:{0})=>[KNN{space}$p{space}@v{space}$p{space}AS{"    \
+    "space}d]|"                                                                                    \
+    "@v:[VECTOR_RANGE{space}{n}{space}$p]=>{$yield_distance_as:d}"
+#define EXTREME_QUERIES                                                                            \
+    EXTREME_STRINGS "|(|@g:{|{hugetext}*|%%%{hugetext}%%%|w'*x*x*x*x*x*x*y'|\"{binary}\"|@t:\"\"|" \
+                    "@n:[(-inf{space}({umax}]|*=>[KNN{space}{umax}{space}@v{space}$p]|"            \
+                    "@p:[180{space}-90{space}1e308{space}mi]|red=>{$weight:1e308}|--~-{d}"
+#define SEARCH_OPTIONS                                                                             \
+    "nocontent|withscores|verbatim|limit {d} 1{d}|limit 0 0|sortby n|sortby t desc withsortkeys|"  \
+    "return 3 n t d|return 4 $.a[*] as a 0|inkeys 2 {key} {anykey}|infields 1 u|slop {d} inorder|" \
+    "filter n {d} inf|geofilter p 13 38 {n} km|language german|timeout {n}"
+#define EXTREME_SEARCH_OPTIONS                                                                     \
+    "limit 1000000 1000000|limit {max} 1|return 2 {huge} {empty}|return 1 $..*..*|sortby v|"       \
+    "sortby p|inkeys 1 {empty}|slop 2147483647|timeout {max}|timeout 1|return {max}|highlight"
+#define DEFINITIONS                                                                                \
+    "prefix 2 k1 {anykey} " SEARCH_HASH_SCHEMA "|on json " SEARCH_JSON_SCHEMA                      \
+    "|prefix 1 k stopwords 1 red score_field 1 schema {d} as t text indexempty f as g tag"
+#define EXTREME_DEFINITIONS                                                                        \
+    "prefix 1 {huge} schema {huge} text|language_field 0 schema {binary} tag separator {d}|"       \
+    "on json schema $..* as t text $..*..* as g tag|filter {binary} schema t text|"                \
+    "schema v vector flat 6 type float64 dim {max} distance_metric ip|schema 0 text weight 1e308"
 
 /* The first row that matches applies. NULL matches everything. */
 static const struct values {
@@ -92,6 +117,18 @@ static const struct values {
     {"json.nummultby", " value ", DOUBLES, EXTREME_DOUBLES},
     {"json.numpowby", " value ", DOUBLES, EXTREME_DOUBLES},
     {"json", " value ", JSON_VALUES, EXTREME_JSON_VALUES},
+    {"search", " index ", "h|h|h|j|j|j|live|live|i{d}", EXTREME_STRINGS},
+    {"search", " new-index ", "i{d}|i{d}|h", EXTREME_STRINGS "|live"},
+    {"search", " alias ", "live|a{d}", EXTREME_STRINGS "|h"},
+    {"search", " definition ", DEFINITIONS, EXTREME_DEFINITIONS},
+    {"search", " new-field ", "{d} as f{n} tag|$.b as f{n} tag|$.s as f{n} text", EXTREME_STRINGS},
+    {"search", " field identifier ", "g|g|n|t|p|$.s|{d}", EXTREME_STRINGS},
+    {"search", " query ", QUERIES, EXTREME_QUERIES},
+    {"search", " search-option ", SEARCH_OPTIONS, EXTREME_SEARCH_OPTIONS},
+    {"search", " parameters ", "params 2 p {d} dialect 2|params 2 p {d} dialect 3|params 2 p {d}",
+     "params 2 p {huge} dialect 2|params 2 p {empty} dialect 4|params 2 p {binary}"},
+    {"ft.config", " option ", "timeout|default_dialect|minprefix|maxsearchresults|*",
+     EXTREME_STRINGS},
     {"sort", " pattern ", "k*|k*->{d}|#|nosort", EXTREME_PATTERNS "|k*->|->*|*->*"},
     {"sort_ro", " pattern ", "k*|k*->{d}|#|nosort", EXTREME_PATTERNS "|k*->|->*|*->*"},
     {"function|restore", " serialized-value ", "{functions}", "{functions}{corrupt}|{payload}"},

@@ -331,6 +331,16 @@ Test(search_node, a_script_that_may_write_cannot_query) {
     end();
 }
 
+Test(search_node, a_script_can_read_the_nan_in_a_reply) {
+    begin(3);
+    ask(clients[leader], CREATE, "+OK");
+    ask(clients[leader],
+        "EVAL_RO \"redis.setresp(3) for _, v in pairs(redis.call('FT.INFO','i').map) do "
+        "if type(v) == 'table' and v.double ~= v.double then return 7 end end\" 0\r\n",
+        ":7");
+    end();
+}
+
 Test(search_node, a_read_only_script_in_the_log_leaves_no_trace_of_its_queries) {
     begin(3);
     ask(clients[leader], CREATE, "+OK");

@@ -1,6 +1,8 @@
 /* values.c: replies become Lua values and Lua values replies, by Redis's rules.
  *
  * RESP3's types are tables with one field that says what they are: {double = 1.5}, {map = …}. */
+#include <math.h>
+
 #include "base/number.h"
 #include "src/lua/vm/engine_internal.h"
 #include "src/lua/vm/library.h"
@@ -112,10 +114,11 @@ static void push_verbatim(lua_State *lua, struct bytes text) {
     wrap(lua, "verbatim_string");
 }
 
-/* INCREX can return a long double that is too large for Lua. It becomes an infinity. */
+/* INCREX can return a long double that is too large for Lua. It becomes an infinity. FT.INFO and
+ * FT.SEARCH can return NaN. */
 static void push_double(lua_State *lua, struct bytes text) {
-    double number;
-    bool is_one = number_parse_bound(text, &number);
+    double number = NAN;
+    bool is_one = bytes_equal(text, BYTES("nan")) || number_parse_bound(text, &number);
     CHECK(is_one);
     lua_pushnumber(lua, number);
     wrap(lua, "double");

@@ -38,6 +38,8 @@ struct reading {
     int64_t now_ms;
     struct bytes key;
     const struct map *map; /* NULL for JSON */
+    uint64_t lookup_cost;  /* of a field in that hash */
+    bool has_deadlines;    /* likewise */
     struct json_value root;
 
     uint32_t field;      /* the one that is being read */
@@ -63,7 +65,7 @@ static bool permits(struct json_budget *budget, uint64_t bytes) {
 }
 
 /* Call it before keeping so many more bytes. */
-static bool hold(struct reading *reading, uint64_t bytes) {
+static inline bool hold(struct reading *reading, uint64_t bytes) {
     if (!json_spend(&reading->budget, cost_of_new_bytes(bytes)) ||
         !permits(&reading->budget, bytes))
         return false;
@@ -89,18 +91,17 @@ static bool is_live(struct reading *reading, struct deadline deadline) {
 
 static bool find_in_hash(struct reading *reading, struct bytes name, struct bytes *value) {
     const struct map *map = reading->map;
-    if (!json_spend(&reading->budget, cost_of_map_lookup(map) + cost_of_bytes(name.size)))
+    if (!json_spend(&reading->budget, reading->lookup_cost + cost_of_bytes(name.size)))
         return false;
-    if (map_has_deadlines(map)) {
+    if (reading->has_deadlines) {
         uint32_t position = map_position(map, name);
         if (position == MAP_NO_POSITION || !is_live(reading, map_deadline_at(map, position)))
             return false;
     }
-    struct text_space *space = &reading->document->text_space;
-    struct buffer digits = text_space_borrow(space, NUMBER_TEXT_MAX);
-    if (!map_get(map, name, value, digits.data)) return false;
-    digits.size = value->data == digits.data ? value->size : 0;
-    (void)text_space_keep(space, digits);
+    char digits[NUMBER_TEXT_MAX];
+    struct bytes found;
+    if (!map_get(map, name, &found, digits)) return false;
+    *value = found.data == digits ? text_space_copy(&reading->document->text_space, found) : found;
     return true;
 }
 
@@ -249,10 +250,12 @@ static bool refuse(struct reading *reading, const char *problem) {
     return false;
 }
 
-static bool add_value(struct reading *reading, struct document_value value) {
+static inline bool add_value(struct reading *reading, struct document_value value) {
     if (!json_spend(&reading->budget, COST_OF_VALUE) || !hold(reading, sizeof(value))) return false;
+    struct buffer *space = &reading->document->value_space;
     value.field = reading->field;
-    buffer_append(&reading->document->value_space, &value, sizeof(value));
+    *(struct document_value *)(void *)buffer_reserve(space, sizeof(value)) = value;
+    space->size += sizeof(value);
     return true;
 }
 
@@ -391,12 +394,16 @@ static void reset(struct document *document) {
 }
 
 static void begin_reading(struct reading *reading, const struct item *item) {
-    if (reading->schema->is_json)
+    uint64_t size;
+    if (reading->schema->is_json) {
         reading->root = json_document_root(item_value(item));
-    else
+        size = reading->root.size;
+    } else {
         reading->map = item_value(item);
-    uint64_t size =
-        reading->map == NULL ? reading->root.size : map_class.logical_size(reading->map);
+        reading->lookup_cost = cost_of_map_lookup(reading->map);
+        reading->has_deadlines = map_has_deadlines(reading->map);
+        size = map_class.logical_size(reading->map);
+    }
     uint64_t limit = WORK_LIMIT_BASE + WORK_LIMIT_PER_BYTE * (size + reading->key.size);
     uint64_t left = reading->callers_budget->work;
     reading->granted = left < limit ? left : limit;

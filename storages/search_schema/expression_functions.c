@@ -200,7 +200,7 @@ static int64_t seconds_of(const struct expression_call *call) {
 }
 
 static struct expression_value start_of(const struct expression_call *call, int64_t period) {
-    return expression_number((double)(seconds_of(call) / period * period));
+    return expression_number((double)(seconds_of(call) - seconds_of(call) % period));
 }
 
 static struct expression_value run_minute(const struct expression_call *call) {

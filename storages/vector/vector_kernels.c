@@ -16,6 +16,8 @@ enum { SUMS = 32 };
 /* Converts SUMS elements of FLOAT16. */
 typedef void half_converter(float *out, const char *halves);
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): the arguments are types and attributes. */
+
 /* The unrolling applies to the vectorized loop, and keeps the sums in registers. */
 #define DEFINE_SUM_STEPS(number, element_at)                                                       \
     SPECIALIZED void add_##number##s(number *sums, size_t count, const char *a, const char *b,     \
@@ -101,6 +103,8 @@ SPECIALIZED double sum_terms(const char *a, const char *b, size_t dimension, enu
     static attributes double set##_product_##type(const char *a, const char *b, size_t count) {    \
         return sum_terms(a, b, count, VECTOR_##type, true, convert);                               \
     }
+
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 #define KERNEL_ROW(type, set) [VECTOR_##type] = {set##_distance_##type, set##_product_##type},
 

@@ -23,11 +23,13 @@ struct evaluator {
     size_t known_counts;
 };
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): `value` is declared. */
 #define FOR_EACH_VALUE(value, contents, document)                                                  \
     for (const struct model_value *value =                                                         \
              (document)->count == 0 ? NULL : (contents)->values + (document)->first;               \
          value != NULL && value < (contents)->values + (document)->first + (document)->count;      \
          value++)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* --- terms ------------------------------------------------------------------------------------ */
 
@@ -272,7 +274,8 @@ static int compare_values(const struct evaluator *evaluator, const struct model_
         return b->document->has[field] - a->document->has[field];
     const char *x = a->document->sort_texts[field], *y = b->document->sort_texts[field];
     bool is_folded = evaluator->contents->index->fields[field].is_sortable;
-    return sign * (is_folded ? strcasecmp(x, y) : strcmp(x, y));
+    int order = is_folded ? strcasecmp(x, y) : strcmp(x, y);
+    return sign * order;
 }
 
 static int compare_rows(const void *one, const void *other, void *evaluator) {

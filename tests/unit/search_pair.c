@@ -71,6 +71,14 @@ void pair_trace(const struct search_pair *pair, const char *format, ...) {
 
 /* --- nodes ------------------------------------------------------------------------------------ */
 
+const struct vector_kernels *fastest_kernels(void) {
+#ifdef __x86_64__
+    /* Every processor with AVX2 has F16C too. */
+    if (__builtin_cpu_supports("avx2")) return vector_kernels_avx2();
+#endif
+    return &vector_kernels_baseline;
+}
+
 /* The second node sometimes has no memory while it indexes in the background. */
 static bool lacks_memory;
 
@@ -82,10 +90,7 @@ static bool has_room(struct search_host *host, uint64_t bytes) {
 
 static void set_host(struct search_pair *pair, unsigned node) {
     static struct search_host host = {.has_room = has_room, .may_grow = has_room};
-#ifdef __x86_64__
-    if (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("f16c"))
-        host.kernels = vector_kernels_avx2();
-#endif
+    host.kernels = fastest_kernels();
     if (node == 1) indexes_set_host(pair->nodes[node], &host);
 }
 

@@ -40,6 +40,9 @@ struct search_pair {
     struct buffer last_command;
 };
 
+/* Those of the second node: the best that this processor can run. */
+const struct vector_kernels *fastest_kernels(void);
+
 void pair_init(struct search_pair *pair, uint64_t seed);
 void pair_clear(struct search_pair *pair);
 

@@ -20,21 +20,14 @@ static void destroy_store(struct vector_store *store) {
     cr_assert(vector_store_destroy_some(store, &(uint64_t){UINT64_MAX}));
 }
 
-static const struct vector_kernels *best_kernels(void) {
-#ifdef __x86_64__
-    if (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("f16c"))
-        return vector_kernels_avx2();
-#endif
-    return &vector_kernels_baseline;
-}
-
 /* Also requires that both tables give the same bits. */
 static double distance_of(struct vector_shape shape, struct bytes a, struct bytes b) {
     struct vector_store *store = vector_store_create(shape);
     uint32_t slot = vector_store_add(store, a, 1);
     double distances[2];
     for (size_t i = 0; i < 2; i++) {
-        struct vector_probe *probe = vector_probe_create(i == 0 ? NULL : best_kernels(), shape, b);
+        struct vector_probe *probe =
+            vector_probe_create(i == 0 ? NULL : fastest_kernels(), shape, b);
         distances[i] = vector_store_distance(store, slot, probe);
         vector_probe_destroy(probe);
     }
@@ -590,7 +583,8 @@ Test(document, a_path_with_exponential_work_makes_the_key_invalid) {
 /* --- the model -------------------------------------------------------------------------------- */
 
 static uint64_t number_from_environment(const char *name, uint64_t otherwise) {
-    return getenv(name) == NULL ? otherwise : strtoull(getenv(name), NULL, 10);
+    const char *text = getenv(name);
+    return text == NULL ? otherwise : strtoull(text, NULL, 10);
 }
 
 Test(search_model, agrees_with_the_indexes_after_every_kind_of_change) {

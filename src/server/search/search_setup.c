@@ -4,6 +4,10 @@
 #include "src/server/state/process_memory.h"
 #include "storages/vector/vector.h"
 
+#if defined(__x86_64__)
+#include <cpuid.h>
+#endif
+
 enum {
     /* A measurement takes tens of microseconds, and an index that does not fit asks in every
      * event-loop iteration. */
@@ -49,7 +53,10 @@ static bool may_grow(void *driver, uint64_t bytes) {
 
 static const struct vector_kernels *choose_kernels(void) {
 #if defined(__x86_64__)
-    if (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("f16c"))
+    /* Clang 14 does not know F16C by name. */
+    unsigned eax, ebx, ecx, edx;
+    if (__builtin_cpu_supports("avx2") && __get_cpuid(1, &eax, &ebx, &ecx, &edx) &&
+        (ecx & bit_F16C))
         return vector_kernels_avx2();
 #endif
     return &vector_kernels_baseline;

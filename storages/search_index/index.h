@@ -17,6 +17,13 @@ struct postings; /* the documents that have one term */
 typedef uint64_t document_id;
 #define DOCUMENT_END UINT64_MAX
 
+enum index_state {
+    INDEX_SCANNING,
+    INDEX_READY, /* it may still have a backlog */
+    INDEX_OUT_OF_MEMORY,
+    INDEX_DISABLED,
+};
+
 /* --- documents -------------------------------------------------------------------------------- */
 
 uint64_t index_document_count(const struct search_index *index);

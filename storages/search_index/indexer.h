@@ -6,7 +6,6 @@
 
 #include "storages/search_index/analysis.h"
 #include "storages/search_index/dropped.h"
-#include "storages/search_index/indexes.h"
 #include "storages/search_index/prefix_map.h"
 
 /* Each indexer adds these to the node's totals. */

@@ -25,13 +25,6 @@ uint64_t indexes_backlog(struct storages *storages, const struct schema *schema)
 /* It changes whenever a backlog grows by a new scan, and not by changed keys. */
 uint64_t indexes_scan_count(struct storages *storages);
 
-enum index_state {
-    INDEX_SCANNING,
-    INDEX_READY, /* it may still have a backlog */
-    INDEX_OUT_OF_MEMORY,
-    INDEX_DISABLED,
-};
-
 /* Brings the index up to date within the guard's time, and notes its next expiry in
  * call->deadline_met_ms. Sets *index only with INDEX_READY. INDEX_SCANNING means that the guard has
  * stopped it; the progress is kept. */

@@ -179,10 +179,10 @@ static void compare_list(const struct list_model *list, struct random *random, u
     CHECK(postings_seek(&cursor, last + 1, &guard) == DOCUMENT_END);
 }
 
-/* A block for each document, in a tree that is a third full. */
+/* Blocks are joined. Tiny ones may still have one document each, in a tree that is a third full. */
 static uint64_t memory_limit(const struct list_model *list) {
     struct occurrence occurrences[200];
-    uint64_t limit = 96ull * list->count;
+    uint64_t limit = 600 + (TREE_WIDTH > 7 ? 16ull : 220ull) * list->count;
     for (uint32_t i = 0; list->has_occurrences && i < list->count; i++)
         limit += 4ull * occurrences_of(list->documents[i], occurrences);
     return limit;

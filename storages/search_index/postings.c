@@ -91,20 +91,22 @@ static inline uint64_t skip_entry(const uint8_t **at, bool with_occurrences) {
 /* --- blocks ----------------------------------------------------------------------------------- */
 
 static size_t block_memory(size_t size) {
-    return size == 0 ? 0 : memory_round_up(offsetof(struct block, data) + size);
+    return memory_round_up(offsetof(struct block, data) + size);
 }
 
-/* The size 0 stands for no block. */
+/* With NULL, it creates a block. */
 static struct block *resize_block(struct block *block, size_t size, uint64_t *memory) {
     size_t before = block == NULL ? 0 : block_memory(block->size), after = block_memory(size);
     *memory += after - before;
-    if (size == 0) {
-        memory_release(block);
-        return NULL;
-    }
     if (block == NULL || after != before) block = memory_resize(block, after);
     block->size = (uint32_t)size;
     return block;
+}
+
+/* NULL is allowed. */
+static void release_block(struct block *block, uint64_t *memory) {
+    if (block != NULL) *memory -= block_memory(block->size);
+    memory_release(block);
 }
 
 static size_t entry_size(uint64_t distance, struct bytes occurrences) {
@@ -146,7 +148,9 @@ static struct block *remove_entry(struct block *block, document_id document, boo
         memmove(to, at, (size_t)(end - at));
         to += end - at;
     }
-    return resize_block(block, (size_t)(to - block->data), memory);
+    if (to > block->data) return resize_block(block, (size_t)(to - block->data), memory);
+    release_block(block, memory);
+    return NULL;
 }
 
 /* Frees the right block. */
@@ -157,7 +161,7 @@ static struct block *join_blocks(struct block *left, struct block *right, uint64
     left = resize_block(left, used + varint_size(distance) + rest_size, memory);
     memcpy(put_varint(left->data + used, distance), rest, rest_size);
     left->last = right->last;
-    resize_block(right, 0, memory);
+    release_block(right, memory);
     return left;
 }
 
@@ -185,12 +189,12 @@ bool postings_destroy_some(struct postings *postings, uint64_t *budget, uint64_t
     if (postings->form == FORM_TREE) {
         for (; postings->blocks->count > 0; --*budget) {
             if (*budget == 0) return false;
-            resize_block(tree_at(tree_last(postings->blocks))->pointer, 0, memory);
+            release_block(tree_at(tree_last(postings->blocks))->pointer, memory);
             tree_discard_last(postings->blocks, memory);
         }
         release_tree(postings->blocks, memory);
     } else if (postings->form == FORM_BLOCK) {
-        resize_block(postings->block, 0, memory);
+        release_block(postings->block, memory);
         *budget -= *budget > 0;
     }
     *memory -= head_memory(postings->term_size);
@@ -324,7 +328,7 @@ void postings_remove(struct postings *postings, document_id document, uint64_t *
     struct block *block = postings->block;
     postings->document = block == NULL ? 0 : block->last;
     postings->form = FORM_INLINE;
-    resize_block(block, 0, memory);
+    release_block(block, memory);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */

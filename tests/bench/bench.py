@@ -34,6 +34,7 @@ import peers
 import replicated
 import scraping
 import scripting
+import search
 import servers
 import sharding
 import streaming
@@ -247,6 +248,7 @@ PARTS = {
     "families": families.measure_families,
     "newer": newer.measure_newer,
     "modules": modules.measure_modules,
+    "search": search.measure_search,
     "memory": memory.measure_memory,
     "string-memory": string_memory.measure_string_memory,
     "field-memory": memory.measure_field_memory,
@@ -368,8 +370,8 @@ def check_parts(parser, options):
         return
     if options.keys != KEYS or options.latency_seconds < 20 or options.run_seconds < 1:
         parser.error("--update-manual cannot be combined with --keys or with shorter runs")
-    if options.cases.pattern:
-        parser.error("--update-manual cannot be combined with --cases")
+    if options.cases.pattern or options.documents != search.DOCUMENTS:
+        parser.error("--update-manual cannot be combined with --cases or --documents")
     for name in manual.missing_blocks(options.parts):
         parser.error(f"--update-manual: {manual.PAGE.name} has no block <!-- {name} -->")
 
@@ -389,7 +391,7 @@ def parse_options(arguments):
     parser.add_argument("--parts", type=choices(PARTS),
                         help="what to measure, of " + ",".join(PARTS))
     parser.add_argument("--beside", metavar="SERVER",
-                        help="throughput: another build of hamok-server in Redis's place")
+                        help="throughput: another build of hamok-server in Redis's place; search: one to compare writes with")
     parser.add_argument("--redis-8", metavar="SERVER", help="the path of Redis 8's server")
     parser.add_argument("--valkey", metavar="SERVER", help="the path of Valkey 9's server")
     parser.add_argument("--etcd", metavar="SERVER", help="the path of etcd 3.4 or later")
@@ -404,7 +406,9 @@ def parse_options(arguments):
     parser.add_argument("--rate", type=positive(int), default=1000,
                         help="latency, migration: reads per second, and as many writes")
     parser.add_argument("--cases", metavar="REGEX", type=re.compile, default="",
-                        help="newer, modules, workloads: only the cases whose names match, e.g. '^X'")
+                        help="newer, modules, search, workloads: only the cases whose names match, e.g. '^X'")
+    parser.add_argument("--documents", type=positive(int), default=search.DOCUMENTS,
+                        help="search: the number of documents, a multiple of 10. Its cases: " + ", ".join(search.CASES))
     parser.add_argument("--failovers", type=int, default=operations.FAILOVERS,
                         help="how many leaders to kill")
     parser.add_argument("--megabytes", type=positive(int), default=witness.MEGABYTES,

@@ -17,6 +17,7 @@ COLUMNS = {
     "string-memory": ["Keys", "Key bytes", "Value bytes", "Redis 8.8", "Valkey 9.1", "Hamok", "Ratio to Valkey"],
     "field-memory": ["Data", "Redis 8.8", "Hamok", "Ratio"],
     "modules": ["Case", "Baseline", "Measured", "Ratio", "Goal"],
+    "search": ["Case", "Baseline", "Measured", "Ratio", "Goal"],
     "restart": ["Redis", "Hamok", "Ratio"],
 }
 # Columns that are shown without quartiles, to keep the page readable.

@@ -118,12 +118,12 @@ def cpu_us(cluster, side, requests):
     return cpu
 
 
-def judged(report, name, goal, figures, ratio):
+def judged(report, name, goal, figures, ratio, part="modules"):
     """One row of texts."""
     if goal is not None:
         report.judge(name, f"at most {goal}", f"{ratio:.2f}", ratio <= goal)
     row = [name, *figures, f"{ratio:.2f}", "" if goal is None else str(goal)]
-    print("modules: " + "  ".join(row), flush=True)
+    print(f"{part}: " + "  ".join(row), flush=True)
     return row
 
 

@@ -186,7 +186,7 @@ def measure_snapshot(options, report):
 # --- a restart
 
 
-def restart_s(cluster):
+def restart_s(cluster, keys=KEYS):
     """From the start of the process to the first answer about its keys."""
     node = cluster.nodes[0]
     node.kill()
@@ -194,7 +194,7 @@ def restart_s(cluster):
     node.start()
     while True:
         try:
-            if node.ask("DBSIZE") == KEYS:
+            if node.ask("DBSIZE") == keys:
                 return time.monotonic() - start_s
         except (OSError, servers.ReplyError):
             pass

@@ -33,7 +33,9 @@ static const struct command *choose_data_command(struct generator *generator, ui
         if (sample_suits_group(&samples[sample], command->group)) return command;
         bool is_indexed = sample_suits_group(&samples[sample], "hash") ||
                           sample_suits_group(&samples[sample], "json");
-        if (is_indexed && (command->flags & COMMAND_READS_INDEX) != 0) return command;
+        /* Not FT.INFO, because the replies of a unit that has it are not compared. */
+        bool is_query = (command->flags & COMMAND_READS_INDEX) != 0 && !command->is_of_node;
+        if (is_indexed && is_query) return command;
         bool is_generic = strcmp(command->group, "generic") == 0;
         if (generator_one_in(generator, is_generic ? 5 : 40)) return command;
     }

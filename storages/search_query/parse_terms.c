@@ -200,7 +200,8 @@ struct draft *parse_text(struct parser *parser, text_mask fields) {
 static struct draft *make_tag(struct parser *parser, struct spelling spelling, uint32_t position) {
     const struct schema_field *field = &parser->schema->fields[position];
     unsigned form = field->is_case_sensitive ? 0 : TEXT_FOLDED;
-    if (spelling.kind != QUERY_WILDCARD) form |= TEXT_UNESCAPED_PUNCTUATION;
+    if (spelling.kind != QUERY_WILDCARD && spelling.style != SPELLED_PARAMETER)
+        form |= TEXT_UNESCAPED_PUNCTUATION;
     if (spelling.style == SPELLED_BARE) form |= TEXT_SINGLE_BLANKS;
     struct query_term term = {.text = parser_text(parser, spelling.text, form),
                               .dictionary = position};

@@ -270,7 +270,7 @@ static const struct query_case in_all_dialects[] = {
     {"@c:{\"A-b@c\"|\"\"|C\\:\\dir}", "or(c:<A-b@c> c:<> c:<C:\\dir>)"},
     {"@g:{1.50|-5|a/b.c|it's}", "or(g:<1.50> g:<-5> g:<a/b.c> g:<it's>)"},
     {"@g:{a\\-*|*oe|*\"a@\"*|s*}", "or(g:<a->* g:*<oe> g:*<a@>* nothing)"},
-    {"@g:{$k|$j*}", "or(g:<a-b}> g:<x.y>*)", "PARAMS 4 k A-b} j x\\.y"},
+    {"@g:{$k|$j*}", "or(g:<a-b}> g:<x\\.y>*)", "PARAMS 4 k A-b} j x\\.y"},
     {"@off:{x}", "nothing"},
     {"@g:{\"\"}", "-Use `INDEXEMPTY`"},
     {"@g:{a-b}", SYNTAX " at offset 5 near -b} (escape"},

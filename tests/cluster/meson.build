@@ -275,6 +275,8 @@ else
   test('http_timeouts', find_program('test-http'), suite: ['cluster', 'once', 'full'], timeout: 200,
     args: [hamok_server, '--timeouts'])
   test('metrics', find_program('test-metrics'), suite: ['cluster', 'once'], timeout: 200, args: [hamok_server])
+  test('search_node_processes', find_program('test-search-node'), suite: 'cluster', timeout: 300,
+    args: [hamok_server, get_option('b_sanitize') == 'none' ? [] : ['--sanitized']])
   test('prometheus', find_program('test-prometheus'), suite: ['cluster', 'once', 'long'], timeout: 400,
     args: [hamok_server])
 endif
@@ -332,7 +334,6 @@ foreach kind, suites : {'one': ['heavy'], 'follower': ['full', 'heavy']}
     suite: ['corpus'] + (kind == 'one' ? [] : ['once', 'full']), timeout: 900, priority: 1)
 endforeach
 test('modules', find_program('test-modules'), suite: 'cluster', timeout: 300, args: [hamok_server])
-test('search_node_processes', find_program('test-search-node'), suite: 'cluster', timeout: 300, args: [hamok_server])
 test('json_suites', find_program('test-json-suites'), suite: ['corpus', 'once'], timeout: 200, args: [hamok_server])
 test('module_dumps', find_program('../migration/test-module-dumps'), suite: 'corpus', timeout: 200,
   args: [hamok_server])

@@ -31,6 +31,7 @@ static void add_debt(struct node_search *search, struct storages *storages) {
 static bool run_slice(struct node_search *search, struct storages *storages, uint64_t began_us) {
     struct replica *replica = search->replica;
     uint64_t step = search_units(replica, STEP_US);
+    CHECK(step > 0);
     uint64_t elapsed_us = 0;
     bool has_more = true;
     while (has_more && elapsed_us < (search->debt > 0 ? SLICE_IN_DEBT_US : SLICE_US)) {

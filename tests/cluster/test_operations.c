@@ -288,10 +288,11 @@ static bool has_setting(int node, const char *directive, const char *value) {
     return equal;
 }
 
-/* Returns once the node has confirmed the login with its leader. */
+/* Returns once the node has confirmed the login with its leader, and can seal a batch. */
 static redisContext *connect_confirmed(int node) {
     redisContext *client = node_connect(cluster, node);
     cr_assert_eq(ask_integer(client, "DBSIZE"), 0);
+    cr_assert_eq(ask_integer(client, "DEL absent"), 0);
     return client;
 }
 
@@ -346,6 +347,7 @@ Test(operations, settings_of_a_node_are_undone_where_nobody_knows_of_the_others,
     redisContext *client = connect_confirmed(node), *leaving = connect_confirmed(node);
     begin_unheard(node);
     send_on(client, "CONFIG SET hz 20 maxmemory-policy allkeys-lru");
+    AWAIT(has_setting(node, "hz", "20")); /* I/O threads could read the other client first. */
     send_on(leaving, "CONFIG SET timeout 99 requirepass secret");
     AWAIT(has_setting(node, "timeout", "99"));
     redisFree(leaving);

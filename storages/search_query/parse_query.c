@@ -153,6 +153,22 @@ static struct draft *parse_in_several_fields(struct parser *parser, struct bytes
     return parser_expect(parser, ":") ? parse_in_fields(parser, fields) : NULL;
 }
 
+static bool take_tag_group(struct parser *parser) {
+    size_t start = parser->at;
+    if (parser_take(parser, "(") && parser_take(parser, "{")) return true;
+    parser->at = start;
+    return false;
+}
+
+/* The rest of `@name:({a}|{b})`, after the first brace. */
+static struct draft *parse_tag_group(struct parser *parser, struct bytes name) {
+    struct group group = {.kind = QUERY_OR};
+    do {
+        parser_add(parser, &group, parse_tags(parser, name));
+    } while (parser_take(parser, "|") && parser_expect(parser, "{"));
+    return parser_expect(parser, ")") ? group.result : NULL;
+}
+
 static struct draft *parse_field_clause(struct parser *parser) {
     struct bytes name = parser_take_field_name(parser);
     if (parser_take(parser, "|")) return parse_in_several_fields(parser, name);
@@ -160,6 +176,7 @@ static struct draft *parse_field_clause(struct parser *parser) {
     if (parser_take(parser, "["))
         return parser_take_keyword(parser, "vector_range") ? parse_vector_range(parser, name)
                                                            : parse_range(parser, name);
+    if (take_tag_group(parser)) return parse_tag_group(parser, name);
     if (!parser_take(parser, "{")) return parse_in_fields(parser, find_text_field(parser, name));
 
     struct draft *tags = parse_tags(parser, name);

@@ -274,6 +274,8 @@ static const struct query_case in_all_dialects[] = {
     {"@off:{x}", "nothing"},
     {"@g:{\"\"}", "-Use `INDEXEMPTY`"},
     {"@g:{a-b}", SYNTAX " at offset 5 near -b} (escape"},
+    {"@g:({a}|{b|c})", "or(g:<a> g:<b> g:<c>)"},
+    {"@g:({a}|b)", SYNTAX},
     {"@g:{}", SYNTAX},
     {"@g:{a", SYNTAX " at offset 5 at the end"},
     {"-ismissing(@c)", "not(c:missing)"},

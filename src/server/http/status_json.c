@@ -184,11 +184,11 @@ static void put_health(const struct observation *now, const struct charts *chart
         .source = source_health(storages_source(replica_storages(server->replica))),
         .lacks_space = replica_lacks_space(server->replica),
         .refuses_writes = server->write_refusal != NULL,
-        .is_disk_low = now->volume.free_bytes<
-            now->volume.size_bytes / DISK_LOW_DIVISOR, .is_out_of_memory = server->over_memory,
-            .awaits_indexes = readiness_awaits_indexes(server),
-            .has_disabled_index = info_values_number(&now->info, "search_indexes_disabled")> 0,
-        .has_oversized_index = info_values_number(&now->info, "search_indexes_out_of_memory") > 0,
+        .is_disk_low = now->volume.free_bytes < now->volume.size_bytes / DISK_LOW_DIVISOR,
+        .is_out_of_memory = server->over_memory,
+        .awaits_indexes = readiness_awaits_indexes(server),
+        .has_disabled_index = info_values_number(&now->info, "search_indexes_disabled") != 0,
+        .has_oversized_index = info_values_number(&now->info, "search_indexes_out_of_memory") != 0,
         .has_failed_save =
             bytes_equal(info_values_text(&now->info, "rdb_last_bgsave_status"), BYTES("err")),
         .has_expiring_certificate =

@@ -61,9 +61,9 @@ static void reply_unchanged(struct command_call *call, enum form form, const cha
 static uint64_t cost_of_definition(const struct bytes *args, uint32_t count) {
     enum { PER_DEFINITION = 400, PER_ARGUMENT = 100, PER_BYTE = 8 };
     uint64_t units = PER_DEFINITION, size = 0;
-    for (uint32_t i = 0; i < count && size <= SCHEMA_SIZE_MAX; i++) {
+    for (uint32_t i = 0; i < count && size <= SCHEMA_ARGUMENTS_SIZE_MAX; i++) {
         size += 1 + args[i].size;
-        units += PER_ARGUMENT + (size <= SCHEMA_SIZE_MAX ? args[i].size * PER_BYTE : 0);
+        units += PER_ARGUMENT + (size <= SCHEMA_ARGUMENTS_SIZE_MAX ? args[i].size * PER_BYTE : 0);
     }
     return units;
 }

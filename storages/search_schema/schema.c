@@ -103,9 +103,9 @@ static bool fail_too_large(struct buffer *error) {
 static bool arguments_fit(const struct bytes *args, uint32_t count, struct buffer *error) {
     enum { FRAME_MIN = 6 }; /* what a bulk string adds to its bytes */
     uint64_t size = 0;
-    for (uint32_t i = 0; i < count && size <= SCHEMA_SIZE_MAX; i++)
+    for (uint32_t i = 0; i < count && size <= SCHEMA_ARGUMENTS_SIZE_MAX; i++)
         size += FRAME_MIN + args[i].size;
-    return size <= SCHEMA_SIZE_MAX || fail_too_large(error);
+    return size <= SCHEMA_ARGUMENTS_SIZE_MAX || fail_too_large(error);
 }
 
 /* The printed form is ambiguous only if several fields in a row are named like keywords. */

@@ -13,7 +13,9 @@ enum { SCHEMA_FIELDS_MAX = 1024, SCHEMA_TEXT_FIELDS_MAX = 128, SCHEMA_NO_FIELD =
 enum {
     SCHEMA_PREFIXES_MAX = 1024,
     SCHEMA_STOP_WORDS_MAX = 1024,
-    SCHEMA_SIZE_MAX = 256 << 10,    /* of the arguments, and of schema_print()'s result */
+    SCHEMA_SIZE_MAX = 256 << 10, /* of schema_print()'s result */
+    /* Arguments may spell out every default, as those that come from a dump do. */
+    SCHEMA_ARGUMENTS_SIZE_MAX = 2 * SCHEMA_SIZE_MAX,
     SCHEMA_NARROW_TEXT_FIELDS = 32, /* more TEXT fields imply SCHEMA_MAXTEXTFIELDS */
 };
 

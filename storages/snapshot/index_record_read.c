@@ -209,7 +209,6 @@ static void translate_tag(struct translation *index) {
     add_if(words, take_integer(index) & INDEX_TAG_CASESENSITIVE, "CASESENSITIVE");
     struct bytes separator = take_word(index);
     require(index, separator.size == 1);
-    if (index->is_corrupt || separator.data[0] == '\0') return; /* the default of JSON */
     add_text(words, "SEPARATOR");
     add(words, separator);
 }

@@ -428,6 +428,51 @@ Test(index_record, a_backup_is_exact_and_the_record_lacks_only_epsilon) {
     fixture_destroy(fixture);
 }
 
+/* Creates the index, and requires that its record gives the same definition. */
+static void expect_exact_record(const struct bytes *args, uint32_t count) {
+    struct buffer error = {0};
+    struct storages *from = storages_create(1), *to = storages_create(1);
+    storages_raise_level(from, LEVEL_OF_SEARCH);
+    const struct schema *schema = schema_parse(args, count, &error);
+    cr_assert(schema != NULL && schemas_add(from, schema) == NULL);
+    struct buffer file = converted(saved(from), MODULE_SEARCH);
+    struct rdb_reader *reader =
+        rdb_reader_create(&(struct rdb_read_options){.storages = to, .mode = RDB_IMPORT});
+    cr_assert_eq(rdb_reader_feed(reader, buffer_bytes(&file)), ERROR_NONE, "%s",
+                 rdb_reader_error(reader));
+    cr_expect_eq(schemas_digest(to, 0), schemas_digest(from, 0));
+    rdb_reader_destroy(reader);
+    buffer_clear(&file);
+    schema_release(schema);
+    storages_destroy(from);
+    storages_destroy(to);
+}
+
+Test(index_record, a_zero_separator_is_kept) {
+    const struct bytes args[] = {BYTES("a"),   BYTES("SCHEMA"),    BYTES("t"),
+                                 BYTES("TAG"), BYTES("SEPARATOR"), bytes_of("", 1)};
+    expect_exact_record(args, COUNT_OF(args));
+}
+
+/* The record spells out the defaults, of which HNSW has the most. */
+Test(index_record, the_largest_definition_is_kept) {
+    enum { NAME_SIZE = 130 };
+    static const char *const rest[] = {"VECTOR",          "HNSW", "6", "TYPE", "INT8", "DIM", "1",
+                                       "DISTANCE_METRIC", "IP"};
+    static char names[SCHEMA_FIELDS_MAX][NAME_SIZE + 1];
+    struct buffer words = {0};
+    words_add(&words, BYTES("a"));
+    words_add(&words, BYTES("SCHEMA"));
+    for (unsigned i = 0; i < SCHEMA_FIELDS_MAX; i++) {
+        snprintf(names[i], sizeof(names[i]), "%0*u", NAME_SIZE, i);
+        words_add(&words, bytes_of(names[i], NAME_SIZE));
+        for (size_t k = 0; k < COUNT_OF(rest); k++)
+            words_add(&words, bytes_of_text(rest[k]));
+    }
+    expect_exact_record(words_of(&words), words_count(&words));
+    buffer_clear(&words);
+}
+
 /* --- a source --------------------------------------------------------------------------------- */
 
 static void expect_full_sync(struct storages *storages, const char *name, enum source_phase phase,
